@@ -1,8 +1,9 @@
 /** The payment behind a lock: many pay at once, and one is stopped between looking and paying. */
+import { spawnSync } from "node:child_process";
 import { fileURLToPath } from "node:url";
 import { startCluster, type TestCluster } from "quorate/testing";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { type Child, freePorts, Processes } from "../../packages/raft/test/proof/processes.js";
+import { type Child, freePorts, Processes, until } from "../../packages/raft/test/proof/processes.js";
 
 const program = (name: string): string => fileURLToPath(new URL(`../dist/payment/${name}.js`, import.meta.url));
 
@@ -30,10 +31,28 @@ test("three that pay the same order pay it once", async () => {
   expect(payers.filter(({ lines }) => lines.includes("was paid already"))).toHaveLength(2);
 });
 
+/**
+ * Loaded before pay.js, which then stops itself just before it pays: a signal from the test could come too late. It keeps no connection
+ * to the bank, which would close it during a long stop.
+ */
+const STOP_BEFORE_PAYING = `
+const send = fetch;
+globalThis.fetch = (url, options) => {
+  if (options.method === "POST") process.kill(process.pid, "SIGSTOP");
+  return send(url, { ...options, headers: { connection: "close" } });
+};
+`;
+
+const isStopped = ({ pid }: Child): boolean =>
+  spawnSync("ps", ["-o", "state=", "-p", String(pid)], { encoding: "utf8" }).stdout.includes("T");
+
 test("the bank refuses who was stopped for so long that another has paid", async () => {
-  const slow = pay("2", { THINK_MS: "100" });
+  const slow = pay("2", { NODE_OPTIONS: `--import=data:text/javascript,${encodeURIComponent(STOP_BEFORE_PAYING)}` });
   await slow.waitForLine((line) => line.startsWith("pays"), "that it pays");
-  slow.kill("SIGSTOP");
+  await until(
+    () => isStopped(slow),
+    () => "the slow one to stop itself",
+  );
   const quick = pay("2");
   expect(await quick.ended).toMatchObject({ code: 0 });
   expect(quick.lines.at(-1)).toBe("paid");

@@ -100,7 +100,7 @@ test.concurrent("a signal ends what still waits, and nothing is left of it", asy
 const STUBBORN = `sh -c 'trap "" TERM; echo $$; while :; do sleep 0.1; done' & wait`;
 
 test.concurrent("a lost lock ends all processes of the command, also one that does not listen", async () => {
-  const child = hold(["lock", "lost", "--ttl", "2"], STUBBORN);
+  const child = hold(["lock", "lost", "--ttl", "5"], STUBBORN);
   const pid = await pidOf(child);
   await takeAway("lost");
   expect(await child.ended).toMatchObject({ code: 125 });
@@ -109,7 +109,7 @@ test.concurrent("a lost lock ends all processes of the command, also one that do
 });
 
 test.concurrent("a leader that has lost its place runs its command again when it leads again", async () => {
-  const child = hold(["lead", "places", "--ttl", "2"], 'echo "$QUORATE_TOKEN"; sleep 600');
+  const child = hold(["lead", "places", "--ttl", "5"], 'echo "$QUORATE_TOKEN"; sleep 600');
   const token = await pidOf(child);
   await takeAway("places");
   expect(await pidOf(child)).toBeGreaterThan(token);
@@ -118,7 +118,7 @@ test.concurrent("a leader that has lost its place runs its command again when it
 });
 
 test.concurrent("the command does not outlive who holds its lock", async () => {
-  const child = hold(["lock", "killed", "--ttl", "2"], STUBBORN);
+  const child = hold(["lock", "killed", "--ttl", "5"], STUBBORN);
   const pid = await pidOf(child);
   // The command speaks before the guard beside it is there, and on a busy machine the kill came between.
   const children = (): string => readFileSync(`/proc/${child.pid}/task/${child.pid}/children`, "utf8");
@@ -131,10 +131,13 @@ test.concurrent("the command does not outlive who holds its lock", async () => {
 });
 
 test.concurrent("Ctrl-Z stops the command too, and it goes on only with the lock", async () => {
-  const children = ["kept", "lapsed"].map((name) => hold(["lock", name, "--ttl", "2"], "echo $$; read -r line; echo $line"));
+  const children = Object.entries({ kept: "600", lapsed: "5" }).map(([name, ttl]) =>
+    hold(["lock", name, "--ttl", ttl], "echo $$; read -r line; echo $line"),
+  );
   const pids = await Promise.all(children.map(pidOf));
   for (const child of children) child.kill("SIGTSTP");
-  for (const pid of pids) await untilState(pid, (state) => state === "T");
+  // A holder stops its command first and then itself: a SIGCONT between the two would be lost.
+  for (const pid of [...pids, ...children.map((child) => child.pid)]) await untilState(pid, (state) => state === "T");
   const [kept, lapsed] = children;
   kept?.kill("SIGCONT");
   kept?.send("hello");

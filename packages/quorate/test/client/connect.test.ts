@@ -2,7 +2,7 @@
 import { createServer as createHttp2Server } from "node:http2";
 import { createServer } from "node:net";
 import { connect } from "quorate";
-import { expect, test } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
 import { freePorts } from "../../../raft/test/proof/processes.js";
 import { Calls } from "../../src/client/calls.js";
 import { CallCode, CallError } from "../../src/client/channel.js";
@@ -54,16 +54,20 @@ test("when nobody answers the error names each server, and says that nothing was
 });
 
 test("an attempt that had no time left does not hide why the others failed", async () => {
+  // Time passes only in the third attempt.
+  const clock = vi.spyOn(performance, "now").mockReturnValue(0);
+  onTestFinished(() => clock.mockRestore());
   let attempts = 0;
   const unary = async (): Promise<Uint8Array> => {
     attempts += 1;
     if (attempts < 3) throw new CallError(CallCode.UNAVAILABLE, "nothing listens there", false);
-    await new Promise((resolve) => setTimeout(resolve, 100));
+    clock.mockReturnValue(150);
     throw new CallError(CallCode.DEADLINE_EXCEEDED, "no answer within 1 ms", false);
   };
   const calls = new Calls({ unary, stream: () => expect.unreachable(), close() {} });
   const put = calls.call("/etcdserverpb.KV/Put", new Uint8Array(0), "write", { timeoutMs: 150 });
   await expect(put).rejects.toMatchObject({ message: "nothing listens there", outcome: "not-executed" });
+  expect(attempts).toBe(3);
 });
 
 test.each([

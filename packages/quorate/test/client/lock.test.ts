@@ -58,7 +58,7 @@ describe.concurrent.each(WAYS)("%s", (_, reach) => {
       await reached.rob("short");
       await lost;
     };
-    await expect(store.lock("short", robbed, { ttlMs: 2000 })).rejects.toMatchObject({ code: "lost" });
+    await expect(store.lock("short", robbed, { ttlMs: 5000 })).rejects.toMatchObject({ code: "lost" });
   });
 
   test("who waits for a lock may give up, and leaves the queue", async () => {
@@ -76,7 +76,7 @@ describe.concurrent.each(WAYS)("%s", (_, reach) => {
 
   test("a lock whose lease was ended by somebody else is lost", async () => {
     const { store, other } = reached;
-    const lock = await store.lock("taken", { ttlMs: 2000 });
+    const lock = await store.lock("taken", { ttlMs: 5000 });
     const lost = new Promise((resolve) => lock.signal.addEventListener("abort", resolve));
     await reached.rob("taken");
     await using next = await other.lock("taken");
@@ -104,13 +104,13 @@ describe.concurrent.each(WAYS)("%s", (_, reach) => {
 
   test("who has a lock hears that somebody has deleted its key", async () => {
     const { store, other } = reached;
-    const lock = await store.lock("deleted");
+    const lock = await store.lock("deleted", { ttlMs: 600_000 });
     const lost = new Promise((resolve) => lock.signal.addEventListener("abort", resolve));
     await other.deleteAll("deleted/");
     await lost;
     expect(() => lock.check()).toThrow("somebody has deleted its key");
     await lock.release();
-    await (await other.lock("deleted", { timeoutMs: 2000 })).release();
+    await (await other.lock("deleted", { timeoutMs: 60_000 })).release();
   });
 
   test("who has lost leadership while it worked leads again, and works again", async () => {
@@ -126,7 +126,7 @@ describe.concurrent.each(WAYS)("%s", (_, reach) => {
         await lost;
         rounds.push("lost");
       },
-      { ttlMs: 2000 },
+      { ttlMs: 5000 },
     );
     expect(rounds).toEqual(["begun", "lost", "begun"]);
   });

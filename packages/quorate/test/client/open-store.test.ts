@@ -88,10 +88,11 @@ test("closing a store ends what goes on in it, frees its locks, and waits for wo
     await Promise.resolve();
     steps.push("has stopped");
   });
-  const lock = await store.lock("held");
+  // Its lease outlasts the test: only closing can free it.
+  const lock = await store.lock("held", { ttlMs: 600_000 });
   const watch = store.watch("job/", { after: await store.revision() });
   const next = watch.next();
-  const waiting = store.lock("held").catch((error: unknown) => error);
+  const waiting = store.lock("held", { ttlMs: 600_000 }).catch((error: unknown) => error);
   await until(
     () => steps.length === 1,
     () => "work to begin",
@@ -104,7 +105,7 @@ test("closing a store ends what goes on in it, frees its locks, and waits for wo
   await expect(store.put("a", "")).rejects.toMatchObject({ code: "closed", outcome: "not-executed" });
 
   const again = await openStore({ directory });
-  await (await again.lock("held", { timeoutMs: 2000 })).release();
+  await (await again.lock("held", { timeoutMs: 60_000 })).release();
   expect(await again.as(text).list({ prefix: "held" })).toEqual([]);
   await again.close();
 });

@@ -1,6 +1,7 @@
 /** Leases are not granted before every member has said, since its last start, that it knows them. */
 import { type NodeEvent, RaftError, type RaftNode } from "@quorate/raft";
 import { expect, test, vi } from "vitest";
+import { until } from "../../../raft/test/proof/processes.js";
 import { LeaseHost } from "../../src/services/leases/lease-host.js";
 import { encodeCommand, encodeKnowsLeases, type KvMachine, knowsLeases } from "../../src/store/index.js";
 import { TestStore } from "../store/harness.js";
@@ -27,7 +28,10 @@ test("all members must have said that they know leases", async () => {
   const host = new LeaseHost(fakeNode(store, [{ type: "peerConnected", name: "b", boot: 7 }]), 0xan);
   host.start();
   try {
-    await expect.poll(() => knowsLeases(store.machine.members, 0xan, 3)).toBe(true);
+    await until(
+      () => knowsLeases(store.machine.members, 0xan, 3),
+      () => "a to say that it knows leases",
+    );
     await expect(host.usable(1)).rejects.toThrow(/once every member runs a version that knows them; not heard of it from b$/);
     // It may have been started with an older version since.
     say(store, 0xbn, 6);
@@ -63,7 +67,10 @@ test("a keep-alive is answered by the log, not by what a member remembers that w
   };
   const host = new LeaseHost(Object.assign(fakeNode(store, []), { propose }), 0xan);
   const answer = new Promise((resolve) => host.renewals.renew(1n, resolve));
-  await expect.poll(() => attempts).toBeGreaterThan(0);
+  await until(
+    () => attempts > 0,
+    () => "an attempt to renew",
+  );
   // Another leader ends it for want of renewals.
   store.revoke(1n);
   isCutOff = false;

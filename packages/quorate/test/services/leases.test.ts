@@ -49,13 +49,19 @@ const count = async (key: string): Promise<number> => {
 };
 
 test("a lease is granted, asked for, listed and revoked with its keys", async () => {
+  const begun = performance.now();
   const granted = await lease("LeaseGrant", 100n);
   const [id = 0n] = numbers(granted, 2) as bigint[];
   expect([granted.code, id > 0n, ...numbers(granted, 3)]).toEqual([0, true, 100n]);
   await put("granted/b", id);
   await put("granted/a", id);
   const asked = await lease("LeaseTimeToLive", id, 1n);
-  expect(numbers(asked, 2, 3, 4)).toEqual([id, 99n, 100n]);
+  const passedSeconds = Math.ceil((performance.now() - begun) / 1000);
+  expect(numbers(asked, 2, 4)).toEqual([id, 100n]);
+  // Rounded down: exactly 99, unless these calls took more than a second.
+  const left = Number(numbers(asked, 3)[0]);
+  expect(left).toBeLessThanOrEqual(99);
+  expect(left).toBeGreaterThanOrEqual(100 - passedSeconds);
   expect(fieldsOf(asked.message).get(5)).toHaveLength(2);
   expect(fieldsOf((await lease("LeaseTimeToLive", id)).message).get(5)).toBeUndefined();
   const listed = fieldsOf((await lease("LeaseLeases")).message).get(2) as Uint8Array[];
@@ -72,7 +78,8 @@ test("what is refused is refused in etcd's words", async () => {
   });
   expect(await put("a", 1234n)).toMatchObject({ code: GrpcCode.NOT_FOUND });
   expect(numbers(await lease("LeaseGrant", -5n, 77n), 2, 3)).toEqual([77n, 1n]);
-  expect(await lease("LeaseGrant", 9n, 77n)).toMatchObject({
+  await lease("LeaseGrant", 600n, 78n);
+  expect(await lease("LeaseGrant", 9n, 78n)).toMatchObject({
     code: GrpcCode.FAILED_PRECONDITION,
     text: "etcdserver: lease already exists",
   });

@@ -8,12 +8,15 @@ import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { decodePayload } from "../../src/runtime/wire/payload.js";
 import { type Effect, judge, parseEffects } from "./effects.js";
 import { Cluster, NAMES } from "./members.js";
-import { Processes, pause, present } from "./processes.js";
+import { Processes, pause, present, until } from "./processes.js";
 
 /** Small segments, so that the log goes over several of them. */
 const OPTIONS = { electionTimeoutMs: 400, heartbeatIntervalMs: 50, segmentBytes: 256 * 1024 };
 const KILLS = 4;
 const LOAD_MS = 500;
+/** What every member does at least under one load, however slow the machine is. */
+const LOAD_ANSWERS = 45;
+const LOAD_SYNCS = 15;
 
 const processes = new Processes();
 let record = new Map<string, readonly Effect[]>();
@@ -28,10 +31,25 @@ async function start(environment: Readonly<Record<string, string>> = {}): Promis
   return cluster;
 }
 
-/** Every member proposes for a while. */
+/** Counted in the text, because the last line of a running member may be incomplete. */
+function recorded(cluster: Cluster, name: string, kind: Effect["k"]): number {
+  return readFileSync(cluster.effects(name), "utf8").split(`"k":"${kind}"`).length - 1;
+}
+
+/** Every member proposes for a while, and until there is enough to judge. */
 async function load(cluster: Cluster): Promise<void> {
+  const goals = NAMES.map((name) => ({
+    name,
+    answers: recorded(cluster, name, "answer") + LOAD_ANSWERS,
+    syncs: recorded(cluster, name, "syncEnd") + LOAD_SYNCS,
+  }));
   for (const name of NAMES) await cluster.ask(name, "load 3", "loading");
   await pause(LOAD_MS);
+  for (const { name, answers, syncs } of goals)
+    await until(
+      () => recorded(cluster, name, "answer") >= answers && recorded(cluster, name, "syncEnd") >= syncs,
+      () => `${name} to reach ${answers} answers and ${syncs} syncs`,
+    );
 }
 
 beforeAll(async () => {
