@@ -3,7 +3,7 @@
  * the four that clients send, the body is the request exactly as received (etcdserverpb protobuf), so it is never decoded and
  * encoded again on its way into the log.
  *
- * ⏎     0x11 put           etcdserverpb.PutRequest
+ *     0x11 put           etcdserverpb.PutRequest
  *     0x12 deleteRange   etcdserverpb.DeleteRangeRequest
  *     0x13 txn           etcdserverpb.TxnRequest
  *     0x14 compact       etcdserverpb.CompactionRequest

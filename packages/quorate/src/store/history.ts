@@ -48,13 +48,12 @@ export function linkAfter(log: RecordLog, newest: number, head: RecordHead, curs
  * jump leads.
  */
 function jumpsOverOne(depth: number): boolean {
-  let rest = depth;
-  let weight = 1;
-  while (weight * 2 + 1 <= rest) weight = weight * 2 + 1;
-  for (;;) {
-    rest -= weight;
-    if (rest === 0) return weight === 1;
-    while (weight > rest) weight = (weight - 1) / 2;
+  // A depth has at most 32 bits, and the largest weight in it has as many ones as it has bits, or one fewer.
+  for (let rest = depth; ; ) {
+    if (rest <= 2) return true;
+    const ones = -1 >>> Math.clz32(rest);
+    if (rest === ones) return false;
+    rest -= ones >>> 1;
   }
 }
 

@@ -34,10 +34,20 @@ const MAP_LIMIT = 1 << 23;
 /** The memory per key besides its text: its share of the tree and the map, and its slot. Measured. */
 const ENTRY_BYTES = 105;
 
+/** A part of a range, in order of keys. */
+export interface IndexPage {
+  /** Only the first `length` count. */
+  readonly slots: readonly number[];
+  readonly length: number;
+  /** The first key of the next page. Null: this is the last one. */
+  readonly next: string | null;
+}
+
 export class KeyIndex {
   private readonly tree: Tree = new BTree(undefined, compareKeys, MAX_NODE_SIZE);
   private readonly maps: Map<string, number>[] = [new Map<string, number>()];
   private readonly newest = new Slots();
+  private readonly lastPage = { slots: [] as number[], length: 0, most: 0, next: null as string | null };
   /** The memory of the index, estimated. */
   bytes = 0;
 
@@ -90,19 +100,27 @@ export class KeyIndex {
     return this.tree.maxKey();
   }
 
-  /**
-   * Visits keys in order, from `low` to `high`. Ends early if `onFound` returns STOP. Keys must not be added or deleted
-   * meanwhile.
-   */
-  each(
-    low: string,
-    high: string,
-    includeHigh: boolean,
-    onFound: (key: string, newest: number, slot: number) => typeof STOP | undefined,
-  ): void {
-    const { newest } = this;
-    this.tree.forRange(low, high, includeHigh, (key, slot) => onFound(key, newest.get(slot), slot));
+  /** The first `most` keys from `low` to `high`, including tombstones. Valid until the next call, or until a key is deleted. */
+  page(low: string, high: string, includeHigh: boolean, most: number): IndexPage {
+    const { lastPage } = this;
+    lastPage.most = most;
+    lastPage.length = 0;
+    lastPage.next = null;
+    this.tree.forRange(low, high, includeHigh, this.addToPage);
+    return lastPage;
   }
+
+  /** All scans give the tree this one function, so that V8 can inline it. */
+  private readonly addToPage = (key: string, slot: number): typeof STOP | undefined => {
+    const { lastPage } = this;
+    if (lastPage.length === lastPage.most) {
+      lastPage.next = key;
+      return STOP;
+    }
+    lastPage.slots[lastPage.length] = slot;
+    lastPage.length += 1;
+    return undefined;
+  };
 
   /** The number of keys, including tombstones, without visiting each. */
   count(low: string, high: string, includeHigh: boolean): number {
@@ -110,7 +128,7 @@ export class KeyIndex {
   }
 }
 
-export const STOP = { break: 0 } as const;
+const STOP = { break: 0 } as const;
 
 /**
  * The package is CommonJS, and Node.js, bundlers and test runners disagree about its default import: the module, the class, or a

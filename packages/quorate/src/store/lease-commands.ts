@@ -2,7 +2,7 @@
  * The commands for leases: their encoding, and what they change. The member that proposes a grant chooses the id and the time to
  * live.
  *
- * ⏎     leaseGrant    etcdserverpb.LeaseGrantRequest, with both fields set
+ *     leaseGrant    etcdserverpb.LeaseGrantRequest, with both fields set
  *     leaseRevoke   etcdserverpb.LeaseRevokeRequest
  *     leaseRenew    ids (field 1, repeated); answered with a time to live for each (field 1, repeated), 0 if there is no such lease
  *     leaseExpire   id (field 1), renewedAt (field 2): ends the lease if it was not renewed since

@@ -18,8 +18,9 @@ import { entryReference, findAt, indexEntry, isTombstoneEntry, linkAfter } from 
 import { KeyIndex, NO_SLOT } from "./key-index.js";
 import { keyFromBytes } from "./keys.js";
 import { LeaseTable } from "./leases.js";
-import { exactVarintSize, putExactVarint, putVarint, varintSize, WireReader } from "./protobuf.js";
+import { exactVarintSize, putExactVarint, putVarint, varintSize } from "./protobuf.js";
 import type { KeyValue } from "./protocol.js";
+import { keyFieldLength, keyOf, leaseOf } from "./record-fields.js";
 import { NO_RECORD, RecordCursor, type RecordHead, RecordLog } from "./records.js";
 import { decodeKeyValue } from "./response-codec.js";
 import { Tidying } from "./tidy.js";
@@ -118,14 +119,20 @@ export class MvccStore {
   }
 
   /** Writes a tombstone for an existing key. */
-  delete(key: string, slot = this.index.find(key)): void {
+  delete(key: string): void {
+    this.deleteAt(this.index.find(key));
+  }
+
+  /** The same by the key's slot. The key is taken from its last record, which is read anyway. */
+  deleteAt(slot: number): void {
     const { head, cursor, previous } = this;
-    this.attach(key, slot, 0n);
     this.begin(slot);
+    const lease = this.leases.size === 0 ? 0n : leaseOf(previous);
+    if (lease !== 0n) this.leases.move(keyOf(previous), lease, 0n);
     head.version = 0;
     head.createRevision = 0;
     // A tombstone is a version without everything after the key.
-    const length = 1 + varintSize(key.length) + key.length;
+    const length = keyFieldLength(previous);
     const reference = this.records.append(head, length, cursor);
     copyBody(previous, length, cursor);
     this.index.setNewest(slot, indexEntry(reference, true));
@@ -221,8 +228,8 @@ function copyBody(from: RecordCursor, length: number, to: RecordCursor): void {
   }
   const source = from.words;
   const target = to.words;
-  const first = from.bodyStart / 4;
-  const start = to.bodyStart / 4;
+  const first = from.bodyStart >>> 2;
+  const start = to.bodyStart >>> 2;
   const words = (length + 3) >>> 2;
   for (let word = 0; word < words; word += 1) target[start + word] = source[first + word] as number;
 }
@@ -270,27 +277,4 @@ function putKeyValue(
     bytes[at] = 0x30;
     putExactVarint(bytes, at + 1, lease);
   }
-}
-
-function leaseOf({ bytes, bodyStart, bodyLength }: RecordCursor): bigint {
-  const reader = new WireReader(bytes, bodyStart, bodyStart + bodyLength);
-  for (let tag = reader.tag(); tag !== 0; tag = reader.tag()) {
-    if (tag === 0x30) return reader.int64Exact();
-    reader.skip(tag);
-  }
-  return 0n;
-}
-
-/**
- * The position of the value in a record's body, including its tag: `[start, end)` of the cursor's bytes. Empty, at the end of the
- * body, if there is none.
- */
-export function valueField(cursor: RecordCursor): readonly [number, number] {
-  const end = cursor.bodyStart + cursor.bodyLength;
-  const reader = new WireReader(cursor.bytes, cursor.bodyStart, end);
-  for (let start = reader.at, tag = reader.tag(); tag !== 0; start = reader.at, tag = reader.tag()) {
-    reader.skip(tag);
-    if (tag === 0x2a) return [start, reader.at];
-  }
-  return [end, end];
 }

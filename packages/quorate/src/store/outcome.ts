@@ -3,9 +3,10 @@
  * in it, not even its size, can stop a command halfway.
  */
 import type { StoreFault } from "./faults.js";
-import { type MvccStore, valueField } from "./mvcc.js";
+import type { MvccStore } from "./mvcc.js";
 import { varintSize, type WireWriter } from "./protobuf.js";
 import { type Selection, writeRecord, writingSelection } from "./range.js";
+import { valueField } from "./record-fields.js";
 import { NO_RECORD, RecordCursor } from "./records.js";
 import { writeInnerHeader } from "./response-codec.js";
 import { STEP_KEYS, type Steps } from "./steps.js";

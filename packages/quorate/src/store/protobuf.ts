@@ -233,6 +233,14 @@ export function putExactVarint(bytes: Uint8Array, start: number, value: bigint):
   return putVarint(bytes, start + 5, high >>> 3);
 }
 
+/** V8 keeps arrays of up to this size in its heap. */
+const MOST_HEAP_BYTES = 64;
+
+/** A view, or a copy if the array is small: for a view, V8 would first move it out of its heap, which takes ten times as long. */
+export function partOf(bytes: Uint8Array, start: number, end: number): Uint8Array {
+  return bytes.length <= MOST_HEAP_BYTES ? bytes.slice(start, end) : bytes.subarray(start, end);
+}
+
 /** The message exceeds the writer's limit. */
 export class WriterFullError extends Error {
   override readonly name = "WriterFullError";
@@ -240,6 +248,8 @@ export class WriterFullError extends Error {
 
 const MOST_COPIED_SINGLY = 64;
 const MOST_COPIED_BY_WORDS = 256;
+/** Room for a tag, a length and padding. */
+const WORDS_SLACK = 20;
 /** The byte order of a Uint32Array on this machine. */
 const LITTLE_ENDIAN = new Uint8Array(Uint32Array.of(1).buffer)[0] === 1;
 
@@ -260,9 +270,9 @@ export class WireWriter {
     return this.at;
   }
 
-  /** The written bytes: a view of the writer's buffer, or the whole buffer if it fits exactly. */
+  /** The written bytes: a part of the writer's buffer, or the whole buffer if it fits exactly. */
   finish(): Uint8Array {
-    return this.at === this.bytes.length ? this.bytes : this.bytes.subarray(0, this.at);
+    return this.at === this.bytes.length ? this.bytes : partOf(this.bytes, 0, this.at);
   }
 
   /**
@@ -295,23 +305,24 @@ export class WireWriter {
   }
 
   /**
-   * Writes the first `length` bytes of `words` from `first` on. Copying words takes a third of the time. Extra bytes of the last
-   * word are overwritten by what comes next.
+   * Like `alwaysBytesField`, for bytes that are aligned and padded to eight in their buffer. Copying words takes a third of the
+   * time. The padding is copied too, and overwritten by what comes next.
    */
-  private rawWords(words: Uint32Array, first: number, length: number): void {
-    const { at } = this;
-    this.view ??= new DataView(this.bytes.buffer);
-    const { view } = this;
-    for (let place = 0; place < length; place += 4) view.setUint32(at + place, words[first + place / 4] as number, LITTLE_ENDIAN);
-    this.at = at + length;
-  }
-
-  /** Like `alwaysBytesField`, for bytes that are aligned to words of their buffer. */
   alwaysWordsField(field: number, bytes: Uint8Array, words: Uint32Array, start: number, length: number): void {
-    this.varint(field * 8 + LENGTH_DELIMITED);
-    this.varint(length);
-    if (length <= MOST_COPIED_BY_WORDS && this.at + length + 4 <= this.bytes.length) this.rawWords(words, start / 4, length);
-    else this.raw(bytes, start, start + length);
+    const target = this.bytes;
+    if (length > MOST_COPIED_BY_WORDS || this.at + length + WORDS_SLACK > target.length) {
+      this.alwaysBytesField(field, bytes, start, start + length);
+      return;
+    }
+    this.view ??= new DataView(target.buffer);
+    const { view } = this;
+    const at = putVarint(target, putVarint(target, this.at, field * 8 + LENGTH_DELIMITED), length);
+    const end = at + length;
+    for (let to = at, from = start >>> 2; to < end; to += 8, from += 2) {
+      view.setInt32(to, (words[from] as number) | 0, LITTLE_ENDIAN);
+      view.setInt32(to + 4, (words[from + 1] as number) | 0, LITTLE_ENDIAN);
+    }
+    this.at = end;
   }
 
   /** Eight bytes, most significant first. For our own formats, not for protobuf. */

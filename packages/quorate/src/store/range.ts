@@ -11,11 +11,12 @@
  */
 import { COMPACTED, FUTURE_REVISION, RESPONSE_TOO_LARGE, type StoreFault } from "./faults.js";
 import { entryReference, isTombstoneEntry } from "./history.js";
-import { NO_SLOT, STOP } from "./key-index.js";
+import { type IndexPage, NO_SLOT } from "./key-index.js";
 import { compareBytes, isOpenEnd, keyFromBytes } from "./keys.js";
-import { type MvccStore, valueField } from "./mvcc.js";
+import type { MvccStore } from "./mvcc.js";
 import { varintSize, type WireWriter } from "./protobuf.js";
 import { type RangeRequest, type RangeResponse, SortOrder, SortTarget } from "./protocol.js";
+import { valueField } from "./record-fields.js";
 import { NO_RECORD, RecordCursor } from "./records.js";
 import { sorting } from "./sorting.js";
 import { STEP_KEYS, type Steps } from "./steps.js";
@@ -25,6 +26,9 @@ import { STEP_KEYS, type Steps } from "./steps.js";
  * handle.
  */
 export const MAX_SELECTED_KEYS = 1 << 24;
+
+/** The list of a long range grows by this factor. */
+const GROWTH = 6;
 
 /** How many bytes one step writes. */
 const STEP_BYTES = 1 << 20;
@@ -124,35 +128,43 @@ export function* collecting(
   const total = countable ? store.index.count(low, high, open) : null;
   let count = 0;
   for (let from = low; ; ) {
-    // For a key that was written since, this is an older record.
-    const now = revision >= store.revision;
-    let looked = 0;
-    let next = null as string | null;
-    let over = false;
-    store.index.each(from, high, open, (each, newest) => {
-      if (looked === STEP_KEYS) {
-        next = each;
-        return STOP;
-      }
-      looked += 1;
-      const reference = now ? (isTombstoneEntry(newest) ? NO_RECORD : entryReference(newest)) : store.at(newest, revision);
-      if (reference === NO_RECORD) return undefined;
-      if (total !== null && count >= fetch) return STOP;
-      count += 1;
-      if (count > fetch) return undefined;
-      if (references.length === budget) {
-        over = true;
-        return STOP;
-      }
-      references.push(reference);
-      return undefined;
-    });
-    if (over) return RESPONSE_TOO_LARGE;
-    if (next === null) return { references, count: total ?? count };
-    from = next;
+    const page = store.index.page(from, high, open, total === null ? STEP_KEYS : Math.min(STEP_KEYS, fetch - count));
+    count = collectPage(store, page, revision, references, count, fetch);
+    const kept = Math.min(count, fetch);
+    if (kept > budget) return RESPONSE_TOO_LARGE;
+    if (page.next === null || (total !== null && count >= fetch)) {
+      references.length = kept;
+      return { references, count: total ?? count };
+    }
+    from = page.next;
+    // An array that grows by itself is copied so often that it takes three times its memory.
+    if (kept + STEP_KEYS > references.length)
+      references.length = Math.max(kept, Math.min(GROWTH * kept, store.index.size, fetch, MAX_SELECTED_KEYS));
     yield;
     if (store.compactedRevision > revision) return COMPACTED;
   }
+}
+
+/** Adds the keys that existed at `revision` to the `before` that were found so far, and returns the new count. */
+function collectPage(
+  store: MvccStore,
+  { slots, length }: IndexPage,
+  revision: number,
+  references: number[],
+  before: number,
+  fetch: number,
+): number {
+  // For a key that was written since, this is an older record.
+  const now = revision >= store.revision;
+  let count = before;
+  for (let place = 0; place < length; place += 1) {
+    const newest = store.index.newestAt(slots[place] as number);
+    const reference = now ? (isTombstoneEntry(newest) ? NO_RECORD : entryReference(newest)) : store.at(newest, revision);
+    if (reference === NO_RECORD) continue;
+    if (count < fetch) references[count] = reference;
+    count += 1;
+  }
+  return count;
 }
 
 function* filtering(

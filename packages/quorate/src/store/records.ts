@@ -4,7 +4,7 @@
  * record is 64 bytes of numbers, followed by the version as etcd would store it (a mvccpb.KeyValue). A range copies that into its
  * answer unchanged, and a hash of the history covers exactly the bytes that etcd hashes.
  *
- * ⏎     0  modRevision        f64   the revision that wrote it
+ *     0  modRevision        f64   the revision that wrote it
  *     8  createRevision     f64   0 for a tombstone
  *    16  version            f64   0 for a tombstone
  *    24  supersededAt       f64   the revision that wrote the key's next record; 0: this is its newest
@@ -198,7 +198,7 @@ export class RecordLog {
     const slab = this.byId[id];
     if (slab === undefined) return false;
     if (slab.references === null) {
-      cursor.stand(slab, reference - id * UNITS);
+      cursor.stand(slab, (reference - id * UNITS) | 0);
       return true;
     }
     const position = search(slab.references, reference);
@@ -211,15 +211,16 @@ export class RecordLog {
   append(head: RecordHead, bodyLength: number, cursor: RecordCursor): number {
     const size = recordBytes(bodyLength);
     const slab = this.slabFor(size);
-    const place = slab.used / 8;
-    slab.doubles[place] = head.modRevision;
-    slab.doubles[place + 1] = head.createRevision;
-    slab.doubles[place + 2] = head.version;
-    slab.doubles[place + 4] = head.previous;
-    slab.doubles[place + 5] = head.jump;
-    slab.words[place * 2 + 12] = head.sub;
-    slab.words[place * 2 + 13] = bodyLength;
-    slab.words[place * 2 + 14] = head.depth;
+    const { doubles, words } = slab;
+    const place = slab.used >>> 3;
+    doubles[place] = head.modRevision;
+    doubles[place + 1] = head.createRevision;
+    doubles[place + 2] = head.version;
+    doubles[place + 4] = head.previous;
+    doubles[place + 5] = head.jump;
+    words[place * 2 + 12] = head.sub;
+    words[place * 2 + 13] = bodyLength;
+    words[place * 2 + 14] = head.depth;
     slab.used += size;
     this.usedBytes += size;
     cursor.stand(slab, place);

@@ -2,13 +2,13 @@
  * The result of a command as bytes. It goes from the member that applied the command to the service that asked, perhaps on
  * another member, which adds its own header.
  *
- * ⏎     done      0x10, revision (8 bytes, most significant first), the answer's protobuf without its header
+ *     done      0x10, revision (8 bytes, most significant first), the answer's protobuf without its header
  *     refused   0x11, length of the code's name (1 byte), the code's name (ASCII), the message (UTF-8)
  *
  * `revision` is the store's revision after the command, for the header.
  */
 import type { FaultCode, StoreFault } from "./faults.js";
-import { ProtobufError, WireWriter } from "./protobuf.js";
+import { ProtobufError, partOf, WireWriter } from "./protobuf.js";
 import { type ResponseHeader, withHeader } from "./response-codec.js";
 import { decodeText, encodeText } from "./utf8.js";
 
@@ -25,7 +25,7 @@ const CODES: readonly FaultCode[] = [
   "Internal",
 ];
 
-/** `body` is the answer without its header, as views of the result. */
+/** `body` is the answer without its header. It may be a view of the result. */
 export type CommandResult =
   | { readonly ok: true; readonly revision: number; readonly body: Uint8Array }
   | { readonly ok: false; readonly fault: StoreFault };
@@ -62,7 +62,7 @@ export function decodeResult(result: Uint8Array): CommandResult {
   if (result[0] === DONE && result.length >= DONE_HEAD_BYTES) {
     const revision = uint32At(result, 1) * 4_294_967_296 + uint32At(result, 5);
     if (!Number.isSafeInteger(revision)) throw new ProtobufError("a result's revision is too large");
-    return { ok: true, revision, body: result.subarray(DONE_HEAD_BYTES) };
+    return { ok: true, revision, body: partOf(result, DONE_HEAD_BYTES, result.length) };
   }
   if (result[0] === REFUSED) {
     const end = 2 + (result[1] ?? 0);

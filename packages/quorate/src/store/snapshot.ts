@@ -5,7 +5,7 @@
  * record in these slabs changes in a way that is visible at the frozen compacted revision (records.ts). Then the pieces are made
  * one at a time, while the store continues to write, compact and tidy. Two stores with the same content give the same bytes.
  *
- * ⏎     piece     CRC-32C of what follows (4 bytes), the piece's number from 0 (4), then up to 256 KiB of the stream
+ *     piece     CRC-32C of what follows (4 bytes), the piece's number from 0 (4), then up to 256 KiB of the stream
  *     stream    head, leases in the order of their grants, records in the order of their revisions, end
  *     head      "quorate-kv", format (1 byte: 1, or 2 if there are leases), current revision (8), compacted revision + 1 (8),
  *               number of members (4), for each: length (4), etcdserverpb.Member as in the `attributes` command
@@ -129,7 +129,7 @@ class Cutter {
   add(bytes: Uint8Array, start = 0, end = bytes.length): void {
     for (let from = start; from < end; ) {
       const part = Math.min(end - from, PIECE_BYTES - this.at);
-      this.piece.set(bytes.subarray(from, from + part), this.at);
+      this.piece.set(part === bytes.length ? bytes : bytes.subarray(from, from + part), this.at);
       this.at += part;
       from += part;
       if (this.at === PIECE_BYTES) this.close();

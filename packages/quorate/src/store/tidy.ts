@@ -11,8 +11,7 @@
  */
 import { indexEntry } from "./history.js";
 import { type KeyIndex, NO_SLOT } from "./key-index.js";
-import { keyFromBytes } from "./keys.js";
-import { WireReader } from "./protobuf.js";
+import { keyOf } from "./record-fields.js";
 import { gather, RecordCursor, type RecordLog, recordBytes, SLAB_BYTES, type Slab, walkSlab } from "./records.js";
 import type { Steps } from "./steps.js";
 
@@ -105,11 +104,7 @@ export class Tidying {
   }
 
   private forget(reference: number): void {
-    const { cursor } = this;
-    const reader = new WireReader(cursor.bytes, cursor.bodyStart, cursor.bodyStart + cursor.bodyLength);
-    reader.tag();
-    reader.span();
-    const key = keyFromBytes(cursor.bytes, reader.spanStart, reader.spanEnd);
+    const key = keyOf(this.cursor);
     const slot = this.index.find(key);
     if (slot === NO_SLOT || this.index.newestAt(slot) !== indexEntry(reference, true)) return;
     this.index.delete(key);

@@ -7,7 +7,7 @@
  */
 import { COMPACTED, FUTURE_REVISION, KEY_NOT_FOUND, LEASE_NOT_FOUND, RESPONSE_TOO_LARGE, type StoreFault } from "./faults.js";
 import { entryReference, isTombstoneEntry } from "./history.js";
-import { NO_SLOT, STOP } from "./key-index.js";
+import { type IndexPage, NO_SLOT } from "./key-index.js";
 import { compareBytes, isOpenEnd, keyFromBytes } from "./keys.js";
 import type { MvccStore } from "./mvcc.js";
 import { type Outcome, sizing } from "./outcome.js";
@@ -72,53 +72,43 @@ export function executePut(store: MvccStore, request: PutRequest): Outcome {
 export function* deletingRange(store: MvccStore, request: DeleteRangeRequest, budget: Budget): Steps<Outcome> {
   const previous: number[] = [];
   let deleted = 0;
-  const remove = (key: string, newest: number, slot: number): void => {
-    if (isTombstoneEntry(newest)) return;
+  const kept = request.prevKv ? previous : null;
+  const low = keyFromBytes(request.key);
+  if (request.rangeEnd.length === 0) {
+    const slot = store.index.find(low);
+    if (slot !== NO_SLOT) deleted = deletePage(store, { slots: [slot], length: 1, next: null }, kept, budget);
+  } else {
+    const open = isOpenEnd(request.rangeEnd);
+    const high = open ? store.index.last() : keyFromBytes(request.rangeEnd);
+    for (let from = low; high !== undefined && from <= high; ) {
+      const page = store.index.page(from, high, open, STEP_KEYS);
+      deleted += deletePage(store, page, kept, budget);
+      if (page.next === null) break;
+      from = page.next;
+      yield;
+    }
+  }
+  return { kind: "deleteRange", bytes: yield* sizing(store, previous), deleted, previous, revision: store.revision };
+}
+
+/** Returns how many keys existed, and adds their last versions to `previous`. A tombstone keeps its key's slot. */
+function deletePage(store: MvccStore, { slots, length }: IndexPage, previous: number[] | null, budget: Budget): number {
+  let deleted = 0;
+  for (let place = 0; place < length; place += 1) {
+    const slot = slots[place] as number;
+    const newest = store.index.newestAt(slot);
+    if (isTombstoneEntry(newest)) continue;
     deleted += 1;
-    if (request.prevKv) {
+    if (previous !== null) {
       if (budget.left === 0) budget.passed = true;
       else {
         budget.left -= 1;
         previous.push(entryReference(newest));
       }
     }
-    store.delete(key, slot);
-  };
-  const low = keyFromBytes(request.key);
-  if (request.rangeEnd.length === 0) {
-    const slot = store.index.find(low);
-    if (slot !== NO_SLOT) remove(low, store.index.newestAt(slot), slot);
-  } else {
-    const open = isOpenEnd(request.rangeEnd);
-    const high = open ? store.index.last() : keyFromBytes(request.rangeEnd);
-    // A tombstone takes its key's place in the index, so the walk may continue.
-    if (high !== undefined && low <= high) yield* walking(store, low, high, open, remove);
+    store.deleteAt(slot);
   }
-  return { kind: "deleteRange", bytes: yield* sizing(store, previous), deleted, previous, revision: store.revision };
-}
-
-function* walking(
-  store: MvccStore,
-  low: string,
-  high: string,
-  includeHigh: boolean,
-  visit: (key: string, newest: number, slot: number) => void,
-): Steps<void> {
-  for (let from: string | null = low; from !== null; ) {
-    let looked = 0;
-    let next = null as string | null;
-    store.index.each(from, high, includeHigh, (key, newest, slot) => {
-      if (looked === STEP_KEYS) {
-        next = key;
-        return STOP;
-      }
-      looked += 1;
-      visit(key, newest, slot);
-      return undefined;
-    });
-    from = next;
-    if (from !== null) yield;
-  }
+  return deleted;
 }
 
 /**
