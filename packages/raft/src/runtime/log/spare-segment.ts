@@ -19,6 +19,10 @@ const SLICE_BYTES = 128 * 1024;
 /** When the log waits for the segment, all of it counts. */
 const URGENT_SLICE_BYTES = 2 * 1024 * 1024;
 
+/** The zeros are to be ready when this part of the present segment is written. */
+const READY_PART = 7 / 8;
+const REST_FACTOR = 4;
+
 interface Spare {
   readonly file: DiskFile;
   readonly size: number;
@@ -33,16 +37,33 @@ export class SpareSegment {
   readonly #pace: Pace;
   /** The present segment is full. */
   #isUrgent = false;
+  /** The part of the present segment that is written. */
+  #usedPart = 0;
+  /** The file that is or was last filled: its size, how much of it is done, and `#usedPart` when that began. */
+  #filling = { size: 0, at: 0, firstPart: 0 };
   #isStopped = false;
 
   constructor(disk: Disk, clock: Clock) {
     this.#disk = disk;
-    this.#pace = new Pace(clock, 1, () => this.#isUrgent);
+    this.#pace = new Pace(clock, REST_FACTOR, () => this.#bytesBehind >= URGENT_SLICE_BYTES);
   }
 
   /** A segment that nobody needs any more waits to be made ready. */
   get canReuse(): boolean {
     return this.#spare === null && this.#hasUsed;
+  }
+
+  /** This part of the present segment is written. The zeros keep pace with it, because catching up at the end would delay commands. */
+  keepUp(usedPart: number): void {
+    this.#usedPart = usedPart;
+    if (this.#bytesBehind >= URGENT_SLICE_BYTES) this.#pace.hurry();
+  }
+
+  /** How many more zeros should have been written by now. */
+  get #bytesBehind(): number {
+    const { size, at, firstPart } = this.#filling;
+    if (this.#isUrgent || Math.max(this.#usedPart, firstPart) >= READY_PART) return URGENT_SLICE_BYTES;
+    return (size * (this.#usedPart - firstPart)) / (READY_PART - firstPart) - at;
   }
 
   /** It is needed now. */
@@ -90,9 +111,12 @@ export class SpareSegment {
     const file = (yield* this.#takeUsed(size)) ?? (yield* createAnew(this.#disk, SPARE_PATH));
     try {
       const zeros = new Uint8Array(Math.min(URGENT_SLICE_BYTES, size));
+      this.#filling = { size, at: 0, firstPart: this.#usedPart };
       this.#pace.begin();
       for (let at = 0, end = 0; at < size; at = end) {
-        end = Math.min(size, at + (this.#isUrgent ? URGENT_SLICE_BYTES : SLICE_BYTES));
+        const slice = Math.max(SLICE_BYTES, Math.min(aligned(this.#bytesBehind, SLICE_BYTES), URGENT_SLICE_BYTES));
+        end = Math.min(size, at + slice);
+        this.#filling.at = end;
         yield* perform((done) => file.write(at, zeros.subarray(0, end - at), done, true));
         yield* perform((done) => file.sync(done));
         yield* perform((done) => this.#pace.rest(() => done(null)));

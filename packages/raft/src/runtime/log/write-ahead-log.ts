@@ -301,9 +301,9 @@ export class WriteAheadLog {
     this.#settleClosing();
     const active = this.#active;
     if (active === null) return;
+    this.#spare.keepUp(active.position / active.size);
     // An old one can be made ready at any time: it takes no more of the disk.
     if (active.position > active.size / 2 || this.#spare.canReuse) this.#prepare();
-    if (active.position > (3 * active.size) / 4) this.#spare.hurry();
   }
 
   #fail(error: DiskError): void {
