@@ -108,6 +108,26 @@ describe("snapshots of a node", () => {
     bench.close();
   });
 
+  test("wait for more entries beside a large state, also when the log has passed snapshotLogBytes", () => {
+    class LargeMachine extends ListMachine {
+      override snapshot(): Iterable<Uint8Array> {
+        return [Uint8Array.from(this.values), new Uint8Array(16 * 1024 * 1024)];
+      }
+    }
+    const options = { snapshotLogEntries: 1100, snapshotLogBytes: 1024, stateMachine: () => new LargeMachine() };
+    const bench = new NodeBench(new BytesDisk(), ["a"], options);
+    bench.lead();
+    for (let value = 1; value <= 6000; value += 1) {
+      bench.propose(value % 200);
+      if (value % 100 === 0) bench.clock.run();
+    }
+    const [first = 0, ...later] = bench.events.flatMap((event) =>
+      event.type === "snapshotTaken" ? event.lastIncludedIndex : [],
+    );
+    expect(later).toEqual([first + 4 * 1100]);
+    bench.close();
+  });
+
   test("are taken in time beside a state that is larger than the log may become", () => {
     class LargeMachine extends ListMachine {
       override snapshot(): Iterable<Uint8Array> {

@@ -111,8 +111,8 @@ export function createSnapshotWork<Machine extends StateMachine>(parts: Snapshot
     if (entries < snapshotLogEntries && bytes < snapshotLogBytes) return false;
     const lastBytes = host.durable === null ? files.bytesOf(positionOf(raft.snapshot)) : 0;
     if (bytes >= Math.min(lastBytes, maxSnapshotLogBytes)) return true;
-    // Many small commands beside a large state: writing all of it again costs more than reading some more of them at the next start.
-    const isLarge = lastBytes >= LARGE_BYTES && bytes < snapshotLogBytes;
+    // The log is smaller than the state: writing all of that again costs more than reading some more entries at the next start.
+    const isLarge = lastBytes >= LARGE_BYTES;
     return entries >= snapshotLogEntries * (isLarge ? MOST_WAITS : 1);
   }
 
