@@ -1,7 +1,7 @@
 /**
  * quorate/testing: a cluster for a test, which cleans up after itself.
  *
- * ⏎ ```ts
+ * ```ts
  * await using cluster = await startCluster({ nodes: 3 });
  * const leader = await cluster.waitForLeader();
  * await leader.kill();

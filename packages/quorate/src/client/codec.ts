@@ -31,7 +31,7 @@ export const bytes: Codec<Uint8Array> = {
 /**
  * JSON. `parse` validates what was read, like a schema's `parse`. Without it, the type is not checked.
  *
- * ⏎ ```ts
+ * ```ts
  * const flags = store.as(json<{ readonly isOn: boolean }>());
  * ```
  */

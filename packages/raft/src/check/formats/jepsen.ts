@@ -1,11 +1,11 @@
 /**
  * Histories as Jepsen prints them. Either as EDN, with a map for each event, on lines of their own or in one vector:
  *
- * ⏎     {:process 2, :type :invoke, :f :cas, :value [0 3], :time 123, :index 0}
+ *     {:process 2, :type :invoke, :f :cas, :value [0 3], :time 123, :index 0}
  *
  * or as lines of a log, with any text before the event, or as a table:
  *
- * ⏎     INFO  jepsen.util - 2 :invoke :cas [0 3]
+ *     INFO  jepsen.util - 2 :invoke :cas [0 3]
  *
  * - Processes are numbers. Events of others (`:nemesis`) are skipped.
  * - The order of the events counts, not `:time`, which threads read before they add the event. The times of operations are the

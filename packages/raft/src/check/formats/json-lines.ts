@@ -1,7 +1,7 @@
 /**
  * Histories as text: one event per line, each a JSON object.
  *
- * ⏎     {"process": 0, "type": "invoke", "f": "write", "key": "a", "value": 1, "time": 10}
+ *     {"process": 0, "type": "invoke", "f": "write", "key": "a", "value": 1, "time": 10}
  *     {"process": 0, "type": "ok", "f": "write", "key": "a", "value": 1, "time": 20}
  *
  * - `process`: the client, an integer of at least 0. It has one operation at a time.
