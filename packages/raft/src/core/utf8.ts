@@ -2,6 +2,8 @@
 
 /** Null when the text holds half a surrogate pair: it has no UTF-8. */
 export function encodeUtf8(text: string): Uint8Array | null {
+  const ascii = encodeAscii(text);
+  if (ascii !== null) return ascii;
   const bytes: number[] = [];
   for (const letter of text) {
     const point = letter.codePointAt(0) ?? 0;
@@ -13,6 +15,16 @@ export function encodeUtf8(text: string): Uint8Array | null {
     } else bytes.push(0xf0 | (point >> 18), 0x80 | ((point >> 12) & 63), 0x80 | ((point >> 6) & 63), 0x80 | (point & 63));
   }
   return Uint8Array.from(bytes);
+}
+
+function encodeAscii(text: string): Uint8Array | null {
+  const bytes = new Uint8Array(text.length);
+  for (let at = 0; at < text.length; at += 1) {
+    const code = text.charCodeAt(at);
+    if (code >= 0x80) return null;
+    bytes[at] = code;
+  }
+  return bytes;
 }
 
 /** Null when the bytes are not UTF-8. */

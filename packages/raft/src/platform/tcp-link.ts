@@ -201,6 +201,8 @@ export class TcpLink {
     const pieces = joinFrames(this.#queue);
     this.#queue = [];
     this.#queuedBytes = 0;
+    const [first] = pieces;
+    if (pieces.length === 1 && first !== undefined) return void this.#socket.write(first);
     this.#socket.cork();
     for (const piece of pieces) this.#socket.write(piece);
     this.#socket.uncork();

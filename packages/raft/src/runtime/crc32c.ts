@@ -32,7 +32,7 @@ function buildTables(): Int32Array {
 /** The checksum of `bytes[start, end)` as an unsigned 32-bit integer; `seed` is the checksum of what came before it, signed or not. */
 export function crc32c(bytes: Uint8Array, start = 0, end = bytes.length, seed = 0): number {
   if (end - start >= LONG_BYTES)
-    return crc32cOfView(new DataView(bytes.buffer, bytes.byteOffset, bytes.length), start, end, seed) >>> 0;
+    return crc32cOfView(new DataView(bytes.buffer, bytes.byteOffset, bytes.length), start, end, seed | 0) >>> 0;
   const t = TABLES;
   let crc = ~seed;
   for (let at = start; at < end; at += 1) crc = (crc >>> 8) ^ (t[(crc ^ (bytes[at] as number)) & 255] as number);
@@ -52,23 +52,32 @@ export function crc32cOfView(view: DataView, start: number, end: number, seed = 
     const second = view.getInt32(at + 4, true);
     const third = view.getInt32(at + 8, true);
     const fourth = view.getInt32(at + 12, true);
+    // The first word comes last: only it has to wait for the step before.
     crc =
-      (t[3840 + (first & 255)] as number) ^
-      (t[3584 + ((first >>> 8) & 255)] as number) ^
-      (t[3328 + ((first >>> 16) & 255)] as number) ^
-      (t[3072 + (first >>> 24)] as number) ^
-      (t[2816 + (second & 255)] as number) ^
-      (t[2560 + ((second >>> 8) & 255)] as number) ^
-      (t[2304 + ((second >>> 16) & 255)] as number) ^
-      (t[2048 + (second >>> 24)] as number) ^
-      (t[1792 + (third & 255)] as number) ^
-      (t[1536 + ((third >>> 8) & 255)] as number) ^
-      (t[1280 + ((third >>> 16) & 255)] as number) ^
-      (t[1024 + (third >>> 24)] as number) ^
-      (t[768 + (fourth & 255)] as number) ^
-      (t[512 + ((fourth >>> 8) & 255)] as number) ^
+      (t[fourth >>> 24] as number) ^
       (t[256 + ((fourth >>> 16) & 255)] as number) ^
-      (t[fourth >>> 24] as number);
+      (t[512 + ((fourth >>> 8) & 255)] as number) ^
+      (t[768 + (fourth & 255)] as number) ^
+      (t[1024 + (third >>> 24)] as number) ^
+      (t[1280 + ((third >>> 16) & 255)] as number) ^
+      (t[1536 + ((third >>> 8) & 255)] as number) ^
+      (t[1792 + (third & 255)] as number) ^
+      (t[2048 + (second >>> 24)] as number) ^
+      (t[2304 + ((second >>> 16) & 255)] as number) ^
+      (t[2560 + ((second >>> 8) & 255)] as number) ^
+      (t[2816 + (second & 255)] as number) ^
+      (t[3072 + (first >>> 24)] as number) ^
+      (t[3328 + ((first >>> 16) & 255)] as number) ^
+      (t[3584 + ((first >>> 8) & 255)] as number) ^
+      (t[3840 + (first & 255)] as number);
+  }
+  for (const last = end - 4; at <= last; at += 4) {
+    const word = crc ^ view.getInt32(at, true);
+    crc =
+      (t[768 + (word & 255)] as number) ^
+      (t[512 + ((word >>> 8) & 255)] as number) ^
+      (t[256 + ((word >>> 16) & 255)] as number) ^
+      (t[word >>> 24] as number);
   }
   for (; at < end; at += 1) crc = (crc >>> 8) ^ (t[(crc ^ view.getUint8(at)) & 255] as number);
   return ~crc;
@@ -103,8 +112,8 @@ function afterZeros(t: Int32Array, at: number, crc: number): number {
 /** The checksum of two pieces joined, from the checksum of each and the length of the second. Signed, as from `crc32cOfView`. */
 export function joinedCrc32c(first: number, second: number, secondLength: number): number {
   zeros ??= buildZeros();
-  let crc = first;
-  for (let left = secondLength, at = 0; left !== 0; left >>>= 1, at += 1024)
-    if ((left & 1) === 1) crc = afterZeros(zeros, at, crc);
+  let crc = first | 0;
+  for (let left = secondLength | 0; left !== 0; left &= left - 1)
+    crc = afterZeros(zeros, (31 - Math.clz32(left & -left)) << 10, crc);
   return crc ^ second;
 }

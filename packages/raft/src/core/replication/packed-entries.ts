@@ -17,14 +17,16 @@ interface Chunk {
   readonly types: Uint8Array;
 }
 
+/** All arrays share one buffer, because making a buffer costs as much as packing dozens of entries. */
 function newChunk(): Chunk {
+  const memory = new ArrayBuffer(19 * CHUNK_ENTRIES);
   return {
     buffers: [],
-    bufferOf: new Uint16Array(CHUNK_ENTRIES),
-    starts: new Uint32Array(CHUNK_ENTRIES),
-    lengths: new Uint32Array(CHUNK_ENTRIES),
-    terms: new Float64Array(CHUNK_ENTRIES),
-    types: new Uint8Array(CHUNK_ENTRIES),
+    terms: new Float64Array(memory, 0, CHUNK_ENTRIES),
+    starts: new Uint32Array(memory, 8 * CHUNK_ENTRIES, CHUNK_ENTRIES),
+    lengths: new Uint32Array(memory, 12 * CHUNK_ENTRIES, CHUNK_ENTRIES),
+    bufferOf: new Uint16Array(memory, 16 * CHUNK_ENTRIES, CHUNK_ENTRIES),
+    types: new Uint8Array(memory, 18 * CHUNK_ENTRIES, CHUNK_ENTRIES),
   };
 }
 
@@ -43,7 +45,8 @@ export class PackedEntries {
     const place = (this.#gone + this.#length) % CHUNK_ENTRIES;
     if (place === 0) this.#chunks.push(newChunk());
     const chunk = this.#chunks.at(-1) as Chunk;
-    if (chunk.buffers.at(-1) !== data.buffer) chunk.buffers.push(data.buffer);
+    const { buffer } = data;
+    if (place === 0 || chunk.buffers[chunk.buffers.length - 1] !== buffer) chunk.buffers.push(buffer);
     chunk.bufferOf[place] = chunk.buffers.length - 1;
     chunk.starts[place] = data.byteOffset;
     chunk.lengths[place] = data.length;

@@ -9,12 +9,13 @@
 import type { Entry, EntryType, Index } from "../../core/types.js";
 import { crc32cOfView, joinedCrc32c } from "../crc32c.js";
 
-/** Entries in a block; part of the protocol. */
+/** Entries in a block, a power of two; part of the protocol. */
 export const BLOCK_ENTRIES = 256;
 /** Blocks that are remembered: a follower may be this far behind and still be compared. */
 export const REMEMBERED_BLOCKS = 64;
 const CODES: Readonly<Record<EntryType, number>> = { noop: 0, command: 1, configuration: 2, session: 3 };
 const HIGH = 2 ** 32;
+const HEAD_BYTES = 9;
 
 export interface AppliedBlock {
   /** The block's last index. */
@@ -25,7 +26,7 @@ export interface AppliedBlock {
 export class AppliedChecksums {
   readonly #blocks = new Map<Index, number>();
   /** What is hashed of an entry besides its data. */
-  readonly #head = new DataView(new ArrayBuffer(9));
+  readonly #head = new DataView(new ArrayBuffer(HEAD_BYTES));
   #next: Index = 0;
   /** In an array, so that the engine always sees the same kind of number. With a field it compiled `add` again after every few batches. */
   readonly #checksum = new Int32Array(1);
@@ -39,15 +40,15 @@ export class AppliedChecksums {
       const { index, term, type, data, checksum: known } = entry;
       // The machine might change the data. A follower that is sent it later must then get a valid frame, so the checksum is computed again.
       entry.checksum = null;
-      const place = (index - 1) % BLOCK_ENTRIES;
+      const place = (index - 1) & (BLOCK_ENTRIES - 1);
       if (place === 0) this.#checksum[0] = 0;
       else if (index !== this.#next) continue;
       this.#next = index + 1;
       this.#head.setUint32(0, term, true);
       this.#head.setUint32(4, term < HIGH ? 0 : Math.floor(term / HIGH), true);
-      this.#head.setUint8(8, CODES[type]);
-      if (view.buffer !== data.buffer) view = new DataView(data.buffer);
-      const head = crc32cOfView(this.#head, 0, this.#head.byteLength, this.#checksum[0]);
+      this.#head.setUint8(8, type === "command" ? CODES.command : CODES[type]);
+      if (typeof known !== "number" && view.buffer !== data.buffer) view = new DataView(data.buffer);
+      const head = crc32cOfView(this.#head, 0, HEAD_BYTES, this.#checksum[0]);
       const checksum =
         typeof known !== "number"
           ? crc32cOfView(view, data.byteOffset, data.byteOffset + data.length, head)

@@ -130,6 +130,11 @@ export class Group<Machine extends StateMachine = StateMachine> {
     return raft.configuration.members.some(({ id }) => id === raft.id) ? "running" : "joining";
   }
 
+  /** Running or joining. Asked for every command, so it does not look through the members as `state` does. */
+  get isUp(): boolean {
+    return this.#state === "running";
+  }
+
   // ---- Starting ----
 
   /** The order of trust: the directory, the log and the newest snapshot that is whole; only then the process speaks for it. */

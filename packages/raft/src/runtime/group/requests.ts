@@ -286,7 +286,7 @@ export function readTimedOut(obstacle: string | null): RaftError {
 
 /** Why nothing can be asked of this node now; null when it can. */
 function unavailable(node: Group): RaftError | null {
-  // Asked for every command, and not free: it looks through the members.
+  if (node.isUp) return null;
   const { state } = node;
   if (state === "closed") return notExecuted("closed", "the node is closed");
   if (state === "removed") return notExecuted("removed", node.failure ?? "this member was removed", node.leader());

@@ -8,7 +8,7 @@
  */
 import { ByteReader, ByteWriter, DecodeError, decoding } from "../../core/bytes.js";
 import type { PersistBatch } from "../../core/output.js";
-import { EMPTY_BYTES, type HardState, type LogItem, type LogPosition } from "../../core/types.js";
+import { EMPTY_BYTES, type HardState, type Index, type LogItem, type Term } from "../../core/types.js";
 import {
   aligned,
   BLOCK_BYTES,
@@ -21,6 +21,7 @@ import {
   readPayload,
   recordBytes,
   SECTOR_BYTES,
+  setU64,
 } from "./record.js";
 
 /** What one group wants to have written. */
@@ -128,7 +129,7 @@ function endPosition(batchStart: number, at: number): number {
 
 /** Writes a batch into `bytes`, which are zero and `batchBytes` long. `position`: where it will stand in its segment, a multiple of a sector. */
 export function encodeBatch(bytes: Uint8Array, position: number, place: BatchPlace, writes: readonly GroupWrite[]): WrittenBatch {
-  const states = new ByteWriter();
+  const states = new ByteWriter(64);
   writeHardStates(states, writes);
   const hardStates = states.finish();
   const count = recordsOf(writes);
@@ -142,9 +143,12 @@ export function encodeBatch(bytes: Uint8Array, position: number, place: BatchPla
   start.u32(count);
   start.u32(length);
   start.raw(hardStates);
-  const names = new ByteWriter(endLength);
-  names.u32(count);
-  names.raw(hardStates);
+  // The names are written where they will stand, so they need no buffer of their own.
+  const names = new NameWriter(
+    bytes.subarray(end + RECORD_HEADER_BYTES, end + RECORD_HEADER_BYTES + endLength),
+    count,
+    hardStates,
+  );
 
   const records = new RecordWriter(bytes, place.segment, place.sequence, place.prevChecksum);
   let at = records.write(0, RecordType.batchStart, 0, 0, 0, "noop", start.finish());
@@ -152,20 +156,19 @@ export function encodeBatch(bytes: Uint8Array, position: number, place: BatchPla
     if (batch.logStart !== null) {
       const { position: from, keepSuffix } = batch.logStart;
       at = records.write(at, RecordType.logStart, group, from.index, from.term, "noop", Uint8Array.of(keepSuffix ? 1 : 0));
-      writeName(names, RecordType.logStart, group, from);
+      names.add(RecordType.logStart, group, from.index, from.term);
     }
     for (const entry of batch.entries) {
       const { index, term } = entry;
       if (entry.type === "lost") {
         at = records.write(at, RecordType.lost, group, index, term, "noop", EMPTY_BYTES);
-        writeName(names, RecordType.lost, group, entry);
+        names.add(RecordType.lost, group, index, term);
       } else {
         at = records.write(at, RecordType.entry, group, index, term, entry.type, entry.data, entry.checksum ?? undefined);
-        writeName(names, RecordType.entry, group, entry);
+        names.add(RecordType.entry, group, index, term);
       }
     }
   }
-  names.u8(END);
   records.write(end, RecordType.batchEnd, 0, 0, 0, "noop", names.finish());
   return { length, nextSequence: records.nextSequence, checksum: records.checksum };
 }
@@ -180,11 +183,34 @@ function recordsLength(writes: readonly GroupWrite[]): number {
   return bytes;
 }
 
-function writeName(writer: ByteWriter, type: number, group: number, { index, term }: LogPosition): void {
-  writer.u8(type);
-  writer.u32(group);
-  writer.u64(index);
-  writer.u64(term);
+/** Writes the content of a batch's last record. */
+class NameWriter {
+  readonly #bytes: Uint8Array;
+  readonly #view: DataView;
+  #at = 0;
+
+  constructor(bytes: Uint8Array, count: number, hardStates: Uint8Array) {
+    this.#bytes = bytes;
+    this.#view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
+    this.#view.setUint32(0, count, true);
+    bytes.set(hardStates, 4);
+    this.#at = 4 + hardStates.length;
+  }
+
+  add(type: number, group: number, index: Index, term: Term): void {
+    const view = this.#view;
+    const at = this.#at;
+    view.setUint8(at, type);
+    view.setUint32(at + 1, group, true);
+    setU64(view, at + 5, index);
+    setU64(view, at + 13, term);
+    this.#at = at + NAME_BYTES;
+  }
+
+  finish(): Uint8Array {
+    this.#view.setUint8(this.#at, END);
+    return this.#bytes;
+  }
 }
 
 /** A record that is missing, cut off or not what belongs there. */

@@ -55,10 +55,10 @@ export function aligned(length: number, to: number): number {
 }
 
 export function recordBytes(payloadLength: number): number {
-  return aligned(RECORD_HEADER_BYTES + payloadLength, 8);
+  return RECORD_HEADER_BYTES + payloadLength + ((8 - (payloadLength & 7)) & 7);
 }
 
-function setU64(view: DataView, at: number, value: number): void {
+export function setU64(view: DataView, at: number, value: number): void {
   // It keeps the lowest 32 bits, as a remainder would, in a tenth of the time.
   view.setUint32(at, value, true);
   view.setUint32(at + 4, value < HIGH ? 0 : Math.floor(value / HIGH), true);
@@ -75,7 +75,8 @@ export class RecordWriter {
   readonly #segment: number;
   readonly #first: number;
   #place = 0;
-  #checksum: number;
+  /** Signed, because V8 would box half of the unsigned ones. */
+  #checksum = 0;
 
   /** `bytes` begins at a sector of the file and is zero. */
   constructor(bytes: Uint8Array, segment: number, sequence: number, prevChecksum: number) {
@@ -83,7 +84,7 @@ export class RecordWriter {
     this.#view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength);
     this.#segment = segment;
     this.#first = sequence;
-    this.#checksum = prevChecksum;
+    this.#checksum = prevChecksum | 0;
   }
 
   get nextSequence(): number {
@@ -125,7 +126,7 @@ export class RecordWriter {
     setU64(view, at + 40, term);
     view.setUint32(at + 48, group, true);
     view.setUint32(at + 52, this.#checksum, true);
-    view.setUint32(at + 56, mask === 0 && checksum !== undefined ? checksum : crc32cOfView(view, start, end), true);
+    view.setInt32(at + 56, (mask === 0 && checksum !== undefined ? checksum : crc32cOfView(view, start, end)) | 0, true);
     view.setUint32(at + 60, this.#place, true);
     this.#checksum = crc32cOfView(view, at + 8, start);
     view.setUint32(at + 4, this.#checksum, true);
@@ -219,18 +220,20 @@ export function readHeader(bytes: Uint8Array, view: DataView, at: number): Recor
  * The buffers are small, because what is kept of a log holds on to whole ones.
  */
 export class PayloadRoom {
-  #bytes = new Uint8Array(0);
+  #buffer = new ArrayBuffer(0);
+  #size = 0;
   #at = 0;
 
   copy(from: Uint8Array, start: number, end: number): Uint8Array {
     const length = end - start;
     // No `slice`, which gives a view of a Buffer.
     if (length > ROOM_BYTES / 4) return new Uint8Array(from.subarray(start, end));
-    if (this.#at + length > this.#bytes.length) {
-      this.#bytes = new Uint8Array(ROOM_BYTES);
+    if (this.#at + length > this.#size) {
+      this.#buffer = new ArrayBuffer(ROOM_BYTES);
+      this.#size = ROOM_BYTES;
       this.#at = 0;
     }
-    const copy = this.#bytes.subarray(this.#at, this.#at + length);
+    const copy = new Uint8Array(this.#buffer, this.#at, length);
     copy.set(length === from.length ? from : from.subarray(start, end));
     this.#at += length;
     return copy;
