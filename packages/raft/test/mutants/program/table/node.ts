@@ -122,7 +122,7 @@ export const NODE: readonly Mutant[] = [
     id: "ND17",
     title: "an index above 2^32 loses its upper half when it is written",
     file: "core/bytes.ts",
-    find: "put32(this.#bytes, at + 4, Math.floor(value / HIGH));",
+    find: "put32(this.#bytes, at + 4, value < HIGH ? 0 : Math.floor(value / HIGH));",
     replace: "put32(this.#bytes, at + 4, 0);",
     difficulty: "easy",
     kind: "safety",
