@@ -128,7 +128,8 @@ export function* collecting(
   const total = countable ? store.index.count(low, high, open) : null;
   let count = 0;
   for (let from = low; ; ) {
-    const page = store.index.page(from, high, open, total === null ? STEP_KEYS : Math.min(STEP_KEYS, fetch - count));
+    // Only the first page may be short. Later ones may hold keys that were added since, and must outrun the writer.
+    const page = store.index.page(from, high, open, total !== null && from === low ? Math.min(STEP_KEYS, fetch) : STEP_KEYS);
     count = collectPage(store, page, revision, references, count, fetch);
     const kept = Math.min(count, fetch);
     if (kept > budget) return RESPONSE_TOO_LARGE;
