@@ -127,6 +127,42 @@ describe("while the next segment is prepared, with a rest after each piece", () 
     expect(pieces).toHaveLength(3);
   });
 
+  /** Begins to fill 8 MiB when 3/8 of the present segment are written: a mebibyte is due for each further sixteenth. */
+  function filling(disk: BytesDisk): SpareSegment {
+    const spare = new SpareSegment(disk, new SlowClock());
+    run(() => spare.reuse("log/1.segment"));
+    spare.keepUp(6 / 16);
+    run(() => spare.prepare(8 * MEBIBYTE));
+    return spare;
+  }
+
+  test("a rest ends early when the zeros are two mebibytes behind the log, and the slice grows", () => {
+    const disk = new BytesDisk();
+    const spare = filling(disk);
+    const mebibytes = [6, 8, 9, 10, 13, 14].map((sixteenths) => {
+      spare.keepUp(sixteenths / 16);
+      return disk.bytesOf("log/prepared.tmp").length / MEBIBYTE;
+    });
+    expect(mebibytes).toEqual([0.125, 0.125, 2.125, 2.125, 6.125, 8]);
+    expect(disk.operations.filter(({ kind }) => kind === "write")).toHaveLength(5);
+  });
+
+  test("slices of different sizes leave nothing of an old segment", () => {
+    const disk = new BytesDisk();
+    disk.files.set("log/1.segment", new Uint8Array(8 * MEBIBYTE).fill(7));
+    const spare = filling(disk);
+    for (let part = 25; part <= 56; part += 1) spare.keepUp(part / 64);
+    expect(created(disk)).toBe(0);
+    expect(Buffer.alloc(8 * MEBIBYTE).equals(disk.bytesOf("log/prepared.tmp"))).toBe(true);
+    expect(disk.operations.at(-1)?.kind).toBe("sync");
+  });
+
+  test("the log tells how far it is, so the zeros are ready before it is full", () => {
+    const { log, prepared } = resting();
+    writing(log, 9, 4);
+    expect(prepared()).toBe(4 * MEBIBYTE);
+  });
+
   test("a log that is closed waits for neither the rest nor the other pieces", () => {
     const { disk, log, prepared } = resting();
     const before = disk.operations.filter(({ kind }) => kind === "write").length;
