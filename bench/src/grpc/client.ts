@@ -16,6 +16,11 @@ export async function hasLeader(port: number): Promise<boolean> {
   return numberField(fieldsOf(await call(port, "/etcdserverpb.Maintenance/Status", new Uint8Array(0))), 4) !== 0n;
 }
 
+/** The term of the member at this port: it rises with each election. */
+export async function termAt(port: number): Promise<number> {
+  return Number(numberField(fieldsOf(await call(port, "/etcdserverpb.Maintenance/Status", new Uint8Array(0))), 6));
+}
+
 /** The revision of the store: it rises by one with each put. */
 export async function revisionAt(port: number): Promise<number> {
   const range = fieldsOf(await call(port, "/etcdserverpb.KV/Range", rangeRequest("bench")));

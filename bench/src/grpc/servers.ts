@@ -21,8 +21,8 @@ export interface ServerCluster {
   leader(): Promise<{ readonly port: number; readonly pids: readonly number[] }>;
   /** The client ports of all members. */
   readonly ports: readonly number[];
-  /** Kill -9 of the member with this client port, at once; resolves when it has ended. */
-  kill(port: number): Promise<void>;
+  /** Sends SIGKILL, or another signal, to the member with this client port; resolves when it has ended. */
+  kill(port: number, signal?: NodeJS.Signals): Promise<void>;
   /** Starts the one that was killed again, on the same directory and ports. */
   restart(port: number): void;
   close(): Promise<void>;
@@ -105,7 +105,7 @@ export async function openServers(
     kind,
     leader: () => leaderOf(kind, servers),
     ports: servers.map(({ port }) => port),
-    kill: async (port) => servers[placeOf(port)]?.kill(),
+    kill: async (port, signal = "SIGKILL") => servers[placeOf(port)]?.kill(signal),
     restart(port) {
       servers[placeOf(port)] = start(placeOf(port));
     },
@@ -178,8 +178,8 @@ class Server {
     return this.#process.pid ?? 0;
   }
 
-  kill(): Promise<void> {
-    this.#process.kill("SIGKILL");
+  kill(signal: NodeJS.Signals): Promise<void> {
+    this.#process.kill(signal);
     return this.#exited;
   }
 
