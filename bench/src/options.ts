@@ -31,7 +31,7 @@ export interface BenchOptions {
 }
 
 /** docs/benchmarks.md says what they are for. */
-const NODE_OPTIONS = "--no-parallel-scavenge --heap-growing-percent=400 --max-semi-space-size=64";
+const NODE_OPTIONS = "--no-parallel-scavenge --heap-growing-percent=400 --max-semi-space-size=32";
 
 export const HELP = `Usage: npm run bench -- [options]
 
