@@ -101,7 +101,7 @@ describe("snapshots of a node", () => {
     };
     commit(10);
     expect(taken()).toBe(1);
-    commit(38);
+    commit(98);
     expect(taken()).toBe(1);
     commit(3);
     expect(taken()).toBe(2);
@@ -117,14 +117,14 @@ describe("snapshots of a node", () => {
     const options = { snapshotLogEntries: 1100, snapshotLogBytes: 1024, stateMachine: () => new LargeMachine() };
     const bench = new NodeBench(new BytesDisk(), ["a"], options);
     bench.lead();
-    for (let value = 1; value <= 6000; value += 1) {
+    for (let value = 1; value <= 13_000; value += 1) {
       bench.propose(value % 200);
       if (value % 100 === 0) bench.clock.run();
     }
     const [first = 0, ...later] = bench.events.flatMap((event) =>
       event.type === "snapshotTaken" ? event.lastIncludedIndex : [],
     );
-    expect(later).toEqual([first + 4 * 1100]);
+    expect(later).toEqual([first + 10 * 1100]);
     bench.close();
   });
 

@@ -91,7 +91,7 @@ export interface RaftNodeOptions<Machine extends StateMachine = StateMachine> {
   readonly snapshotLogBytes?: number;
   /** … and after this many in any case, however much the last one held: the log stays in memory until then. 1 KiB to 1 TiB, default 1 TiB. */
   readonly maxSnapshotLogBytes?: number;
-  /** … or this many entries; up to four times as many if the state is large, and larger than they are. 1 to 1,000,000,000, default 100,000. */
+  /** … or this many entries; up to ten times as many while they are smaller than a large state. 1 to 1,000,000,000, default 100,000. */
   readonly snapshotLogEntries?: number;
   /** Entries kept behind a snapshot for followers that are a little late. 0 to 1,000,000,000, default 10,000. */
   readonly trailingEntries?: number;

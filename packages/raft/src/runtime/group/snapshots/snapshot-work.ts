@@ -56,6 +56,8 @@ const BEHIND_BYTES = 1024 * 1024;
 const MOST_TOGETHER_BYTES = 4 * 1024 * 1024;
 /** A smaller snapshot is written in a moment, however often. */
 const LARGE_BYTES = 16 * 1024 * 1024;
+/** Beside a large state, the log may have this many times `snapshotLogEntries`. It limits what a start must apply again. */
+const LARGE_ENTRIES_FACTOR = 10;
 
 /** A follower that was not heard for so many election timeouts has to begin again when it is back. */
 const MOST_AWAY = 10;
@@ -113,7 +115,7 @@ export function createSnapshotWork<Machine extends StateMachine>(parts: Snapshot
     if (bytes >= Math.min(lastBytes, maxSnapshotLogBytes)) return true;
     // The log is smaller than the state: writing all of that again costs more than reading some more entries at the next start.
     const isLarge = lastBytes >= LARGE_BYTES;
-    return entries >= snapshotLogEntries * (isLarge ? MOST_WAITS : 1);
+    return entries >= snapshotLogEntries * (isLarge ? LARGE_ENTRIES_FACTOR : 1);
   }
 
   /**
