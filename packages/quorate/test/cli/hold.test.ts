@@ -109,7 +109,8 @@ test.concurrent("a lost lock ends all processes of the command, also one that do
 });
 
 test.concurrent("a leader that has lost its place runs its command again when it leads again", async () => {
-  const child = hold(["lead", "places", "--ttl", "5"], 'echo "$QUORATE_TOKEN"; sleep 600');
+  // Short sleeps: a shell that gets SIGINT while it starts a command waits until that command has ended.
+  const child = hold(["lead", "places", "--ttl", "5"], 'echo "$QUORATE_TOKEN"; while :; do sleep 0.1; done');
   const token = await pidOf(child);
   await takeAway("places");
   expect(await pidOf(child)).toBeGreaterThan(token);
