@@ -3,14 +3,15 @@
  * entry that granted or last renewed it (`renewedAt`). The table contains no clock time. The leader measures the time
  * (lease-keeper.ts) and proposes to end a lease. The proposal has no effect if the lease was renewed in the meantime.
  *
- * A lease needs about 400 bytes, and each of its keys about 50. Both count towards the store's size, and so towards the quota.
+ * A lease needs about 400 bytes, and each of its keys about 70 besides its text. Both count towards the store's size, and so
+ * towards the quota.
  */
 
 /** A snapshot copies the table in one turn of the event loop, so it must be small. */
 export const LEASES_LIMIT = 1_000_000;
 
 const LEASE_BYTES = 400;
-const KEY_BYTES = 50;
+const KEY_BYTES = 70;
 /** V8's sets hold at most 2^24 keys. At half of that, a lease gets another set. */
 const SET_LIMIT = 1 << 23;
 
@@ -37,6 +38,8 @@ class Held implements Lease {
   readonly id: bigint;
   readonly ttl: number;
   renewedAt: number;
+  /** The memory of its keys, estimated. */
+  keyBytes = 0;
   private readonly sets: Set<string>[] = [];
 
   constructor(id: bigint, ttl: number, renewedAt: number) {
@@ -57,10 +60,11 @@ class Held implements Lease {
       this.sets.push(set);
     }
     set.add(key);
+    this.keyBytes += KEY_BYTES + key.length;
   }
 
   detach(key: string): void {
-    for (const set of this.sets) if (set.delete(key)) return;
+    if (this.sets.some((set) => set.delete(key))) this.keyBytes -= KEY_BYTES + key.length;
   }
 
   /** Frees the keys, even if a reader still refers to the lease. */
@@ -75,7 +79,7 @@ class Held implements Lease {
 
 export class LeaseTable {
   private readonly byId = new Map<bigint, Held>();
-  private attachedKeys = 0;
+  private keyBytes = 0;
   /** The highest `renewedAt` so far. */
   newestRenewal = 0;
   /** Its lease may have ended. */
@@ -87,7 +91,7 @@ export class LeaseTable {
 
   /** The memory it needs, estimated. */
   get bytes(): number {
-    return this.byId.size * LEASE_BYTES + this.attachedKeys * KEY_BYTES;
+    return this.byId.size * LEASE_BYTES + this.keyBytes;
   }
 
   get(id: bigint): Lease | undefined {
@@ -125,7 +129,7 @@ export class LeaseTable {
   /** Removes a lease. Its keys are no longer attached to anything. */
   end(id: bigint): void {
     const lease = this.byId.get(id);
-    this.attachedKeys -= lease?.keyCount ?? 0;
+    this.keyBytes -= lease?.keyBytes ?? 0;
     lease?.release();
     this.byId.delete(id);
   }
@@ -140,8 +144,8 @@ export class LeaseTable {
   private change(id: bigint, how: (lease: Held) => void): void {
     const lease = id === 0n ? undefined : this.byId.get(id);
     if (lease === undefined) return;
-    const before = lease.keyCount;
+    const before = lease.keyBytes;
     how(lease);
-    this.attachedKeys += lease.keyCount - before;
+    this.keyBytes += lease.keyBytes - before;
   }
 }

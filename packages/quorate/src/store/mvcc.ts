@@ -10,7 +10,7 @@
  * txn.ts).
  *
  * Growth: each version needs its bytes, about 30 more for encoding and 64 for numbers, until it is compacted *and* its slab was
- * tidied (tidy.ts). Each key needs about 105 bytes more in the index, until its tombstone is removed. Nothing is deleted
+ * tidied (tidy.ts). Each key needs about 75 bytes more in the index, until its tombstone is removed. Nothing is deleted
  * automatically: the server compares `sizeInBytes` with a quota and compacts (services/space). The services limit the size of
  * requests.
  */
@@ -27,7 +27,7 @@ import { Tidying } from "./tidy.js";
 
 export class MvccStore {
   readonly records = new RecordLog();
-  readonly index = new KeyIndex();
+  readonly index = new KeyIndex(this.records);
   readonly leases = new LeaseTable();
   readonly tidying: Tidying;
   /** The revision of the last command that wrote. */
@@ -114,8 +114,8 @@ export class MvccStore {
     head.version = exists ? previous.version + 1 : 1;
     head.createRevision = exists ? previous.createRevision : head.modRevision;
     const reference = this.records.append(head, keyValueSize(keyBytes.length, value.length, lease, head), cursor);
-    this.enter(key, slot, reference, false);
     putKeyValue(cursor.bytes, cursor.bodyStart, keyBytes, value, lease, head);
+    this.enter(key, slot, reference, false);
   }
 
   /** Writes a tombstone for an existing key. */

@@ -22,12 +22,22 @@ export type Outcome = { readonly bytes: number } & (
 /** The value of `Outcome.bytes` for an answer with these records. With it, the answer's buffer need not grow or move. */
 export function* sizing(store: MvccStore, references: readonly number[], keysOnly = false): Steps<number> {
   if (references.length <= STEP_KEYS) return 0;
-  const cursor = new RecordCursor();
   let bytes = 0;
-  for (let place = 0; place < references.length; place += 1) {
-    if (place % STEP_KEYS === STEP_KEYS - 1) yield;
+  for (let from = 0; from < references.length; from += STEP_KEYS) {
+    yield;
+    bytes += sizeSome(store, references, from, keysOnly);
+  }
+  return bytes;
+}
+
+/** One step. V8 optimises it sooner than it would the loop of a generator. */
+function sizeSome(store: MvccStore, references: readonly number[], from: number, keysOnly: boolean): number {
+  const cursor = new RecordCursor();
+  const to = Math.min(from + STEP_KEYS, references.length);
+  let bytes = 0;
+  for (let place = from; place < to; place += 1) {
     // A record that was compacted meanwhile is noticed when the answer is written.
-    if (!store.records.find(references[place] ?? NO_RECORD, cursor)) return 0;
+    if (!store.records.find(references[place] as number, cursor)) return 0;
     let length = cursor.bodyLength;
     if (keysOnly) {
       const [start, end] = valueField(cursor);

@@ -11,7 +11,8 @@
  */
 import { COMPACTED, FUTURE_REVISION, RESPONSE_TOO_LARGE, type StoreFault } from "./faults.js";
 import { entryReference, isTombstoneEntry } from "./history.js";
-import { type IndexPage, NO_SLOT } from "./key-index.js";
+import { NO_SLOT } from "./key-index.js";
+import type { IndexPage } from "./key-order.js";
 import { compareBytes, isOpenEnd, keyFromBytes } from "./keys.js";
 import type { MvccStore } from "./mvcc.js";
 import { varintSize, type WireWriter } from "./protobuf.js";

@@ -15,6 +15,24 @@ export function keyOf(cursor: RecordCursor): string {
   return keyFromBytes(cursor.bytes, spanStart, spanEnd);
 }
 
+/** Negative if the record's key is smaller than `key`, 0 if they are equal. */
+export function compareKeyOf(cursor: RecordCursor, key: string): number {
+  const { bytes, bodyStart } = cursor;
+  let length = bytes[bodyStart + 1] as number;
+  let start = bodyStart + 2;
+  if (length >= 0x80) {
+    const { spanStart, spanEnd } = readerAfterKey(cursor);
+    start = spanStart;
+    length = spanEnd - spanStart;
+  }
+  const shorter = Math.min(length, key.length);
+  for (let at = 0; at < shorter; at += 1) {
+    const difference = (bytes[start + at] as number) - key.charCodeAt(at);
+    if (difference !== 0) return difference;
+  }
+  return length - key.length;
+}
+
 /** The bytes of the key with its tag and length. */
 export function keyFieldLength(cursor: RecordCursor): number {
   const length = cursor.bytes[cursor.bodyStart + 1] as number;

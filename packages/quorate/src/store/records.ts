@@ -81,59 +81,59 @@ export function recordBytes(bodyLength: number): number {
 
 /** Reads one record at a time. Cursors are moved, not created again, because there are millions of records. */
 export class RecordCursor {
-  private slab: Slab;
+  private slab = EMPTY_SLAB;
+  private doubles = EMPTY_SLAB.doubles;
+  /** The slab's bytes. The record's body is `bytes[bodyStart, bodyStart + bodyLength)`, and never changes. */
+  bytes = EMPTY_SLAB.bytes;
+  /** The same buffer as words. Bodies are aligned to them. */
+  words = EMPTY_SLAB.words;
   /** The place of the record in the slab (offset / 8). */
   private place = 0;
 
-  constructor() {
-    this.slab = EMPTY_SLAB;
+  stand(slab: Slab, place: number): void {
+    this.place = place;
+    if (slab !== this.slab) this.enter(slab);
   }
 
-  stand(slab: Slab, place: number): void {
+  private enter(slab: Slab): void {
     this.slab = slab;
-    this.place = place;
+    this.doubles = slab.doubles;
+    this.bytes = slab.bytes;
+    this.words = slab.words;
   }
 
   get modRevision(): number {
-    return this.slab.doubles[this.place] ?? 0;
+    return this.doubles[this.place] as number;
   }
   get createRevision(): number {
-    return this.slab.doubles[this.place + 1] ?? 0;
+    return this.doubles[this.place + 1] as number;
   }
   get version(): number {
-    return this.slab.doubles[this.place + 2] ?? 0;
+    return this.doubles[this.place + 2] as number;
   }
   get supersededAt(): number {
-    return this.slab.doubles[this.place + 3] ?? 0;
+    return this.doubles[this.place + 3] as number;
   }
   set supersededAt(revision: number) {
-    this.slab.doubles[this.place + 3] = revision;
+    this.doubles[this.place + 3] = revision;
   }
   get previous(): number {
-    return this.slab.doubles[this.place + 4] ?? NO_RECORD;
+    return this.doubles[this.place + 4] as number;
   }
   get jump(): number {
-    return this.slab.doubles[this.place + 5] ?? NO_RECORD;
+    return this.doubles[this.place + 5] as number;
   }
   get sub(): number {
-    return this.slab.words[this.place * 2 + 12] ?? 0;
+    return this.words[this.place * 2 + 12] as number;
   }
   get bodyLength(): number {
-    return this.slab.words[this.place * 2 + 13] ?? 0;
+    return this.words[this.place * 2 + 13] as number;
   }
   get depth(): number {
-    return this.slab.words[this.place * 2 + 14] ?? 0;
+    return this.words[this.place * 2 + 14] as number;
   }
   get isTombstone(): boolean {
     return this.version === 0;
-  }
-  /** The slab's bytes. The record's body is `bytes[bodyStart, bodyStart + bodyLength)`, and never changes. */
-  get bytes(): Uint8Array {
-    return this.slab.bytes;
-  }
-  /** The same buffer as words. Bodies are aligned to them. */
-  get words(): Uint32Array {
-    return this.slab.words;
   }
   get bodyStart(): number {
     return this.place * 8 + HEAD_BYTES;
@@ -197,13 +197,9 @@ export class RecordLog {
     const id = Math.floor(reference / UNITS);
     const slab = this.byId[id];
     if (slab === undefined) return false;
-    if (slab.references === null) {
-      cursor.stand(slab, (reference - id * UNITS) | 0);
-      return true;
-    }
-    const position = search(slab.references, reference);
-    if (position === -1) return false;
-    cursor.stand(slab, slab.places?.[position] ?? 0);
+    const place = slab.references === null ? (reference - id * UNITS) | 0 : placeAfterTidying(slab, slab.references, reference);
+    if (place === -1) return false;
+    cursor.stand(slab, place);
     return true;
   }
 
@@ -248,7 +244,11 @@ export class RecordLog {
 
   private slabFor(size: number): Slab {
     const open = this.order.at(-1);
-    if (open !== undefined && open.references === null && open.used + size <= open.bytes.length) return open;
+    return open !== undefined && open.references === null && open.used + size <= open.bytes.length ? open : this.openSlab(size);
+  }
+
+  private openSlab(size: number): Slab {
+    const open = this.order.at(-1);
     if (open !== undefined) this.close(this.order.length - 1, open);
     const id = this.byId.length;
     const usual = Math.min(FIRST_SLAB_BYTES * 2 ** Math.min(id, 8), SLAB_BYTES);
@@ -268,13 +268,14 @@ export class RecordLog {
   }
 }
 
-function search(references: Float64Array, reference: number): number {
+/** -1: the record was removed. */
+function placeAfterTidying({ places }: Slab, references: Float64Array, reference: number): number {
   let low = 0;
   let high = references.length - 1;
   while (low <= high) {
     const middle = (low + high) >>> 1;
     const found = references[middle] ?? 0;
-    if (found === reference) return middle;
+    if (found === reference) return places?.[middle] ?? 0;
     if (found < reference) low = middle + 1;
     else high = middle - 1;
   }

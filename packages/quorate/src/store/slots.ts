@@ -5,6 +5,13 @@
 const BLOCK_BITS = 14;
 const BLOCK_SLOTS = 1 << BLOCK_BITS;
 
+/** Tells which key a slot belongs to. */
+export interface SlotKeys {
+  keyAt(slot: number): string;
+  /** Negative if the slot's key is smaller than `key`, 0 if they are equal. */
+  compareAt(slot: number, key: string): number;
+}
+
 export class Slots {
   private readonly blocks: Float64Array[] = [];
   private readonly free: number[] = [];

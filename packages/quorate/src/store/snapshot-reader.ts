@@ -3,7 +3,7 @@ import { decodeAttributes, type MemberAttributes } from "./commands.js";
 import { crc32c } from "./crc32c.js";
 import { LEASE_BYTES, LEASE_RECORD, restoreLease } from "./lease-records.js";
 import type { MvccStore } from "./mvcc.js";
-import { ProtobufError } from "./protobuf.js";
+import { ProtobufError, varintSize } from "./protobuf.js";
 import type { KeyValue } from "./protocol.js";
 import { decodeKeyValue } from "./response-codec.js";
 import {
@@ -142,9 +142,10 @@ export class SnapshotReader {
     const later = revision > this.lastRevision || (revision === this.lastRevision && sub > this.lastSub);
     if (!later || revision > this.store.currentRevision)
       throw new SnapshotError(`the snapshot's records are out of order at revision ${revision}`);
-    if (!isSensible(keyValue, revision, tombstone))
+    const body = this.buffer.subarray(bodyStart, bodyEnd);
+    if (!isSensible(keyValue, revision, tombstone) || !beginsWithKey(body, keyValue.key))
       throw new SnapshotError(`the snapshot's record of revision ${revision} contradicts itself`);
-    this.store.restore(revision, sub, keyValue, this.buffer.subarray(bodyStart, bodyEnd));
+    this.store.restore(revision, sub, keyValue, body);
     this.lastRevision = revision;
     this.lastSub = sub;
     this.count += 1;
@@ -171,6 +172,11 @@ function isSensible(keyValue: KeyValue, revision: number, tombstone: boolean): b
   if (key.length === 0) return false;
   if (tombstone) return createRevision === 0 && modRevision === 0 && version === 0 && value.length === 0 && lease === 0n;
   return modRevision === revision && version >= 1 && createRevision >= 1 && createRevision <= modRevision;
+}
+
+/** Protobuf allows any order of fields, but the index reads the key from the front. `key` is a view of `body`. */
+function beginsWithKey(body: Uint8Array, key: Uint8Array): boolean {
+  return body[0] === 0x0a && key.byteOffset === body.byteOffset + 1 + varintSize(key.length);
 }
 
 function protobufOf<Message>(decode: () => Message): Message {

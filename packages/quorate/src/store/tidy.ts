@@ -107,7 +107,7 @@ export class Tidying {
     const key = keyOf(this.cursor);
     const slot = this.index.find(key);
     if (slot === NO_SLOT || this.index.newestAt(slot) !== indexEntry(reference, true)) return;
-    this.index.delete(key);
+    this.index.delete(key, slot);
     this.forgotten();
   }
 

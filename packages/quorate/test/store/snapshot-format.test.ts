@@ -119,6 +119,8 @@ describe("the format of a snapshot", () => {
     ["a tombstone with a value", { records: [{ kind: 2, revision: 2, body: body(0, 0, 0) }] }],
     ["a record that is no message", { records: [{ revision: 2, body: bytes("\x0a\x05k") }] }],
     ["a record without a key", { records: [{ revision: 2, body: bytes("\x10\x02\x18\x02\x20\x01") }] }],
+    ["a record whose key comes last", { records: [{ revision: 2, body: bytes("\x10\x02\x18\x02\x20\x01\x0a\x01k") }] }],
+    ["a record with two keys", { records: [{ revision: 2, body: bytes("\x0a\x01j\x0a\x01k\x10\x02\x18\x02\x20\x01") }] }],
     ["another number of records", { count: 1 }],
     ["bytes after its end", { tail: "x" }],
   ])("refuses %s", (_what, parts) => {

@@ -55,7 +55,7 @@ export function planMemory(available: number, heapLimit = getHeapStatistics().he
   const share = (part: number, most: number): number => Math.floor(Math.min(room / part, most));
   return {
     mostDataBytes: share(4 / 3, Number.POSITIVE_INFINITY),
-    // With small keys, more than half of the data is the index, which is in the JavaScript heap.
+    // With small keys, about half of the data is the index and the leases, which are in the JavaScript heap.
     quotaBytes: share(4, Math.min(MOST_QUOTA_BYTES, heapLimit / 2)),
     // Up to four times as much of the log may be kept for a follower that needs it. So maxLogBytes must be well above that, or
     // writes would stop.

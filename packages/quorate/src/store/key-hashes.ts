@@ -1,0 +1,73 @@
+/**
+ * Finds a key's slot by the key's hash. The few keys whose hash was taken when they came, one in two thousand of a million, are
+ * kept by their text. So keys with equal hashes need more memory, but no search.
+ */
+import type { SlotKeys } from "./slots.js";
+
+/** V8's maps hold at most 2^24 keys. At half of that, another map is started. */
+const MAP_LIMIT = 1 << 23;
+
+export class KeyHashes {
+  private readonly keys: SlotKeys;
+  private readonly byHash = new LargeMap<number>();
+  private readonly byText = new LargeMap<string>();
+  /** The length of the keys that are kept as text. */
+  textBytes = 0;
+
+  constructor(keys: SlotKeys) {
+    this.keys = keys;
+  }
+
+  find(key: string): number | undefined {
+    const slot = this.byHash.get(hashOf(key));
+    return slot !== undefined && this.keys.compareAt(slot, key) === 0 ? slot : this.byText.get(key);
+  }
+
+  add(key: string, slot: number): void {
+    const hash = hashOf(key);
+    if (this.byHash.get(hash) === undefined) this.byHash.add(hash, slot);
+    else {
+      this.byText.add(key, slot);
+      this.textBytes += key.length;
+    }
+  }
+
+  delete(key: string, slot: number): void {
+    const hash = hashOf(key);
+    if (this.byHash.get(hash) === slot) this.byHash.delete(hash);
+    else {
+      this.byText.delete(key);
+      this.textBytes -= key.length;
+    }
+  }
+}
+
+/** FNV-1a, cut to the 30 bits that V8 stores without an object on every platform. */
+export function hashOf(key: string): number {
+  let hash = 0x811c_9dc5 | 0;
+  for (let at = 0; at < key.length; at += 1) hash = Math.imul(hash ^ key.charCodeAt(at), 0x0100_0193);
+  return hash >>> 2;
+}
+
+class LargeMap<Key> {
+  private readonly maps = [new Map<Key, number>()];
+
+  get(key: Key): number | undefined {
+    for (const map of this.maps) {
+      const slot = map.get(key);
+      if (slot !== undefined) return slot;
+    }
+    return undefined;
+  }
+
+  /** The key must be new. */
+  add(key: Key, slot: number): void {
+    const map = this.maps.find((each) => each.size < MAP_LIMIT);
+    if (map === undefined) this.maps.push(new Map([[key, slot]]));
+    else map.set(key, slot);
+  }
+
+  delete(key: Key): void {
+    for (const map of this.maps) map.delete(key);
+  }
+}
