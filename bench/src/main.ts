@@ -16,7 +16,7 @@ import { openServers, type ServerCluster, type ServerKind, type ServerSettings }
 import { type MachineFacts, machineFacts } from "./machine-facts.js";
 import { type BenchOptions, HELP, parseOptions } from "./options.js";
 import { updateDocument, writeResults } from "./output.js";
-import { untilQuiet } from "./quiet.js";
+import { untilLoadSettles, untilQuiet } from "./quiet.js";
 import { type Results, type Round, report, type Turn } from "./report.js";
 import type { EmbeddedRead, ReadRound } from "./report-reads.js";
 import { runRestarts } from "./restart.js";
@@ -46,7 +46,9 @@ const RANGES: readonly GrpcRead[] = [
 
 async function bench(options: BenchOptions): Promise<void> {
   const fileSystem = checkDirectory(options.directory);
-  const facts = machineFacts(fileSystem, otherEtcd(options));
+  const otherProgram = otherEtcd(options);
+  if (options.updateDocs) await untilLoadSettles();
+  const facts = machineFacts(fileSystem, otherProgram);
   const { kinds, leftOut } = servers(options, facts);
   const rounds: Round[] = [];
   for (let number = 1; number <= options.rounds; number += 1) {

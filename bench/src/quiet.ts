@@ -3,6 +3,7 @@
  * begins when all are quiet.
  */
 import { readFileSync } from "node:fs";
+import { loadavg } from "node:os";
 import { setTimeout as pause } from "node:timers/promises";
 import { cpuSecondsOf } from "./process-cpu.js";
 
@@ -10,6 +11,22 @@ const WINDOW_MS = 500;
 /** Of one core, by all clusters together: heartbeats take less. */
 const QUIET_SHARE = 0.15;
 const MOST_MS = 30_000;
+
+/** Above this load average, a report says that the machine was not quiet. */
+export const QUIET_LOAD = 0.5;
+/** Linux updates the load average every five seconds. */
+const LOAD_WINDOW_MS = 6000;
+
+/** The load average remembers a build for minutes. Waits while it is high and falls, so hardly at all on a busy machine. */
+export async function untilLoadSettles(): Promise<void> {
+  for (let before = Number.POSITIVE_INFINITY; ; ) {
+    const [load = 0] = loadavg();
+    if (load <= QUIET_LOAD || load >= before) return;
+    process.stderr.write(`waiting for the load average to settle: ${load.toFixed(2)}\n`);
+    before = load;
+    await pause(LOAD_WINDOW_MS);
+  }
+}
 
 export async function untilQuiet(): Promise<void> {
   for (let waited = 0; waited < MOST_MS; waited += WINDOW_MS) {

@@ -4,6 +4,7 @@ import type { GrpcResult } from "./grpc/load.js";
 import type { ServerKind } from "./grpc/servers.js";
 import type { MachineFacts } from "./machine-facts.js";
 import { byLoad, count, cpu, middle, table, time } from "./markdown.js";
+import { QUIET_LOAD } from "./quiet.js";
 import { type ReadRound, readRatios, readTables } from "./report-reads.js";
 import type { RestartResult } from "./restart.js";
 import { median } from "./statistics.js";
@@ -85,7 +86,7 @@ function machine({ command, facts, rounds, payloadBytes }: Results): string {
     `- ${facts.startedAt}; ${rounds.length} rounds of ${rounds[0]?.turns.length ?? 0} turns, medians shown; values of ${payloadBytes} bytes`,
     `- ${facts.cores} × ${facts.cpu}, ${facts.memoryGiB} GiB, ${facts.kernel}; data on ${facts.fileSystem}`,
     `- Node.js ${facts.node}; ${facts.etcd ?? "etcd not installed"}${facts.otherEtcd === null ? "" : `; ${facts.otherEtcd}`}; ${facts.h2load ?? "h2load not installed"}`,
-    `- load average before the run: ${facts.loadBefore}${facts.loadBefore > 0.5 ? " (not a quiet machine: on busy cores a program of one thread gets less than one of many, so that even the ratios say little)" : ""}`,
+    `- load average before the run: ${facts.loadBefore}${facts.loadBefore > QUIET_LOAD ? " (not a quiet machine: on busy cores a program of one thread gets less than one of many, so that even the ratios say little)" : ""}`,
   ].join("\n");
 }
 
