@@ -21,6 +21,7 @@ const URGENT_SLICE_BYTES = 2 * 1024 * 1024;
 
 /** The zeros are to be ready when this part of the present segment is written. */
 const READY_PART = 7 / 8;
+/** The log's own syncs wait behind the zeros, so these get a fifth of the disk's time unless they fall behind. */
 const REST_FACTOR = 4;
 
 interface Spare {
