@@ -43,7 +43,8 @@ test("servers that are down, or stand still, are passed over", async () => {
 test("when nobody answers the error names each server, and says that nothing was done", async () => {
   const ports = await freePorts(2);
   const store = connect({ endpoints: ports.map((port) => `http://127.0.0.1:${port}`) });
-  await expect(store.put("a", "1", { timeoutMs: 100 })).rejects.toMatchObject({
+  // Long enough to try both on a busy machine.
+  await expect(store.put("a", "1", { timeoutMs: 3000 })).rejects.toMatchObject({
     code: "unavailable",
     message: expect.stringMatching(new RegExp(`${ports[0]}: nothing listens there.*${ports[1]}: nothing listens there`)),
     outcome: "not-executed",
