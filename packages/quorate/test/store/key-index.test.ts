@@ -87,21 +87,24 @@ describe("the index of keys", () => {
   });
 
   const twins = ["1u9lnxj", "ijwvqk"] as const;
-  it.each([twins, [twins[1], twins[0]]])("tells keys of one hash apart when %s is deleted before %s", (first, second) => {
-    expect(hashOf(first)).toBe(hashOf(second));
-    const store = storeWith(...twins);
-    const both = (): (string | null)[] => [found(store, first), found(store, second)];
-    expect(both()).toEqual([first, second]);
-    expect(store.index.bytes).toBe(storeWith("a", "b").index.bytes + twins[1].length);
-    forget(store, [first]);
-    expect(both()).toEqual([null, second]);
-    put(store, second);
-    put(store, first);
-    expect([...both(), store.index.size]).toEqual([first, second, 3]);
-    forget(store, [first, second]);
-    expect(both()).toEqual([null, null]);
-    expect(store.index.bytes).toBe(storeWith().index.bytes);
-  });
+  it.each([twins, [twins[1], twins[0]] as const])(
+    "tells keys of one hash apart when %s is deleted before %s",
+    (first, second) => {
+      expect(hashOf(first)).toBe(hashOf(second));
+      const store = storeWith(...twins);
+      const both = (): (string | null)[] => [found(store, first), found(store, second)];
+      expect(both()).toEqual([first, second]);
+      expect(store.index.bytes).toBe(storeWith("a", "b").index.bytes + twins[1].length);
+      forget(store, [first]);
+      expect(both()).toEqual([null, second]);
+      put(store, second);
+      put(store, first);
+      expect([...both(), store.index.size]).toEqual([first, second, 3]);
+      forget(store, [first, second]);
+      expect(both()).toEqual([null, null]);
+      expect(store.index.bytes).toBe(storeWith().index.bytes);
+    },
+  );
 });
 
 describe("the size of a store", () => {
