@@ -123,6 +123,7 @@ const actions: Actions = {
     return await hold(settings, {
       warn: (text) => void errors.write(`quorate: ${text}\n`),
       isTerminal: process.stderr.isTTY,
+      hasTerminal,
     });
   },
   simulate: async (settings) => {

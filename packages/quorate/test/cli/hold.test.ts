@@ -1,7 +1,8 @@
 /** `quorate lock` and `quorate lead` as a shell has them: processes with signals, standard input and exit codes. */
 import { spawnSync } from "node:child_process";
-import { readFileSync } from "node:fs";
+import { existsSync, readFileSync, symlinkSync } from "node:fs";
 import { hostname } from "node:os";
+import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { startCluster, type TestCluster } from "quorate/testing";
 import { afterAll, beforeAll, expect, test } from "vitest";
@@ -121,12 +122,6 @@ test.concurrent("a leader that has lost its place runs its command again when it
 test.concurrent("the command does not outlive who holds its lock", async () => {
   const child = hold(["lock", "killed", "--ttl", "5"], STUBBORN);
   const pid = await pidOf(child);
-  // The command speaks before the guard beside it is there, and on a busy machine the kill came between.
-  const children = (): string => readFileSync(`/proc/${child.pid}/task/${child.pid}/children`, "utf8");
-  await until(
-    () => children().trim().split(" ").length === 2,
-    () => "the guard to start",
-  );
   child.kill("SIGKILL");
   await untilState(pid, isGone);
 });
@@ -137,7 +132,7 @@ test.concurrent("Ctrl-Z stops the command too, and it goes on only with the lock
   );
   const pids = await Promise.all(children.map(pidOf));
   for (const child of children) child.kill("SIGTSTP");
-  // A holder stops its command first and then itself: a SIGCONT between the two would be lost.
+  // A SIGCONT that arrives before the holder has stopped itself would be lost.
   for (const pid of [...pids, ...children.map((child) => child.pid)]) await untilState(pid, (state) => state === "T");
   const [kept, lapsed] = children;
   kept?.kill("SIGCONT");
@@ -148,6 +143,153 @@ test.concurrent("Ctrl-Z stops the command too, and it goes on only with the lock
   lapsed?.kill("SIGCONT");
   expect(await lapsed?.ended).toMatchObject({ code: 125 });
   expect(lapsed?.lines).toEqual([]);
+});
+
+const isLinux = process.platform === "linux";
+const busybox = spawnSync("sh", ["-c", "command -v busybox"], { encoding: "utf8" }).stdout.trim();
+
+/** A shell that prints its pid, ignores SIGTERM and runs until it is killed. */
+const WORKER = `/bin/sh -c 'trap "" TERM; echo $$; while :; do sleep 0.1; done'`;
+
+/** The ways in which a child can separate from the command. In each, the command itself exits at once. */
+const ESCAPES = {
+  "in the background": `${WORKER} &`,
+  "under nohup": `nohup ${WORKER} &`,
+  "without an environment": `env -i PATH="$PATH" ${WORKER} &`,
+  "in its own process group": `bash -c 'set -m; "$@" &' bash env -i PATH="$PATH" ${WORKER}`,
+  "in its own session": `setsid ${WORKER} &`,
+  "as a daemon": `setsid sh -c '"$@" &' sh ${WORKER} &`,
+};
+
+for (const [how, script] of Object.entries(ESCAPES)) {
+  test.skipIf(!isLinux).concurrent(`a child ${how} keeps the lock after the command has exited`, async () => {
+    const name = `kept ${how}`;
+    const child = hold(["lock", name], `${script}\nexit 3`);
+    const pid = await pidOf(child);
+    await until(
+      () => child.errors.includes("holding the lock until its child processes exit") || !child.running,
+      () => "the notice about the child",
+    );
+    expect((await candidates(name)).count(2)).toBe(1);
+    process.kill(pid, "SIGKILL");
+    expect(await child.ended).toMatchObject({ code: 3 });
+    expect((await candidates(name)).count(2)).toBe(0);
+  });
+
+  test.skipIf(!isLinux).concurrent(`a child ${how} is killed when the lock is lost`, async () => {
+    const child = hold(["lock", `lost ${how}`, "--ttl", "5"], script);
+    const pid = await pidOf(child);
+    await takeAway(`lost ${how}`);
+    expect(await child.ended).toMatchObject({ code: 125 });
+    expect(stateOf(pid)).toSatisfy(isGone);
+  });
+
+  test.skipIf(!isLinux).concurrent(`a child ${how} is killed when quorate is killed`, async () => {
+    const child = hold(["lock", `killed ${how}`, "--ttl", "5"], script);
+    const pid = await pidOf(child);
+    child.kill("SIGKILL");
+    await untilState(pid, isGone);
+  });
+}
+
+test.skipIf(!isLinux).concurrent("after SIGTERM, the lock is held until every child has shut down", async () => {
+  const worker = `setsid sh -c 'trap "echo stopping; read -r _ <&3; exit" TERM; echo $$; while :; do sleep 0.1; done'`;
+  const child = hold(["lock", "draining"], `exec 3<&0; ${worker} & wait`);
+  await pidOf(child);
+  child.kill("SIGTERM");
+  await child.waitForLine((line) => line === "stopping", "that it got the signal");
+  expect((await candidates("draining")).count(2)).toBe(1);
+  child.send("");
+  expect(await child.ended).toMatchObject({ code: 143 });
+});
+
+test.concurrent("--no-wait-children releases the lock and leaves the children running", async () => {
+  const child = hold(["lock", "daemon", "--no-wait-children"], "sleep 600 >/dev/null 2>&1 & echo $!");
+  const pid = await pidOf(child);
+  expect(await child.ended).toMatchObject({ code: 0 });
+  expect(stateOf(pid)).not.toSatisfy(isGone);
+  process.kill(pid, "SIGKILL");
+});
+
+test.concurrent("a command that kills quorate as its first action is still stopped", async () => {
+  const words = ["lock", "early", "--ttl", "5", "--endpoints", cluster.endpoints.join(), "--"];
+  const command = ["sh", "-c", 'trap "" TERM; kill -s KILL "$HOLDER"; echo $$; while :; do sleep 0.1; done'];
+  const child = processes.start("early", "sh", ["-c", 'HOLDER=$$ exec "$@"', "sh", process.execPath, MAIN, ...words, ...command]);
+  await untilState(await pidOf(child), isGone);
+});
+
+test.skipIf(!isLinux).concurrent("quorate stops the command if the guard is killed", async () => {
+  const child = hold(["lock", "unguarded", "--ttl", "5"], `echo $PPID; setsid ${WORKER} & wait`);
+  const [guard, pid] = [await pidOf(child), await pidOf(child)];
+  process.kill(guard, "SIGKILL");
+  expect(await child.ended).toMatchObject({ code: 125 });
+  expect(child.errors).toContain("sh was stopped because its guard process died (SIGKILL)");
+  expect(stateOf(pid)).toSatisfy(isGone);
+});
+
+test.concurrent("the command is paused while quorate is frozen, and never runs again after the lock has expired", async () => {
+  const child = hold(["lock", "frozen", "--ttl", "5"], 'trap "echo ran" TERM; echo $$; read -r _');
+  const pid = await pidOf(child);
+  child.kill("SIGSTOP");
+  await untilState(pid, (state) => state === "T");
+  await untilCandidates("frozen", 0);
+  child.kill("SIGCONT");
+  expect(await child.ended).toMatchObject({ code: 125 });
+  expect(child.lines).toEqual([]);
+});
+
+test.skipIf(busybox === "").concurrent("the command is killed on a system whose tools are BusyBox (needs busybox)", async () => {
+  const tools = processes.folder();
+  for (const tool of ["sh", "kill", "sleep", "setsid", "ps"]) symlinkSync(busybox, join(tools, tool));
+  const script = `setsid ${WORKER.replace("/bin/sh", "sh")} & wait`;
+  const words = ["lock", "busybox", "--ttl", "5", "--endpoints", cluster.endpoints.join(), "--", "sh", "-c", script];
+  const child = processes.node("busybox", MAIN, words, { PATH: tools });
+  const pid = await pidOf(child);
+  child.kill("SIGKILL");
+  await untilState(pid, isGone);
+});
+
+test.skipIf(!isLinux).concurrent("without a terminal, SIGHUP reaches only processes that handle it", async () => {
+  const run = (name: string, script: string): Child => {
+    const words = ["lock", name, "--endpoints", cluster.endpoints.join(), "--", "sh", "-c", script];
+    return processes.start(name, "setsid", ["nohup", process.execPath, MAIN, ...words]);
+  };
+  const child = run("reload", `sh -c 'trap "echo reloaded; exit" HUP; echo $$; while :; do sleep 0.1; done'; echo survived`);
+  await pidOf(child);
+  child.kill("SIGHUP");
+  expect(await child.ended).toMatchObject({ code: 0 });
+  expect(child.lines).toEqual(["reloaded", "survived"]);
+});
+
+const hasScript = isLinux && spawnSync("script", ["--version"]).status === 0;
+
+test.skipIf(!hasScript).concurrent("under nohup, the command survives the loss of its terminal (needs script)", async () => {
+  const log = join(processes.folder(), "log");
+  const logged = (text: string): Promise<void> =>
+    until(
+      () => existsSync(log) && readFileSync(log, "utf8").includes(text),
+      () => `"${text}" in the command's output`,
+    );
+  const command = 'trap "echo hangup; exit" HUP; trap "echo alive; exit" USR2; echo ready; while :; do sleep 0.1; done';
+  const line = 'echo $$; exec nohup "$NODE" "$MAIN" lock nohup --endpoints "$AT" -- sh -c "$COMMAND" >"$LOG" 2>&1';
+  const environment = {
+    SHELL: "/bin/sh",
+    NODE: process.execPath,
+    MAIN,
+    AT: cluster.endpoints.join(),
+    COMMAND: command,
+    LOG: log,
+  };
+  const terminal = processes.start("terminal", "script", ["-qc", line, "/dev/null"], environment);
+  const holder = await pidOf(terminal);
+  await logged("ready");
+  terminal.kill("SIGKILL");
+  await terminal.ended;
+  process.kill(holder, "SIGHUP");
+  process.kill(holder, "SIGUSR2");
+  await untilState(holder, isGone);
+  await logged("alive");
+  expect(readFileSync(log, "utf8")).not.toContain("hangup");
 });
 
 test.concurrent("a cluster that is not there is not waited for", async () => {

@@ -112,7 +112,9 @@ describe("the commands", () => {
   it("lock and lead run what follows --, with its options", async () => {
     const endpoints = ["127.0.0.1:2379"];
     const lock = { kind: "lock", name: "backups", command: ["./backup.sh", "--full", "-x"], endpoints, ttlMs: 10_000 };
-    expect((await say(["lock", "backups", "--", "./backup.sh", "--full", "-x"])).held).toEqual([{ ...lock, timeoutMs: null }]);
+    expect((await say(["lock", "backups", "--", "./backup.sh", "--full", "-x"])).held).toEqual([
+      { ...lock, timeoutMs: null, waitsForChildren: true },
+    ]);
     expect((await say(["lock", "--timeout-ms", "0x1", "a", "--", "b"])).error).toContain('--timeout-ms is "0x1"');
     const lead = await say(["lead", "reports", "--ttl", "30", "--endpoints", "h:1,h:2", "--", "node", "reports.js"]);
     expect(lead.held).toMatchObject([

@@ -6,7 +6,8 @@ import { type HoldArgs, type HoldSettings, holdSettings } from "./settings.js";
 
 const HELP = `
 COMMAND finds its fencing token in QUORATE_TOKEN, which is greater than all earlier ones. Signals and standard input are passed to it, and its exit
-code is passed on. If the lock may be lost, COMMAND gets SIGTERM, and SIGKILL a tenth of --ttl later.
+code is passed on. The lock is held until COMMAND and all its descendants have exited. If the lock may be lost, they all get SIGTERM,
+and SIGKILL a tenth of --ttl later.
 
   quorate lock backups -- ./backup.sh --full
   quorate lead reports -- node reports.js
@@ -22,6 +23,7 @@ export function addHold(program: Command, take: (settings: HoldSettings) => Prom
       .argument("<name>", "the name that all who exclude each other use")
       .argument("<command...>", "the program to run, and its arguments")
       .option("--ttl <seconds>", "how long others wait if this process dies", "10")
+      .option("--no-wait-children", "release the lock when the command exits, even if processes that it started still run")
       .addHelpText("after", notes(HELP))
       .action((name: string, command: string[], args: HoldArgs) => take(holdSettings(kind, name, command, args)));
   add("lock", "Run a command while nobody else has the lock.").option(

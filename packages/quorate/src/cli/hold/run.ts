@@ -1,42 +1,37 @@
 /** `quorate lock` and `quorate lead`: run a command while nobody else runs one under the same name. */
+import { closeSync, constants as files, openSync } from "node:fs";
 import { constants, hostname } from "node:os";
 import { connect, StoreError } from "../../client/index.js";
 import { CommandFailure, type ExitCode } from "../failure.js";
-import { ProcessGroup } from "./process-group.js";
+import { TERMINATING } from "./guard-messages.js";
+import { GuardedCommand, type Held, LOST, SIGNAL_BASE } from "./guarded-command.js";
 import type { HoldSettings } from "./settings.js";
 
 /** As in `timeout`: others had the lock for too long. */
 const NOT_FREE = 124;
-/** As in `timeout`: the failure is not the command's. */
-const LOST = 125;
-const SIGNAL_BASE = 128;
 /** How long the cluster may take to give its first answer. */
 const REACH_MS = 5000;
 /** After this long, a user at a terminal is told what the command waits for. */
 const SILENT_MS = 1000;
 
-/** The lock counts as lost when this part of its lease is left (client/lease.ts). Until then nobody else can have it. */
-const LEFT = 0.1;
-
 const PASSED_ON = ["SIGINT", "SIGTERM", "SIGHUP", "SIGQUIT", "SIGUSR1", "SIGUSR2", "SIGWINCH"] as const;
-const ENDING: ReadonlySet<NodeJS.Signals> = new Set(["SIGINT", "SIGTERM", "SIGHUP", "SIGQUIT"]);
 
-interface Held {
-  readonly signal: AbortSignal;
-  readonly token: number;
-}
+/** What SIGHUP means: the terminal was closed, the same under `nohup`, or a request to reload the configuration. */
+type Hangup = "terminate" | "ignore" | "reload";
 
 export interface HoldHost {
   /** Prints a sentence to standard error. */
   readonly warn: (text: string) => void;
   /** Whether a person sees the warnings at once. */
   readonly isTerminal: boolean;
+  /** Whether standard input, output or error is a terminal. */
+  readonly hasTerminal: boolean;
 }
 
-export async function hold(settings: HoldSettings, { warn, isTerminal }: HoldHost): Promise<ExitCode> {
+export async function hold(settings: HoldSettings, { warn, isTerminal, hasTerminal }: HoldHost): Promise<ExitCode> {
   const { kind, name, endpoints, tls, ttlMs, timeoutMs } = settings;
   const store = connect({ endpoints, tls });
-  const command = new HeldCommand(settings, warn);
+  const command = new HeldCommand(settings, warn, meaningOfHangup(hasTerminal));
   const options = { ttlMs, signal: command.stopped, value: `${hostname()} ${process.pid}` };
   const waitingTimer = isTerminal ? setTimeout(() => command.tellWaiting(), SILENT_MS) : undefined;
   try {
@@ -58,6 +53,20 @@ export async function hold(settings: HoldSettings, { warn, isTerminal }: HoldHos
   }
 }
 
+/**
+ * Node.js resets an ignored SIGHUP at startup, so `nohup` must be recognized by its other effect: the process has a controlling
+ * terminal, but none of its standard streams is connected to it. Without a controlling terminal, no hangup can occur.
+ */
+function meaningOfHangup(hasTerminal: boolean): Hangup {
+  if (hasTerminal) return "terminate";
+  try {
+    closeSync(openSync("/dev/tty", files.O_RDONLY | files.O_NONBLOCK));
+    return "ignore";
+  } catch {
+    return "reload";
+  }
+}
+
 /** Passes signals to the command while it runs. Before and after, they end this process. */
 class HeldCommand {
   /** The signal that ended this process's work, before or while the command ran. */
@@ -65,11 +74,13 @@ class HeldCommand {
   readonly #settings: HoldSettings;
   readonly #warn: (text: string) => void;
   readonly #stopped = new AbortController();
-  #group: ProcessGroup | null = null;
+  readonly #hangup: Hangup;
+  #running: GuardedCommand | null = null;
   #held: Held | null = null;
 
-  constructor(settings: HoldSettings, warn: (text: string) => void) {
+  constructor(settings: HoldSettings, warn: (text: string) => void, hangup: Hangup) {
     this.#settings = settings;
+    this.#hangup = hangup;
     this.#warn = warn;
     for (const signal of PASSED_ON) process.on(signal, this.#take);
     process.on("SIGTSTP", this.#pause);
@@ -86,21 +97,21 @@ class HeldCommand {
   }
 
   async run(held: Held): Promise<number> {
-    const { kind, name, command, ttlMs } = this.#settings;
-    const group = new ProcessGroup(command, { QUORATE_TOKEN: String(held.token) }, ttlMs * LEFT);
-    this.#group = group;
+    const { kind, name, command } = this.#settings;
+    const running = new GuardedCommand(this.#settings, held, this.#warn);
+    this.#running = running;
     this.#held = held;
     const lost = (): void => {
       this.#warn(`${kind === "lock" ? "the lock" : "the leadership"} of ${name} is lost: stops ${command[0]}`);
-      group.stop();
+      running.stop();
     };
     held.signal.addEventListener("abort", lost, { once: true });
     if (held.signal.aborted) lost();
     try {
-      return await group.ended;
+      return await running.ended;
     } finally {
       held.signal.removeEventListener("abort", lost);
-      this.#group = null;
+      this.#running = null;
       // Leadership may be lost at the same time. Then the command must not start again.
       if (this.endedBy !== null) this.#stopped.abort();
     }
@@ -113,19 +124,23 @@ class HeldCommand {
   }
 
   readonly #take = (signal: NodeJS.Signals): void => {
-    if (ENDING.has(signal)) this.endedBy = signal;
-    if (this.#group !== null) this.#group.signal(signal);
-    else if (ENDING.has(signal)) this.#stopped.abort();
+    if (signal === "SIGHUP" && this.#hangup !== "terminate") {
+      if (this.#hangup === "reload") this.#running?.reload();
+      return;
+    }
+    if (TERMINATING.has(signal)) this.endedBy = signal;
+    if (this.#running !== null) this.#running.signal(signal);
+    else if (TERMINATING.has(signal)) this.#stopped.abort();
   };
 
   /** Ctrl-Z only reaches this process. */
   readonly #pause = (): void => {
-    this.#group?.signal("SIGSTOP");
+    this.#running?.pause();
     process.kill(process.pid, "SIGSTOP");
   };
 
   /** The command continues only if the lock has outlived the pause. */
   readonly #resume = (): void => {
-    if (this.#held?.signal.aborted === false) this.#group?.signal("SIGCONT");
+    this.#running?.resume();
   };
 }

@@ -6,6 +6,7 @@ import { parseWhole } from "../values.js";
 export interface HoldArgs extends ConnectionArgs {
   readonly ttl: string;
   readonly timeoutMs?: string;
+  readonly waitChildren: boolean;
 }
 
 export interface HoldSettings extends Connection {
@@ -17,13 +18,15 @@ export interface HoldSettings extends Connection {
   readonly ttlMs: number;
   /** How long to wait for the lock. Null: for ever. */
   readonly timeoutMs: number | null;
+  /** Whether the lock is held until the command's descendants have exited too. */
+  readonly waitsForChildren: boolean;
 }
 
 export function holdSettings(
   kind: HoldSettings["kind"],
   name: string,
   [program, ...args]: readonly string[],
-  { ttl, timeoutMs, ...connection }: HoldArgs,
+  { ttl, timeoutMs, waitChildren, ...connection }: HoldArgs,
 ): HoldSettings {
   if (name === "") throw usage("the name is empty: give the name that all who exclude each other use");
   if (program === undefined) throw usage(`there is no command to run: quorate ${kind} ${name} -- COMMAND`);
@@ -34,5 +37,6 @@ export function holdSettings(
     ...connectionOf(connection),
     ttlMs: 1000 * parseWhole("--ttl", ttl, 2, 86_400),
     timeoutMs: timeoutMs === undefined ? null : parseWhole("--timeout-ms", timeoutMs, 1),
+    waitsForChildren: waitChildren,
   };
 }
