@@ -1,7 +1,7 @@
 /** `import { openServer } from "quorate"`: a server inside a program. */
-import { mkdtempSync, rmSync } from "node:fs";
+import { cpSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { basename, join } from "node:path";
 import { openServer, type ServerOptions } from "quorate";
 import { afterAll, expect, test } from "vitest";
 import { freePorts } from "../../raft/test/proof/processes.js";
@@ -35,6 +35,28 @@ test("a program opens a server, a client writes and reads, and the data is there
   etcd.close();
   expect(server.node.status()).toMatchObject({ id: "a", role: "leader" });
   await Promise.all([server.close(), server.close()]);
+});
+
+test("a single member that restarts after a crash serves its last write to reads and watches, without an election timeout", async () => {
+  const options = { ...(await alone()), directory: join(folder, "running"), electionTimeoutMs: 600_000 };
+  const crashed = join(folder, "crashed");
+  {
+    await using server = await openServer(options);
+    const etcd = connect([server.clientAddress], 60_000);
+    for (const value of ["first", "second", "third"]) await etcd.put("key").value(value);
+    etcd.close();
+    // What kill -9 leaves behind: the last write is in the log, but its commit is not.
+    cpSync(options.directory, crashed, { recursive: true, filter: (path) => !/lock\.|\.tmp$/.test(basename(path)) });
+  }
+  await using server = await openServer({ ...options, directory: crashed });
+  const etcd = connect([server.clientAddress], 60_000);
+  const [watcher, value] = await Promise.all([etcd.watch().key("key").create(), etcd.get("key").serializable(true).string()]);
+  expect(value).toBe("third");
+  const event = new Promise<string>((resolve) => watcher.on("put", (kv) => resolve(kv.value.toString())));
+  await etcd.put("key").value("fourth");
+  expect(await event).toBe("fourth");
+  await watcher.cancel();
+  etcd.close();
 });
 
 test("a server with a large quota and little memory takes large values on and on", async () => {

@@ -107,6 +107,7 @@ export interface QuorateServer extends AsyncDisposable {
 
 const GRACE_MS = 1000;
 const PUBLISH_AGAIN_MS = 500;
+const REPLAY_CHECK_MS = 500;
 /** After this many election timeouts without a leader, streams end whose clients require one, as in etcd. */
 const NO_LEADER_TIMEOUTS = 3;
 const DEFAULT_ELECTION_MS = 1000;
@@ -194,7 +195,7 @@ export async function openServer(options: ServerOptions, extras: ServerExtras = 
   const stopGrowing = memory.heapGrowthBytes === null ? null : collectLate(memory.heapGrowthBytes);
   let closing: Promise<void> | null = null;
   leaders.begin(node.status());
-  setReady();
+  void untilReplayed(node).then(setReady);
   const failed = follow(opened, leaders);
   const publishing = new AbortController();
   const clientUrls = hasClientPort ? [options.advertiseClient ?? `${schemeOf(options)}${clientAddress}`] : [];
@@ -215,6 +216,20 @@ export async function openServer(options: ServerOptions, extras: ServerExtras = 
     return closing;
   };
   return { node, clientAddress, routes, failed, close, [Symbol.asyncDispose]: close };
+}
+
+/**
+ * Resolves when the node has replayed its log, or cannot do so. A stale read waits for exactly that. Watches do not go through
+ * reads: one that was created earlier would start at an old revision and report old writes as new.
+ */
+async function untilReplayed(node: RaftNode<KvMachine>): Promise<void> {
+  for (;;) {
+    try {
+      return await node.read(() => undefined, { consistency: "stale", timeoutMs: REPLAY_CHECK_MS });
+    } catch (error) {
+      if (!(error instanceof RaftError) || error.code !== "timeout") return;
+    }
+  }
 }
 
 async function openMetrics(...about: ConstructorParameters<typeof ServerMetrics>): Promise<ServerMetrics> {

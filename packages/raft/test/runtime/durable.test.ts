@@ -168,10 +168,15 @@ describe("a machine that keeps itself on disk", () => {
     const syncs = new Syncs();
     syncs.holds = true;
     write(start(log, new DurableList(disk, syncs.later)), sequence(23));
-    expect(disk.unsynced).toBeGreaterThan(0);
+    expect(disk.unsynced).toBeGreaterThan(1);
     // Killed, started again, and then the power goes.
     const second = new NodeBench(log.copy(), ["a"], { ...OPTIONS, stateMachine: () => new DurableList(disk) });
-    expect(disk.unsynced).toBe(0);
+    // Only the no-op of the new term, which the sole voter applies at once, is not synced.
+    expect(disk.unsynced).toBe(1);
+    disk.lose(1);
+    const survivor = new DurableList(disk.copy());
+    survivor.durable.open();
+    expect(survivor.values).toEqual(sequence(23));
     second.close();
   });
 
@@ -409,7 +414,8 @@ describe("a durable machine and snapshots of others", () => {
     const late = new DurableList(disk.copy());
     const after = memberWith(log.copy(), late);
     expect(late.values).toEqual(sequence(held));
-    expect(after.host.status().lastApplied).toBe(index);
+    // The snapshot makes this node the sole voter, so it has applied a no-op of its own.
+    expect(after.host.status().lastApplied).toBe(index + 1);
     after.close();
   });
 
@@ -518,6 +524,7 @@ describe("a durable machine and snapshots of others", () => {
     const lost = new DurableList(new StateMachineDisk());
     const again = memberWith(log.copy(), lost);
     expect(lost.values).toEqual(sequence(index - 1));
-    expect(again.host.status().lastApplied).toBe(index);
+    // The snapshot makes this node the sole voter, so it has applied a no-op of its own.
+    expect(again.host.status().lastApplied).toBe(index + 1);
   });
 });

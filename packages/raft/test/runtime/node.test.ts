@@ -208,7 +208,9 @@ describe("snapshots of a node", () => {
     expect([lastLogIndex, currentTerm]).toEqual([7, 2]);
     putSnapshot(disk, 4, 2, [9, 9, 9]);
     const again = new NodeBench(disk);
-    expect(again.host.status()).toMatchObject({ lastLogIndex: 4, firstLogIndex: 5, lastApplied: 4 });
+    // Entry 5 is the no-op of the new term.
+    expect(again.host.status()).toMatchObject({ lastLogIndex: 5, firstLogIndex: 5, lastApplied: 5 });
+    expect(again.host.running?.raft.entryAt(5)).toMatchObject({ type: "noop", term: 3 });
     expect(again.values).toEqual([9, 9, 9]);
   });
 

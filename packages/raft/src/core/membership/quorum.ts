@@ -56,3 +56,8 @@ export function voteOutcome(configuration: Configuration, answers: ReadonlyMap<M
   if (quorumValue(configuration, (id) => (answers.get(id) === true ? 1 : 0)) === 1) return "won";
   return quorumValue(configuration, (id) => (answers.get(id) === false ? 0 : 1)) === 1 ? "pending" : "lost";
 }
+
+/** Whether this member is a quorum by itself. Learners do not count. */
+export function isSoleVoter({ voters, votersOutgoing }: Configuration, id: MemberId): boolean {
+  return voters.length > 0 && [...voters, ...votersOutgoing].every((voter) => voter === id);
+}

@@ -8,7 +8,7 @@
  * as long. TimeoutNow ends the lease for the rest of the term (rule: a lease outlives a restart).
  */
 
-import { quorumValue, replicationTargets } from "../membership/quorum.js";
+import { isSoleVoter, quorumValue, replicationTargets } from "../membership/quorum.js";
 import type { Progress } from "../replication/progress.js";
 import { configurationOf, emit, type Leadership, possibleConfigurations, type RaftState } from "../state.js";
 import type { Index, MemberId, Micros } from "../types.js";
@@ -133,6 +133,10 @@ export function boundByLease(state: RaftState, candidate: MemberId): "leasePromi
 
 /** Whether an earlier life may have promised something. Only a committed entry that switches leases off proves that it did not. */
 export function mayHavePromised(state: RaftState): boolean {
+  // A server that has been the sole voter since bootstrap has never followed a leader. Being the sole voter now is not enough: a
+  // leader that removes itself keeps leading, and relying on its lease, until it has handed over.
+  const { configurations, id } = state;
+  if (configurations[0]?.index === 0 && configurations.every(({ configuration }) => isSoleVoter(configuration, id))) return false;
   return state.currentTerm > 0 && possibleConfigurations(state).some(({ configuration }) => configuration.leases);
 }
 

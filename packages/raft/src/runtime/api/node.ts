@@ -194,7 +194,8 @@ export interface Session {
  *   `clockDriftPerMille` says (dissertation 6.4.1). Wherever there is no lease (on a follower, while leadership moves, in a
  *   cluster that was founded without `leases`) it is `linearizable`.
  * - `{ atLeast: index }`: waits until this node has applied that index. Reads your own writes; no message.
- * - `stale`: what this node has now; `status().leaderHeardMs` says how old that may be.
+ * - `stale`: what this node has now; `status().leaderHeardMs` says how old that may be. After a restart it waits until the node has
+ *   applied the entries that it knows to be committed, which on a sole voter is the whole log.
  */
 export type Consistency = "linearizable" | "lease" | "stale" | { readonly atLeast: Index };
 

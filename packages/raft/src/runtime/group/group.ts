@@ -26,7 +26,7 @@ import type { MembershipWork } from "./membership.js";
 import { Proposals } from "./proposals.js";
 import { Reads } from "./reads.js";
 import { type BackupSource, openBackup } from "./snapshots/online-backup.js";
-import { firstRequestOf, type StartedGroup, startGroup } from "./start-group.js";
+import { canLeadAlone, firstRequestOf, type StartedGroup, startGroup } from "./start-group.js";
 import { type LoadedState, StateLoader } from "./state-loader.js";
 import { recoveringIn, statusOf } from "./status.js";
 import { Transfers } from "./transfers.js";
@@ -173,6 +173,10 @@ export class Group<Machine extends StateMachine = StateMachine> {
   listening(): void {
     const opened = this.#opened;
     this.#opened = null;
+    // A sole voter has no leader to wait for. It campaigns here rather than in `start`, so that a program that subscribes to events
+    // as soon as the node is open still sees the election.
+    const started = this.#started;
+    if (started !== null && canLeadAlone(started.raft)) started.driver.tell((raft, now) => raft.campaign(now));
     opened?.(null);
   }
 

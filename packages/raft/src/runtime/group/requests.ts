@@ -119,11 +119,14 @@ export function submitRead<Machine extends StateMachine>(
 ): (() => void) | null {
   const { running, reads, options } = node;
   const isStale = consistency === "stale";
-  const atLeast = isStale ? 0 : consistency === "linearizable" ? null : consistency.atLeast;
+  const wanted = isStale ? 0 : consistency === "linearizable" ? null : consistency.atLeast;
   const refusal =
-    unavailable(node) ?? checkTimeout(timeoutMs) ?? (atLeast === null || isStale ? null : checkAtLeast(consistency, atLeast));
+    unavailable(node) ?? checkTimeout(timeoutMs) ?? (wanted === null || isStale ? null : checkAtLeast(consistency, wanted));
   if (refusal !== null) return settleNow(settle, refusal);
   if (isStale && running === null) return settleNow(settle, notFounded(node));
+  // With a full disk a sole voter cannot persist its vote, and so cannot commit its log. What it has applied stays readable.
+  const replayIndex = running === null || running.driver.outOfSpace !== null ? 0 : running.replayIndex;
+  const atLeast = wanted === null ? null : Math.max(wanted, replayIndex);
   // While a batch is applied in steps the state is that of no moment: then all reads wait for its end.
   const isThere = running !== null && !running.host.isBusy;
   if (isThere && atLeast !== null && atLeast <= running.raft.lastApplied) return settleNow(settle, null, running.host.machine);

@@ -1,6 +1,8 @@
 /** Builds what makes a group go, out of what its part of the directory gave back, and ties it together. */
 import type { Configuration } from "../../core/membership/configuration.js";
+import { isSoleVoter } from "../../core/membership/quorum.js";
 import type { Raft } from "../../core/raft.js";
+import type { Index } from "../../core/types.js";
 import type { StateMachine } from "../api/state-machine.js";
 import type { GroupLog } from "../log/group-log.js";
 import { memberId } from "../member-id.js";
@@ -36,6 +38,13 @@ export interface StartedGroup<Machine extends StateMachine> {
   readonly removal: RemovalDetection;
   readonly search: LeaderSearch;
   readonly notes: PeerNotes;
+  /** Local reads wait until this index is applied, so that they do not observe the log being replayed after a restart. */
+  readonly replayIndex: Index;
+}
+
+/** Whether this node can win an election and commit its whole log without any other member. */
+export function canLeadAlone(raft: Raft): boolean {
+  return raft.recovering === null && isSoleVoter(raft.configuration, raft.id);
 }
 
 export function startGroup<Machine extends StateMachine>(
@@ -110,5 +119,8 @@ export function startGroup<Machine extends StateMachine>(
   const removal = new RemovalDetection(group, raft, storage);
   const search = new LeaderSearch(group, raft);
   const notes = new PeerNotes({ group, raft, driver, membership, moved, removal, search });
-  return { raft, driver, host, log, snapshots, membership, removal, search, notes };
+  // The commit index on disk lags behind the acknowledged writes. A sole voter is about to commit its whole log; any other member
+  // has to learn the rest from a leader, and must keep serving stale reads without one.
+  const replayIndex = canLeadAlone(raft) ? raft.lastLogIndex : raft.commitIndex;
+  return { raft, driver, host, log, snapshots, membership, removal, search, notes, replayIndex };
 }

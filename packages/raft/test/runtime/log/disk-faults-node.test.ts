@@ -216,7 +216,9 @@ describe("snapshots", () => {
     const path = last(files(newer.disk, ".snapshot"));
     disk.files.set(path, newer.disk.bytesOf(path).slice());
     const cluster = new VirtualCluster(["a"]);
-    const { host } = cluster.open("a", disk);
+    const { host } = cluster.start("a", disk);
+    // Stops before the sole voter campaigns.
+    cluster.run(() => host.running !== null, 30_000_000);
     // The first life was in term 1, the snapshot is of term 2.
     const { currentTerm, votedFor, snapshot } = host.running?.raft ?? { currentTerm: 0, votedFor: "", snapshot: null };
     expect([currentTerm, votedFor, snapshot?.lastIncludedTerm]).toEqual([2, null, 2]);
