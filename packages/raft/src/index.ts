@@ -39,6 +39,7 @@ export {
   recoverDirectory,
   restoreDirectory,
   type ScannedDirectory,
+  type StateRewrite,
   writeBackupFile,
 } from "./offline.js";
 export {

@@ -17,6 +17,8 @@ import {
   restoreBackup,
   runTask,
   type ScannedDirectory,
+  type StateMachine,
+  type StateRewrite,
   scanDirectory,
   type Task,
   writeBackup,
@@ -30,6 +32,7 @@ export {
   type RecoveryPlan,
   Refusal,
   type ScannedDirectory,
+  type StateRewrite,
 } from "./runtime/index.js";
 
 /** The directory that `restoreDirectory` made. */
@@ -92,11 +95,16 @@ export function checkBackup(file: string): Promise<BackupSummary> {
   return promised(() => readBackup(disk, name));
 }
 
-/** Makes a data directory, the only member of a new cluster, out of a backup. */
-export function restoreDirectory(file: string, directory: string, cluster: NewCluster): Promise<RestoreMade> {
+/** Makes a data directory, the only member of a new cluster, out of a backup. `rewrite` changes the state first. */
+export function restoreDirectory<Machine extends StateMachine>(
+  file: string,
+  directory: string,
+  cluster: NewCluster,
+  rewrite?: StateRewrite<Machine>,
+): Promise<RestoreMade> {
   const { disk, name } = locateFile(file);
   const ports = { clock: createClock(), random: createRandom() };
-  return promised(() => restoreBackup(disk, name, createDisk(directory), ports, cluster));
+  return promised(() => restoreBackup(disk, name, createDisk(directory), ports, cluster, rewrite));
 }
 
 /** What `recoverDirectory` would keep and lose. Changes nothing. */
@@ -104,8 +112,16 @@ export function planRecovery(directory: string, request: RecoveryRequest): Promi
   return promised(() => lookForRecovery(createDisk(directory), request));
 }
 
-/** Makes a new directory, the only member of a new cluster, out of one member of a cluster whose majority is lost. */
-export function recoverDirectory(directory: string, into: string, request: RecoveryRequest): Promise<RecoveryMade> {
+/**
+ * Makes a new directory, the only member of a new cluster, out of one member of a cluster whose majority is lost. `rewrite` changes
+ * the state first.
+ */
+export function recoverDirectory<Machine extends StateMachine>(
+  directory: string,
+  into: string,
+  request: RecoveryRequest,
+  rewrite?: StateRewrite<Machine>,
+): Promise<RecoveryMade> {
   const ports = { clock: createClock(), random: createRandom() };
-  return promised(() => recoverOnDisk(createDisk(directory), createDisk(into), ports, request));
+  return promised(() => recoverOnDisk(createDisk(directory), createDisk(into), ports, request, rewrite));
 }

@@ -145,6 +145,7 @@ const actions: Actions = {
     const { offlineCommand } = await import("./offline/run.js");
     return await offlineCommand(command, {
       print: printLine,
+      warn: (message) => void errors.write(`quorate: warning: ${message}\n`),
       ask: process.stdin.isTTY ? (question) => ask(question, process.stdin, process.stdout) : null,
     });
   },

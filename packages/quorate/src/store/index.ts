@@ -44,7 +44,7 @@ export { LeaseKeeper, LOOK_EVERY_MS } from "./lease-keeper.js";
 export { LeaseRequest, type Validity } from "./lease-request.js";
 export { type LeaseMember, LeaseTimer } from "./lease-timer.js";
 export { LEASES_LIMIT, type Lease, type LeaseTable } from "./leases.js";
-export { KvMachine, type KvMachineOptions, MEMBERS_LIMIT, type RangeResult } from "./machine.js";
+export { KvMachine, type KvMachineOptions, MAX_BUMPED_REVISION, MEMBERS_LIMIT, type RangeResult } from "./machine.js";
 export * from "./operations.js";
 export { LENGTH_DELIMITED, ProtobufError, VARINT, WireReader, WireWriter } from "./protobuf.js";
 export * from "./protocol.js";

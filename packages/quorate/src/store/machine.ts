@@ -39,6 +39,9 @@ import type { HistoryObserver } from "./watch/history.js";
 /** How many members' attributes are kept. The member that has been silent longest is forgotten first. */
 export const MEMBERS_LIMIT = 256;
 
+/** The highest revision that a bump may reach. It leaves half of the safe integers for later writes. */
+export const MAX_BUMPED_REVISION = 2 ** 52;
+
 /** Commands that may take long. */
 const LONG_COMMANDS: ReadonlySet<number | undefined> = new Set([
   CommandKind.txn,
@@ -148,6 +151,18 @@ export class KvMachine implements StateMachine {
   /** Also frees what `tidy` leaves because it would have to copy much for little. */
   tidyThoroughly(): void {
     this.store.tidying.startThorough();
+  }
+
+  /**
+   * Raises the revision by `amount` and compacts everything before it. Keys keep their revisions. This bypasses the log, so it is
+   * only for the offline copy from which a new cluster starts, never for the store of a running member.
+   */
+  bumpRevision(amount: number): void {
+    const revision = this.store.currentRevision + amount;
+    if (!Number.isSafeInteger(amount) || amount < 1 || revision > MAX_BUMPED_REVISION)
+      throw new RangeError(`revision ${this.store.currentRevision} can't be bumped by ${amount}`);
+    this.store.currentRevision = revision;
+    this.store.compact(revision);
   }
 
   apply(entries: readonly CommittedEntry[]): readonly Uint8Array[] {

@@ -2,13 +2,19 @@
 import { cpSync, existsSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
+import { restoreDirectory } from "@quorate/raft";
 import { Etcd3 } from "etcd3";
+import { connect } from "quorate";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { type Child, freePorts, Processes, until } from "../../../raft/test/proof/processes.js";
+import { KvMachine } from "../../src/store/index.js";
 
 const MAIN = fileURLToPath(new URL("../../dist/cli/main.js", import.meta.url));
 const NAMES = ["a", "b", "c"] as const;
 const KEYS = 60;
+const NO_BUMP_WARNING: unknown = expect.stringMatching(
+  /^quorate: warning: without --bump-revision and --mark-compacted [^\n]*\n$/,
+);
 
 let processes: Processes;
 let folder: string;
@@ -188,7 +194,7 @@ describe("recover", () => {
       path("new"),
       "--yes",
     );
-    expect(done).toMatchObject({ code: 0, errors: "" });
+    expect(done).toMatchObject({ code: 0, errors: NO_BUMP_WARNING });
     expect(done.out).toMatch(/^kept: .*up to entry \d+ of term \d+/m);
     expect(done.out).toMatch(/^may be lost: .*only the other members held/m);
     expect(done.out).toMatch(/^left behind: {2}a, b\./m);
@@ -240,7 +246,7 @@ describe("backup and restore", () => {
     const target = path("restored");
     const words = ["restore", file, "--name", "r", "--cluster", `r=127.0.0.1:${ports[8]}`, "--data", target];
     const restored = await quorate(...words);
-    expect(restored).toMatchObject({ code: 0, errors: "" });
+    expect(restored).toMatchObject({ code: 0, errors: NO_BUMP_WARNING });
     expect(await quorate(...words)).toMatchObject({ code: 1, errors: expect.stringMatching(/is not empty/) });
     const [, , ...start] = startWords(restored.out);
     const server = serve("r", target, ports[9] ?? 0, start);
@@ -282,4 +288,131 @@ describe("backup and restore", () => {
     expect(bad).toMatchObject({ code: 1, errors: expect.stringMatching(/it is no whole backup, and nothing was done with it/) });
     expect(existsSync(path("never"))).toBe(false);
   }, 120_000);
+});
+
+describe("--bump-revision and --mark-compacted", () => {
+  /** Above 32 bits. */
+  const BUMP = 2 ** 40;
+  const BUMPED = KEYS + 1 + BUMP;
+  const bump = (amount: number | string): string[] => ["--bump-revision", String(amount), "--mark-compacted"];
+  const restore = (name: string, port: number, target: string, ...words: readonly string[]): Promise<Outcome> =>
+    quorate(
+      "restore",
+      path("bump.backup"),
+      "--name",
+      name,
+      "--cluster",
+      `${name}=127.0.0.1:${port}`,
+      "--data",
+      path(target),
+      ...words,
+    );
+  /** The directory of the old cluster that is sure to have every acknowledged write. */
+  let longest = "";
+
+  beforeAll(async () => {
+    const ends = await Promise.all(
+      NAMES.map(async (name) => {
+        const { last } = JSON.parse((await quorate("log", "verify", path(name), "--json")).out) as { last: { index: number } };
+        return { name, index: last.index };
+      }),
+    );
+    longest = path(ends.sort((one, other) => other.index - one.index)[0]?.name ?? "");
+    await quorate("backup", longest, path("bump.backup"), "--uncommitted");
+  });
+
+  /** The member has all keys, at their old revisions, and nothing else of the history. */
+  async function expectBumped(port: number, revision: number): Promise<void> {
+    expect(await everything(port)).toEqual(expected());
+    const client = new Etcd3({ hosts: `http://127.0.0.1:${port}` });
+    const { header, kvs } = await client.get("k0").exec();
+    expect([Number(header.revision), kvs[0]?.mod_revision]).toEqual([revision, "2"]);
+    await expect(
+      client
+        .get("k0")
+        .revision(BUMPED - 1)
+        .string(),
+    ).rejects.toThrow(/compacted/);
+    client.close();
+    await using store = connect({ endpoints: [`127.0.0.1:${port}`] });
+    // A watcher of the old cluster that has seen writes which are now lost.
+    const resumed = store.watch({ prefix: "k" }, { after: KEYS + 100 }).next();
+    await expect(resumed).rejects.toMatchObject({ code: "compacted" });
+  }
+
+  it("restore: revisions only go forward, on the restored member and on one that joins", async () => {
+    const [peer = 0, port = 0, otherPeer = 0, otherPort = 0] = await freePorts(4);
+    const restored = await restore("r", peer, "bumped", ...bump(BUMP), "--cluster-token", "bumped");
+    expect(restored).toMatchObject({ code: 0, errors: "", out: expect.stringContaining(`from ${KEYS + 1} to ${BUMPED};`) });
+    expect(await quorate("log", "verify", path("bumped"))).toMatchObject({ code: 0 });
+    const shared = ["--cluster", `r=127.0.0.1:${peer}`, "--cluster-token", "bumped"];
+    const first = serve("r", path("bumped"), port, shared);
+    await expectBumped(port, BUMPED);
+
+    // A member that was restored on its own, with another value, can't bring its data into the cluster.
+    await restore("s", otherPeer, "bumped-less", ...bump(5), "--cluster-token", "bumped");
+    const joining = [...shared, "--join", "--peer-address", `127.0.0.1:${otherPeer}`];
+    const refused = serve("s", path("bumped-less"), otherPort, joining);
+    expect([(await refused.ended).code, refused.errors]).toEqual([1, expect.stringMatching(/belongs to cluster/)]);
+
+    const second = serve("s", path("joined"), otherPort, joining);
+    const added = await quorate("member", "add", `127.0.0.1:${otherPeer}`, "--endpoints", `127.0.0.1:${port}`);
+    expect(added).toMatchObject({ code: 0 });
+    await expectBumped(otherPort, BUMPED);
+    {
+      await using store = connect({ endpoints: [`127.0.0.1:${otherPort}`] });
+      expect(await store.lock("lock", ({ token }) => Promise.resolve(token))).toBe(BUMPED + 1);
+    }
+    await Promise.all([stop(first), stop(second)]);
+  });
+
+  it("restore: the same backup and flags give the same state", async () => {
+    const states: Buffer[] = [];
+    for (const target of ["same-1", "same-2"]) {
+      const { out } = await restore("r", 1, target, ...bump(BUMP), "--json");
+      expect(JSON.parse(out)).toMatchObject({ revisionBump: { from: KEYS + 1, to: BUMPED } });
+      await quorate("backup", path(target), path(`${target}.backup`));
+      const machine = new KvMachine();
+      const rewrite = { stateMachine: () => machine, change: () => undefined };
+      await restoreDirectory(
+        path(`${target}.backup`),
+        path(`${target}.copy`),
+        { name: "x", address: "h:1", token: "x" },
+        rewrite,
+      );
+      states.push(Buffer.concat([...machine.snapshot()]));
+    }
+    expect(states[0]?.length).toBeGreaterThan(1000);
+    expect(states[0]).toEqual(states[1]);
+  });
+
+  it("recover: bumps the revision too, and a refused value leaves both directories untouched", async () => {
+    const [peer = 0, port = 0] = await freePorts(2);
+    const source = path("survivor");
+    cpSync(longest, source, { recursive: true, filter: (from) => !/\/(lock\.|do-not-start)/.test(from) });
+    const words = ["recover", source, "--name", "c", "--peer-address", `127.0.0.1:${peer}`, "--yes"];
+    expect(await quorate(...words, ...bump(2 ** 52))).toMatchObject({
+      code: 1,
+      errors: expect.stringContaining(`the data is at revision ${KEYS + 1}, and the sum must not exceed`),
+    });
+    expect([existsSync(`${source}.recovered`), existsSync(join(source, "do-not-start"))]).toEqual([false, false]);
+    const done = await quorate(...words, ...bump(BUMP));
+    expect(done).toMatchObject({ code: 0, errors: "" });
+    const [, , ...start] = startWords(done.out);
+    const server = serve("c", `${source}.recovered`, port, start);
+    await expectBumped(port, BUMPED);
+    await stop(server);
+  });
+
+  it.each([
+    [["--bump-revision", "5"], "--bump-revision requires --mark-compacted"],
+    [["--mark-compacted"], "--mark-compacted requires a --bump-revision above 0"],
+    [bump(0), "--mark-compacted requires a --bump-revision above 0"],
+    [bump(-1), "it must be a whole number"],
+    [bump(1.5), "it must be a whole number"],
+    [bump("9007199254740993"), "it must be a whole number"],
+  ])("%j is a usage error", async (words, message) => {
+    expect(await restore("r", 1, "never", ...words)).toMatchObject({ code: 2, errors: expect.stringContaining(message) });
+    expect(existsSync(path("never"))).toBe(false);
+  });
 });

@@ -149,3 +149,28 @@ test("a backup of a running node has everything that was acknowledged; several c
   await Promise.allSettled([pending, closed]);
   await expect(take()).rejects.toMatchObject({ code: "closed" });
 }, 60_000);
+
+test.each([
+  ["a log only", 3],
+  ["a snapshot and a log", 50],
+])("a rewrite of %s sees every command once, and the new cluster starts from its result", async (_, count) => {
+  const old = await start("a", ["a"], "old");
+  const session = await old.openSession({ keepAlive: false });
+  const lines = Array.from({ length: count }, (_, place) => `line ${place}`);
+  for (const line of lines) await session.propose(Buffer.from(line));
+  await old.close();
+  const request = { name: "b", address: addressOf("b"), token: "new", dropAfter: null };
+  const recover = (change: (machine: Lines) => void): Promise<unknown> =>
+    recoverDirectory(join(folder, "old"), join(folder, "new"), request, { stateMachine: () => new Lines(), change });
+  await expect(
+    recover(() => {
+      throw new Error("refused");
+    }),
+  ).rejects.toThrow("refused");
+  expect((await inspectDirectory(join(folder, "old"))).blocked).toBeNull();
+  await recover((machine) => void machine.all.push("changed"));
+  const node = await start("b", ["b"], "new", "new");
+  await node.propose(Buffer.from("after"));
+  expect(await node.read(({ all }) => all)).toEqual([...lines, "changed", "after"]);
+  expect(node.status().sessions.open).toBe(1);
+});

@@ -2,6 +2,7 @@
 import type { Command } from "commander";
 import { normalizeAddress, parseAddress } from "../../client/address.js";
 import type { ConnectTlsOptions } from "../../client/index.js";
+import { MAX_BUMPED_REVISION } from "../../store/index.js";
 import { addTlsOptions, type ConnectionArgs, tlsOf } from "../connection.js";
 import { usage } from "../failure.js";
 import { notes } from "../help-notes.js";
@@ -33,7 +34,14 @@ export type OfflineCommand = { readonly json?: boolean } & (
       readonly tls?: ConnectTlsOptions;
     }
   | { readonly kind: "check"; readonly file: string }
-  | { readonly kind: "restore"; readonly file: string; readonly directory: string; readonly cluster: NewClusterArgs }
+  | {
+      readonly kind: "restore";
+      readonly file: string;
+      readonly directory: string;
+      readonly cluster: NewClusterArgs;
+      /** Added to the revision, which is then marked as compacted. */
+      readonly bumpRevision?: number;
+    }
   | {
       readonly kind: "recover";
       readonly directory: string;
@@ -41,6 +49,7 @@ export type OfflineCommand = { readonly json?: boolean } & (
       readonly cluster: NewClusterArgs;
       readonly dropAfter: number | null;
       readonly yes: boolean;
+      readonly bumpRevision?: number;
     }
 );
 
@@ -52,6 +61,27 @@ const JSON_OPTION = "print one line of JSON";
 
 function asJson({ json }: JsonArgs): { readonly json?: true } {
   return json === true ? { json } : {};
+}
+
+interface BumpArgs {
+  readonly bumpRevision?: string;
+  readonly markCompacted?: true;
+}
+
+const BUMP_OPTION =
+  "add this to the revision, so that revisions and fencing tokens never go backwards; 1000000000 suits most clusters";
+const MARK_OPTION = "mark all earlier revisions as compacted, so that watchers reload; required with --bump-revision";
+
+/** As in etcdutl, 0 means no bump, and each flag requires the other. */
+function bumpOf(args: BumpArgs): { readonly bumpRevision?: number } {
+  const bumpRevision = parseWhole("--bump-revision", args.bumpRevision ?? "0", 0, MAX_BUMPED_REVISION);
+  if (bumpRevision > 0 && args.markCompacted !== true)
+    throw usage(
+      "--bump-revision requires --mark-compacted: without it, watchers would resume and silently miss the lost changes",
+    );
+  if (bumpRevision === 0 && args.markCompacted === true)
+    throw usage("--mark-compacted requires a --bump-revision above 0, such as --bump-revision 1000000000");
+  return bumpRevision === 0 ? {} : { bumpRevision };
 }
 
 export type Take = (command: OfflineCommand) => Promise<void>;
@@ -127,16 +157,19 @@ function addRestore(program: Command, take: Take): void {
     .requiredOption("--cluster <member>", "the only member and its address for peers: name=host:port")
     .requiredOption("--data <directory>", "its data directory")
     .option("--cluster-token <text>", "distinguishes the new cluster from the old one (default: random, and printed)")
+    .option("--bump-revision <amount>", BUMP_OPTION)
+    .option("--mark-compacted", MARK_OPTION)
     .option("--json", JSON_OPTION)
     .action(
       (
         file: string,
-        args: JsonArgs & {
-          readonly name: string;
-          readonly cluster: string;
-          readonly data: string;
-          readonly clusterToken?: string;
-        },
+        args: JsonArgs &
+          BumpArgs & {
+            readonly name: string;
+            readonly cluster: string;
+            readonly data: string;
+            readonly clusterToken?: string;
+          },
       ) => {
         const members = parseCluster("--cluster", args.cluster);
         const [only] = members;
@@ -146,7 +179,7 @@ function addRestore(program: Command, take: Take): void {
           );
         const address = checkPeerAddress("--cluster", only.address);
         const cluster = { name: only.name, address, token: args.clusterToken ?? null };
-        return take({ kind: "restore", file, directory: args.data, cluster, ...asJson(args) });
+        return take({ kind: "restore", file, directory: args.data, cluster, ...bumpOf(args), ...asJson(args) });
       },
     );
 }
@@ -162,26 +195,38 @@ function addRecover(program: Command, take: Take): void {
     .requiredOption("--peer-address <host:port>", "its address for peers")
     .option("--to <directory>", "the new data directory (default: the old one's name with .recovered)")
     .option("--cluster-token <text>", "distinguishes the new cluster from the old one (default: random, and printed)")
+    .option("--bump-revision <amount>", BUMP_OPTION)
+    .option("--mark-compacted", MARK_OPTION)
     .option("--drop-after <index>", "drop all entries after this one, if the log is damaged there")
     .option("--yes", "do not ask for confirmation")
     .option("--json", `${JSON_OPTION}; asks nothing, so it needs --yes`)
     .action(
       (
         directory: string,
-        args: JsonArgs & {
-          readonly name: string;
-          readonly peerAddress: string;
-          readonly to?: string;
-          readonly clusterToken?: string;
-          readonly dropAfter?: string;
-          readonly yes?: true;
-        },
+        args: JsonArgs &
+          BumpArgs & {
+            readonly name: string;
+            readonly peerAddress: string;
+            readonly to?: string;
+            readonly clusterToken?: string;
+            readonly dropAfter?: string;
+            readonly yes?: true;
+          },
       ) => {
         const address = checkPeerAddress("--peer-address", args.peerAddress);
         const dropAfter = args.dropAfter === undefined ? null : parseWhole("--drop-after", args.dropAfter);
         const into = args.to ?? `${directory.replace(/\/+$/, "")}.recovered`;
         const cluster = { name: args.name, address, token: args.clusterToken ?? null };
-        return take({ kind: "recover", directory, into, cluster, dropAfter, yes: args.yes === true, ...asJson(args) });
+        return take({
+          kind: "recover",
+          directory,
+          into,
+          cluster,
+          dropAfter,
+          yes: args.yes === true,
+          ...bumpOf(args),
+          ...asJson(args),
+        });
       },
     );
 }

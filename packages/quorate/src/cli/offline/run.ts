@@ -23,6 +23,7 @@ import { CallFailure, GrpcChannel } from "../grpc-call.js";
 import { isEndpoint, type NewClusterArgs, type OfflineCommand } from "./commands.js";
 import { backupFacts, clusterFacts, type Facts, type MadeCluster, verifyFacts } from "./facts.js";
 import { exitCodeOf, inspectJson, inspectLines, verifyLines } from "./log-view.js";
+import { NO_BUMP_WARNING, RevisionBump } from "./revision-bump.js";
 
 /** How long a server may be silent: it may have to take a snapshot first. */
 const SILENCE_MS = 60_000;
@@ -31,6 +32,8 @@ const BLOB_TAG = 0x1a;
 
 export interface OfflineHost {
   readonly print: (line: string) => void;
+  /** Writes to standard error. */
+  readonly warn: (message: string) => void;
   /** Asks the user and resolves with the answer. Null if nobody can be asked. */
   readonly ask: ((question: string) => Promise<string>) | null;
 }
@@ -180,12 +183,25 @@ function startLines(cluster: ReturnType<typeof clusterOf>, directory: string): r
   ];
 }
 
+function bumpOf({ bumpRevision }: Command<"restore" | "recover">, host: OfflineHost): RevisionBump | undefined {
+  if (bumpRevision !== undefined) return new RevisionBump(bumpRevision);
+  host.warn(NO_BUMP_WARNING);
+  return undefined;
+}
+
 async function restore(command: Command<"restore">, host: OfflineHost): Promise<ExitCode> {
   const { file, directory } = command;
   const cluster = clusterOf(command.cluster);
-  const made = await restoreDirectory(file, directory, cluster);
-  const lines = [summaryLine(file, made.backup), madeLine(directory, made), ...startLines(cluster, directory)];
-  tell(host, command, lines, { ...clusterFacts(directory, cluster, made), backup: backupFacts(file, made.backup) });
+  const bump = bumpOf(command, host);
+  const made = await restoreDirectory(file, directory, cluster, bump);
+  const lines = [
+    summaryLine(file, made.backup),
+    madeLine(directory, made),
+    ...(bump?.lines ?? []),
+    ...startLines(cluster, directory),
+  ];
+  const backup = backupFacts(file, made.backup);
+  tell(host, command, lines, { ...clusterFacts(directory, cluster, made), backup, revisionBump: bump?.revisions ?? null });
   return 0;
 }
 
@@ -199,17 +215,23 @@ async function recover(command: Command<"recover">, host: OfflineHost): Promise<
   const request = { ...cluster, dropAfter };
   const plan = await planRecovery(directory, request);
   if (!json) for (const line of planLines(plan, into)) host.print(line);
+  const bump = bumpOf(command, host);
   if (!command.yes && !(await agreed(json ? null : host.ask))) {
     host.print("nothing was done");
     return 1;
   }
-  const made = await recoverDirectory(directory, into, request);
+  const made = await recoverDirectory(directory, into, request, bump);
   const marked =
     made.unmarked === null
       ? `${directory}: unchanged; a node does not start there any more (file do-not-start)`
       : `${directory}: could not be marked (${made.unmarked}): make sure that no node starts there again`;
-  const lines = [madeLine(into, made), marked, ...startLines(cluster, into)];
-  tell(host, command, lines, { ...clusterFacts(into, cluster, made), plan, unmarked: made.unmarked });
+  const lines = [madeLine(into, made), ...(bump?.lines ?? []), marked, ...startLines(cluster, into)];
+  tell(host, command, lines, {
+    ...clusterFacts(into, cluster, made),
+    plan,
+    unmarked: made.unmarked,
+    revisionBump: bump?.revisions ?? null,
+  });
   return 0;
 }
 

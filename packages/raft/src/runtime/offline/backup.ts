@@ -19,6 +19,7 @@ import {
 } from "./brought.js";
 import { lockedFresh, makeFresh } from "./fresh-directory.js";
 import { Refusal } from "./refusal.js";
+import { rewritten, type StateRewrite } from "./rewrite.js";
 import { lookingAt, newestWhole, type ScannedDirectory, scanDirectory } from "./scan-directory.js";
 
 const READ_BYTES = 1024 * 1024;
@@ -123,6 +124,7 @@ export function* restoreBackup(
   target: Disk,
   { clock, random }: Pick<Ports, "clock" | "random">,
   cluster: NewCluster,
+  rewrite?: StateRewrite,
 ): Task<NewClusterMade & { readonly backup: BackupSummary }> {
   const entries: Entry[] = [];
   const backup = yield* readBackup(source, path, { entry: (entry) => entries.push(entry) });
@@ -136,9 +138,8 @@ export function* restoreBackup(
     head.snapshot.index === 0
       ? null
       : { position: head.snapshot, body: (each: (bytes: Uint8Array) => Task<void>) => bodyIn(source, path, each) };
-  const end = yield* lockedFresh(target, () =>
-    makeFresh(target, clock, { ...owner, address: cluster.address }, { snapshot, entries, last, term: head.term }),
-  );
+  const state = yield* rewritten({ snapshot, entries, last, term: head.term }, rewrite);
+  const end = yield* lockedFresh(target, () => makeFresh(target, clock, { ...owner, address: cluster.address }, state));
   return { ...owner, end, backup };
 }
 

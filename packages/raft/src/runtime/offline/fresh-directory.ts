@@ -9,6 +9,8 @@
 import type { Configuration } from "../../core/membership/configuration.js";
 import { encodeConfiguration } from "../../core/membership/configuration-codec.js";
 import { type Entry, type LogPosition, NO_POSITION, type Term } from "../../core/types.js";
+import type { SnapshotPiece } from "../group/machine-host.js";
+import { BodyWriter } from "../group/snapshots/snapshot-body.js";
 import { SNAPSHOT_FOLDER } from "../group/snapshots/snapshot-file.js";
 import { openSnapshots } from "../group/snapshots/snapshot-store.js";
 import { GROUP } from "../log/group-log.js";
@@ -38,7 +40,11 @@ export interface BroughtState {
   readonly last: LogPosition;
   /** The highest term that is known of. */
   readonly term: Term;
+  /** The state after the last entry, as changed by rewrite.ts. It is written instead of `snapshot` and `entries`. */
+  readonly replacement?: Iterator<SnapshotPiece>;
 }
+
+type BroughtSnapshot = NonNullable<BroughtState["snapshot"]>;
 
 /** What is larger takes several segments. */
 const SEGMENT_BYTES = 16 * 1024 * 1024;
@@ -69,7 +75,6 @@ export function* makeFresh(
     `this directory is being made by quorate restore or quorate recover, and is not complete; run the same command again, it starts from the beginning`,
   );
   yield* removeLeftovers(disk);
-  if (state.snapshot !== null) yield* writeSnapshot(disk, owner, state.snapshot);
   const id = memberId(owner.name, owner.incarnation);
   const alone: Configuration = {
     voters: [id],
@@ -81,11 +86,34 @@ export function* makeFresh(
   };
   const term = state.term + 1;
   const end: Entry = { index: state.last.index + 1, term, type: "configuration", data: encodeConfiguration(alone) };
-  yield* writeLog(disk, clock, owner, state.snapshot?.position ?? null, [...state.entries, end]);
+  const { replacement } = state;
+  const snapshot = replacement === undefined ? state.snapshot : snapshotOf(replacement, end, alone);
+  if (snapshot !== null) yield* writeSnapshot(disk, owner, snapshot);
+  yield* writeLog(disk, clock, owner, snapshot?.position ?? null, replacement === undefined ? [...state.entries, end] : []);
   yield* writeIdentity(disk, { ...owner, boot: 1, founders: [], joined: null });
   if (beforeItCounts !== null) yield* beforeItCounts();
   yield* removeBlock(disk);
   return end;
+}
+
+/** A snapshot that includes the configuration entry at `index`, so that no entry of the old cluster is left to replay. */
+function snapshotOf(
+  pieces: Iterator<SnapshotPiece>,
+  { index, term }: LogPosition,
+  configuration: Configuration,
+): BroughtSnapshot {
+  return {
+    position: { index, term },
+    *body(each) {
+      const writer = new BodyWriter();
+      yield* each(
+        writer.metadata({ lastIncludedIndex: index, lastIncludedTerm: term, configuration, configurationIndex: index }),
+      );
+      for (let next = pieces.next(); next.done !== true; next = pieces.next())
+        yield* each(writer.piece(next.value.bytes, next.value.part));
+      yield* each(writer.end());
+    },
+  };
 }
 
 function* removeLeftovers(disk: Disk): Task<void> {
@@ -98,7 +126,7 @@ function* removeLeftovers(disk: Disk): Task<void> {
   yield* perform((done) => disk.syncDirectory("", done));
 }
 
-function* writeSnapshot(disk: Disk, owner: Owner, { position, body }: NonNullable<BroughtState["snapshot"]>): Task<void> {
+function* writeSnapshot(disk: Disk, owner: Owner, { position, body }: BroughtSnapshot): Task<void> {
   const { store } = yield* openSnapshots(disk, owner);
   const file = store.receive(position);
   let offset = 0;
@@ -113,7 +141,7 @@ function* writeSnapshot(disk: Disk, owner: Owner, { position, body }: NonNullabl
 /** `start`: where the snapshot ends that the entries follow. Everything counts as committed. */
 function* writeLog(disk: Disk, clock: Clock, owner: Owner, start: LogPosition | null, entries: readonly Entry[]): Task<void> {
   const { log } = yield* openLog({ disk, clock, owner, segmentBytes: SEGMENT_BYTES });
-  const { index, term } = entries.at(-1) ?? NO_POSITION;
+  const { index, term } = entries.at(-1) ?? start ?? NO_POSITION;
   try {
     yield* perform((done) => {
       const group = log.forGroup(GROUP, { onDurable: () => done(null), onError: (error) => done(error) });

@@ -14,6 +14,7 @@ export {
   recoverDirectory,
 } from "./recover.js";
 export { Refusal } from "./refusal.js";
+export type { StateRewrite } from "./rewrite.js";
 export {
   type FoundConfiguration,
   type FoundSnapshot,

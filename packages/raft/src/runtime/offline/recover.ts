@@ -28,6 +28,7 @@ import {
 } from "./brought.js";
 import { lockedFresh, makeFresh } from "./fresh-directory.js";
 import { entriesText, Refusal } from "./refusal.js";
+import { rewritten, type StateRewrite } from "./rewrite.js";
 import { lookingAt, newestWhole, type ScannedDirectory, scanDirectory } from "./scan-directory.js";
 
 /** What `planRecovery` and `recoverDirectory` are asked for. */
@@ -148,11 +149,12 @@ export function* recoverDirectory(
   target: Disk,
   { clock, random }: Pick<Ports, "clock" | "random">,
   request: RecoveryRequest,
+  rewrite?: StateRewrite,
 ): Task<RecoveryMade> {
   return yield* lookingAt(disk, function* () {
     const found = yield* scanDirectory(disk, () => true);
     const plan = planRecovery(found, request);
-    const state = stateOf(disk, found, plan.last.index);
+    const state = yield* rewritten(stateOf(disk, found, plan.last.index), rewrite);
     const owner = newOwner(request, random);
     let unmarked: string | null = null;
     const mark = function* (): Task<void> {

@@ -1,0 +1,71 @@
+/**
+ * Changes the application state on its way into a new cluster. The result is stored as a snapshot rather than as a command: every
+ * member then receives the same bytes, and a version that does not know the change cannot skip it.
+ */
+import { EMPTY_BYTES } from "../../core/types.js";
+import { checkFactory, makeMachine } from "../api/machine-factory.js";
+import type { StateMachine } from "../api/state-machine.js";
+import { MachineHost } from "../group/machine-host.js";
+import { SessionRestore } from "../group/sessions/table-codec.js";
+import { BodyReader } from "../group/snapshots/snapshot-body.js";
+import { guard, StateMachineFailure } from "../group/user-code.js";
+import type { Task } from "../task.js";
+import type { BroughtState } from "./fresh-directory.js";
+import { Refusal } from "./refusal.js";
+
+/** A change that `restoreDirectory` or `recoverDirectory` makes to the state before the new cluster starts from it. */
+export interface StateRewrite<Machine extends StateMachine = StateMachine> {
+  /** Creates an empty in-memory state machine, into which the snapshot and the log are replayed. */
+  readonly stateMachine: () => Machine;
+  /** Modifies the replayed state. If it throws, nothing is written. */
+  change(machine: Machine): void;
+}
+
+/** Bounds the memory for the results of commands, which are discarded. */
+const ENTRIES_PER_BATCH = 1024;
+
+/** Replays `state` and applies the change. Writes nothing. */
+export function* rewritten(state: BroughtState, rewrite: StateRewrite | undefined): Task<BroughtState> {
+  if (rewrite === undefined) return state;
+  checkFactory(rewrite.stateMachine);
+  const machine = makeMachine(rewrite.stateMachine);
+  if (machine.durable !== undefined)
+    throw new Refusal("stateMachine returned a machine with durable storage: only an in-memory state machine can be rewritten");
+  let host: MachineHost<StateMachine>;
+  try {
+    host = yield* replay(state, machine);
+  } catch (error) {
+    if (error instanceof StateMachineFailure) throw new Refusal(`the data can't be replayed: ${error.message}`);
+    throw error;
+  }
+  rewrite.change(machine);
+  return { ...state, replacement: host.freeze() };
+}
+
+function* replay({ snapshot, entries }: BroughtState, machine: StateMachine): Task<MachineHost<StateMachine>> {
+  const sessions = new SessionRestore();
+  if (snapshot !== null) {
+    const reader = new BodyReader();
+    // Each piece is held back until the next one arrives, because `restore` must be told which is the last.
+    let held = null as Uint8Array | null;
+    yield* snapshot.body(function* (chunk) {
+      for (const { part, bytes } of reader.push(chunk)) {
+        if (part === "sessions") {
+          sessions.piece(bytes);
+          continue;
+        }
+        const previous = held;
+        held = bytes;
+        if (previous !== null) guard("restore", () => machine.restore(previous, false));
+      }
+    });
+    reader.finish();
+    guard("restore", () => machine.restore(held ?? EMPTY_BYTES, true));
+  }
+  const host = new MachineHost(machine, sessions.finish());
+  for (let start = 0; start < entries.length; start += ENTRIES_PER_BATCH) {
+    host.apply(entries.slice(start, start + ENTRIES_PER_BATCH), () => undefined);
+    while (host.isBusy) host.applyNext();
+  }
+  return host;
+}
