@@ -2,7 +2,16 @@
  * Calls a member in this process. It uses the same services as the client port, without a socket. As from a network, messages
  * arrive later (in another microtask), so neither side is called during its own call.
  */
-import { CallCode, CallError, type CallOptions, type Channel, type ClientStream, type StreamListener } from "./client/index.js";
+import {
+  CallCode,
+  CallError,
+  type CallOptions,
+  type Channel,
+  type ClientStream,
+  MAX_TIMER_MS,
+  RefusedCall,
+  type StreamListener,
+} from "./client/index.js";
 import { type CallContext, GrpcError, type Method, type Reply, type Routes } from "./services/index.js";
 
 /** The services apply the time limit and know the outcome of the call. This is a fallback for one that does not. */
@@ -30,7 +39,7 @@ export class LocalChannel implements Channel {
       const abort = (): void => give(() => reject(new CallError(CallCode.CANCELLED, "the call was aborted")));
       const expire = (): void =>
         give(() => reject(new CallError(CallCode.DEADLINE_EXCEEDED, `no answer within ${timeoutMs} ms`)));
-      const timer = setTimeout(expire, timeoutMs + GRACE_MS);
+      const timer = setTimeout(expire, Math.min(timeoutMs + GRACE_MS, MAX_TIMER_MS));
       signal?.addEventListener("abort", abort, { once: true });
       const answer = async (): Promise<Reply> => method.handle(request, contextOf(path, timeoutMs));
       answer().then(
@@ -65,7 +74,7 @@ export class LocalChannel implements Channel {
   #method<Kind extends Method["kind"]>(path: string, kind: Kind): Extract<Method, { readonly kind: Kind }> {
     if (this.#isClosed) throw new CallError(CallCode.CANCELLED, "the store is closed", false);
     const method = this.#routes.get(path);
-    if (method?.kind !== kind) throw new CallError(CallCode.UNIMPLEMENTED, `the server has no method ${path}`, false);
+    if (method?.kind !== kind) throw new RefusedCall(CallCode.UNIMPLEMENTED, `the server has no method ${path}`);
     return method as Extract<Method, { readonly kind: Kind }>;
   }
 }
@@ -80,8 +89,9 @@ function joined(reply: Reply): Uint8Array {
 
 function asCallError(error: unknown): CallError {
   if (error instanceof CallError) return error;
-  if (error instanceof GrpcError) return new CallError(error.code, error.message);
-  return new CallError(CallCode.INTERNAL, `the server failed: ${error instanceof Error ? error.message : String(error)}`);
+  // The prefix is for etcd's clients. It would confuse a program that embeds the store.
+  if (error instanceof GrpcError) return new RefusedCall(error.code, error.message.replace(/^etcdserver: /, ""));
+  return new RefusedCall(CallCode.INTERNAL, `the server failed: ${error instanceof Error ? error.message : String(error)}`);
 }
 
 type StreamHandler = Extract<Method, { readonly kind: "stream" }>["open"];

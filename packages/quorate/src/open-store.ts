@@ -1,7 +1,7 @@
 /** The store inside a program: a member of the cluster in this process, with the client's interface. */
 import type { Founder, RaftNode } from "@quorate/raft";
 import { checkOptionNames, clusterIdOf, hexadecimal } from "@quorate/raft/runtime";
-import { type Codec, fromRaftError, invalid, Store, StoreError, text } from "./client/index.js";
+import { type Codec, fromRaftError, invalid, Store, StoreError, text, warn } from "./client/index.js";
 import { LocalChannel } from "./local-channel.js";
 import { withoutPeers } from "./no-peers.js";
 import { openServer, type QuorateServer, SERVER_OPTION_NAMES, type ServerOptions } from "./services/index.js";
@@ -15,7 +15,12 @@ export interface StoreOptions<Value = string> extends Partial<Omit<ServerOptions
    * "a=10.0.0.1:2380,b=10.0.0.2:2380,c=10.0.0.3:2380", or a list of `{ name, address }`. Default: only this process, without a
    * port.
    */
-  readonly cluster?: string | readonly Founder[];
+  readonly cluster?: string | readonly Founder[] | undefined;
+  /**
+   * States that this process is meant to be the whole cluster. Without it, options that suggest a missing `cluster`, such as
+   * `name`, cause a warning: replicas that each form a cluster of their own would all hold the same lock.
+   */
+  readonly singleNode?: boolean | undefined;
   /** host:port for other clients, such as etcdctl. Default: none. */
   readonly listenClient?: string;
   /** How values are encoded. Default: as text. */
@@ -63,11 +68,12 @@ export async function openStore(options: StoreOptions<unknown>): Promise<Embedde
 
 async function openMember(options: StoreOptions<unknown>): Promise<QuorateServer> {
   try {
-    checkOptionNames("openStore", options, [...SERVER_OPTION_NAMES, "codec", "signal"], '{ directory: "data" }');
-    const { codec: _codec, signal: _signal, cluster, name = FIRST_NAME, ...rest } = options;
+    checkOptionNames("openStore", options, [...SERVER_OPTION_NAMES, "codec", "signal", "singleNode"], '{ directory: "data" }');
+    const { codec: _codec, signal: _signal, singleNode, cluster, name = FIRST_NAME, ...rest } = options;
     // Without a client port, nobody can read metrics.
     const extras = rest.listenClient === undefined ? { clientPort: false, metrics: false } : {};
     if (cluster === undefined) {
+      if (singleNode !== true) warnIfClusterIsMissing(options);
       const alone = { ...SINGLE_MEMBER_TIMEOUTS, ...rest, name, cluster: [{ name, address: NO_ADDRESS }] };
       const server = await openServer(alone, { ...extras, wrapPorts: withoutPeers });
       const refusal = singleMemberError(server, options.directory);
@@ -75,11 +81,47 @@ async function openMember(options: StoreOptions<unknown>): Promise<QuorateServer
       await server.close();
       throw refusal;
     }
+    if (singleNode === true) throw invalid("singleNode is true, but cluster is set too: remove one of them");
     const founders = typeof cluster === "string" ? parseCluster(cluster) : cluster;
     return await openServer({ ...rest, name, cluster: founders }, extras);
   } catch (error) {
-    throw explainClusterMismatch(fromRaftError(error), options);
+    throw explainClusterMismatch(inOwnOptionNames(fromRaftError(error), options), options);
   }
+}
+
+/** These options only make sense in a cluster of several processes. */
+const PEER_OPTIONS = ["name", "join", "peerAddress", "listenPeer", "peerTls", "clusterToken"] as const;
+
+/** Typically an unset environment variable. Not an error, because released programs may run like this on purpose. */
+function warnIfClusterIsMissing(options: StoreOptions<unknown>): void {
+  const given = PEER_OPTIONS.filter((option) => options[option] !== undefined && options[option] !== false);
+  if (!("cluster" in options) && given.length === 0) return;
+  const cause =
+    "cluster" in options
+      ? "the option cluster is undefined (is an environment variable unset?)"
+      : `the option cluster is missing, although ${given.join(" and ")} ${given.length === 1 ? "is" : "are"} set`;
+  warn(
+    `THIS PROCESS IS A CLUSTER OF ITS OWN, because ${cause}. Its locks, leaders and data are not shared with any other replica. ` +
+      'Pass cluster: "a=host:port,b=host:port,c=host:port" to openStore, or singleNode: true if one process is what you want',
+  );
+}
+
+/** The Raft library's errors use the names of its own options. */
+function inOwnOptionNames(error: unknown, options: StoreOptions<unknown>): unknown {
+  if (!(error instanceof StoreError)) return error;
+  const message = error.message
+    .replace(/^id is\b/, "name is")
+    .replace(/^address is\b/, "peerAddress is")
+    .replace("joins later needs address,", "joins later needs join: true and peerAddress,")
+    .replaceAll(/\blistenAddress\b/g, "listenPeer")
+    .replace(/^tls\b/, "peerTls")
+    // These limits are derived from memoryBytes.
+    .replace(
+      /^max(Pending|Trailing|SnapshotLog)Bytes is .*/,
+      `memoryBytes is ${options.memoryBytes}: give at least 134217728 (128 MiB)`,
+    );
+  if (message === error.message) return error;
+  return new StoreError(error.code, message, { outcome: error.outcome, retry: error.retry, cause: error.cause });
 }
 
 /**
@@ -124,14 +166,14 @@ async function untilReady(
   { node, failed }: QuorateServer,
   signal: AbortSignal | undefined,
 ): Promise<void> {
-  const warn = (): void => {
+  const explain = (): void => {
     const { obstacles, id, state, peers } = node.status();
     const missing = peers.filter(({ connected }) => !connected).map(({ name, address }) => `${name} at ${address}`);
     const silence = missing.length > 0 ? `no connection to ${missing.join(", ")}` : "no leader is known";
     const why = obstacles.join("; ") || (state === "joining" ? "a member must add it, with node.membership.add" : silence);
-    process.emitWarning(`the store of member ${id} still waits for its cluster: ${why}`, "QuorateWarning");
+    warn(`the store of member ${id} still waits for its cluster: ${why}`);
   };
-  const timer = setTimeout(warn, WARN_AFTER_MS);
+  const timer = setTimeout(explain, WARN_AFTER_MS);
   const failure = failed.then((reason) => {
     throw new StoreError("failed", reason);
   });

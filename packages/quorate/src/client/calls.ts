@@ -3,8 +3,10 @@
  * first attempt was certainly not executed.
  */
 import { setTimeout as wait } from "node:timers/promises";
+import type { Outcome } from "@quorate/raft/runtime";
 import { CallCode, CallError, type Channel } from "./channel.js";
-import { fromCallError, isTransient, StoreError, wasNotExecuted } from "./errors.js";
+import { fromCallError, StoreError } from "./errors.js";
+import { verdictOf } from "./outcomes.js";
 import { allowManyListeners, createController, link } from "./signals.js";
 import { WaitWarning } from "./wait-warning.js";
 
@@ -13,6 +15,17 @@ export interface RequestOptions {
   readonly signal?: AbortSignal | undefined;
   /** Default 10,000. */
   readonly timeoutMs?: number | undefined;
+}
+
+export interface InternalOptions extends RequestOptions {
+  /** Called before each attempt. */
+  readonly onSend?: () => void;
+  /** The call cleans up, and is allowed while the store is closing. */
+  readonly whileClosing?: boolean;
+  /** Any member may respond, even without a leader. */
+  readonly isStale?: boolean;
+  /** Selects errors that are normally final, but transient for this request. */
+  readonly alsoRetry?: (error: CallError) => boolean;
 }
 
 /** `repeatable`: a write that may be executed twice without harm. */
@@ -26,7 +39,7 @@ export const DEFAULT_TIMEOUT_MS = 10_000;
 const FIRST_ATTEMPT_MS = 3000;
 const FIRST_PAUSE_MS = 20;
 const LONGEST_PAUSE_MS = 500;
-const LONGEST_TIMER_MS = 2 ** 31 - 1;
+export const MAX_TIMER_MS = 2 ** 31 - 1;
 
 export class Calls {
   readonly channel: Channel;
@@ -42,34 +55,33 @@ export class Calls {
     return this.#closing.signal;
   }
 
-  /** `onSend` is called before each attempt. `whileClosing`: the call cleans up and is allowed while the store is closing. */
-  async call(
-    path: string,
-    request: Uint8Array,
-    kind: CallKind,
-    options: RequestOptions & { readonly onSend?: () => void; readonly whileClosing?: boolean } = {},
-  ): Promise<Uint8Array> {
-    const { signal, timeoutMs = DEFAULT_TIMEOUT_MS, onSend, whileClosing = false } = options;
+  async call(path: string, request: Uint8Array, kind: CallKind, options: InternalOptions = {}): Promise<Uint8Array> {
+    const { signal, timeoutMs = DEFAULT_TIMEOUT_MS, onSend, whileClosing = false, isStale, alsoRetry } = options;
     if (signal !== undefined) allowManyListeners(signal);
     const deadline = performance.now() + timeoutMs;
     let attemptMs = kind === "write" ? timeoutMs : FIRST_ATTEMPT_MS;
     let known: CallError | null = null;
+    // Over all attempts: a later rejection proves nothing about an earlier attempt.
+    let outcome: Outcome = "not-executed";
     for (const pause of pauses()) {
-      if (!whileClosing) this.check(signal);
-      const mostMs = Math.max(1, Math.min(attemptMs, deadline - performance.now(), LONGEST_TIMER_MS));
+      if (!whileClosing) this.check(signal, outcome);
+      const limitMs = Math.max(1, Math.min(attemptMs, deadline - performance.now(), MAX_TIMER_MS));
       onSend?.();
       try {
-        const answer = await this.channel.unary(path, request, { timeoutMs: mostMs, signal });
+        const response = await this.channel.unary(path, request, { timeoutMs: limitMs, signal, isStale });
         this.waitWarning.served();
-        return answer;
+        return response;
       } catch (error) {
         if (!(error instanceof CallError)) throw error;
-        if (isTransient(error)) this.waitWarning.failed(error.message);
-        if (!whileClosing) this.check(signal, kind === "read" || wasNotExecuted(error));
-        const mayRepeat = isTransient(error) && (kind !== "write" || wasNotExecuted(error));
+        const verdict = verdictOf(error);
+        if (kind !== "read" && verdict.outcome !== "not-executed") outcome = verdict.outcome;
+        if (verdict.isTransient) this.waitWarning.failed(error.message);
+        if (!whileClosing) this.check(signal, outcome);
+        const mayRepeat =
+          (verdict.isTransient || alsoRetry?.(error) === true) && (kind !== "write" || outcome === "not-executed");
         // The last attempt may have had no time to get anywhere. The one before it knows more.
         const reason: CallError = error.reachedServer || error.code !== CallCode.DEADLINE_EXCEEDED ? error : (known ?? error);
-        if (!mayRepeat || performance.now() + pause >= deadline) throw fromCallError(reason, kind === "read");
+        if (!mayRepeat || performance.now() + pause >= deadline) throw fromCallError(reason, outcome);
         known = reason;
       }
       attemptMs *= 2;
@@ -78,9 +90,25 @@ export class Calls {
     throw new Error("unreachable");
   }
 
+  /** Like `call`, with a decoded response. A response that cannot be decoded proves nothing about a write. */
+  async request<Response>(
+    path: string,
+    request: Uint8Array,
+    kind: CallKind,
+    decode: (bytes: Uint8Array) => Response,
+    options?: InternalOptions,
+  ): Promise<Response> {
+    const response = await this.call(path, request, kind, options);
+    try {
+      return decode(response);
+    } catch (error) {
+      const malformed = new CallError(CallCode.INTERNAL, `the response is malformed: ${(error as Error).message}`);
+      throw fromCallError(malformed, kind === "read" ? "not-executed" : "unknown");
+    }
+  }
+
   /** Throws if the store is closed or the signal is aborted. */
-  check(signal: AbortSignal | undefined, notExecuted = true): void {
-    const outcome = notExecuted ? "not-executed" : "unknown";
+  check(signal: AbortSignal | undefined, outcome: Outcome = "not-executed"): void {
     if (this.closing.aborted) throw new StoreError("closed", "the store is closed", { outcome });
     if (signal?.aborted === true)
       throw new StoreError("aborted", "the call was aborted by its signal", { outcome, cause: signal.reason });

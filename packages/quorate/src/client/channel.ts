@@ -31,12 +31,24 @@ export class CallError extends Error {
   }
 }
 
-/** The server refused the call. `message` has its text. */
+/** The call ended with a gRPC status from the server. `message` has its text. */
 export class RefusedCall extends CallError {}
+
+/** The response was plain HTTP instead of gRPC, usually from a proxy. */
+export class HttpError extends CallError {
+  readonly status: number;
+
+  constructor(code: number, message: string, status: number) {
+    super(code, message);
+    this.status = status;
+  }
+}
 
 export interface CallOptions {
   readonly timeoutMs: number;
   readonly signal?: AbortSignal | undefined;
+  /** A member may respond from its own copy, even if it knows no leader. */
+  readonly isStale?: boolean | undefined;
 }
 
 export interface StreamListener {

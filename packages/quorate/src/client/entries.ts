@@ -3,8 +3,11 @@ import type { KeyValue } from "../store/index.js";
 import type { Calls, RequestOptions } from "./calls.js";
 import type { Codec } from "./codec.js";
 import { StoreError } from "./errors.js";
-import { isCandidateKey, type KeyRange, keyAfter, keyText } from "./keys.js";
+import { type KeyRange, keyAfter, keyBytes, keyText } from "./keys.js";
 import { range } from "./kv.js";
+import type { Lease } from "./lease.js";
+import { type LockKeyOptions, warnIfOmitted } from "./lock-keys.js";
+import { warnOnce } from "./warnings.js";
 
 /** A key with its value, and when it was written. */
 export interface Entry<Value> {
@@ -24,7 +27,24 @@ export interface ReadOptions extends RequestOptions {
   readonly stale?: boolean | undefined;
 }
 
-export function encodeValue<Value>(codec: Codec<Value>, key: string, value: Value): Uint8Array {
+/** Options of `store.list`. */
+export interface ListOptions extends ReadOptions, LockKeyOptions {}
+
+/** The fields of a put request. */
+export function toWrite<Value>(
+  codec: Codec<Value>,
+  key: string,
+  value: Value,
+  lease: Lease | undefined,
+): Pick<KeyValue, "key" | "value" | "lease"> {
+  const write = { key: keyBytes(key), value: encodeValue(codec, key, value), lease: lease?.id ?? 0n };
+  if (lease && lease.id === undefined)
+    warnOnce("the option lease is ignored, so the key does not expire: pass the object that `await store.lease()` returns");
+  warnIfOmitted(write);
+  return write;
+}
+
+function encodeValue<Value>(codec: Codec<Value>, key: string, value: Value): Uint8Array {
   try {
     return codec.encode(value);
   } catch (error) {
@@ -43,15 +63,11 @@ export function toEntry<Value>(codec: Codec<Value>, { key, value, ...revisions }
   }
 }
 
-/** Keys with which clients hold a lock or wait for it. They are not data. */
-export function isCandidate({ key, lease }: KeyValue): boolean {
-  return lease !== 0n && isCandidateKey(keyText(key), lease);
-}
-
 export interface Page {
   readonly keyValues: readonly KeyValue[];
   /** The same for all pages. */
   readonly revision: number;
+  readonly clusterId: bigint;
 }
 
 const FIRST_KEYS = 100;
@@ -72,7 +88,7 @@ export async function* readPages(
     const { header, response } = await range(calls, { key: start, rangeEnd, limit, revision, serializable: stale }, options);
     if (revision === 0) revision = header.revision;
     const { kvs, more } = response;
-    yield { keyValues: kvs, revision };
+    yield { keyValues: kvs, revision, clusterId: header.clusterId };
     const last = kvs.at(-1);
     if (!more || last === undefined) return;
     start = keyAfter(last.key);

@@ -3,7 +3,8 @@
  * request ("unknown": only reading tells), and `retry` says whether the same request may succeed later ("now") or not ("never").
  */
 import { type Outcome, RaftError, type RaftErrorCode, type Retry } from "@quorate/raft/runtime";
-import { CallCode, type CallError } from "./channel.js";
+import type { CallError } from "./channel.js";
+import { verdictOf } from "./outcomes.js";
 
 /** The kinds of errors. */
 export type StoreErrorCode =
@@ -21,7 +22,7 @@ export type StoreErrorCode =
   | "noSpace"
   /** The request or its answer is larger than the server allows. */
   | "tooLarge"
-  /** The requested history has been compacted. */
+  /** The requested history is gone: it was compacted, or the cluster was restored from a backup. */
   | "compacted"
   /** A transaction was repeated until its time was up, because others wrote what it had read. */
   | "conflict"
@@ -69,53 +70,24 @@ export function fromRaftError(error: unknown): unknown {
   return new StoreError(known ? code : "failed", message, { outcome, retry, cause: error });
 }
 
-const ALREADY_DONE = /writes were made|received message larger/;
-const NOT_BEGUN: ReadonlySet<string> = new Set([
-  "etcdserver: no leader",
-  "etcdserver: the member is starting",
-  "etcdserver: too many requests",
-  "raft proposal dropped",
-]);
-
-/** The request certainly changed nothing and never will. */
-export function wasNotExecuted({ code, message, reachedServer }: CallError): boolean {
-  if (!reachedServer || NOT_BEGUN.has(message)) return true;
-  switch (code) {
-    case CallCode.INVALID_ARGUMENT:
-    case CallCode.NOT_FOUND:
-    case CallCode.FAILED_PRECONDITION:
-    case CallCode.OUT_OF_RANGE:
-    case CallCode.PERMISSION_DENIED:
-    case CallCode.UNIMPLEMENTED:
-    case CallCode.UNAUTHENTICATED:
-      return true;
-    case CallCode.RESOURCE_EXHAUSTED:
-      return !ALREADY_DONE.test(message);
-    default:
-      return false;
-  }
+/** `outcome`: what became of the request over all of its attempts. `error` is the failure that is reported. */
+export function fromCallError(error: CallError, outcome: Outcome): StoreError {
+  const { code, isTransient } = verdictOf(error);
+  const isUnknown = outcome === "unknown";
+  const advice = isUnknown ? "; the request may or may not have been executed, so read before you retry" : "";
+  return new StoreError(code === "unavailable" && isUnknown ? "timeout" : code, `${error.message}${advice}`, {
+    outcome,
+    retry: isTransient ? "now" : "never",
+    cause: error,
+  });
 }
 
-/** The same request may succeed a moment later, or at another server. */
-export function isTransient({ code, message }: CallError): boolean {
-  return code === CallCode.UNAVAILABLE || code === CallCode.DEADLINE_EXCEEDED || NOT_BEGUN.has(message);
+export function hasCode(error: unknown, code: StoreErrorCode): error is StoreError {
+  return error instanceof StoreError && error.code === code;
 }
 
-/** `isRead`: nothing could have been executed. */
-export function fromCallError(error: CallError, isRead: boolean): StoreError {
-  const notExecuted = isRead || wasNotExecuted(error);
-  const outcome = notExecuted ? "not-executed" : ALREADY_DONE.test(error.message) ? "executed" : "unknown";
-  const retry = isTransient(error) ? "now" : "never";
-  const advice = outcome === "unknown" ? "; it may have been executed or not, so read before you try again" : "";
-  return new StoreError(codeOf(error, notExecuted), `${error.message}${advice}`, { outcome, retry, cause: error });
-}
-
-function codeOf({ code, message }: CallError, notExecuted: boolean): StoreErrorCode {
-  if (message.endsWith("too many requests")) return "overloaded";
-  if (message.endsWith("database space exceeded")) return "noSpace";
-  if (message.endsWith("has been compacted")) return "compacted";
-  if (message.endsWith("request is too large") || ALREADY_DONE.test(message)) return "tooLarge";
-  if (message.endsWith("requested lease not found")) return "lost";
-  if (code === CallCode.UNAVAILABLE || code === CallCode.DEADLINE_EXCEEDED) return notExecuted ? "unavailable" : "timeout";
-  return "refused";
+/** The same error for a larger operation, whose outcome differs from that of the step that failed. */
+export function withOutcome(error: unknown, outcome: Outcome): unknown {
+  if (!(error instanceof StoreError) || error.outcome === outcome) return error;
+  return new StoreError(error.code, error.message, { outcome, retry: error.retry, cause: error.cause });
 }

@@ -4,6 +4,8 @@
  * After a pause, Node.js handles what has arrived before it looks at timers. With only a timer, a holder would continue to work
  * with a lock that others have by now. So while there is a signal to fire, the clock is also checked before each callback and
  * each continuation of an `await`. Only the code that the pause interrupted continues without having been told.
+ *
+ * Bun and Deno do not call the hook for every callback. There, listeners may run late, but reading the signal checks the clock.
  */
 import { createHook, executionAsyncResource } from "node:async_hooks";
 
@@ -18,6 +20,8 @@ export function now(): Moment {
 }
 
 const NEVER: Moment = { monotonicMs: Number.POSITIVE_INFINITY, wallMs: Number.POSITIVE_INFINITY };
+/** Timers follow the monotonic clock, so an idle process must wake up to notice that the machine was suspended. */
+const MAX_SLEEP_MS = 1000;
 const open = new Set<Expiry>();
 /** No open deadline ends before this. */
 let earliest = NEVER;
@@ -62,8 +66,34 @@ function lookAt(moment: Moment): void {
     return;
   }
   hook.enable();
-  timer = setTimeout(fireExpired, Math.max(1, Math.min(moment.monotonicMs - performance.now(), 2 ** 31 - 1)));
-  timer.unref();
+  const remainingMs = Math.min(moment.monotonicMs - performance.now(), moment.wallMs - Date.now());
+  timer = setTimeout(onTimer, Math.max(1, Math.min(Math.ceil(remainingMs), MAX_SLEEP_MS))).unref();
+}
+
+/** A timer can fire early, because the event loop counts from a cached time. Then it must be armed again. */
+function onTimer(): void {
+  if (isTime()) fireExpired();
+  else lookAt(earliest);
+}
+
+const CLOCK_CHECKING: PropertyDescriptorMap = {
+  aborted: {
+    get(this: AbortSignal): boolean {
+      fireExpired();
+      return Reflect.get(AbortSignal.prototype, "aborted", this);
+    },
+  },
+  throwIfAborted: {
+    value(this: AbortSignal): void {
+      fireExpired();
+      AbortSignal.prototype.throwIfAborted.call(this);
+    },
+  },
+};
+
+/** Makes `aborted` and `throwIfAborted()` correct on every runtime, and in code that has not yielded since the deadline. */
+export function checkClockOnRead(signal: AbortSignal): AbortSignal {
+  return Object.defineProperties(signal, CLOCK_CHECKING);
 }
 
 export class Expiry {

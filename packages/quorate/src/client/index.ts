@@ -1,7 +1,7 @@
 /** The store for programs: one interface, whether the cluster is in this process or across a network. */
 
 export { normalizeAddress, parseAddress, urlOf } from "./address.js";
-export type { RequestOptions } from "./calls.js";
+export { MAX_TIMER_MS, type RequestOptions } from "./calls.js";
 export {
   CallCode,
   CallError,
@@ -13,7 +13,7 @@ export {
 } from "./channel.js";
 export { bytes, type Codec, json, text } from "./codec.js";
 export { type ConnectOptions, connect } from "./connect.js";
-export type { Entry, ReadOptions } from "./entries.js";
+export type { Entry, ListOptions, ReadOptions } from "./entries.js";
 export { fromRaftError, invalid, StoreError, type StoreErrorCode } from "./errors.js";
 export { describeConnectionError, withPortHint } from "./http2/connection-errors.js";
 export { Endpoint } from "./http2/endpoint.js";
@@ -22,6 +22,9 @@ export type { Keys } from "./keys.js";
 export type { Leadership, LeadOptions } from "./lead.js";
 export type { Lease, LeaseOptions } from "./lease.js";
 export type { Lock, LockOptions } from "./lock.js";
-export { type Change, Store, type WatchOptions, type WriteOptions } from "./store.js";
-export { type ConnectTlsOptions, clientCredentials, secureOptions } from "./tls.js";
+export type { LockKeyOptions } from "./lock-keys.js";
+export { Store, type WriteOptions } from "./store.js";
+export { type ConnectTlsOptions, clientCredentials, secureOptions, warnIfPlaintext } from "./tls.js";
 export type { Transaction } from "./transaction.js";
+export { warn } from "./warnings.js";
+export type { Change, WatchOptions } from "./watch/changes.js";

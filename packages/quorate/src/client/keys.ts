@@ -50,8 +50,3 @@ export function keyAfter(key: Uint8Array): Uint8Array {
   next.set(key);
   return next;
 }
-
-/** Whether a client holds a lock or a leadership with this key, or waits for it (store/candidates.ts). */
-export function isCandidateKey(key: string, lease: bigint): boolean {
-  return lease !== 0n && key.endsWith(`/${lease.toString(16)}`);
-}

@@ -18,42 +18,47 @@ import {
   putRequest,
   type RangeRequest,
   type RangeResponse,
+  type ResponseHeader,
   rangeRequest,
   type TxnRequest,
   type TxnResponse,
   txnRequest,
 } from "../store/index.js";
 import type { CallKind, Calls, RequestOptions } from "./calls.js";
+import type { CallError } from "./channel.js";
 
-export async function range(
-  calls: Calls,
-  request: Asking<RangeRequest>,
-  options?: RequestOptions,
-): Promise<Decoded<RangeResponse>> {
+/** Another member may have served the previous page of a stale read, and this member has not applied its revision yet. */
+const isLagging = ({ message }: CallError): boolean => message.endsWith("required revision is a future revision");
+
+export function range(calls: Calls, request: Asking<RangeRequest>, options?: RequestOptions): Promise<Decoded<RangeResponse>> {
   const bytes = encodeRangeRequest(rangeRequest(request));
-  return decodeRangeResponse(await calls.call("/etcdserverpb.KV/Range", bytes, "read", options));
+  const all = request.serializable === true ? { ...options, isStale: true, alsoRetry: isLagging } : options;
+  return calls.request("/etcdserverpb.KV/Range", bytes, "read", decodeRangeResponse, all);
 }
 
-export async function put(calls: Calls, request: Asking<PutRequest>, options?: RequestOptions): Promise<Decoded<PutResponse>> {
-  const bytes = encodePutRequest(putRequest(request));
-  return decodePutResponse(await calls.call("/etcdserverpb.KV/Put", bytes, "write", options));
+/** The header of a linearizable read, which has the cluster's current revision. */
+export async function currentHeader(calls: Calls, options?: RequestOptions): Promise<ResponseHeader> {
+  return (await range(calls, { key: new Uint8Array(1), countOnly: true }, options)).header;
 }
 
-export async function deleteRange(
+export function put(calls: Calls, request: Asking<PutRequest>, options?: RequestOptions): Promise<Decoded<PutResponse>> {
+  return calls.request("/etcdserverpb.KV/Put", encodePutRequest(putRequest(request)), "write", decodePutResponse, options);
+}
+
+export function deleteRange(
   calls: Calls,
   request: Asking<DeleteRangeRequest>,
   options?: RequestOptions,
 ): Promise<Decoded<DeleteRangeResponse>> {
   const bytes = encodeDeleteRangeRequest(deleteRequest(request));
-  return decodeDeleteRangeResponse(await calls.call("/etcdserverpb.KV/DeleteRange", bytes, "write", options));
+  return calls.request("/etcdserverpb.KV/DeleteRange", bytes, "write", decodeDeleteRangeResponse, options);
 }
 
-export async function txn(
+export function txn(
   calls: Calls,
   request: Partial<TxnRequest>,
   kind: CallKind,
   options?: RequestOptions,
 ): Promise<Decoded<TxnResponse>> {
-  const bytes = encodeTxnRequest(txnRequest(request));
-  return decodeTxnResponse(await calls.call("/etcdserverpb.KV/Txn", bytes, kind, options));
+  return calls.request("/etcdserverpb.KV/Txn", encodeTxnRequest(txnRequest(request)), kind, decodeTxnResponse, options);
 }

@@ -1,8 +1,8 @@
 /** Work that one process does at a time: the process that holds the lock with that name leads. */
-import type { Calls } from "./calls.js";
-import { StoreError } from "./errors.js";
-import type { Leases } from "./lease.js";
-import { acquireLock, type Lock, type LockOptions } from "./lock.js";
+import { hasCode, withOutcome } from "./errors.js";
+import { checkClockOnRead } from "./expiry.js";
+import type { Lock, LockOptions } from "./lock.js";
+import { acquireLock, type LockContext } from "./lock-queue.js";
 import { link } from "./signals.js";
 
 /** What the function that is given to `store.lead` gets. */
@@ -20,21 +20,24 @@ export type LeadOptions = Omit<LockOptions, "timeoutMs">;
 
 /** Undefined: the store was closed. */
 export async function lead<Result>(
-  calls: Calls,
-  leases: Leases,
+  context: LockContext,
   name: string,
   work: (leadership: Leadership) => Result | Promise<Result>,
   options: LeadOptions,
 ): Promise<Result | undefined> {
+  let hasRun = false;
   try {
     for (;;) {
-      const lock = await acquireLock(calls, leases, name, options);
+      const lock = await acquireLock(context, name, options).catch((error: unknown) => {
+        // The work of an earlier term was interrupted at an unknown point.
+        throw hasRun ? withOutcome(error, "unknown") : error;
+      });
+      hasRun = true;
       const term = await serve(lock, work, options.signal);
       if (term !== null) return term.result;
-      calls.check(options.signal, false);
     }
   } catch (error) {
-    if (calls.closing.aborted && error instanceof StoreError && error.code === "closed") return undefined;
+    if (context.calls.closing.aborted && hasCode(error, "closed")) return undefined;
     throw error;
   }
 }
@@ -49,7 +52,7 @@ async function serve<Result>(
 ): Promise<{ readonly result: Result } | null> {
   using either = link(lock.signal, signal);
   try {
-    const result = await work({ signal: either.signal, token: lock.token, check: () => lock.check() });
+    const result = await work({ signal: checkClockOnRead(either.signal), token: lock.token, check: () => lock.check() });
     return isLost(lock) ? null : { result };
   } catch (error) {
     if (isLost(lock) || signal?.aborted === true) return null;

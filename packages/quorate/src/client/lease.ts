@@ -2,7 +2,7 @@
 import { LeaseRequest, type Validity } from "../store/index.js";
 import type { Calls, RequestOptions } from "./calls.js";
 import { invalid, StoreError } from "./errors.js";
-import { Expiry, fireExpired, type Moment, now } from "./expiry.js";
+import { checkClockOnRead, Expiry, fireExpired, type Moment, now } from "./expiry.js";
 import { KeepAlive, type RenewedLease } from "./keep-alive.js";
 import { decodeLeaseAnswer, encodeLeaseGrant, encodeLeaseId } from "./messages/lease.js";
 import { createController } from "./signals.js";
@@ -35,11 +35,10 @@ export class Leases {
     const request = new LeaseRequest(now);
     const bytes = encodeLeaseGrant(0n, Math.ceil(ttlMs / 1000));
     // If the answer is lost, the granted lease expires by itself.
-    const answer = await this.#calls.call("/etcdserverpb.Lease/LeaseGrant", bytes, "repeatable", {
+    const { id, ttl } = await this.#calls.request("/etcdserverpb.Lease/LeaseGrant", bytes, "repeatable", decodeLeaseAnswer, {
       ...options,
       onSend: () => request.sent(),
     });
-    const { id, ttl } = decodeLeaseAnswer(answer);
     const lease = new Lease({
       id,
       validity: request.answered(ttl * 1000),
@@ -105,6 +104,7 @@ export class Lease implements AsyncDisposable, RenewedLease {
       this.#forget();
       this.lose("lost", "the lease may have ended: it could not be renewed in time");
     });
+    checkClockOnRead(this.#lost.signal);
     keepAlive.add(this);
   }
 
@@ -139,7 +139,8 @@ export class Lease implements AsyncDisposable, RenewedLease {
   lose(code: "lost" | "closed", reason: string): void {
     this.#expiry.stop();
     this.#keepAlive.remove(this);
-    if (!this.signal.aborted) this.#lost.abort(new StoreError(code, reason));
+    // The error interrupts the holder's work at an unknown point.
+    this.#lost.abort(new StoreError(code, reason, { outcome: "unknown" }));
   }
 
   /** @internal */

@@ -1,17 +1,21 @@
 /** The store as programs see it, embedded or remote. */
-import { isAtRevision, putOp } from "../store/index.js";
+import { isAtRevision, isNamedAfterItsLease, putOp } from "../store/index.js";
+import { warnAboutOptions } from "./call-options.js";
 import { Calls, type RequestOptions } from "./calls.js";
 import type { Channel } from "./channel.js";
 import type { Codec } from "./codec.js";
-import { type Entry, encodeValue, isCandidate, type ReadOptions, readPages, toEntry } from "./entries.js";
-import { StoreError } from "./errors.js";
-import { type Keys, keyBytes, keyText, rangeOf } from "./keys.js";
-import { deleteRange, put, range, txn } from "./kv.js";
+import { type Entry, type ListOptions, type ReadOptions, readPages, toEntry, toWrite } from "./entries.js";
+import { invalid } from "./errors.js";
+import { type Keys, keyBytes, rangeOf } from "./keys.js";
+import { currentHeader, deleteRange, put, range, txn } from "./kv.js";
 import { type Leadership, type LeadOptions, lead } from "./lead.js";
 import { type Lease, type LeaseOptions, Leases } from "./lease.js";
-import { acquireLock, type Lock, type LockOptions, workLocked } from "./lock.js";
+import { type Lock, type LockOptions, workLocked } from "./lock.js";
+import { omitsLockKeys } from "./lock-keys.js";
+import { acquireLock, type LockContext } from "./lock-queue.js";
 import { type Transaction, transact } from "./transaction.js";
-import { followEvents } from "./watch.js";
+import { type Change, type WatchOptions, watchChanges } from "./watch/changes.js";
+import { Watches } from "./watch/watches.js";
 
 /** Options of `store.put`. */
 export interface WriteOptions extends RequestOptions {
@@ -19,25 +23,13 @@ export interface WriteOptions extends RequestOptions {
   readonly lease?: Lease | undefined;
 }
 
-/** Options of `store.watch`. */
-export interface WatchOptions {
-  /** Only changes after this revision, without the current entries. */
-  readonly after?: number | undefined;
-  readonly signal?: AbortSignal | undefined;
-}
-
-/** One change of a key, as `store.watch` yields it. */
-export type Change<Value> =
-  | ({ readonly type: "put" } & Entry<Value>)
-  | { readonly type: "delete"; readonly key: string; readonly value: undefined; readonly revision: number };
+type Work<Held, Result> = (held: Held) => Result | Promise<Result>;
 
 /** When the store is closed, how long the work of a leader or of a lock holder may take to end. */
 const WORK_END_MS = 10_000;
 
 /** Shared by all views of a store. */
-interface Shared {
-  readonly calls: Calls;
-  readonly leases: Leases;
+interface Shared extends LockContext {
   /** Functions that run while they lead or hold a lock, or wait for it. */
   readonly working: Set<Promise<unknown>>;
   /** Closes everything that the store was opened with. */
@@ -58,7 +50,13 @@ export class Store<Value = string> implements AsyncDisposable {
   /** @internal Programs use `openStore` and `connect`. */
   static over<Value>(channel: Channel, codec: Codec<Value>, closeRest = async (): Promise<void> => {}): Store<Value> {
     const calls = new Calls(channel);
-    return new Store({ calls, leases: new Leases(calls), working: new Set(), closeRest, closed: null }, codec);
+    const context = {
+      calls,
+      leases: new Leases(calls),
+      watches: new Watches(calls),
+      backgroundWatches: new Watches(calls, true),
+    };
+    return new Store({ ...context, working: new Set(), closeRest, closed: null }, codec);
   }
 
   /** The same store with another type of values. Closing one closes both. */
@@ -68,55 +66,61 @@ export class Store<Value = string> implements AsyncDisposable {
 
   /** Undefined: no such key. */
   async get(key: string, options?: ReadOptions): Promise<Value | undefined> {
-    return (await this.entry(key, options))?.value;
+    warnAboutOptions("get", options);
+    return (await this.#entry(key, options))?.value;
   }
 
   /** The value with its revisions. */
-  async entry(key: string, { stale = false, ...options }: ReadOptions = {}): Promise<Entry<Value> | undefined> {
+  async entry(key: string, options?: ReadOptions): Promise<Entry<Value> | undefined> {
+    warnAboutOptions("entry", options);
+    return this.#entry(key, options);
+  }
+
+  async #entry(key: string, { stale = false, ...options }: ReadOptions = {}): Promise<Entry<Value> | undefined> {
     const { response } = await range(this.#shared.calls, { key: keyBytes(key), serializable: stale }, options);
     const [found] = response.kvs;
     return found === undefined ? undefined : toEntry(this.#codec, found);
   }
 
   /** All entries of these keys at one moment, sorted by key. */
-  async list(keys: Keys, options: ReadOptions = {}): Promise<Entry<Value>[]> {
+  async list(keys: Keys, options: ListOptions = {}): Promise<Entry<Value>[]> {
+    warnAboutOptions("list", options);
+    const keyRange = rangeOf(keys);
+    const omits = omitsLockKeys(keyRange, options);
     const entries: Entry<Value>[] = [];
-    for await (const { keyValues } of readPages(this.#shared.calls, rangeOf(keys), options))
-      for (const each of keyValues) if (!isCandidate(each)) entries.push(toEntry(this.#codec, each));
+    for await (const { keyValues } of readPages(this.#shared.calls, keyRange, options))
+      for (const each of keyValues) if (!(omits && isNamedAfterItsLease(each))) entries.push(toEntry(this.#codec, each));
     return entries;
   }
 
   /** Resolves with the revision of the write. */
-  async put(key: string, value: Value, { lease, ...options }: WriteOptions = {}): Promise<number> {
-    const request = { key: keyBytes(key), value: encodeValue(this.#codec, key, value), lease: lease?.id ?? 0n };
-    return (await put(this.#shared.calls, request, options)).header.revision;
+  async put(key: string, value: Value, options?: WriteOptions): Promise<number> {
+    warnAboutOptions("put", options);
+    return (await put(this.#shared.calls, toWrite(this.#codec, key, value, options?.lease), options)).header.revision;
   }
 
   /**
    * Writes only if the key was last written at this revision, or for 0, if it does not exist. Resolves with the new revision, or
    * with null if somebody else has written the key.
    */
-  async compareAndSwap(
-    key: string,
-    revision: number,
-    value: Value,
-    { lease, ...options }: WriteOptions = {},
-  ): Promise<number | null> {
-    const bytes = keyBytes(key);
-    const write = putOp({ key: bytes, value: encodeValue(this.#codec, key, value), lease: lease?.id ?? 0n });
-    const request = { compare: [isAtRevision(bytes, revision)], success: [write] };
+  async compareAndSwap(key: string, revision: number, value: Value, options?: WriteOptions): Promise<number | null> {
+    warnAboutOptions("compareAndSwap", options);
+    const write = toWrite(this.#codec, key, value, options?.lease);
+    const request = { compare: [isAtRevision(write.key, revision)], success: [putOp(write)] };
     const { header, response } = await txn(this.#shared.calls, request, "write", options);
     return response.succeeded ? header.revision : null;
   }
 
   /** False: there was no such key. */
   async delete(key: string, options?: RequestOptions): Promise<boolean> {
+    warnAboutOptions("delete", options);
     const { response } = await deleteRange(this.#shared.calls, { key: keyBytes(key) }, options);
     return response.deleted > 0;
   }
 
   /** Deletes all these keys at once, and resolves with their number. This also ends locks below them. */
   async deleteAll(keys: Keys, options?: RequestOptions): Promise<number> {
+    warnAboutOptions("deleteAll", options);
     return (await deleteRange(this.#shared.calls, rangeOf(keys), options)).response.deleted;
   }
 
@@ -128,47 +132,30 @@ export class Store<Value = string> implements AsyncDisposable {
     work: (transaction: Transaction<Value>) => Result | Promise<Result>,
     options: RequestOptions = {},
   ): Promise<Result> {
+    warnAboutOptions("transact", options);
     return transact(this.#shared.calls, this.#codec, work, options);
   }
 
   /** The store's latest revision. Every write gets a greater one than all before it. */
   async revision(options?: RequestOptions): Promise<number> {
-    return (await range(this.#shared.calls, { key: new Uint8Array(1), countOnly: true }, options)).header.revision;
+    warnAboutOptions("revision", options);
+    return (await currentHeader(this.#shared.calls, options)).revision;
   }
 
   /**
-   * Yields the current entries as `put` changes, and then every change, in order and once, over lost connections and changes of
-   * leader. Ends when you leave the loop or the store is closed. Rejects with code `compacted` if it was cut off for so long that
-   * changes are lost.
+   * Yields the current entries as `put` changes, and then every change, in order and exactly once, even across reconnects and
+   * leader changes. Ends when you leave the loop or the store is closed. Rejects with code `compacted` if the history that it
+   * needs is gone, because it was compacted or the cluster was restored from a backup.
    */
-  async *watch(keys: Keys, { after, signal }: WatchOptions = {}): AsyncGenerator<Change<Value>, void> {
-    const { calls } = this.#shared;
-    const keyRange = rangeOf(keys);
-    /** The deletion of a key does not mention its lease. */
-    const candidates = new Set<string>();
-    let seen = after ?? 0;
-    try {
-      if (after === undefined)
-        for await (const { keyValues, revision } of readPages(calls, keyRange, { signal, timeoutMs: Number.POSITIVE_INFINITY })) {
-          seen = revision;
-          for (const each of keyValues)
-            if (isCandidate(each)) candidates.add(keyText(each.key));
-            else yield { type: "put", ...toEntry(this.#codec, each) };
-        }
-      for await (const events of followEvents(calls, keyRange, seen + 1, signal))
-        for (const { isDelete, keyValue } of events) {
-          if (isCandidate(keyValue)) candidates.add(keyText(keyValue.key));
-          else if (!isDelete) yield { type: "put", ...toEntry(this.#codec, keyValue) };
-          else if (!candidates.delete(keyText(keyValue.key)))
-            yield { type: "delete", key: keyText(keyValue.key), value: undefined, revision: keyValue.modRevision };
-        }
-    } catch (error) {
-      if (!(calls.closing.aborted && error instanceof StoreError && error.code === "closed")) throw error;
-    }
+  async *watch(keys: Keys, options: WatchOptions = {}): AsyncGenerator<Change<Value>, void> {
+    warnAboutOptions("watch", options);
+    const { calls, watches } = this.#shared;
+    yield* watchChanges({ calls, watches, codec: this.#codec }, rangeOf(keys), options);
   }
 
   /** Keys written with this lease exist as long as this process runs and reaches the cluster. */
   lease(options?: LeaseOptions): Promise<Lease> {
+    warnAboutOptions("lease", options);
     return this.#shared.leases.grant(options);
   }
 
@@ -178,14 +165,16 @@ export class Store<Value = string> implements AsyncDisposable {
    */
   lock(name: string, options?: LockOptions): Promise<Lock>;
   lock<Result>(name: string, work: (lock: Lock) => Result | Promise<Result>, options?: LockOptions): Promise<Result>;
+  lock<Result>(name: string, options: LockOptions | undefined, work: (lock: Lock) => Result | Promise<Result>): Promise<Result>;
   lock<Result>(
     name: string,
-    first?: LockOptions | ((lock: Lock) => Result | Promise<Result>),
-    options?: LockOptions,
+    first?: LockOptions | Work<Lock, Result>,
+    second?: LockOptions | Work<Lock, Result>,
   ): Promise<Lock | Result> {
-    const { calls, leases } = this.#shared;
-    if (typeof first !== "function") return acquireLock(calls, leases, name, first ?? {});
-    return this.#following(acquireLock(calls, leases, name, options ?? {}).then((lock) => workLocked(lock, first)));
+    const { work, options } = inEitherOrder(first, second);
+    warnAboutOptions("lock", options);
+    const acquired = acquireLock(this.#shared, name, options);
+    return work === undefined ? acquired : this.#following(acquired.then((lock) => workLocked(lock, work)));
   }
 
   /**
@@ -197,10 +186,22 @@ export class Store<Value = string> implements AsyncDisposable {
   lead<Result>(
     name: string,
     work: (leadership: Leadership) => Result | Promise<Result>,
-    options: LeadOptions = {},
+    options?: LeadOptions,
+  ): Promise<Result | undefined>;
+  lead<Result>(
+    name: string,
+    options: LeadOptions | undefined,
+    work: (leadership: Leadership) => Result | Promise<Result>,
+  ): Promise<Result | undefined>;
+  lead<Result>(
+    name: string,
+    first?: LeadOptions | Work<Leadership, Result>,
+    second?: LeadOptions | Work<Leadership, Result>,
   ): Promise<Result | undefined> {
-    const { calls, leases } = this.#shared;
-    return this.#following(lead(calls, leases, name, work, options));
+    const { work, options } = inEitherOrder(first, second);
+    warnAboutOptions("lead", options);
+    if (work === undefined) return Promise.reject(invalid(`lead("${name}") needs a function to run while this process leads`));
+    return this.#following(lead(this.#shared, name, work, options));
   }
 
   /** Registers work that `close` waits for. */
@@ -228,6 +229,15 @@ export class Store<Value = string> implements AsyncDisposable {
 }
 
 function ignore(): void {}
+
+/** The options may follow the function, or precede it as in the Web Locks API. */
+function inEitherOrder<Held, Result>(
+  first: LockOptions | Work<Held, Result> | undefined,
+  second: LockOptions | Work<Held, Result> | undefined,
+): { readonly work: Work<Held, Result> | undefined; readonly options: LockOptions } {
+  if (typeof first === "function") return { work: first, options: typeof second === "function" ? {} : (second ?? {}) };
+  return { work: typeof second === "function" ? second : undefined, options: first ?? {} };
+}
 
 async function closeAll({ calls, leases, working, closeRest }: Shared): Promise<void> {
   calls.beginToClose();

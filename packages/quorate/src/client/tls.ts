@@ -3,6 +3,8 @@ import { isIP } from "node:net";
 import type { ConnectionOptions } from "node:tls";
 import { checkOptionNames } from "@quorate/raft/runtime";
 import { checkServerName, TlsCredentials } from "@quorate/raft/tls";
+import { parseAddress } from "./address.js";
+import { warn, warnOnce } from "./warnings.js";
 
 /** Whom a client trusts, and the certificate that it shows. */
 export interface ConnectTlsOptions {
@@ -40,5 +42,13 @@ export function secureOptions(host: string, credentials: TlsCredentials | null):
 /** Uses replaced files, and reports what is wrong with them if that lasts. */
 export async function renew(credentials: TlsCredentials | null): Promise<void> {
   const message = (await credentials?.look()) ?? null;
-  if (message !== null) process.emitWarning(message, "QuorateWarning");
+  if (message !== null) warn(message);
+}
+
+/** `http://` overrides TLS options. That is rarely intended, but released programs may depend on it. */
+export function warnIfPlaintext(address: string, credentials: TlsCredentials | null): void {
+  if (credentials === null || parseAddress(address)?.isSecure !== false) return;
+  warnOnce(
+    `http://${address} is used without TLS although TLS options are set, so data is sent in plaintext: write https://${address}`,
+  );
 }

@@ -2,19 +2,29 @@
  * Optimistic transactions. The function reads one state of the store and decides what to write. The writes happen at once, and
  * only if nobody has changed what the function has read. Otherwise it runs again.
  */
-import { deleteOp, isAtRevision, isOlderThan, type KeyValue, putOp, type RequestOp } from "../store/index.js";
+import {
+  deleteOp,
+  isAtRevision,
+  isNamedAfterItsLease,
+  isOlderThan,
+  type KeyValue,
+  putOp,
+  type RequestOp,
+} from "../store/index.js";
+import { warnAboutOptions } from "./call-options.js";
 import { type Calls, DEFAULT_TIMEOUT_MS, pauses, type RequestOptions } from "./calls.js";
 import type { Codec } from "./codec.js";
-import { type Entry, encodeValue, isCandidate, readPages, toEntry } from "./entries.js";
+import { type Entry, readPages, toEntry, toWrite } from "./entries.js";
 import { StoreError } from "./errors.js";
 import { type Keys, keyBytes, rangeOf } from "./keys.js";
 import { range, txn } from "./kv.js";
 import type { Lease } from "./lease.js";
+import { type LockKeyOptions, omitsLockKeys } from "./lock-keys.js";
 
 /** What a transaction reads is one state of the store, without its own writes. */
 export interface Transaction<Value> {
   get(key: string): Promise<Value | undefined>;
-  list(keys: Keys): Promise<Entry<Value>[]>;
+  list(keys: Keys, options?: LockKeyOptions): Promise<Entry<Value>[]>;
   put(key: string, value: Value, options?: { readonly lease?: Lease | undefined }): void;
   delete(key: string): void;
 }
@@ -47,13 +57,15 @@ class Attempt<Value> implements Transaction<Value> {
     return found === undefined ? undefined : toEntry(this.#codec, found).value;
   }
 
-  async list(keys: Keys): Promise<Entry<Value>[]> {
+  async list(keys: Keys, options: LockKeyOptions = {}): Promise<Entry<Value>[]> {
+    warnAboutOptions("transaction.list", options);
+    const omits = omitsLockKeys(rangeOf(keys), options ?? {});
     const found = await this.#atOneRevision(async (at) => {
       const all: KeyValue[] = [];
       let revision = at;
       for await (const page of readPages(this.#calls, rangeOf(keys), this.#options, at)) {
         revision = page.revision;
-        all.push(...page.keyValues.filter((each) => !isCandidate(each)));
+        all.push(...page.keyValues.filter((each) => !(omits && isNamedAfterItsLease(each))));
       }
       return { revision, found: all };
     });
@@ -82,9 +94,9 @@ class Attempt<Value> implements Transaction<Value> {
     this.#first = null;
   }
 
-  put(key: string, value: Value, { lease }: { readonly lease?: Lease | undefined } = {}): void {
-    const request = { key: keyBytes(key), value: encodeValue(this.#codec, key, value), lease: lease?.id ?? 0n };
-    this.#writes.set(key, putOp(request));
+  put(key: string, value: Value, options: { readonly lease?: Lease | undefined } = {}): void {
+    warnAboutOptions("transaction.put", options);
+    this.#writes.set(key, putOp(toWrite(this.#codec, key, value, options.lease)));
   }
 
   delete(key: string): void {

@@ -2,6 +2,7 @@
  * Some calls wait without a limit, for a lock or for the next change. Callers can't see what a promise waits for, so a warning
  * says when no server has been useful for a while.
  */
+import { warn } from "./warnings.js";
 
 const WARN_AFTER_MS = 10_000;
 
@@ -20,6 +21,6 @@ export class WaitWarning {
     this.#failingSince ??= now;
     if (this.#hasWarned || now - this.#failingSince < WARN_AFTER_MS) return;
     this.#hasWarned = true;
-    process.emitWarning(`the store has waited for ${WARN_AFTER_MS / 1000} s, and goes on: ${reason}`, "QuorateWarning");
+    warn(`the store has waited for ${WARN_AFTER_MS / 1000} s, and goes on: ${reason}`);
   }
 }

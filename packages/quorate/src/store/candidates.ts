@@ -4,12 +4,13 @@
  *
  * Source: etcd's client/v3/concurrency (mutex.go, election.go).
  */
-import { compareBytes } from "./keys.js";
 import { deleteOp, isAtRevision, putOp, rangeOp, txnRequest, wasCreatedAt } from "./operations.js";
 import { type KeyValue, SortOrder, SortTarget, type TxnRequest, type TxnResponse } from "./protocol.js";
 import type { Decoded } from "./response-codec.js";
 
 const SLASH = 0x2f;
+/** Sixteen digits and a sign. */
+const MAX_ID_LENGTH = 17;
 
 /** `name/lease`, with the lease in hexadecimal. */
 export function candidateKey(name: Uint8Array, lease: bigint): Uint8Array {
@@ -17,9 +18,29 @@ export function candidateKey(name: Uint8Array, lease: bigint): Uint8Array {
   return Uint8Array.of(...name, SLASH, ...id);
 }
 
-/** Whether a key below the name is a candidate and not data. */
+/** The lease ID in the last segment of a key, as `candidateKey` writes it. Null: the segment is something else. */
+export function leaseInName(key: Uint8Array): bigint | null {
+  const start = key.lastIndexOf(SLASH) + 1;
+  if (start === 0 || key.length - start > MAX_ID_LENGTH) return null;
+  const [, sign, digits] = /^(-?)([1-9a-f][0-9a-f]*)$/.exec(String.fromCharCode(...key.subarray(start))) ?? [];
+  if (digits === undefined) return null;
+  const id = sign === "-" ? -BigInt(`0x${digits}`) : BigInt(`0x${digits}`);
+  return id === BigInt.asIntN(64, id) ? id : null;
+}
+
+/** Whether the key is a candidate for a lock of any name. */
+export function isNamedAfterItsLease({ key, lease }: Pick<KeyValue, "key" | "lease">): boolean {
+  return lease !== 0n && leaseInName(key) === lease;
+}
+
+/** The lease that a key below the name would have if it were a candidate. Null: it cannot be one. */
+export function leaseOfCandidate(name: Uint8Array, key: Uint8Array): bigint | null {
+  return key.lastIndexOf(SLASH) === name.length ? leaseInName(key) : null;
+}
+
+/** Whether a key below the name is certainly a candidate. It must have been read with its lease. */
 export function isCandidate(name: Uint8Array, { key, lease }: KeyValue): boolean {
-  return lease !== 0n && compareBytes(key, candidateKey(name, lease)) === 0;
+  return leaseOfCandidate(name, key) === lease;
 }
 
 /** The range with the keys of all candidates. */
@@ -48,15 +69,14 @@ export function candidacyOf({ header, response }: Decoded<TxnResponse>): { reado
   return { token: before?.createRevision ?? header.revision, isNew: before === undefined };
 }
 
-/** Asks whose turn it is. `before`: the candidate's token, or the revision from an answer that said to look further back. */
-export function turnQuestion(name: Uint8Array, key: Uint8Array, before: number): TxnRequest {
+/** Asks for the youngest key that is older than the candidate's. Not with `keys_only`, with which etcd 3.7 omits the lease. */
+export function turnQuestion(name: Uint8Array, key: Uint8Array, token: number): TxnRequest {
   const youngestBefore = {
     ...candidatesOf(name),
-    maxCreateRevision: before - 1,
+    maxCreateRevision: token - 1,
     sortOrder: SortOrder.DESCEND,
     sortTarget: SortTarget.CREATE,
     limit: 1,
-    keysOnly: true,
   };
   return txnRequest({ success: [rangeOp(youngestBefore), rangeOp({ key, keysOnly: true })] });
 }
@@ -67,18 +87,15 @@ export type Turn =
   | { readonly is: "over" }
   /** At least until the key `for` is deleted. */
   | { readonly is: "waits"; readonly for: Uint8Array }
-  /**
-   * The newest older key below the name is data: ask again, with this revision as `before`. etcd's clients wait until it is
-   * deleted.
-   */
-  | { readonly is: "unknown"; readonly before: number };
+  /** That key may be data, which etcd's own clients would wait for. candidate-search.ts looks further. */
+  | { readonly is: "unknown" };
 
 /** Reads the answer to `turnQuestion`. */
 export function turnOf({ response }: Decoded<TxnResponse>, name: Uint8Array, token: number): Turn {
   const [before, own] = response.responses.map((each) => (each.kind === "range" ? each.response.kvs[0] : undefined));
   if (own?.createRevision !== token) return { is: "over" };
   if (before === undefined) return { is: "now" };
-  return isCandidate(name, before) ? { is: "waits", for: before.key } : { is: "unknown", before: before.createRevision };
+  return isCandidate(name, before) ? { is: "waits", for: before.key } : { is: "unknown" };
 }
 
 /** Gives up the place in the queue, or the lock. */

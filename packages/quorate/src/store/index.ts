@@ -3,6 +3,7 @@
  * Begin reading at machine.ts (the replicated state machine) and mvcc.ts (the store itself).
  */
 export { type Alarm, type AlarmName, AlarmType, alarmOf, encodeAlarm } from "./alarms.js";
+export * from "./candidate-search.js";
 export * from "./candidates.js";
 export {
   checkDeleteRangeRequest,
@@ -41,6 +42,7 @@ export {
   MAX_LEASE_TTL,
 } from "./lease-commands.js";
 export { LeaseKeeper, LOOK_EVERY_MS } from "./lease-keeper.js";
+export { decodeLeaseList } from "./lease-list.js";
 export { LeaseRequest, type Validity } from "./lease-request.js";
 export { type LeaseMember, LeaseTimer } from "./lease-timer.js";
 export { LEASES_LIMIT, type Lease, type LeaseTable } from "./leases.js";

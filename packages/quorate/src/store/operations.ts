@@ -62,6 +62,14 @@ export function wasCreatedAt(key: Uint8Array, revision: number): Compare {
   return { ...compare(CompareTarget.CREATE, key), number: revision };
 }
 
+export function hasVersion(key: Uint8Array, version: number): Compare {
+  return { ...compare(CompareTarget.VERSION, key), number: version };
+}
+
+export function isNotAttachedTo(key: Uint8Array, lease: bigint): Compare {
+  return { ...compare(CompareTarget.LEASE, key), result: CompareResult.NOT_EQUAL, lease };
+}
+
 function compare(target: number, key: Uint8Array): Compare {
   return { result: CompareResult.EQUAL, target, key, rangeEnd: NOTHING, number: 0, value: NOTHING, lease: 0n };
 }

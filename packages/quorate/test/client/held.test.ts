@@ -24,7 +24,7 @@ test("locks outlive their time and the change of leaders", async () => {
   }
   for (const lock of locks) lock.check();
   const waiting = names.map((name) => other.lock(name, { timeoutMs: 500 }));
-  for (const each of waiting) await expect(each).rejects.toMatchObject({ code: "timeout" });
+  await Promise.all(waiting.map((each) => expect(each).rejects.toMatchObject({ code: "timeout" })));
   await Promise.all(locks.map((lock) => lock.release()));
   const next = await Promise.all(names.map((name) => other.lock(name)));
   for (const [position, lock] of next.entries()) expect(lock.token).toBeGreaterThan(locks[position]?.token ?? 0);

@@ -11,6 +11,7 @@ import {
   parseAddress,
   secureOptions,
   urlOf,
+  warnIfPlaintext,
   withPortHint,
 } from "../../client/index.js";
 import { CHANGE_PATH, MEMBERS_PATH } from "../../services/members/paths.js";
@@ -97,6 +98,7 @@ interface Exchange {
 
 /** Sends a request and returns the head of the answer. Not fetch, which refuses some ports that a node may use. */
 function exchange({ endpoint, credentials, method, path, body, timeoutMs }: Exchange): Promise<IncomingMessage> {
+  warnIfPlaintext(endpoint, credentials);
   const target = parseAddress(endpoint);
   const secure = target?.isSecure === true ? secureOptions(target.host, credentials) : null;
   return new Promise((resolve, reject) => {

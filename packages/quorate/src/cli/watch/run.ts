@@ -4,7 +4,7 @@ import { RemoteChannel } from "../../client/http2/remote-channel.js";
 import { range } from "../../client/kv.js";
 import type { WatchEvent } from "../../client/messages/watch.js";
 import { clientCredentials } from "../../client/tls.js";
-import { followEvents } from "../../client/watch.js";
+import { Watches } from "../../client/watch/watches.js";
 import type { ExitCode } from "../failure.js";
 import { bytesJson, keyValueFields } from "../kv/view.js";
 import type { WatchSettings } from "./commands.js";
@@ -13,8 +13,11 @@ import type { WatchSettings } from "./commands.js";
 export async function watch(settings: WatchSettings, write: (bytes: Buffer) => Promise<void>): Promise<ExitCode> {
   const calls = new Calls(RemoteChannel.to(settings.endpoints, clientCredentials(settings.tls)));
   const shown = settings.json ? eventJson : eventText;
-  const first = settings.startRevision || 1 + (await range(calls, { ...settings.range, countOnly: true })).header.revision;
-  for await (const events of followEvents(calls, settings.range, first)) await write(Buffer.concat(events.map(shown)));
+  const start =
+    settings.startRevision > 0
+      ? { revision: settings.startRevision - 1 }
+      : (await range(calls, { ...settings.range, countOnly: true })).header;
+  for await (const events of new Watches(calls).follow(settings.range, start)) await write(Buffer.concat(events.map(shown)));
   return 0;
 }
 

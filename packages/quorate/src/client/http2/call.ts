@@ -1,10 +1,10 @@
 /**
  * A gRPC call on an HTTP/2 connection.
  *
- * Source: "gRPC over HTTP2" (request headers, trailers, status).
+ * Sources: "gRPC over HTTP2" (request headers, trailers, status) and "HTTP to gRPC Status Code Mapping".
  */
-import { type ClientHttp2Session, type ClientHttp2Stream, constants, type IncomingHttpHeaders } from "node:http2";
-import { CallCode, CallError, type ClientStream, RefusedCall, type StreamListener } from "../channel.js";
+import { type ClientHttp2Stream, constants, type IncomingHttpHeaders } from "node:http2";
+import { CallCode, CallError, type ClientStream, HttpError, RefusedCall, type StreamListener } from "../channel.js";
 import { describeConnectionError } from "./connection-errors.js";
 import { FrameCutter, frame } from "./frames.js";
 
@@ -14,97 +14,141 @@ const HEADERS = {
   te: "trailers",
   "user-agent": "quorate",
 } as const;
-/** With this header, a server that is cut off from the others refuses at once, before it executes anything. */
+/** With this header, a member that knows no leader rejects the call at once, before it executes anything. */
 const NEEDS_LEADER = { ...HEADERS, hasleader: "true" } as const;
+
+/** Any other status maps to UNKNOWN. */
+const CODE_OF_HTTP_STATUS: Readonly<Record<number, number>> = {
+  400: CallCode.INTERNAL,
+  401: CallCode.UNAUTHENTICATED,
+  403: CallCode.PERMISSION_DENIED,
+  404: CallCode.UNIMPLEMENTED,
+  429: CallCode.UNAVAILABLE,
+  502: CallCode.UNAVAILABLE,
+  503: CallCode.UNAVAILABLE,
+  504: CallCode.UNAVAILABLE,
+};
+
+export function requestHeaders(path: string, needsLeader: boolean): Readonly<Record<string, string>> {
+  return { ...(needsLeader ? NEEDS_LEADER : HEADERS), ":path": path };
+}
 
 export interface Http2Call extends ClientStream {
   /** Sends nothing more. */
   halfClose(): void;
 }
 
-export interface CallParts {
-  readonly session: ClientHttp2Session;
-  readonly path: string;
-  readonly needsLeader: boolean;
-  readonly listener: StreamListener;
-  /** Called when anything arrives from the server. */
-  readonly onSound: () => void;
+/** What a call needs from its connection. */
+export interface CallHost {
+  /** Something arrived from the server. */
+  heard(): void;
+  /** The connection was ended by an error. Node.js then copies the error code of the GOAWAY frame to every open stream. */
+  readonly isBroken: boolean;
 }
 
-export function openCall({ session, path, needsLeader, listener, onSound }: CallParts): Http2Call {
-  const stream = session.request({ ...(needsLeader ? NEEDS_LEADER : HEADERS), ":path": path });
-  const cutter = new FrameCutter();
-  let headers: IncomingHttpHeaders = {};
-  let trailers: IncomingHttpHeaders = {};
-  let failure: Error | null = null;
-  let isOver = false;
-  stream.on("response", (received) => {
-    headers = received;
-    onSound();
-  });
-  stream.on("trailers", (received: IncomingHttpHeaders) => {
-    trailers = received;
-  });
-  stream.on("data", (chunk: Buffer) => {
-    onSound();
+export class GrpcCall {
+  readonly #stream: ClientHttp2Stream;
+  readonly #host: CallHost;
+  readonly #listener: StreamListener;
+  readonly #cutter = new FrameCutter();
+  #headers: IncomingHttpHeaders | null = null;
+  #trailers: IncomingHttpHeaders | null = null;
+  #failure: Error | null = null;
+  #isOver = false;
+
+  constructor(stream: ClientHttp2Stream, host: CallHost, listener: StreamListener) {
+    this.#stream = stream;
+    this.#host = host;
+    this.#listener = listener;
+    stream.on("response", (headers) => this.#responded(headers));
+    stream.on("trailers", (trailers: IncomingHttpHeaders) => {
+      this.#trailers = trailers;
+    });
+    stream.on("data", (chunk: Buffer) => this.#received(chunk));
+    stream.on("error", (error: Error) => {
+      this.#failure ??= error;
+    });
+    // If the server ends its side of a bidirectional stream without resetting it, "close" never follows.
+    stream.on("end", () => {
+      if (this.#headers !== null && !stream.writableFinished) this.end(this.#result());
+    });
+    stream.on("close", () => {
+      if (!this.#isOver) this.end(this.#result());
+    });
+  }
+
+  /** The client may still send messages, so the call would not end by itself. */
+  get isLongLived(): boolean {
+    return !this.#stream.writableEnded;
+  }
+
+  send(message: Uint8Array): void {
+    if (!this.#stream.destroyed && !this.#stream.writableEnded) this.#stream.write(frame(message));
+  }
+
+  /** Ends the call, and tells the listener. Null: status OK. */
+  end(error: CallError | null): void {
+    if (this.#isOver) return;
+    this.cancel();
+    this.#listener.ended(error);
+  }
+
+  /** Ends the call without telling the listener. */
+  cancel(): void {
+    this.#isOver = true;
+    if (this.#stream.destroyed) return;
+    this.#stream.close(constants.NGHTTP2_CANCEL);
+    // A paused stream with unread data would never close.
+    this.#stream.resume();
+  }
+
+  #responded(headers: IncomingHttpHeaders): void {
+    this.#host.heard();
+    this.#headers = headers;
+    if (headers["grpc-status"] !== undefined) return;
+    const status = Number(headers[":status"]);
+    // The body is an error page, which must not be parsed as gRPC messages.
+    if (status !== 200 || headers["content-type"]?.startsWith("application/grpc") !== true) this.end(httpError(status));
+  }
+
+  #received(chunk: Buffer): void {
+    this.#host.heard();
+    if (this.#isOver) return;
     try {
-      cutter.push(chunk, (message) => {
-        if (!isOver) listener.message(message);
+      this.#cutter.push(chunk, (message) => {
+        if (!this.#isOver) this.#listener.message(message);
       });
     } catch (error) {
-      failure ??= error as Error;
-      stream.close(constants.NGHTTP2_CANCEL);
+      const malformed = new CallError(CallCode.INTERNAL, `the response is malformed: ${(error as Error).message}`);
+      this.end(error instanceof CallError ? error : malformed);
     }
-  });
-  stream.on("error", (error: Error) => {
-    failure ??= error;
-  });
-  stream.on("close", () => {
-    if (isOver) return;
-    isOver = true;
-    listener.ended(endOf(stream, { ...headers, ...trailers }, failure, cutter.isMidMessage));
-  });
-  return {
-    send(message) {
-      if (!stream.destroyed && !stream.writableEnded) stream.write(frame(message));
-    },
-    halfClose: () => stream.end(),
-    pause: () => stream.pause(),
-    resume: () => stream.resume(),
-    cancel() {
-      isOver = true;
-      stream.close(constants.NGHTTP2_CANCEL);
-      // A paused stream with unread data would never close.
-      stream.resume();
-    },
-  };
+  }
+
+  /** Null: the call ended with OK. */
+  #result(): CallError | null {
+    const { "grpc-status": code, "grpc-message": text = "" } = this.#trailers ?? this.#headers ?? {};
+    if (code !== undefined && code !== "0") return new RefusedCall(Number(code), decodeText(String(text)));
+    if (this.#cutter.isMidMessage) return new CallError(CallCode.UNAVAILABLE, "the response was truncated");
+    if (code === "0") return null;
+    // etcd with TLS ends its streams like this when it shuts down, and so do proxies.
+    if (this.#headers !== null && this.#failure === null)
+      return new CallError(CallCode.UNAVAILABLE, "the response ended without a gRPC status");
+    return new CallError(CallCode.UNAVAILABLE, describeConnectionError(this.#failure), !this.#wasNeverProcessed());
+  }
+
+  /** A stream without an ID was never sent, and a refused stream was not processed (RFC 9113, 8.7). */
+  #wasNeverProcessed(): boolean {
+    if (this.#stream.id === undefined) return true;
+    return this.#stream.rstCode === constants.NGHTTP2_REFUSED_STREAM && this.#headers === null && !this.#host.isBroken;
+  }
 }
 
-/** Null: the call ended with OK. */
-function endOf(
-  stream: ClientHttp2Stream,
-  headers: IncomingHttpHeaders,
-  failure: Error | null,
-  wasCutShort: boolean,
-): CallError | null {
-  const code = headers["grpc-status"];
-  if (code === "0" && !wasCutShort) return null;
-  if (code !== undefined && code !== "0") return new RefusedCall(Number(code), decodeText(String(headers["grpc-message"] ?? "")));
-  if (failure instanceof CallError) return failure;
-  const status = headers[":status"];
-  if (status !== undefined && code === undefined && failure === null && stream.rstCode === constants.NGHTTP2_NO_ERROR) {
-    const what = `HTTP status ${String(status)}`;
-    // The answer of a proxy, which may have passed the request on.
-    if (Number(status) >= 500) return new CallError(CallCode.UNAVAILABLE, `${what}; is there a proxy before the server?`);
-    return new CallError(CallCode.UNIMPLEMENTED, `does not speak gRPC (${what}); is it the client port?`);
-  }
-  // A refused stream was not processed (RFC 9113, 8.7). A stream without an id was never sent.
-  const neverSeen = stream.rstCode === constants.NGHTTP2_REFUSED_STREAM || stream.id === undefined;
-  return new CallError(
-    CallCode.UNAVAILABLE,
-    wasCutShort ? "the answer was cut short" : describeConnectionError(failure),
-    !neverSeen,
-  );
+function httpError(status: number): HttpError {
+  const message =
+    status === 429 || status >= 500
+      ? `HTTP status ${status}; is there a proxy in front of the server?`
+      : `does not speak gRPC (HTTP status ${status}); is it the client port?`;
+  return new HttpError(CODE_OF_HTTP_STATUS[status] ?? CallCode.UNKNOWN, message, status);
 }
 
 /** Decodes `%XX`. Text that can't be decoded stays as it is. */

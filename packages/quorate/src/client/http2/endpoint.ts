@@ -1,28 +1,25 @@
 /**
- * One server and the connection to it. The connection is made when first needed, watched while calls are open, and made again
- * after it was lost, with growing pauses.
+ * One address of the cluster. It dials when first needed, redials with backoff, and tracks whether calls succeed.
+ *
+ * An address may lead to several members, through a load balancer or a name with several records. So if calls keep failing on a
+ * live connection, for example because its member is partitioned, the endpoint replaces the connection.
  */
-import { type ClientHttp2Session, connect } from "node:http2";
 import type { TlsCredentials } from "@quorate/raft/tls";
 import { parseAddress, urlOf } from "../address.js";
-import { CallCode, CallError, type StreamListener } from "../channel.js";
-import { renew, secureOptions } from "../tls.js";
-import { type Http2Call, openCall } from "./call.js";
-import { describeConnectionError, withPortHint } from "./connection-errors.js";
+import { CallCode, CallError, HttpError, type StreamListener } from "../channel.js";
+import { verdictOf } from "../outcomes.js";
+import { renew, warnIfPlaintext } from "../tls.js";
+import type { Http2Call } from "./call.js";
+import { Connection } from "./connection.js";
+import { dial } from "./dial.js";
 
-const FIRST_PAUSE_MS = 50;
-const LONGEST_PAUSE_MS = 2000;
-/** After this much silence, a server with open calls is pinged. It must answer within the same time. */
-const SILENCE_MS = 1500;
-const SIGN_OF_LIFE_MS = 3000;
-/** etcd closes connections that ping more often than every 5 s. */
-const ASK_EVERY_MS = 6000;
-const LOOK_EVERY_MS = 500;
-/** The windows for all calls of a connection, and for one call, so that a slow reader does not block others. */
-const CONNECTION_WINDOW_BYTES = 16 * 1024 * 1024;
-const STREAM_WINDOW_BYTES = 1024 * 1024;
-/** How much memory Node.js may use for a connection, in MB. */
-const SESSION_MEMORY_MB = 1024;
+const MIN_BACKOFF_MS = 50;
+const MAX_BACKOFF_MS = 2000;
+/** Calls must fail for this long before the connection is replaced, so that an ordinary election causes no redials. */
+const REPLACE_AFTER_MS = 1000;
+/** A failing endpoint is avoided, and not redialed, for half the time that it has been failing, within these bounds. */
+const MIN_AVOID_MS = 250;
+const MAX_AVOID_MS = 5000;
 
 export interface EndpointOptions {
   /** Default 2,000. */
@@ -33,31 +30,39 @@ export interface EndpointOptions {
   readonly credentials?: TlsCredentials | null;
 }
 
+export interface CallTarget {
+  readonly path: string;
+  /** A member may respond even if it knows no leader. */
+  readonly isStale: boolean;
+  /** The call does not keep the process alive. */
+  readonly isBackground: boolean;
+}
+
 export class Endpoint {
   readonly address: string;
   /** Why the last connection ended or could not be made. */
   failure = "it was not asked yet";
-  /** The session that takes new calls. */
-  #session: ClientHttp2Session | null = null;
-  /** The latest session, connected or not. */
-  #newest: ClientHttp2Session | null = null;
-  #isClosed = false;
-  #connecting: Promise<void> | null = null;
-  #failures = 0;
-  /** No new attempt before this time (`performance.now()`). */
-  #restsUntil = 0;
-  #isSilent = false;
-  #calls = 0;
-  #foregroundCalls = 0;
-  #lastSoundAt = 0;
-  #lastAskedAt = Number.NEGATIVE_INFINITY;
 
   readonly #connectTimeoutMs: number;
   readonly #needsLeader: boolean;
   readonly #credentials: TlsCredentials | null;
+  /** The connection that takes new calls. */
+  #current: Connection | null = null;
+  /** Also those that are connecting or draining. */
+  readonly #connections = new Set<Connection>();
+  #dialing: Promise<void> | null = null;
+  #dials = 0;
+  #isClosed = false;
+  #failedDials = 0;
+  /** These are times of `performance.now()`. */
+  #backoffUntil = 0;
+  #avoidUntil = 0;
+  #lastDialAt = 0;
+  #failingSince: number | null = null;
 
   /** `address`: in the form of address.ts. */
   constructor(address: string, { connectTimeoutMs = 2000, needsLeader = true, credentials = null }: EndpointOptions = {}) {
+    warnIfPlaintext(address, credentials);
     this.address = address;
     this.#credentials = credentials;
     this.#connectTimeoutMs = connectTimeoutMs;
@@ -65,155 +70,108 @@ export class Endpoint {
   }
 
   get isConnected(): boolean {
-    return this.#session !== null;
+    return this.#current?.acceptsCalls === true;
   }
 
   /** Connected, and not known to be silent. */
-  get isWell(): boolean {
-    return this.isConnected && !this.#isSilent;
+  get isResponsive(): boolean {
+    return this.isConnected && this.#current?.isSilent === false;
   }
 
-  /** Null: it failed a moment ago, and no attempt is made yet. Rejects with a CallError. */
+  /** Responsive, and no call has failed recently. */
+  get isHealthy(): boolean {
+    return this.isResponsive && (this.#failingSince === null || performance.now() >= this.#avoidUntil);
+  }
+
+  /** Null: the endpoint is backing off after a failure. Rejects with a CallError. */
   connect(): Promise<void> | null {
-    if (this.#connecting !== null) return this.#connecting;
+    if (this.#dialing !== null) return this.#dialing;
     if (this.isConnected) return Promise.resolve();
-    if (this.#isClosed || performance.now() < this.#restsUntil) return null;
-    const dialled = this.#credentials === null ? this.#dial() : renew(this.#credentials).then(() => this.#dial());
-    this.#connecting = dialled.finally(() => {
-      this.#connecting = null;
-    });
-    return this.#connecting;
+    return this.#isClosed || performance.now() < this.#backoffUntil ? null : this.#redial();
   }
 
-  open(path: string, listener: StreamListener, isBackground: boolean): Http2Call {
-    const session = this.#session;
-    if (session === null) throw new CallError(CallCode.UNAVAILABLE, `${this.address}: the connection was lost`, false);
-    let isCounted = false;
-    const count = (more: 1 | -1): void => {
-      if (isCounted === more > 0) return;
-      isCounted = more > 0;
-      this.#calls += more;
-      this.#hold(session, isBackground ? 0 : more);
-    };
-    const ended = (error: CallError | null): void => {
-      count(-1);
-      listener.ended(error);
-    };
-    const call = openCall({
-      session,
-      path,
-      needsLeader: this.#needsLeader,
-      listener: { message: (bytes) => listener.message(bytes), ended },
-      onSound: () => this.#heard(),
-    });
-    // Silence is counted from the first request.
-    if (this.#calls === 0) this.#lastSoundAt = performance.now();
-    count(1);
+  open({ path, isStale, isBackground }: CallTarget, listener: StreamListener): Http2Call {
+    const connection = this.#current;
+    if (connection?.acceptsCalls !== true)
+      throw new CallError(CallCode.UNAVAILABLE, `${this.address}: the connection was lost`, false);
+    const call = connection.open(
+      { path, needsLeader: this.#needsLeader && !isStale, isBackground },
+      {
+        message: (bytes) => listener.message(bytes),
+        ended: (error) => {
+          // A partitioned member still serves stale reads, so those do not show that it has recovered.
+          if (error === null && !isStale) this.#failingSince = null;
+          else if (error !== null && blamesServer(error)) this.#failed(connection);
+          listener.ended(error);
+        },
+      },
+    );
     return {
       ...call,
       cancel: (reason) => {
-        if (reason === "silent") this.#isSilent = true;
-        count(-1);
-        call.cancel();
+        call.cancel(reason);
+        if (reason === "silent") this.#failed(connection);
       },
     };
   }
 
   close(): void {
     this.#isClosed = true;
-    this.#newest?.destroy();
-    this.#session = null;
+    for (const connection of this.#connections) connection.destroy(null);
   }
 
-  /** Keeps the process alive only while calls wait, so that a program may end without closing its store. */
-  #hold(session: ClientHttp2Session, more: number): void {
-    const before = this.#foregroundCalls;
-    this.#foregroundCalls += more;
-    if (session.destroyed || (before > 0 && this.#foregroundCalls > 0)) return;
-    if (this.#foregroundCalls === 0) session.unref();
-    else session.ref();
+  #failed(connection: Connection): void {
+    if (connection !== this.#current || !connection.acceptsCalls) return;
+    const now = performance.now();
+    this.#failingSince ??= now;
+    const failingMs = now - this.#failingSince;
+    const avoidMs = Math.min(Math.max(failingMs / 2, MIN_AVOID_MS), MAX_AVOID_MS);
+    this.#avoidUntil = now + avoidMs;
+    // The old connection stays in use until the new one is ready: the whole cluster may be failing, and stale reads still work.
+    if (failingMs >= REPLACE_AFTER_MS && now - this.#lastDialAt >= avoidMs) this.#redial().catch(() => undefined);
   }
 
-  #heard(): void {
-    this.#lastSoundAt = performance.now();
-    this.#isSilent = false;
-  }
-
-  /** Connected means that the server's settings have arrived, because the system accepts connections for a paused process too. */
-  #dial(): Promise<void> {
-    return new Promise((resolve, reject) => {
-      const target = parseAddress(this.address);
-      const session = connect(urlOf(this.address), {
-        ...(target?.isSecure === true && secureOptions(target.host, this.#credentials)),
-        settings: { enablePush: false, initialWindowSize: STREAM_WINDOW_BYTES },
-        maxSessionMemory: SESSION_MEMORY_MB,
-      });
-      this.#newest = session;
-      if (this.#isClosed) session.destroy();
-      let isLost = false;
-      const lose = (): void => {
-        if (!isLost) this.#lose(session);
-        isLost = true;
-      };
-      let broken: Error | null = null;
-      const timer = setTimeout(() => {
-        session.destroy(new Error(`no answer within ${this.#connectTimeoutMs} ms`));
-      }, this.#connectTimeoutMs);
-      session.on("error", (error: Error) => {
-        broken ??= error;
-      });
-      // The event may come after the end, if the store was closed in between.
-      session.once("connect", () => {
-        if (!session.destroyed) session.setLocalWindowSize(CONNECTION_WINDOW_BYTES);
-      });
-      session.once("remoteSettings", () => {
-        clearTimeout(timer);
-        this.#session = session;
-        this.#failures = 0;
-        this.#heard();
-        this.#hold(session, 0);
-        this.#watchSilence(session);
-        resolve();
-      });
-      // The session takes no more calls, but open ones may finish.
-      session.once("goaway", lose);
-      session.once("close", () => {
-        clearTimeout(timer);
-        lose();
-        this.failure = withPortHint(describeConnectionError(broken));
-        reject(new CallError(CallCode.UNAVAILABLE, this.failure, false));
-      });
+  #redial(): Promise<void> {
+    this.#dialing ??= this.#dial().finally(() => {
+      this.#dialing = null;
     });
+    return this.#dialing;
   }
 
-  #lose(session: ClientHttp2Session): void {
-    if (this.#session === session) this.#session = null;
-    const pause = Math.min(FIRST_PAUSE_MS * 2 ** this.#failures, LONGEST_PAUSE_MS);
-    this.#failures += 1;
-    this.#restsUntil = performance.now() + pause * (0.5 + Math.random() / 2);
+  async #dial(): Promise<void> {
+    this.#lastDialAt = performance.now();
+    if (this.#credentials !== null) await renew(this.#credentials);
+    const target = parseAddress(this.address);
+    if (target === null) throw new CallError(CallCode.UNAVAILABLE, "is not an address: write it as host:port", false);
+    if (this.#isClosed) throw new CallError(CallCode.CANCELLED, "the store is closed", false);
+    const connection = new Connection(urlOf(this.address), dial(target, this.#credentials, this.#dials), this.#connectTimeoutMs);
+    this.#dials += 1;
+    this.#connections.add(connection);
+    // Also limits the rate of dials to a server that accepts each connection and drops it at once.
+    this.#backOff();
+    void connection.ended.then((reason) => {
+      this.#connections.delete(connection);
+      this.failure = reason;
+    });
+    try {
+      await connection.ready;
+    } catch (error) {
+      this.#failedDials += 1;
+      this.#backOff();
+      throw error;
+    }
+    this.#failedDials = 0;
+    this.#current?.drain();
+    this.#current = connection;
   }
 
-  /** Ends the connection to a server that is paused or unreachable. The system would notice only after minutes. */
-  #watchSilence(session: ClientHttp2Session): void {
-    let isAsked = false;
-    const look = (): void => {
-      const now = performance.now();
-      if (isAsked) {
-        if (now - this.#lastAskedAt >= SIGN_OF_LIFE_MS) session.destroy(new Error(`${this.address} gave no sign of life`));
-      } else if (
-        (this.#calls > 0 || this.#isSilent) &&
-        now - this.#lastSoundAt >= SILENCE_MS &&
-        now - this.#lastAskedAt >= ASK_EVERY_MS
-      ) {
-        isAsked = true;
-        this.#lastAskedAt = now;
-        session.ping((error) => {
-          isAsked = false;
-          if (error === null) this.#heard();
-        });
-      }
-    };
-    const timer = setInterval(look, LOOK_EVERY_MS).unref();
-    session.once("close", () => clearInterval(timer));
+  #backOff(): void {
+    const ms = Math.min(MIN_BACKOFF_MS * 2 ** this.#failedDials, MAX_BACKOFF_MS);
+    this.#backoffUntil = performance.now() + ms * (0.5 + Math.random() / 2);
   }
+}
+
+/** Another member may do better. An overloaded cluster is not one member's fault. */
+function blamesServer(error: CallError): boolean {
+  return error instanceof HttpError || verdictOf(error).code === "unavailable";
 }

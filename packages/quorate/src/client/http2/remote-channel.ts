@@ -5,7 +5,7 @@
 import type { TlsCredentials } from "@quorate/raft/tls";
 import { CallCode, CallError, type CallOptions, type Channel, type StreamListener } from "../channel.js";
 import type { Http2Call } from "./call.js";
-import { Endpoint } from "./endpoint.js";
+import { type CallTarget, Endpoint } from "./endpoint.js";
 
 export class RemoteChannel implements Channel {
   readonly #endpoints: readonly Endpoint[];
@@ -21,7 +21,7 @@ export class RemoteChannel implements Channel {
     return new RemoteChannel(addresses.map((address) => new Endpoint(address, { credentials })));
   }
 
-  unary(path: string, request: Uint8Array, { timeoutMs, signal }: CallOptions): Promise<Uint8Array> {
+  unary(path: string, request: Uint8Array, { timeoutMs, signal, isStale = false }: CallOptions): Promise<Uint8Array> {
     return new Promise((resolve, reject) => {
       let answer: Uint8Array | null = null;
       const settle = (action: () => void): void => {
@@ -51,13 +51,13 @@ export class RemoteChannel implements Channel {
       call.send(request);
       call.halfClose();
       signal?.addEventListener("abort", aborted, { once: true });
-      this.#route(path, call);
+      this.#route(call, { path, isStale, isBackground: false });
     });
   }
 
   stream(path: string, listener: StreamListener, isBackground = false): Http2Call {
     const call = new RoutedCall(listener);
-    this.#route(path, call, isBackground);
+    this.#route(call, { path, isStale: false, isBackground });
     return call;
   }
 
@@ -66,10 +66,10 @@ export class RemoteChannel implements Channel {
     for (const endpoint of this.#endpoints) endpoint.close();
   }
 
-  #route(path: string, call: RoutedCall, isBackground = false): void {
-    const begin = (endpoint: Endpoint): void => call.begin((listener) => endpoint.open(path, listener, isBackground));
+  #route(call: RoutedCall, target: CallTarget): void {
+    const begin = (endpoint: Endpoint): void => call.begin((listener) => endpoint.open(target, listener));
     // The usual case needs no promise.
-    const endpoint = this.#endpoints.every(({ isWell }) => isWell) ? this.#next(isWell) : null;
+    const endpoint = this.#endpoints.every(isHealthy) ? this.#next(isHealthy) : null;
     if (endpoint !== null) begin(endpoint);
     else this.#choose().then(begin, (error: CallError) => call.fail(error));
   }
@@ -79,10 +79,11 @@ export class RemoteChannel implements Channel {
     if (this.#isClosed) throw new CallError(CallCode.CANCELLED, "the store is closed", false);
     const dialled = this.#endpoints.flatMap((endpoint) => (endpoint.isConnected ? [] : (endpoint.connect() ?? [])));
     for (const each of dialled) each.catch(() => undefined);
-    const well = this.#next(isWell);
-    if (well !== null) return well;
+    // A server that failed recently may have recovered, for example after an election. Trying it is quicker than waiting for a dial.
+    const ready = this.#next(isHealthy) ?? this.#next(isResponsive);
+    if (ready !== null) return ready;
     await Promise.any(dialled).catch(() => undefined);
-    const next = this.#next(isWell) ?? this.#next(({ isConnected }) => isConnected);
+    const next = this.#next(isResponsive) ?? this.#next(({ isConnected }) => isConnected);
     if (next !== null) return next;
     const reasons = this.#endpoints.map(({ address, failure }) => `${address}: ${failure}`);
     throw new CallError(CallCode.UNAVAILABLE, `no server answers: ${reasons.join("; ")}`, false);
@@ -90,12 +91,14 @@ export class RemoteChannel implements Channel {
 
   #next(isFit: (endpoint: Endpoint) => boolean): Endpoint | null {
     const fit = this.#endpoints.filter(isFit);
+    if (fit.length === 0) return null;
     this.#turn += 1;
     return fit[this.#turn % fit.length] ?? null;
   }
 }
 
-const isWell = (endpoint: Endpoint): boolean => endpoint.isWell;
+const isHealthy = (endpoint: Endpoint): boolean => endpoint.isHealthy;
+const isResponsive = (endpoint: Endpoint): boolean => endpoint.isResponsive;
 
 /** A call that may still wait for a connection. Requests are queued until there is one. */
 class RoutedCall implements Http2Call {

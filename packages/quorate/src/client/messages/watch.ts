@@ -1,26 +1,41 @@
 /** The messages of etcdserverpb.Watch, as a client writes and reads them. */
-import { decodeKeyValue, type KeyValue, WireReader, WireWriter } from "../../store/index.js";
-import { revisionOf } from "./header.js";
+import { decodeHeader, decodeKeyValue, type KeyValue, type ResponseHeader, WireReader, WireWriter } from "../../store/index.js";
 
 export interface WatchRequest {
   readonly key: Uint8Array;
   readonly rangeEnd: Uint8Array;
-  /** 0: from now on. */
   readonly startRevision: number;
+  /** 0: the server assigns the next free ID, which is 0 for the first watcher of a stream. */
+  readonly watchId: number;
 }
 
-/** Asks for large answers in parts, and for progress notifications. */
-export function encodeWatchCreate({ key, rangeEnd, startRevision }: WatchRequest): Uint8Array {
-  const writer = new WireWriter(32 + key.length + rangeEnd.length);
+/** Also asks for periodic progress notifications, and for large responses in fragments. */
+export function encodeWatchCreate({ key, rangeEnd, startRevision, watchId }: WatchRequest): Uint8Array {
+  const writer = new WireWriter(48 + key.length + rangeEnd.length);
   const start = writer.beginMessage(1);
   writer.bytesField(1, key);
   writer.bytesField(2, rangeEnd);
   writer.int64Field(3, startRevision);
   writer.boolField(4, true);
+  writer.int64Field(7, watchId);
   writer.boolField(8, true);
   writer.endMessage(start);
   return writer.finish();
 }
+
+export function encodeWatchCancel(watchId: number): Uint8Array {
+  const writer = new WireWriter(16);
+  const start = writer.beginMessage(2);
+  writer.int64Field(1, watchId);
+  writer.endMessage(start);
+  return writer.finish();
+}
+
+/** An empty message in the field `progress_request`. */
+export const PROGRESS_REQUEST: Uint8Array = Uint8Array.of(0x1a, 0);
+
+/** The ID in a response that rejects a new watcher, or reports the progress of all watchers of the stream. */
+export const NO_WATCH_ID = -1;
 
 export interface WatchEvent {
   readonly isDelete: boolean;
@@ -28,29 +43,33 @@ export interface WatchEvent {
 }
 
 export interface WatchResponse {
-  /** 0: the answer had none. */
-  readonly revision: number;
+  readonly header: ResponseHeader;
+  readonly watchId: number;
   readonly created: boolean;
   readonly canceled: boolean;
   /** Not 0: the requested history was compacted, and the watch must begin later. */
   readonly compactRevision: number;
   readonly cancelReason: string;
-  /** More events of the same revision follow. */
+  /** More events of the same revision may follow. */
   readonly fragment: boolean;
   readonly events: readonly WatchEvent[];
 }
 
+const NO_HEADER = decodeHeader(new Uint8Array(0));
+
 export function decodeWatchResponse(bytes: Uint8Array): WatchResponse {
   const reader = new WireReader(bytes);
   const events: WatchEvent[] = [];
-  let revision = 0;
+  let header = NO_HEADER;
+  let watchId = 0;
   let created = false;
   let canceled = false;
   let compactRevision = 0;
   let cancelReason = "";
   let fragment = false;
   for (let tag = reader.tag(); tag !== 0; tag = reader.tag()) {
-    if (tag === 0x0a) revision = revisionOf(reader.view());
+    if (tag === 0x0a) header = decodeHeader(reader.view());
+    else if (tag === 0x10) watchId = reader.int64();
     else if (tag === 0x18) created = reader.bool();
     else if (tag === 0x20) canceled = reader.bool();
     else if (tag === 0x28) compactRevision = reader.int64();
@@ -59,7 +78,7 @@ export function decodeWatchResponse(bytes: Uint8Array): WatchResponse {
     else if (tag === 0x5a) events.push(decodeEvent(reader.view()));
     else reader.skip(tag);
   }
-  return { revision, created, canceled, compactRevision, cancelReason, fragment, events };
+  return { header, watchId, created, canceled, compactRevision, cancelReason, fragment, events };
 }
 
 const NO_KEY_VALUE: KeyValue = decodeKeyValue(new Uint8Array(0));

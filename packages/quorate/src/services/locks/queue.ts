@@ -8,11 +8,12 @@ import {
   candidacyAnew,
   candidacyOf,
   candidateKey,
+  type DetachedKey,
   putOp,
   type ResponseHeader,
   rangeOf,
-  turnOf,
-  turnQuestion,
+  type SearchedTurn,
+  searchingTurn,
   txnRequest,
   type Watcher,
   type WatchHub,
@@ -31,6 +32,8 @@ import type { ServiceClient } from "./service-client.js";
 const LEASE_SECONDS = 60;
 const RENEW_MS = (LEASE_SECONDS * 1000) / 3;
 const TRY_AGAIN_MS = 200;
+/** The end of a lease causes no event if no key is attached to it, so it is polled for. */
+const POLL_MS = 1000;
 
 export interface Won extends LeaderKey {
   readonly header: ResponseHeader;
@@ -89,16 +92,28 @@ export class CandidateQueue {
   }
 
   async #untilTurn({ name, key, revision }: LeaderKey, signal: AbortSignal): Promise<ResponseHeader> {
-    let before = revision;
     for (;;) {
-      const answer = await retryWhileUnavailable(() => this.#calls.txn(turnQuestion(name, key, before)), signal);
+      const turn = await retryWhileUnavailable(() => this.#searchTurn(name, key, revision), signal);
+      const isBlocked = turn.is === "next" && (await retryWhileUnavailable(() => this.#hasLiveLease(turn.detached), signal));
       if (signal.aborted) throw new GrpcError(GrpcCode.CANCELLED, "context canceled");
-      const turn = turnOf(answer, name, revision);
       if (turn.is === "over") throw new GrpcError(GrpcCode.UNKNOWN, "mutex: session is expired");
-      if (turn.is === "now") return answer.header;
-      if (turn.is === "unknown") before = turn.before;
-      else await this.#untilOneIsDeleted([turn.for, key], answer.header.revision + 1, signal);
+      if (turn.is === "waits") await this.#untilOneIsDeleted([turn.for, key], turn.header.revision + 1, signal);
+      else if (isBlocked) await sleep(POLL_MS, undefined, { ref: false, signal }).catch(() => undefined);
+      else return turn.header;
     }
+  }
+
+  async #searchTurn(name: Uint8Array, key: Uint8Array, token: number): Promise<SearchedTurn> {
+    const search = searchingTurn(name, key, token);
+    let step = search.next();
+    while (step.done !== true) step = search.next(await this.#calls.txn(step.value));
+    return step.value;
+  }
+
+  async #hasLiveLease(keys: readonly DetachedKey[]): Promise<boolean> {
+    if (keys.length === 0) return false;
+    const live = await this.#calls.liveLeases();
+    return keys.some(({ lease }) => live.has(lease));
   }
 
   /** Resolves early if `signal` is aborted, or the history was compacted. */

@@ -5,6 +5,7 @@
  * Source: etcd's v3lock.proto and v3election.proto. Answers and errors are those of server/etcdserver/api/v3lock and v3election.
  */
 import {
+  asDetached,
   candidatesOf,
   decodeDeleteRangeResponse,
   deleteRequest,
@@ -87,13 +88,22 @@ async function leaderOf(
   name: Uint8Array,
   serializable: boolean,
 ): Promise<[ResponseHeader, KeyValue | null]> {
-  const oldest = { sortOrder: SortOrder.ASCEND, sortTarget: SortTarget.CREATE, limit: 1, serializable };
-  for (let minCreateRevision = 0; ; ) {
-    const { header, response } = await calls.range(rangeRequest({ ...candidatesOf(name), ...oldest, minCreateRevision }));
-    const [found] = response.kvs;
-    if (found === undefined || isCandidate(name, found)) return [header, found ?? null];
-    minCreateRevision = found.createRevision + 1;
+  const byAge = { ...candidatesOf(name), sortOrder: SortOrder.ASCEND, sortTarget: SortTarget.CREATE, serializable };
+  const { header, response } = await calls.range(rangeRequest({ ...byAge, limit: 1 }));
+  const [oldest = null] = response.kvs;
+  if (oldest === null || isCandidate(name, oldest)) return [header, oldest];
+
+  // There is data below the name. One listing finds the leader, which is then read at the same revision.
+  const listing = await calls.range(rangeRequest({ ...byAge, keysOnly: true }));
+  let live: ReadonlySet<bigint> | null = null;
+  for (const each of listing.response.kvs) {
+    const detached = asDetached(name, each);
+    if (detached !== null) live ??= await calls.liveLeases();
+    if (!(detached === null ? isCandidate(name, each) : live?.has(detached.lease))) continue;
+    const leader = await calls.range(rangeRequest({ key: each.key, revision: listing.header.revision, serializable }));
+    return [listing.header, leader.response.kvs[0] ?? null];
   }
+  return [listing.header, null];
 }
 
 /** Reports the current leader, and again when another one leads or the leader changes its value. Quick changes may be skipped. */

@@ -1,6 +1,7 @@
 /** Calls the server's other services like a client, for services that are built on them. */
 import {
   type Decoded,
+  decodeLeaseList,
   decodeRangeResponse,
   decodeTxnResponse,
   encodeRangeRequest,
@@ -45,6 +46,10 @@ export class ServiceClient {
       reader.skip(tag);
     }
     return 0n;
+  }
+
+  async liveLeases(): Promise<ReadonlySet<bigint>> {
+    return decodeLeaseList(await this.unary("/etcdserverpb.Lease/LeaseLeases", new Uint8Array(0))).response;
   }
 
   async revokeLease(id: bigint): Promise<void> {

@@ -1,0 +1,198 @@
+/**
+ * One HTTP/2 connection and its calls. It detects a server that has gone silent, which the operating system would notice only
+ * after minutes, and it drains when it must take no more calls.
+ */
+import { type ClientHttp2Session, connect, constants } from "node:http2";
+import type { Socket } from "node:net";
+import { CallCode, CallError, type StreamListener } from "../channel.js";
+import { type CallHost, GrpcCall, type Http2Call, requestHeaders } from "./call.js";
+import { describeConnectionError, withPortHint } from "./connection-errors.js";
+
+const TICK_MS = 500;
+/** After this much silence, a server with open calls is pinged. */
+const PING_AFTER_MS = 1500;
+const PING_TIMEOUT_MS = 3000;
+/** etcd closes connections that ping more often than every 5 s. */
+const MIN_PING_INTERVAL_MS = 6000;
+/** Node.js cannot ping after a GOAWAY, so silence is all there is to go by. Servers time out a request after 7 s. */
+const DRAIN_SILENCE_MS = 10_000;
+/** The flow control windows for all calls of a connection, and for one call, so that a slow reader does not block others. */
+const CONNECTION_WINDOW_BYTES = 16 * 1024 * 1024;
+const STREAM_WINDOW_BYTES = 1024 * 1024;
+/** How much memory Node.js may use for a connection, in MB. */
+const SESSION_MEMORY_MB = 1024;
+/** Stream IDs have 31 bits and are never reused (RFC 9113, 5.1.1). A busy client exhausts them within days. */
+const LAST_STREAM_ID = 2 ** 31 - 1;
+
+export interface CallSettings {
+  readonly path: string;
+  readonly needsLeader: boolean;
+  /** The call does not keep the process alive. */
+  readonly isBackground: boolean;
+}
+
+export class Connection implements CallHost {
+  /**
+   * Resolves when the server's settings have arrived, because the operating system also accepts connections for a frozen
+   * process. Rejects with a CallError.
+   */
+  readonly ready: Promise<void>;
+  /** Resolves with the reason when the connection has ended. */
+  readonly ended: Promise<string>;
+  isBroken = false;
+  /** A call timed out, and nothing has arrived since. */
+  isSilent = false;
+
+  readonly #socket: Socket;
+  readonly #session: ClientHttp2Session;
+  readonly #calls = new Set<GrpcCall>();
+  #foregroundCalls = 0;
+  #isDraining = false;
+  #end: ((reason: string) => void) | null = null;
+  /** Both count ticks instead of reading a clock, so that a pause of this process is not blamed on the server. */
+  #silenceMs = 0;
+  #pingAgeMs: number | null = null;
+  #lastPingAt = Number.NEGATIVE_INFINITY;
+  #bytesRead = 0;
+
+  constructor(url: string, socket: Socket, connectTimeoutMs: number) {
+    this.#socket = socket;
+    const session = connect(url, {
+      createConnection: () => socket,
+      settings: { enablePush: false, initialWindowSize: STREAM_WINDOW_BYTES },
+      maxSessionMemory: SESSION_MEMORY_MB,
+    });
+    this.#session = session;
+    this.ended = new Promise((resolve) => {
+      this.#end = resolve;
+    });
+    this.ready = new Promise((resolve, reject) => {
+      session.once("remoteSettings", () => {
+        clearTimeout(deadline);
+        this.#updateRef();
+        resolve();
+      });
+      void this.ended.then((reason) => {
+        clearTimeout(deadline);
+        clearInterval(ticks);
+        reject(new CallError(CallCode.UNAVAILABLE, reason, false));
+      });
+    });
+    const deadline = setTimeout(() => this.destroy(new Error(`no answer within ${connectTimeoutMs} ms`)), connectTimeoutMs);
+    const ticks = setInterval(() => this.#tick(), TICK_MS).unref();
+    session.once("connect", () => {
+      if (!session.destroyed) session.setLocalWindowSize(CONNECTION_WINDOW_BYTES);
+    });
+    session.on("goaway", (code: number) => {
+      if (code === constants.NGHTTP2_NO_ERROR) this.drain();
+      else this.destroy(new Error(`the server closed the connection with HTTP/2 error ${code}`));
+    });
+    socket.on("error", (error) => this.destroy(error));
+    session.on("error", (error: Error) => this.destroy(error));
+    session.once("close", () => this.destroy(null));
+  }
+
+  get acceptsCalls(): boolean {
+    return !this.#isDraining && !this.#session.closed && !this.#session.destroyed;
+  }
+
+  open({ path, needsLeader, isBackground }: CallSettings, listener: StreamListener): Http2Call {
+    const stream = this.#session.request(requestHeaders(path, needsLeader));
+    const forget = (): void => {
+      if (!this.#calls.delete(call)) return;
+      if (!isBackground) this.#foregroundCalls -= 1;
+      this.#updateRef();
+      if (this.#isDraining && this.#calls.size === 0) this.destroy(null);
+    };
+    const call: GrpcCall = new GrpcCall(stream, this, {
+      message: (bytes) => listener.message(bytes),
+      ended: (error) => {
+        forget();
+        listener.ended(error);
+      },
+    });
+    // Silence counts from the first request.
+    if (this.#calls.size === 0 && !this.isSilent) this.#silenceMs = 0;
+    this.#calls.add(call);
+    if (!isBackground) this.#foregroundCalls += 1;
+    this.#updateRef();
+    // Node.js assigns no ID when they have run out.
+    if ((stream.id ?? LAST_STREAM_ID) >= LAST_STREAM_ID) this.drain();
+    return {
+      send: (message) => call.send(message),
+      halfClose: () => stream.end(),
+      pause: () => stream.pause(),
+      resume: () => stream.resume(),
+      cancel: (reason) => {
+        if (reason === "silent") this.isSilent = true;
+        call.cancel();
+        forget();
+      },
+    };
+  }
+
+  heard(): void {
+    this.#silenceMs = 0;
+    this.isSilent = false;
+  }
+
+  /** Takes no more calls, and ends when the requests in flight have finished. Watches and lease renewals move at once. */
+  drain(): void {
+    this.#isDraining = true;
+    // Later, so that a call that was just opened has been half-closed, and no caller is called back during its own call.
+    queueMicrotask(() => {
+      for (const call of this.#calls)
+        if (call.isLongLived) call.end(new CallError(CallCode.UNAVAILABLE, "the connection is being replaced"));
+      if (this.#calls.size === 0) this.destroy(null);
+    });
+  }
+
+  /** Fails all calls. Null: there is no particular reason. */
+  destroy(error: Error | null): void {
+    if (this.#end === null) return;
+    this.#end(withPortHint(describeConnectionError(error)));
+    this.#end = null;
+    if (error !== null) this.isBroken = true;
+    this.#session.destroy(error ?? undefined);
+    // The session only half-closes its socket, and then waits for unsent data that a frozen server never reads.
+    this.#socket.destroy();
+  }
+
+  /** Keeps the process alive only while calls wait, so that a program may end without closing its store. */
+  #updateRef(): void {
+    if (this.#socket.destroyed) return;
+    if (this.#foregroundCalls === 0) this.#socket.unref();
+    else this.#socket.ref();
+  }
+
+  #tick(): void {
+    // Node.js destroys a session by itself after a protocol error, and emits no event while data is unsent.
+    if (this.#session.destroyed) return this.destroy(null);
+    if (this.#session.connecting) return;
+    // During a large upload, the ping waits behind the data. The server's window updates show that it is alive.
+    if (this.#socket.bytesRead === this.#bytesRead) this.#silenceMs += TICK_MS;
+    else this.#silenceMs = 0;
+    this.#bytesRead = this.#socket.bytesRead;
+    if (this.#pingAgeMs !== null) this.#pingAgeMs += TICK_MS;
+
+    const isDead = this.#session.closed
+      ? this.#silenceMs >= DRAIN_SILENCE_MS
+      : Math.min(this.#pingAgeMs ?? 0, this.#silenceMs) >= PING_TIMEOUT_MS;
+    if (isDead) this.destroy(new Error("the server stopped responding"));
+    else if (this.#needsPing()) this.#ping();
+  }
+
+  #needsPing(): boolean {
+    if (this.#session.closed || this.#pingAgeMs !== null || (this.#calls.size === 0 && !this.isSilent)) return false;
+    return this.#silenceMs >= PING_AFTER_MS && performance.now() - this.#lastPingAt >= MIN_PING_INTERVAL_MS;
+  }
+
+  #ping(): void {
+    this.#pingAgeMs = 0;
+    this.#lastPingAt = performance.now();
+    this.#session.ping((error) => {
+      this.#pingAgeMs = null;
+      if (error === null) this.heard();
+    });
+  }
+}

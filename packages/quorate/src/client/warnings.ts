@@ -1,0 +1,17 @@
+/** Warnings about mistakes that must not throw, because released programs that make them have to keep running. */
+
+/** Enough for every mistake in a program. Texts that contain a key could otherwise grow without limit. */
+const MAX_REMEMBERED = 1000;
+
+const reported = new Set<string>();
+
+export function warn(message: string): void {
+  process.emitWarning(message, "QuorateWarning");
+}
+
+/** Warns once per process for each `topic`. */
+export function warnOnce(message: string, topic = message): void {
+  if (reported.has(topic) || reported.size >= MAX_REMEMBERED) return;
+  reported.add(topic);
+  warn(message);
+}

@@ -1,0 +1,95 @@
+/** `store.watch`: the current entries, and then every change, with decoded values and resume points. */
+import type { KeyValue } from "../../store/index.js";
+import type { Calls } from "../calls.js";
+import type { Codec } from "../codec.js";
+import { type Entry, readPages, toEntry } from "../entries.js";
+import { hasCode } from "../errors.js";
+import { type KeyRange, keyText } from "../keys.js";
+import { LockKeyFilter, type LockKeyOptions, omitsLockKeys } from "../lock-keys.js";
+import { warnOnce } from "../warnings.js";
+import type { WatchStart } from "./watcher.js";
+import type { Watches } from "./watches.js";
+
+/** Options of `store.watch`. */
+export interface WatchOptions extends LockKeyOptions {
+  /** Only changes after this revision, without the current entries. To resume a watch, pass a change's `resumeAfter`. */
+  readonly after?: number | undefined;
+  readonly signal?: AbortSignal | undefined;
+}
+
+/** One change of a key, as `store.watch` yields it. */
+export type Change<Value> = (
+  | ({ readonly type: "put" } & Entry<Value>)
+  | { readonly type: "delete"; readonly key: string; readonly value: undefined; readonly revision: number }
+) & {
+  /**
+   * Pass this as `after` to resume without losing a change. A transaction that was only partly consumed is repeated. It is
+   * undefined until the last of the initial entries, because an incomplete listing must start over.
+   */
+  readonly resumeAfter?: number | undefined;
+};
+
+export interface WatchContext<Value> {
+  readonly calls: Calls;
+  readonly watches: Watches;
+  readonly codec: Codec<Value>;
+}
+
+export async function* watchChanges<Value>(
+  context: WatchContext<Value>,
+  range: KeyRange,
+  options: WatchOptions,
+): AsyncGenerator<Change<Value>, void> {
+  const { calls, watches, codec } = context;
+  const { after, signal } = options;
+  const lockKeys = omitsLockKeys(range, options) ? new LockKeyFilter(calls, after === undefined, signal) : null;
+  try {
+    const start = after === undefined ? yield* currentEntries(context, range, lockKeys, signal) : { revision: revisionIn(after) };
+    for await (const batch of watches.follow(range, start, signal)) {
+      const events = lockKeys === null ? batch : await lockKeys.filter(batch);
+      for (const [index, { isDelete, keyValue }] of events.entries()) {
+        calls.check(signal);
+        const revision = keyValue.modRevision;
+        const resumeAfter = events[index + 1]?.keyValue.modRevision === revision ? revision - 1 : revision;
+        if (isDelete) yield { type: "delete", key: keyText(keyValue.key), value: undefined, revision, resumeAfter };
+        else yield { type: "put", ...toEntry(codec, keyValue), resumeAfter };
+      }
+    }
+  } catch (error) {
+    if (!(calls.closing.aborted && hasCode(error, "closed"))) throw error;
+  }
+}
+
+/** Returns the point from which the changes follow. */
+async function* currentEntries<Value>(
+  { calls, codec }: WatchContext<Value>,
+  range: KeyRange,
+  lockKeys: LockKeyFilter | null,
+  signal: AbortSignal | undefined,
+): AsyncGenerator<Change<Value>, WatchStart> {
+  let start: WatchStart | null = null;
+  // Each entry is held back until it is known whether it is the last.
+  let held: KeyValue | null = null;
+  for await (const { keyValues, revision, clusterId } of readPages(calls, range, {
+    signal,
+    timeoutMs: Number.POSITIVE_INFINITY,
+  })) {
+    start ??= { revision, clusterId };
+    for (const each of keyValues) {
+      if (lockKeys?.admits(each) === false) continue;
+      if (held !== null) yield { type: "put", ...toEntry(codec, held), resumeAfter: undefined };
+      held = each;
+    }
+  }
+  if (start === null) throw new Error("a listing has at least one page");
+  if (held !== null) yield { type: "put", ...toEntry(codec, held), resumeAfter: start.revision };
+  return start;
+}
+
+/** A revision that was saved in a file or a database often comes back as a string or a bigint. */
+function revisionIn(after: unknown): number {
+  const revision = Number(after);
+  if (Number.isSafeInteger(revision) && revision >= 0) return revision;
+  warnOnce(`watch was given after: ${String(after)}, which is not a revision, so it starts at the first revision`, "after");
+  return 0;
+}

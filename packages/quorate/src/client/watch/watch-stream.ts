@@ -1,0 +1,190 @@
+/** One call of etcdserverpb.Watch, shared by any number of watchers. When it fails, `Watches` opens another. */
+import type { Calls } from "../calls.js";
+import { CallCode, CallError, type ClientStream, RefusedCall } from "../channel.js";
+import {
+  decodeWatchResponse,
+  encodeWatchCancel,
+  encodeWatchCreate,
+  NO_WATCH_ID,
+  PROGRESS_REQUEST,
+  type WatchResponse,
+} from "../messages/watch.js";
+import { reportsProgressSafely } from "./progress.js";
+import type { Watcher } from "./watcher.js";
+
+const TICK_MS = 2000;
+/**
+ * A proxy may answer pings while the server behind it is frozen. So a stream that has been silent for this many ticks is probed,
+ * and abandoned after as many again.
+ */
+const PROBE_AFTER_TICKS = 3;
+/** A request for an empty range, which every server rejects at once. */
+const PROBE = encodeWatchCreate({ key: Uint8Array.of(1), rangeEnd: Uint8Array.of(1), startRevision: 0, watchId: 0 });
+const PROBE_ID = -2;
+/** How often to ask for the member's version before giving up on progress requests for this stream. */
+const MAX_VERSION_CHECKS = 3;
+
+export interface StreamOwner {
+  /** The server has created this watcher at a member that is at `revision`. */
+  created(watcher: Watcher, revision: number): void;
+  /** Called once. Not called after `close`. */
+  failed(error: CallError): void;
+}
+
+interface Registration {
+  readonly id: number;
+  readonly watcher: Watcher;
+  /** Null until the server has confirmed the watcher. */
+  created: { readonly revision: number; readonly progressRequests: number } | null;
+}
+
+export class WatchStream {
+  readonly #calls: Calls;
+  readonly #owner: StreamOwner;
+  readonly #stream: ClientStream;
+  readonly #timer: NodeJS.Timeout;
+  readonly #byId = new Map<number, Registration>();
+  readonly #byWatcher = new Map<Watcher, Registration>();
+  /** The IDs of create requests without a response, oldest first. A rejection carries no ID, and belongs to the oldest. */
+  readonly #creating = new Set<number>();
+  /** Counts from 0, as servers do that ignore the ID in a request. */
+  #nextId = 0;
+  #silentTicks = 0;
+  #memberId = 0n;
+  #progress: "unknown" | "checking" | "on" | "off";
+  #versionChecks = 0;
+  #progressRequests = 0;
+  #progressResponses = 0;
+  #isClosed = false;
+
+  /** `isBackground`: the stream does not keep the process alive, and requests no progress. */
+  constructor(calls: Calls, owner: StreamOwner, isBackground: boolean) {
+    this.#calls = calls;
+    this.#owner = owner;
+    this.#progress = isBackground ? "off" : "unknown";
+    this.#stream = calls.channel.stream(
+      "/etcdserverpb.Watch/Watch",
+      {
+        // A copy, because a buffered event would otherwise retain the whole network buffer that it shares with others.
+        message: (bytes) => this.#received(decodeWatchResponse(new Uint8Array(bytes))),
+        ended: (error) => this.#fail(error ?? new CallError(CallCode.UNAVAILABLE, "the server ended the watch stream")),
+      },
+      isBackground,
+    );
+    this.#timer = setInterval(() => this.#tick(), TICK_MS).unref();
+  }
+
+  /** Ignores a watcher that is already on this stream. */
+  attach(watcher: Watcher): void {
+    if (this.#byWatcher.has(watcher)) return;
+    const registration = { id: this.#nextId, watcher, created: null };
+    this.#nextId += 1;
+    this.#byId.set(registration.id, registration);
+    this.#byWatcher.set(watcher, registration);
+    this.#creating.add(registration.id);
+    this.#stream.send(encodeWatchCreate({ ...watcher.range, startRevision: watcher.nextRevision, watchId: registration.id }));
+  }
+
+  /** Responses that are still in flight for the watcher are dropped. */
+  detach(watcher: Watcher): void {
+    const registration = this.#byWatcher.get(watcher);
+    if (registration === undefined) return;
+    this.#byId.delete(registration.id);
+    this.#byWatcher.delete(watcher);
+    if (registration.created !== null) this.#stream.send(encodeWatchCancel(registration.id));
+  }
+
+  close(reason?: "silent"): void {
+    this.#isClosed = true;
+    clearInterval(this.#timer);
+    this.#stream.cancel(reason);
+  }
+
+  #fail(error: CallError, reason?: "silent"): void {
+    if (this.#isClosed) return;
+    this.close(reason);
+    this.#owner.failed(error);
+  }
+
+  #received(response: WatchResponse): void {
+    if (this.#isClosed) return;
+    this.#silentTicks = 0;
+    this.#calls.waitWarning.served();
+    if (response.canceled && response.cancelReason.includes("no leader"))
+      this.#fail(new RefusedCall(CallCode.UNAVAILABLE, response.cancelReason));
+    else if (response.created) this.#created(response);
+    else if (response.watchId !== NO_WATCH_ID) this.#deliver(this.#byId.get(response.watchId), response);
+    else if (!response.canceled) this.#progressed(response);
+  }
+
+  #created(response: WatchResponse): void {
+    const { header, watchId } = response;
+    const id = watchId === NO_WATCH_ID ? this.#creating.values().next().value : watchId;
+    if (id === undefined || !this.#creating.delete(id)) {
+      this.#fail(new CallError(CallCode.INTERNAL, `the server confirmed watcher ${watchId}, which was not requested`));
+      return;
+    }
+    if (header.memberId !== 0n) this.#memberId = header.memberId;
+    const registration = this.#byId.get(id);
+    if (response.canceled) this.#deliver(registration, response);
+    else if (registration === undefined) this.#stream.send(encodeWatchCancel(id));
+    else {
+      registration.created = { revision: header.revision, progressRequests: this.#progressRequests };
+      registration.watcher.created(header);
+      if (registration.watcher.isOver) this.detach(registration.watcher);
+      else this.#owner.created(registration.watcher, header.revision);
+    }
+  }
+
+  #deliver(registration: Registration | undefined, response: WatchResponse): void {
+    if (registration === undefined) return;
+    const { watcher } = registration;
+    if (response.canceled) watcher.canceled(response);
+    else watcher.receive(response);
+    if (watcher.isFull || watcher.isOver) this.detach(watcher);
+  }
+
+  /**
+   * The response covers the watchers that the server had when it handled the request. In etcd, the confirmation of a younger
+   * watcher can overtake it. Such a watcher may still lack events, so it must not advance.
+   */
+  #progressed(response: WatchResponse): void {
+    this.#progressResponses += 1;
+    if (this.#progress !== "on") return;
+    for (const registration of this.#byId.values()) {
+      const { created } = registration;
+      if (created === null) continue;
+      // Servers ignore a request while a watcher lags, so the counts can drift apart. A later revision is proof as well.
+      const isCovered = this.#progressResponses > created.progressRequests || response.header.revision > created.revision;
+      if (isCovered) this.#deliver(registration, response);
+    }
+  }
+
+  #tick(): void {
+    this.#silentTicks += 1;
+    if (this.#silentTicks > 2 * PROBE_AFTER_TICKS) {
+      this.#fail(new CallError(CallCode.DEADLINE_EXCEEDED, "the watch stream stopped responding"), "silent");
+      return;
+    }
+    if (this.#silentTicks === PROBE_AFTER_TICKS && this.#creating.size === 0) {
+      this.#creating.add(PROBE_ID);
+      this.#stream.send(PROBE);
+    }
+    if (this.#progress === "on") this.#requestProgress();
+    else if (this.#progress === "unknown" && this.#memberId !== 0n) void this.#checkVersion();
+  }
+
+  async #checkVersion(): Promise<void> {
+    this.#progress = "checking";
+    this.#versionChecks += 1;
+    const isSafe = await reportsProgressSafely(this.#calls, this.#memberId);
+    if (isSafe === null && this.#versionChecks < MAX_VERSION_CHECKS) this.#progress = "unknown";
+    else this.#progress = isSafe === true ? "on" : "off";
+    if (this.#progress === "on" && !this.#isClosed) this.#requestProgress();
+  }
+
+  #requestProgress(): void {
+    this.#progressRequests += 1;
+    this.#stream.send(PROGRESS_REQUEST);
+  }
+}
