@@ -199,6 +199,25 @@ describe("the format is recognised", () => {
     expect(() => parseHistory("nothing", { format: "jsonl" })).toThrow("line 1: not JSON");
   });
 
+  test.each(["# run 7", "#run", "// run 7", "; run 7", "/* run 7 */", "run 7"])("the error names the line of %j", (comment) => {
+    const event = '{"process": 0, "type": "invoke", "f": "read"}';
+    for (const json of [event, `[\n${event}\n]`, event.replaceAll(", ", ",\n").replace("{", "{\n")]) {
+      expect(() => parseHistory(`\r\n${comment}\r\n\r\n${json}`)).toThrow(
+        `line 2: "${comment}" precedes the history: JSON has no`,
+      );
+      expect(() => parseHistory(`\n${comment}\n\n${json}`, { format: "jsonl" })).toThrow("line 2: not JSON");
+    }
+  });
+
+  test("a comment does not turn EDN into an empty log, and is not blamed for other errors", () => {
+    const edn = "{:process 0, :type :invoke, :f :write, :value 1}\n{:process 0, :type :ok, :f :write, :value 1}";
+    expect(parseHistory(`// run 7\n${edn.replaceAll(",", "")}`)).toEqual(parseHistory(edn));
+    expect(() => parseHistory(`// run 7\n${edn}`)).toThrow('line 1: "// run 7" precedes the history: EDN comments start with ;');
+    expect(() => parseHistory(`# run 7\n${edn}`)).toThrow("line 1: ");
+    expect(() => parseHistory(`; run 7\n${edn}\n{:process}`)).toThrow("line 4: a map has a key without a value");
+    expect(() => parseHistory('run 7\nx :invoke :read nil\n{"valid": true}')).toThrow("line 2: the process is x");
+  });
+
   test("every format gives the same history", () => {
     const edn = "{:process 0 :type :invoke :f :write :value 1}\n{:process 0 :type :ok :f :write :value 1}";
     const log = "0 :invoke :write 1\n0 :ok :write 1";

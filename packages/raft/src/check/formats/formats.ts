@@ -3,12 +3,16 @@
 import { HistoryError, type Operation } from "../history.js";
 import { type JepsenOptions, parseJepsenEdn, parseJepsenLog } from "./jepsen.js";
 import { parseJsonLines } from "./json-lines.js";
+import { withPlainLineEnds } from "./line-ends.js";
+import { quoted } from "./pairing.js";
 
 /** How a history is written down; docs/checker.md describes each format. */
 export type HistoryFormat = "jsonl" | "edn" | "jepsen-log";
 
 /** The names of the formats. */
 export const HISTORY_FORMATS: readonly HistoryFormat[] = ["jsonl", "edn", "jepsen-log"];
+
+const LOG_EVENT = /\s:(invoke|ok|fail|info)\s/;
 
 /** Options of `parseHistory`. */
 export interface HistoryFormatOptions extends JepsenOptions {
@@ -20,7 +24,52 @@ export interface HistoryFormatOptions extends JepsenOptions {
 export function parseHistory(text: string, options: HistoryFormatOptions = {}): Operation[] {
   // A recorder that saw nothing writes an empty file.
   if (text.trim() === "") return [];
-  const format = options.format ?? guessFormat(text);
+  if (options.format !== undefined) return parseAs(options.format, text, options);
+  const format = guessFormat(text);
+  const preamble = format === "jsonl" ? null : preambleOf(withPlainLineEnds(text));
+  let operations: Operation[];
+  try {
+    operations = parseAs(format, text, options);
+  } catch (error) {
+    // A comment misleads the guess, and the wrong parser then blames a later line that is correct.
+    // The EDN parser is the exception: it names an invalid comment by itself.
+    if (!(error instanceof HistoryError) || preamble === null || preamble.precedes === format) throw error;
+    const remedy = preamble.precedes === "jsonl" ? "JSON has no comments, so remove it" : "EDN comments start with ;";
+    throw new HistoryError(`${quoted(preamble.firstLine)} precedes the history: ${remedy}`, preamble.line);
+  }
+  // A comment can also make EDN look like a log without events, which would pass as linearizable whatever the history holds.
+  const isMisread = format === "jepsen-log" && operations.length === 0 && preamble?.precedes === "edn";
+  return isMisread ? parseJepsenEdn(preamble.blankedOut, options) : operations;
+}
+
+interface Preamble {
+  readonly precedes: "jsonl" | "edn";
+  /** Its first line that is not blank, and that line's number. */
+  readonly firstLine: string;
+  readonly line: number;
+  /** The whole text with empty lines in place of the preamble, so that line numbers stay the same. */
+  readonly blankedOut: string;
+}
+
+/** The lines before a JSON or EDN history. Null if there are none, or if they contain log events. */
+function preambleOf(text: string): Preamble | null {
+  const start = text.search(/^[ \t]*(?:(?:[[(]\s*)?(?:#[\w./-]+)?\{)/m);
+  const preamble = text.slice(0, Math.max(0, start));
+  if (preamble.trim() === "" || LOG_EVENT.test(preamble)) return null;
+  const history = text.slice(start);
+  const isJson = /^[\s[]*\{\s*"[^"]*":/.test(history.slice(0, 200));
+  if (!isJson && !/^[^}]*:process\s/.test(history)) return null;
+  const lines = preamble.split("\n");
+  const at = lines.findIndex((line) => line.trim() !== "");
+  return {
+    precedes: isJson ? "jsonl" : "edn",
+    firstLine: lines[at]?.trim() ?? "",
+    line: at + 1,
+    blankedOut: "\n".repeat(lines.length - 1) + history,
+  };
+}
+
+function parseAs(format: HistoryFormat | null, text: string, options: HistoryFormatOptions): Operation[] {
   if (format === null) {
     throw new HistoryError(`this looks like none of the formats ${HISTORY_FORMATS.join(", ")}: name the one that it is`);
   }
@@ -38,5 +87,5 @@ export function guessFormat(text: string): HistoryFormat | null {
   // In JSON, a colon follows the first key; in EDN, none does.
   if (/^\{\s*("|\}|$)/.test(beginning) || /^\[\s*\{\s*("[^"]*"\s*:|\})/.test(beginning)) return "jsonl";
   if (/^(\{|\(|#|;|\[\s*[{(#;\]])/.test(beginning)) return "edn";
-  return /\s:(invoke|ok|fail|info)\s/.test(text) ? "jepsen-log" : null;
+  return LOG_EVENT.test(text) ? "jepsen-log" : null;
 }

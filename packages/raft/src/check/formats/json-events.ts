@@ -51,7 +51,11 @@ function* spreadEvents(text: string): Generator<EventText> {
   const checkBetween = (at: number, isLast: boolean): void => {
     const between = text.slice(end, at).trim();
     const expected = inArray && place > 0 && !isLast ? "," : "";
-    if (between !== expected) throw new HistoryError(misplaced(between, expected), line);
+    if (between === expected) return;
+    // Names the line on which the stray text starts, which may be well above the next event.
+    const rest = text.slice(end, at).trimStart();
+    const stray = expected === "" ? rest : rest.replace(/^,\s*/, "");
+    throw new HistoryError(misplaced(between, expected), line - (stray.split("\n").length - 1));
   };
   for (const { 0: part, index } of text.matchAll(PART)) {
     if (part === "\n") line += 1;
