@@ -12,24 +12,22 @@
  */
 import { randomBytes } from "node:crypto";
 import { once } from "node:events";
-import { closeSync, linkSync, openSync, readdirSync, unlinkSync } from "node:fs";
+import { closeSync, existsSync, linkSync, openSync, readdirSync, symlinkSync, unlinkSync } from "node:fs";
 import { connect, createServer, type Server } from "node:net";
-import { join } from "node:path";
+import { tmpdir } from "node:os";
+import { join, resolve as resolvePath } from "node:path";
 
 export interface DirectoryLock {
   release(done: () => void): void;
 }
 
-/** The longest path of a Unix socket, without its closing zero. */
-const MAX_SOCKET_PATH_BYTES = 107;
+/** The longest path of a Unix socket on macOS and the BSDs, without its terminating zero. Linux allows four bytes more. */
+const MAX_SOCKET_PATH_BYTES = 103;
 const ATTEMPTS = 200;
 
 /** Null: another process has the lock. Throws the system's error if that can't be determined. */
 export async function lockDirectory(directory: string): Promise<DirectoryLock | null> {
-  // If the path is too long for a socket, the descriptor of the open folder takes its place.
-  const isLong = Buffer.byteLength(join(directory, temporaryName())) > MAX_SOCKET_PATH_BYTES;
-  const descriptor = isLong ? openSync(directory, "r") : null;
-  const sockets = descriptor === null ? directory : `/proc/self/fd/${descriptor}`;
+  const { path: sockets, dispose } = shortPathTo(directory);
   try {
     for (let attempt = 0; attempt < ATTEMPTS; attempt += 1) {
       const highest = highestLock(directory);
@@ -39,8 +37,26 @@ export async function lockDirectory(directory: string): Promise<DirectoryLock | 
     }
     return null;
   } finally {
-    if (descriptor !== null) closeSync(descriptor);
+    dispose();
   }
+}
+
+/**
+ * A path to the directory that is short enough for socket addresses. The sockets themselves stay in the directory, so processes
+ * exclude each other however they reach it.
+ */
+function shortPathTo(directory: string): { readonly path: string; readonly dispose: () => void } {
+  const fits = (path: string): boolean => Buffer.byteLength(join(path, temporaryName())) <= MAX_SOCKET_PATH_BYTES;
+  if (fits(directory)) return { path: directory, dispose: () => {} };
+  if (existsSync("/proc/self/fd")) {
+    const descriptor = openSync(directory, "r");
+    return { path: `/proc/self/fd/${descriptor}`, dispose: () => closeSync(descriptor) };
+  }
+  // macOS has no /proc, and its /dev/fd/N cannot be used as a directory. The link is needed only while the lock is acquired.
+  const name = `quorate-${randomBytes(6).toString("hex")}`;
+  const path = join(fits(join(tmpdir(), name)) ? tmpdir() : "/tmp", name);
+  symlinkSync(resolvePath(directory), path);
+  return { path, dispose: () => removeQuietly(path) };
 }
 
 function lockNumbers(directory: string): number[] {

@@ -1,5 +1,5 @@
 /** Which process gets a directory when several start at once. fifty-starts.test.ts does this with fifty real processes. */
-import { mkdtempSync, readdirSync, rmSync, writeFileSync } from "node:fs";
+import { mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
@@ -11,7 +11,12 @@ let directory = "";
 beforeEach(() => {
   directory = mkdtempSync(join(tmpdir(), "quorate-lock-"));
 });
-afterEach(() => rmSync(directory, { recursive: true, force: true }));
+afterEach(() => {
+  vi.doUnmock("node:fs");
+  vi.doUnmock("node:net");
+  vi.unstubAllEnvs();
+  rmSync(directory, { recursive: true, force: true });
+});
 
 /** Loads the module again, like another process. The process id is the same, as in two containers on one volume. */
 async function anotherStarter(): Promise<Module> {
@@ -50,3 +55,47 @@ test("an owner keeps the directory when a slow process has counted on from an ea
   expect(await (await anotherStarter()).lockDirectory(directory)).toBeNull();
   if (lock !== null) await release(lock);
 });
+
+/** Loads the module as on macOS, which has no /proc. Records the socket addresses that it uses. */
+async function starterWithoutProc(addresses: string[]): Promise<Module> {
+  const [fs, net] = [await import("node:fs"), await import("node:net")];
+  vi.doMock("node:fs", () => ({ ...fs, existsSync: (path: string) => !path.startsWith("/proc") && fs.existsSync(path) }));
+  vi.doMock("node:net", () => ({
+    connect: (path: string) => {
+      addresses.push(path);
+      return net.connect(path);
+    },
+    createServer: (listener: () => void) => ({
+      listen: (path: string) => {
+        addresses.push(path);
+        return net.createServer(listener).listen(path);
+      },
+    }),
+  }));
+  return await anotherStarter();
+}
+
+test.each([69, 70, 73, 74, 200])(
+  "without /proc, a path of %i bytes is locked through socket addresses that fit",
+  async (bytes) => {
+    const long = join(directory, "d".repeat(Math.max(1, bytes - directory.length - 1)));
+    mkdirSync(long);
+    // A temporary directory that is too long itself must not be used.
+    vi.stubEnv("TMPDIR", long);
+    const addresses: string[] = [];
+    const [usual, mac] = [await anotherStarter(), await starterWithoutProc(addresses)];
+    for (const [owner, other] of [
+      [usual, mac],
+      [mac, usual],
+      [mac, mac],
+    ]) {
+      const lock = await owner?.lockDirectory(long);
+      // Every version looks for this socket.
+      expect(readdirSync(long)).toEqual(["lock.1"]);
+      expect(await other?.lockDirectory(long)).toBeNull();
+      if (lock) await release(lock);
+    }
+    expect(addresses.length).toBeGreaterThan(0);
+    expect(addresses.filter((path) => path.length > 103 || path.startsWith("/proc"))).toEqual([]);
+  },
+);
