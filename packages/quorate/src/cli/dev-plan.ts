@@ -2,11 +2,13 @@
  * The cluster that `quorate dev` runs: names, ports and directories. The ports are those of etcd's example of a local cluster
  * (its Procfile: clients at 2379, 22379, 32379, peers at 2380, 22380, 32380), so that instructions written for that work here.
  */
+
 import { existsSync, mkdirSync, readFileSync, statSync, writeFileSync } from "node:fs";
 import { createServer } from "node:net";
 import { totalmem } from "node:os";
 import { dirname, join, resolve } from "node:path";
 import { z } from "zod";
+import { cgroupMemoryLimit } from "../services/space/cgroup.js";
 import { CommandFailure, usage } from "./failure.js";
 import { type SpaceArgs, spaceArguments, spaceSettings } from "./space-options.js";
 import { type TemporaryTlsFiles, temporaryTlsFiles } from "./temporary-tls.js";
@@ -85,7 +87,7 @@ export function devPlan(args: DevArgs): DevPlan {
 
 /** The nodes share the memory of one machine. */
 function memoryArguments(nodes: number): readonly string[] {
-  const machine = Math.min(totalmem(), process.constrainedMemory() || Number.POSITIVE_INFINITY);
+  const machine = Math.min(totalmem(), process.constrainedMemory() || Number.POSITIVE_INFINITY, cgroupMemoryLimit());
   return ["--memory-bytes", String(Math.floor(machine / nodes))];
 }
 

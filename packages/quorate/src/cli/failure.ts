@@ -35,6 +35,7 @@ const OPTION_OF_FIELD: Readonly<Record<string, string>> = {
   trailingEntries: "--trailing-entries",
   snapshotBytesPerSecond: "--snapshot-send-bytes",
   segmentBytes: "--segment-bytes",
+  maxConnections: "--max-connections",
   clusterToken: "--cluster-token",
   listenPeer: "--peer-listen",
   peerAddress: "--peer-address",

@@ -162,7 +162,7 @@ function addServe(program: Command, actions: Actions, ended: (code: ExitCode) =>
     .requiredOption("--name <name>", "this node's name: one of those in --cluster, or with --join another")
     .requiredOption(
       "--cluster <members>",
-      "the founding members and where their peers reach them: a=host:port,b=host:port,…; the same on every node",
+      "the founding members and where their peers reach them: a=host:port,b=host:port,… (or URLs); the same on every node",
     )
     .requiredOption("--data <directory>", "the directory for this node's data; made if missing, used by one process at a time")
     .option("--client-listen <host:port>", "where to listen for clients", "127.0.0.1:2379")
@@ -193,6 +193,14 @@ function addServe(program: Command, actions: Actions, ended: (code: ExitCode) =>
     )
     .option("--segment-bytes <n>", "size of a file of the log (default: 67108864)")
     .option("--memory-bytes <n>", "how much memory this node may use (default: what the process, container and machine allow)")
+    .option(
+      "--max-connections <n>",
+      "the maximum number of client connections (default: what the limits on open files and memory allow)",
+    )
+    .option(
+      "--watch-progress-notify-interval <duration>",
+      "how often idle watches that ask for it get a progress notification (default: 10m)",
+    )
     .option("--json-status", "print the state as lines of JSON, once a second and at each change; the log goes to standard error")
     .addHelpText("after", notes(SERVE_HELP))
     .action(async (args: ServeArgs) => ended(await actions.serve(serveSettings(args), args.jsonStatus === true)));

@@ -1,4 +1,6 @@
 /** Turns the options of `quorate serve` into those of the server. */
+import { PEER_TLS_FLAGS, schemeMismatch, splitPeerUrl } from "../services/members/peer-url.js";
+import { parseDuration } from "./duration.js";
 import { usage } from "./failure.js";
 import { type TlsArgs, type TlsSettings, tlsSettings } from "./serve-tls.js";
 import { type SpaceArgs, type SpaceSettings, spaceSettings } from "./space-options.js";
@@ -25,6 +27,8 @@ export interface ServeArgs extends SpaceArgs, TlsArgs {
   readonly snapshotSendBytes?: string;
   readonly segmentBytes?: string;
   readonly memoryBytes?: string;
+  readonly maxConnections?: string;
+  readonly watchProgressNotifyInterval?: string;
   readonly jsonStatus?: true;
 }
 
@@ -51,6 +55,8 @@ export interface ServeSettings extends SpaceSettings, TlsSettings {
   readonly snapshotBytesPerSecond?: number;
   readonly segmentBytes?: number;
   readonly memoryBytes?: number;
+  readonly maxConnections?: number;
+  readonly watchProgressNotifyIntervalMs?: number;
 }
 
 export function serveSettings(args: ServeArgs): ServeSettings {
@@ -59,6 +65,12 @@ export function serveSettings(args: ServeArgs): ServeSettings {
   if (args.data === "") throw usage("--data is empty: name the directory that holds this node's data");
   const listenClient = checkAddress("--client-listen", args.clientListen);
   const tls = tlsSettings(args);
+  const peerAddress = (option: string, text: string): string => {
+    const mismatch = schemeMismatch(text, tls.peerTls, PEER_TLS_FLAGS);
+    if (mismatch !== null) throw usage(`${option}: ${mismatch}`);
+    return checkAddress(option, splitPeerUrl(text).address);
+  };
+  for (const part of args.cluster.split(",")) peerAddress("--cluster", part.slice(part.indexOf("=") + 1).trim());
   return {
     name: args.name,
     cluster,
@@ -66,8 +78,8 @@ export function serveSettings(args: ServeArgs): ServeSettings {
     listenClient,
     advertiseClient: advertised(args, listenClient, tls.clientTls === undefined ? "http" : "https"),
     ...tls,
-    ...(args.peerListen !== undefined && { listenPeer: checkAddress("--peer-listen", args.peerListen) }),
-    ...(args.peerAddress !== undefined && { peerAddress: checkAddress("--peer-address", args.peerAddress) }),
+    ...(args.peerListen !== undefined && { listenPeer: peerAddress("--peer-listen", args.peerListen) }),
+    ...(args.peerAddress !== undefined && { peerAddress: peerAddress("--peer-address", args.peerAddress) }),
     ...(args.join === true && { join: true }),
     ...(args.clusterToken !== undefined && { clusterToken: args.clusterToken }),
     ...(args.leases === true && { leases: true }),
@@ -80,8 +92,19 @@ export function serveSettings(args: ServeArgs): ServeSettings {
     ...number("snapshotBytesPerSecond", "--snapshot-send-bytes", args.snapshotSendBytes),
     ...number("segmentBytes", "--segment-bytes", args.segmentBytes),
     ...number("memoryBytes", "--memory-bytes", args.memoryBytes),
+    ...number("maxConnections", "--max-connections", args.maxConnections),
+    ...progressInterval(args.watchProgressNotifyInterval),
     ...spaceSettings(args),
   };
+}
+
+/** As in etcd, 0 selects the default. */
+function progressInterval(text = "0"): Pick<ServeSettings, "watchProgressNotifyIntervalMs"> {
+  const ms = parseDuration(text);
+  if (ms === 0) return {};
+  if (ms === null || ms < 100 || ms > 500 * 3_600_000)
+    throw usage(`--watch-progress-notify-interval is ${shown(text)}: it must be a duration from 100ms to 500h, like 5s or 1m30s`);
+  return { watchProgressNotifyIntervalMs: Math.round(ms) };
 }
 
 /** A node is either a founder or joins explicitly, so that a misspelt name does not become a new member. */

@@ -1,4 +1,5 @@
 /** The options for the size of the data and the length of the history. `--auto-compaction-…` are named as in etcd. */
+import { parseDuration } from "./duration.js";
 import { usage } from "./failure.js";
 import { parseWhole, shown } from "./values.js";
 
@@ -19,7 +20,6 @@ export interface SpaceSettings {
 }
 
 const HOUR_MS = 3_600_000;
-const UNITS_MS: Readonly<Record<string, number>> = { ms: 1, s: 1000, m: 60_000, h: HOUR_MS };
 
 export function spaceSettings({ quotaBytes, autoCompactionMode, autoCompactionRetention }: SpaceArgs): SpaceSettings {
   return {
@@ -46,10 +46,8 @@ function compaction(mode = "periodic", retention: string | undefined): Pick<Spac
 /** A number of hours, or a duration as in Go: 30m, 1h30m, 1.5h. */
 function parsePeriod(text: string): number {
   if (/^\d{1,6}$/.test(text)) return Number(text) * HOUR_MS;
-  const parts = [...text.matchAll(/(\d{1,9}(?:\.\d{1,9})?)(ms|s|m|h)/g)];
-  const periodMs = parts.reduce((sum, [, count, unit = ""]) => sum + Number(count) * (UNITS_MS[unit] ?? 0), 0);
-  const isWhole = parts.map(([part]) => part).join("") === text;
-  if (parts.length === 0 || !isWhole || (periodMs > 0 && periodMs < 1000) || periodMs > 1e6 * HOUR_MS)
+  const periodMs = parseDuration(text);
+  if (periodMs === null || (periodMs > 0 && periodMs < 1000) || periodMs > 1e6 * HOUR_MS)
     throw usage(
       `--auto-compaction-retention is ${shown(text)}: it is a number of hours, or a duration of at least a second like 30m or 1h30m; 0 keeps all history`,
     );

@@ -5,6 +5,7 @@
  */
 import { z } from "zod";
 import { normalizeAddress, parseAddress } from "../client/address.js";
+import { splitPeerUrl } from "../services/members/peer-url.js";
 import { usage } from "./failure.js";
 
 export interface Address {
@@ -46,8 +47,9 @@ export function isEveryHost(host: string): boolean {
   return /^(\*|0+(\.0+){0,3}|\[[0:]+\])$/.test(host);
 }
 
-/** The address at which peers reach a member. */
-export function checkPeerAddress(option: string, text: string): string {
+/** The address at which peers reach a member, given as host:port or as a URL. Returns host:port. */
+export function checkPeerAddress(option: string, given: string): string {
+  const text = splitPeerUrl(given).address;
   if (isEveryHost(splitAddress(checkAddress(option, text))?.host ?? ""))
     throw usage(
       `${option} is ${shown(text)}, which is every address of the machine: say at which address its peers reach it, like 10.0.0.1:2380`,
@@ -55,12 +57,12 @@ export function checkPeerAddress(option: string, text: string): string {
   return text;
 }
 
-/** `a=host:port,b=host:port,c=host:port`. */
+/** `a=host:port,b=host:port,c=host:port`. An address may be a URL; its scheme is dropped. */
 export function parseCluster(option: string, text: string): readonly Member[] {
   const members = text.split(",").map((part): Member => {
     const equals = part.indexOf("=");
     const name = part.slice(0, equals).trim();
-    const address = part.slice(equals + 1).trim();
+    const { address } = splitPeerUrl(part.slice(equals + 1).trim());
     if (equals < 0 || name === "" || splitAddress(address) === null) {
       throw usage(
         `${option} has the part ${shown(part)}: write each member as name=host:port, with a port from 1 to 65535, joined by commas, like a=10.0.0.1:2380,b=10.0.0.2:2380,c=10.0.0.3:2380`,

@@ -2,7 +2,7 @@
  * What the services are based on: the node, and the few facts about this member that every answer contains. Also converts a
  * node's errors to the statuses that etcd's clients know.
  */
-import { type NodeStatus, RaftError, type RaftNode } from "@quorate/raft";
+import { type NodeStatus, type PeerTlsOptions, RaftError, type RaftNode } from "@quorate/raft";
 import type { KvMachine, ResponseOrigin, StoreFault } from "../store/index.js";
 import type { CallContext } from "./grpc/router.js";
 import { GrpcCode, GrpcError } from "./grpc/status.js";
@@ -25,8 +25,11 @@ export class Backend {
   readonly longReads = new LongReads();
   readonly space: DataQuota;
   readonly leases: LeaseHost;
+  /** Determines the scheme of peer URLs. */
+  readonly peerTls: PeerTlsOptions | undefined;
 
-  constructor(node: RaftNode<KvMachine>, space: SpaceOptions) {
+  constructor(node: RaftNode<KvMachine>, space: SpaceOptions, peerTls?: PeerTlsOptions) {
+    this.peerTls = peerTls;
     this.node = node;
     const { clusterId, incarnation, currentTerm } = node.status();
     this.clusterId = BigInt(`0x${clusterId.slice(0, 16)}`);

@@ -17,6 +17,7 @@ import { encodeAttributes, encodeCommand, type HistoryObserver, KvMachine } from
 import { alarmRoutes } from "./alarms.js";
 import { Backend } from "./backend.js";
 import { faultLog } from "./fault-log.js";
+import { ConnectionLimit, chooseConnectionLimit, descriptorLimit } from "./grpc/connection-limit.js";
 import { ClientPort } from "./grpc/port.js";
 import type { Routes } from "./grpc/router.js";
 import { GrpcServer } from "./grpc/server.js";
@@ -31,7 +32,7 @@ import { lockRoutes } from "./locks/routes.js";
 import { memberRoutes } from "./member-services.js";
 import { memberChangeRoutes } from "./members/etcd-changes.js";
 import type { ServerMetrics } from "./metrics/server-metrics.js";
-import { checkServerOptions, type ListenAddress } from "./server-options.js";
+import { checkServerOptions, type ListenAddress, withoutPeerSchemes } from "./server-options.js";
 import type { AutoCompaction } from "./space/auto-compaction.js";
 import { collectEarly, collectLate } from "./space/garbage.js";
 import { availableMemory, type MemoryPlan, planMemory } from "./space/memory.js";
@@ -45,7 +46,10 @@ import { WatchService } from "./watch/watch-service.js";
 export interface ServerOptions {
   /** This node's name: one of the founders, or a member that joins later. */
   readonly name: string;
-  /** The founding members and their addresses for peers, the same on every node. */
+  /**
+   * The initial members and their peer addresses, the same on every node. A peer address is host:port or a URL whose scheme
+   * matches `peerTls`, such as https://10.0.0.1:2380.
+   */
   readonly cluster: readonly Founder[];
   /** See RaftNodeOptions.clusterToken. */
   readonly clusterToken?: string;
@@ -91,6 +95,13 @@ export interface ServerOptions {
   readonly autoCompaction?: AutoCompaction | null;
   /** How much memory this node may use, if less than the process, container and machine allow. */
   readonly memoryBytes?: number;
+  /**
+   * The maximum number of client connections. Beyond it, gRPC connections are closed, while health checks and metrics are still
+   * served. Default: derived from the limits on open files and memory, at most 65,536.
+   */
+  readonly maxConnections?: number;
+  /** How often an idle watch gets a progress notification, if it asked for them. At least 100. Default 600,000, as in etcd. */
+  readonly watchProgressNotifyIntervalMs?: number;
 }
 
 export interface QuorateServer extends AsyncDisposable {
@@ -138,8 +149,13 @@ export async function openServer(options: ServerOptions, extras: ServerExtras = 
   const electionMs = options.electionTimeoutMs ?? DEFAULT_ELECTION_MS;
   const noLeaderMs = NO_LEADER_TIMEOUTS * electionMs;
   const leaders = new LeaderWatch(noLeaderMs, () => grpc.leaderLost());
-  const watches = new WatchService(backendNow, { memoryBytes: memory.maxUnreadBytes });
+  const watches = new WatchService(backendNow, {
+    memoryBytes: memory.maxUnreadBytes,
+    progressIntervalMs: options.watchProgressNotifyIntervalMs,
+  });
   const warn = extras.warn ?? ((message: string) => process.emitWarning(message, "QuorateWarning"));
+  const maxConnections = chooseConnectionLimit(options.maxConnections, memory.maxConnections, descriptorLimit(), warn);
+  const connections = new ConnectionLimit(maxConnections, warn);
   const missing = new UnsupportedApi(warn);
   const services: Routes = new Map([
     ...missing.routes(),
@@ -148,7 +164,7 @@ export async function openServer(options: ServerOptions, extras: ServerExtras = 
     ...memberRoutes(backendNow),
     ...alarmRoutes(backendNow),
     ...hashRoutes(backendNow),
-    ...memberChangeRoutes(backendNow),
+    ...memberChangeRoutes(backendNow, warn),
     ...watches.routes(),
   ]);
   const routes: Routes = new Map([...services, ...lockRoutes(services, watches.hub)]);
@@ -159,7 +175,7 @@ export async function openServer(options: ServerOptions, extras: ServerExtras = 
     hasLeader: () => leaders.hasLeader,
     onFault: faultLog(warn),
   });
-  const metrics = extras.metrics === false ? null : await openMetrics(() => backend, leaders, grpc.methods, watches);
+  const metrics = extras.metrics === false ? null : await openMetrics(() => backend, leaders, grpc.methods, watches, connections);
   const pages = healthPages(backendNow, metrics);
   if (metrics !== null) pages.push(["/metrics", metrics.page]);
   const guard = guardOf(options.clientTls, routes, warn, hasClientPort ? clientHostOf(options, listenClient) : {});
@@ -167,11 +183,17 @@ export async function openServer(options: ServerOptions, extras: ServerExtras = 
   const ready = new Promise<void>((resolve) => {
     setReady = resolve;
   });
-  const port = new ClientPort({ grpc, http: plainHttp(backendNow, pages, (path) => missing.page(path)), guard, ready });
+  const port = new ClientPort({
+    grpc,
+    http: plainHttp(backendNow, pages, (path) => missing.page(path)),
+    guard,
+    ready,
+    connections,
+  });
   const clientAddress = hasClientPort ? await listen(port, listenClient) : "";
   let node: RaftNode<KvMachine>;
   try {
-    node = await openRaftNode(nodeOptions(options, memory, watches.hub), {
+    node = await openRaftNode(nodeOptions(withoutPeerSchemes(options), memory, watches.hub), {
       wrapPorts: (ports) => {
         const wrapped = extras.wrapPorts?.(ports) ?? ports;
         return metrics?.meter(wrapped) ?? wrapped;
@@ -182,12 +204,17 @@ export async function openServer(options: ServerOptions, extras: ServerExtras = 
     await port.stop(0);
     throw error;
   }
-  const opened = new Backend(node, {
-    quotaBytes: options.quotaBytes ?? memory.quotaBytes,
-    autoCompaction: options.autoCompaction === undefined ? DEFAULT_COMPACTION : options.autoCompaction,
-    maxLogBytes: memory.maxLogBytes,
-    maxWaitingBytes: memory.maxUnfinishedBytes,
-  });
+  const opened = new Backend(
+    node,
+    {
+      quotaBytes: options.quotaBytes ?? memory.quotaBytes,
+      autoCompaction: options.autoCompaction === undefined ? DEFAULT_COMPACTION : options.autoCompaction,
+      maxLogBytes: memory.maxLogBytes,
+      maxWaitingBytes: memory.maxUnfinishedBytes,
+      warn,
+    },
+    options.peerTls,
+  );
   backend = opened;
   opened.space.start();
   opened.leases.start();
@@ -239,7 +266,8 @@ async function openMetrics(...about: ConstructorParameters<typeof ServerMetrics>
 
 function nodeOptions(options: ServerOptions, memory: MemoryPlan, observer: HistoryObserver): RaftNodeOptions<KvMachine> {
   const { name, listenPeer, peerAddress, peerTls, ...own } = options;
-  const { listenClient: _client, clientTls: _tls, advertiseClient: _advertised, ...rest } = own;
+  const { listenClient: _client, clientTls: _tls, advertiseClient: _advertised, ...others } = own;
+  const { maxConnections: _connections, watchProgressNotifyIntervalMs: _progress, ...rest } = others;
   const { quotaBytes: _quota, autoCompaction: _compaction, memoryBytes: _memory, ...shared } = rest;
   const { snapshotLogBytes, maxTrailingBytes, maxPendingBytes, segmentBytes } = memory;
   return {

@@ -427,8 +427,8 @@ describe("bad input: one sentence, exit code 2, nothing done", () => {
       '--cluster has the part "a=127.0.0.1": write each member as name=host:port, with a port from 1 to 65535, joined by commas, like a=10.0.0.1:2380,b=10.0.0.2:2380,c=10.0.0.3:2380',
     ],
     [
-      [...SERVE, "--cluster", "a=http://127.0.0.1:2380"],
-      '--cluster has the part "a=http://127.0.0.1:2380": write each member as name=host:port, with a port from 1 to 65535, joined by commas, like a=10.0.0.1:2380,b=10.0.0.2:2380,c=10.0.0.3:2380',
+      [...SERVE, "--cluster", "a=tcp://127.0.0.1:2380"],
+      '--cluster has the part "a=tcp://127.0.0.1:2380": write each member as name=host:port, with a port from 1 to 65535, joined by commas, like a=10.0.0.1:2380,b=10.0.0.2:2380,c=10.0.0.3:2380',
     ],
     [[...SERVE, "--cluster", "a=h:1,a=h:2"], '--cluster has the name "a" twice: each member has its own'],
     [[...SERVE, "--cluster", "a=h:1,b=h:1"], '--cluster has the address "h:1" twice: each member has its own'],

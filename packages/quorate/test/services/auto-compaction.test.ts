@@ -54,3 +54,13 @@ describe("automatic compaction", () => {
       expect(() => compaction(mode, retention)).toThrow(/--auto-compaction-(mode|retention)/);
   });
 });
+
+test("history counts as expired only once it is known to be outside the retention", () => {
+  expect(scheduleOf({ mode: "revision", revisions: 100 }, 0).expired(250)).toBe(150);
+  const periodic = scheduleOf({ mode: "periodic", periodMs: 1000 }, 0);
+  const expiredAt = Array.from({ length: 13 }, (_, step) => {
+    periodic.due(100 * step, 50 + step);
+    return periodic.expired(50 + step);
+  });
+  expect(expiredAt.slice(9)).toEqual([0, 50, 51, 52]);
+});

@@ -2,6 +2,8 @@
 import { connect } from "node:net";
 import { networkInterfaces } from "node:os";
 import { afterEach, expect, test } from "vitest";
+import { until } from "../../../raft/test/proof/processes.js";
+import { ConnectionLimit } from "../../src/services/grpc/connection-limit.js";
 import { ClientPort, type ClientPortOptions } from "../../src/services/grpc/port.js";
 import { GrpcServer } from "../../src/services/grpc/server.js";
 import { call, frame } from "./single.js";
@@ -32,8 +34,8 @@ test("localhost is answered on both of its addresses, wherever the system sends 
 });
 
 test("the limit of connections is one for all addresses", async () => {
-  const port = await clientPort({ maxConnections: 0 }).listen("localhost", 0);
-  await expect(get(`http://127.0.0.1:${port}`)).rejects.toThrow();
+  const port = await clientPort({ connections: new ConnectionLimit(0) }).listen("localhost", 0);
+  expect((await call(port, "/test.Test/Echo", frame(Buffer.from("hello")))).code).toBeNull();
 });
 
 test("gRPC is answered once the member can serve, and plain HTTP before that", async () => {
@@ -57,13 +59,18 @@ test("gRPC is answered once the member can serve, and plain HTTP before that", a
 });
 
 test("a gRPC client that gives up before the member can serve leaves its place to others", async () => {
-  const port = await clientPort({ ready: new Promise(() => {}), maxConnections: 1 }).listen("127.0.0.1", 0);
+  const connections = new ConnectionLimit(1);
+  const port = await clientPort({ ready: new Promise(() => {}), connections }).listen("127.0.0.1", 0);
   for (let client = 0; client < 3; client++) {
     const socket = connect(port, "127.0.0.1", () => socket.end("PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"));
     socket.resume();
     await new Promise((resolve) => socket.once("close", resolve));
+    await until(
+      () => connections.open === 0,
+      () => "the connection to be released",
+    );
   }
-  expect(await get(`http://127.0.0.1:${port}`)).toBe("here");
+  expect(connections.rejected).toBe(0);
 });
 
 test.each([

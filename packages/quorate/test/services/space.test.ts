@@ -122,3 +122,11 @@ test("history goes before anything is refused", { timeout: 60_000 }, async () =>
   expect(answer).toEqual(NO_SPACE);
   expect(await outcome("KV/Range", encodeRangeRequest(rangeRequest({ key: "more0" })))).toEqual(OK);
 });
+
+test("early compaction for lack of space is logged, once a minute", async () => {
+  const warnings: string[] = [];
+  single = await openSingle(true, { quotaBytes: QUOTA_BYTES }, { warn: (text) => warnings.push(text) });
+  for (let write = 0; write < 150; write += 1) expect(await put("key", 64 * KIB)).toEqual(OK);
+  const line = /^compacted history up to revision \d+ of \d+, earlier than the configured retention.* raise --quota-bytes/;
+  expect(warnings).toEqual([expect.stringMatching(line)]);
+});

@@ -1,4 +1,5 @@
 /** Parses the options of `quorate member`. */
+import { type PeerScheme, splitPeerUrl } from "../../services/members/peer-url.js";
 import type { WantedMemberChange } from "../../services/members/protocol.js";
 import { type Connection, type ConnectionArgs, connectionOf } from "../connection.js";
 import { usage } from "../failure.js";
@@ -42,7 +43,7 @@ export function memberSettings(args: MemberArgs, change: WantedMemberChange | nu
 }
 
 export function addChange(address: string, args: AddArgs): WantedMemberChange {
-  const member = { address: checkPeerAddress("the member's address", address) };
+  const member = peerOf("the member's address", address);
   if (args.name !== undefined) checkName("--name", args.name);
   return {
     kind: "add",
@@ -62,11 +63,22 @@ export function replaceChange(args: ReplaceArgs): WantedMemberChange {
   return { kind: "replace", remove, add };
 }
 
-/** `host:port`, or `name=host:port`. */
-function newMember(text: string): { readonly name?: string; readonly address: string } {
+interface Peer {
+  readonly address: string;
+  readonly scheme?: PeerScheme;
+}
+
+/** The server checks the scheme, because only it knows whether the members use TLS. */
+function peerOf(option: string, text: string): Peer {
+  const { scheme } = splitPeerUrl(text);
+  return { address: checkPeerAddress(option, text), ...(scheme !== null && { scheme }) };
+}
+
+/** `host:port` or a URL, optionally preceded by `name=`. */
+function newMember(text: string): Peer & { readonly name?: string } {
   const equals = text.indexOf("=");
-  const address = checkPeerAddress("--add", text.slice(equals + 1));
-  return equals < 0 ? { address } : { name: checkName("--add", text.slice(0, equals)), address };
+  const peer = peerOf("--add", text.slice(equals + 1));
+  return equals < 0 ? peer : { name: checkName("--add", text.slice(0, equals)), ...peer };
 }
 
 function checkName(option: string, name: string): string {

@@ -9,7 +9,7 @@ export function renderMembers(view: MembersView): string[] {
     member.name === member.address ? "-" : member.name,
     member.id,
     roleOf(view, member),
-    member.address,
+    member.peerUrl?.startsWith("https://") === true ? member.peerUrl : member.address,
     member.clientUrls.join(",") || "-",
     logOf(view, member),
   ]);

@@ -4,6 +4,7 @@
  */
 import { createServer as createHttpServer, type Server as HttpServer, type RequestListener } from "node:http";
 import { createServer, type Server, type Socket } from "node:net";
+import { ConnectionLimit } from "./connection-limit.js";
 import { holdUntil } from "./early-clients.js";
 import type { GrpcServer } from "./server.js";
 import { limitRequestTime } from "./slow-requests.js";
@@ -33,8 +34,8 @@ export interface ClientPortOptions {
    * Plain HTTP is served at once. Default: both at once.
    */
   readonly ready?: Promise<void>;
-  /** The most connections open at a time. More are closed at once. Default 1,000. */
-  readonly maxConnections?: number;
+  /** Limits and counts the open connections. Default: 1,000. */
+  readonly connections?: ConnectionLimit;
   /** A connection that has sent nothing by then is closed. Default 10,000. */
   readonly firstBytesTimeoutMs?: number;
   /** An HTTP/1.1 request that is incomplete by then is dropped, and its connection closed. Default 30,000. */
@@ -53,25 +54,31 @@ const LOCALHOST = ["127.0.0.1", "::1"] as const;
 const NO_SUCH_ADDRESS: ReadonlySet<unknown> = new Set(["EADDRNOTAVAIL", "EAFNOSUPPORT"]);
 /** How often to look for a port that is free at both addresses. */
 const PORT_ATTEMPTS = 10;
+/** After a restart, all clients reconnect at once. Node's default of 511 would make most of them wait for a retransmission. */
+const LISTEN_BACKLOG = 4096;
 
 export class ClientPort {
   readonly #grpc: GrpcServer;
   readonly #http: HttpServer;
   readonly #guard: PortGuard;
   readonly #servers: Server[] = [];
-  readonly #sockets = new Set<Socket>();
+  readonly #connections: ConnectionLimit;
+  /** HTTP/1.1 connections beyond the limit. Each is closed after one response. */
+  readonly #probes = new WeakSet<Socket>();
   readonly #firstBytesTimeoutMs: number;
-  readonly #maxConnections: number;
   readonly #ready: Promise<void>;
 
   constructor(options: ClientPortOptions) {
     this.#grpc = options.grpc;
     this.#guard = options.guard ?? NO_GUARD;
     this.#firstBytesTimeoutMs = options.firstBytesTimeoutMs ?? 10_000;
-    this.#http = createHttpServer({ maxHeaderSize: 16 * 1024 }, options.http);
+    this.#http = createHttpServer({ maxHeaderSize: 16 * 1024 }, (request, response) => {
+      if (this.#probes.has(request.socket)) response.setHeader("connection", "close");
+      options.http(request, response);
+    });
     limitRequestTime(this.#http, options.requestTimeoutMs ?? 30_000);
     this.#http.on("clientError", (_error, socket) => socket.destroy());
-    this.#maxConnections = options.maxConnections ?? 1000;
+    this.#connections = options.connections ?? new ConnectionLimit(1000);
     this.#ready = options.ready ?? Promise.resolve();
   }
 
@@ -112,7 +119,7 @@ export class ClientPort {
     );
     return new Promise((resolve, reject) => {
       server.once("error", reject);
-      server.listen({ host, port }, () => {
+      server.listen({ host, port, backlog: LISTEN_BACKLOG }, () => {
         server.off("error", reject);
         server.on("error", () => undefined);
         this.#servers.push(server);
@@ -133,28 +140,21 @@ export class ClientPort {
     const closed = this.#stopListening();
     this.#http.closeIdleConnections();
     await this.#grpc.stop(graceMs);
-    for (const socket of this.#sockets) {
-      socket.destroy();
-    }
+    this.#connections.destroyAll();
     await closed;
   }
 
   #accept(socket: Socket): void {
-    if (this.#sockets.size >= this.#maxConnections) {
-      socket.destroy();
-      return;
-    }
-    this.#sockets.add(socket);
-    socket.once("close", () => this.#sockets.delete(socket));
+    const isAdmitted = this.#connections.admit(socket);
     // Until a protocol takes over, an error only means that the connection is gone. Later each protocol has its own listener.
     socket.on("error", () => socket.destroy());
     socket.setTimeout(this.#firstBytesTimeoutMs, () => socket.destroy());
     this.#guard.accept(socket, (inner, refusal) =>
-      this.#recognize(socket, inner, refusal ?? { grpc: this.#grpc, http: this.#http }),
+      this.#recognize(socket, inner, refusal ?? { grpc: this.#grpc, http: this.#http }, isAdmitted),
     );
   }
 
-  #recognize(connection: Socket, socket: Socket, { grpc, http }: Answering): void {
+  #recognize(connection: Socket, socket: Socket, { grpc, http }: Answering, isAdmitted: boolean): void {
     let first: Buffer = Buffer.alloc(0);
     const peek = () => {
       const more = socket.read() as Buffer | null;
@@ -175,8 +175,14 @@ export class ClientPort {
       connection.setTimeout(0);
       connection.removeAllListeners("timeout");
       if (start === PREFACE_START) {
-        holdUntil(this.#ready, socket, first, () => grpc.adopt(socket));
+        // A gRPC client that is disconnected before the HTTP/2 handshake backs off and uses another member.
+        if (isAdmitted) holdUntil(this.#ready, socket, first, () => grpc.adopt(socket));
+        else this.#connections.reject(connection);
       } else {
+        if (!isAdmitted) {
+          this.#connections.serveProbe(connection);
+          this.#probes.add(socket);
+        }
         socket.unshift(first);
         socket.allowHalfOpen = true;
         http.emit("connection", socket);

@@ -5,6 +5,7 @@ import { z } from "zod";
 import type { Backend } from "../backend.js";
 import { idOf, isUnheard } from "./ids.js";
 import { CHANGE_PATH, MEMBERS_PATH } from "./paths.js";
+import { PEER_TLS_FLAGS, peerSchemeOf, schemeMismatch } from "./peer-url.js";
 import {
   type ChangeLine,
   type ChangeProgress,
@@ -78,6 +79,7 @@ async function viewOf(backend: Backend): Promise<MembersView> {
       name: member.name,
       id: idOf(member).toString(16),
       address: member.address,
+      peerUrl: `${peerSchemeOf(backend.peerTls)}://${member.address}`,
       clientUrls: [...urls(idOf(member))],
       started: !isUnheard(member),
       voter: member.voter,
@@ -129,8 +131,8 @@ async function change(backend: Backend, request: IncomingMessage, response: Serv
     if (!response.writableEnded && !response.destroyed) response.write(`${JSON.stringify(line)}\n`);
   };
   try {
-    const shortage = shortageSentence(backend.status(), asked.change);
-    if (shortage !== null) throw new RaftError("invalidArgument", shortage, { outcome: "not-executed", retry: "never" });
+    const objection = schemeSentence(backend, asked.change) ?? shortageSentence(backend.status(), asked.change);
+    if (objection !== null) throw new RaftError("invalidArgument", objection, { outcome: "not-executed", retry: "never" });
     const { configurationIndex } = await make(backend, asked, gone.signal, (progress) =>
       say({ progress: withSnapshots(progress, backend.status()) }),
     );
@@ -211,6 +213,12 @@ function withSnapshots(
         receivesSnapshot: peers.some(({ name, state }) => name === each.name && state === "snapshot"),
       })),
   };
+}
+
+function schemeSentence({ peerTls }: Backend, wanted: WantedMemberChange): string | null {
+  const added = wanted.kind === "add" ? wanted.members : wanted.kind === "replace" ? wanted.add : [];
+  const urls = added.flatMap(({ scheme, address }) => (scheme === undefined ? [] : [`${scheme}://${address}`]));
+  return urls.map((url) => schemeMismatch(url, peerTls, PEER_TLS_FLAGS)).find((mismatch) => mismatch !== null) ?? null;
 }
 
 function shortageSentence(node: NodeStatus, wanted: WantedMemberChange): string | null {

@@ -7,11 +7,13 @@
  * Source: etcd's server/etcdserver/server.go and api/v3rpc, for what is refused and with which text.
  */
 import { type MemberStatus, type NodeStatus, RaftError } from "@quorate/raft";
+import { WarningLimiter } from "@quorate/raft/tls";
 import { type Backend, nodeError, timeoutOf } from "../backend.js";
 import type { CallContext, Method } from "../grpc/router.js";
 import { GrpcCode, GrpcError } from "../grpc/status.js";
 import { idOf, isUnheard } from "./ids.js";
 import { type ClientUrls, decodeAdd, decodeChange, isLearnerForGood, membersAnswer } from "./messages.js";
+import { PEER_TLS_FLAGS, schemeMismatch } from "./peer-url.js";
 import { shortageAfter } from "./safety.js";
 
 /** The part of a promotion's time in which the learner must catch up. The rest is for taking the change back. */
@@ -30,11 +32,18 @@ const notEnoughStarted = (): GrpcError =>
   refusal(GrpcCode.FAILED_PRECONDITION, "re-configuration failed due to not enough started members");
 const unhealthy = (): GrpcError => refusal(GrpcCode.UNAVAILABLE, "unhealthy cluster");
 
-export function memberChangeRoutes(backendNow: () => Backend): readonly (readonly [string, Method])[] {
+export function memberChangeRoutes(
+  backendNow: () => Backend,
+  warn: (message: string) => void,
+): readonly (readonly [string, Method])[] {
+  const limiter = new WarningLimiter(() => performance.now());
+  const warnOnce = (message: string): void => {
+    if (limiter.allow(message)) warn(message);
+  };
   const unary = (name: string, handle: (call: Call, request: Uint8Array) => Promise<MemberStatus | null>) =>
     [
       `/etcdserverpb.Cluster/${name}`,
-      { kind: "unary", handle: (request, context) => answer(new Call(backendNow(), context), request, handle) },
+      { kind: "unary", handle: (request, context) => answer(new Call(backendNow(), context, warnOnce), request, handle) },
     ] satisfies readonly [string, Method];
   return [unary("MemberAdd", add), unary("MemberRemove", remove), unary("MemberUpdate", update), unary("MemberPromote", promote)];
 }
@@ -42,9 +51,11 @@ export function memberChangeRoutes(backendNow: () => Backend): readonly (readonl
 /** One call: its node, and the remaining time. */
 class Call {
   readonly backend: Backend;
+  readonly warn: (message: string) => void;
   readonly #ends: number;
 
-  constructor(backend: Backend, context: CallContext) {
+  constructor(backend: Backend, context: CallContext, warn: (message: string) => void) {
+    this.warn = warn;
     this.backend = backend;
     this.#ends = performance.now() + timeoutOf(context);
   }
@@ -90,7 +101,7 @@ async function publishedBy({ node }: Backend): Promise<ClientUrls> {
 
 async function add(call: Call, request: Uint8Array): Promise<MemberStatus> {
   const { peerUrls, isLearner } = decodeAdd(request);
-  const address = addressOf(peerUrls);
+  const address = addressOf(call, peerUrls);
   await attempts(async () => {
     const { members, configuration } = await call.look();
     if (members.some((member) => member.address === address)) throw urlTaken();
@@ -118,7 +129,7 @@ async function remove(call: Call, request: Uint8Array): Promise<null> {
 
 async function update(call: Call, request: Uint8Array): Promise<null> {
   const { id, peerUrls } = decodeChange(request);
-  const address = addressOf(peerUrls);
+  const address = addressOf(call, peerUrls);
   const node = await call.look();
   const member = memberOf(node, id);
   if (member.address === address) return null;
@@ -178,11 +189,18 @@ function memberOf(node: NodeStatus, id: bigint): MemberStatus {
 /**
  * A member has one address here. The text is etcd's, although etcd would accept several addresses, because clients compare it.
  */
-function addressOf(peerUrls: readonly string[]): string {
-  const [text, ...more] = peerUrls;
-  const address = /^http:\/\/((?:\[[0-9a-fA-F:.]+\]|[^:[\]\s/?#@]+):\d{1,5})$/.exec(text ?? "")?.[1];
+function addressOf({ backend, warn }: Call, peerUrls: readonly string[]): string {
+  const [text = "", ...more] = peerUrls;
+  const address = /^https?:\/\/((?:\[[0-9a-fA-F:.]+\]|[^:[\]\s/?#@]+):\d{1,5})$/.exec(text)?.[1];
   const port = Number(address?.slice(address.lastIndexOf(":") + 1));
   if (address === undefined || more.length > 0 || port < 1 || port > 65_535) throw badUrls();
+  const mismatch = schemeMismatch(text, backend.peerTls, PEER_TLS_FLAGS);
+  if (mismatch === null) return address;
+  // Without TLS, https:// would promise encryption that does not happen. With TLS, http:// is harmless, and scripts that were
+  // written for earlier versions depend on it.
+  const isRejected = backend.peerTls === undefined;
+  warn(`a peer URL was ${isRejected ? "rejected" : "accepted, and TLS is used anyway"}: ${mismatch}`);
+  if (isRejected) throw badUrls();
   return address;
 }
 

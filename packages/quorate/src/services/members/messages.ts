@@ -9,6 +9,7 @@ import type { Backend } from "../backend.js";
 import { GrpcCode, GrpcError } from "../grpc/status.js";
 import { writeHeader } from "../header.js";
 import { idOf, isUnheard } from "./ids.js";
+import { type PeerScheme, peerSchemeOf } from "./peer-url.js";
 
 const utf8 = (value: string): Uint8Array => Buffer.from(value, "utf8");
 const tagOf = (field: number, wireType: number): number => field * 8 + wireType;
@@ -20,18 +21,26 @@ export type ClientUrls = ReadonlyMap<bigint, readonly string[]>;
 export function membersAnswer(backend: Backend, node: NodeStatus, urls: ClientUrls, added: MemberStatus | null): Uint8Array {
   const writer = new WireWriter(256);
   writeHeader(writer, backend, 0, node.currentTerm);
-  if (added !== null) writeMember(writer, 2, node, added, urls);
-  for (const member of node.members) writeMember(writer, added === null ? 2 : 3, node, member, urls);
+  const scheme = peerSchemeOf(backend.peerTls);
+  if (added !== null) writeMember(writer, 2, node, added, urls, scheme);
+  for (const member of node.members) writeMember(writer, added === null ? 2 : 3, node, member, urls, scheme);
   return writer.finish();
 }
 
 /** As in etcd: a member that has not started has no name, and one that is becoming a voter is not a learner. */
-function writeMember(writer: WireWriter, field: number, node: NodeStatus, member: MemberStatus, urls: ClientUrls): void {
+function writeMember(
+  writer: WireWriter,
+  field: number,
+  node: NodeStatus,
+  member: MemberStatus,
+  urls: ClientUrls,
+  scheme: PeerScheme,
+): void {
   const id = idOf(member);
   const start = writer.beginMessage(field);
   writer.int64ExactField(1, id);
   if (!isUnheard(member)) writer.bytesField(2, utf8(member.name));
-  writer.bytesField(3, utf8(`http://${member.address}`));
+  writer.bytesField(3, utf8(`${scheme}://${member.address}`));
   for (const url of urls.get(id) ?? []) writer.bytesField(4, utf8(url));
   writer.boolField(5, isLearnerForGood(node, member));
   writer.endMessage(start);

@@ -16,6 +16,8 @@ const memberView = z.object({
   /** Hexadecimal, as etcd's clients show it. */
   id: z.string(),
   address: z.string(),
+  /** The address with the scheme that the answering node uses. Earlier versions do not send it. */
+  peerUrl: z.string().optional(),
   clientUrls: names,
   /** False: it was added and has not been heard from. */
   started: z.boolean(),
@@ -45,7 +47,12 @@ const membersView = z.object({
   }),
 });
 
-const newMember = z.object({ name: z.string().optional(), address: z.string() });
+const newMember = z.object({
+  name: z.string().optional(),
+  address: z.string(),
+  /** Present if the address was given as a URL. Earlier versions ignore it. */
+  scheme: z.enum(["http", "https"]).optional(),
+});
 
 const wantedChange = z.discriminatedUnion("kind", [
   z.object({ kind: z.literal("add"), members: z.array(newMember), learner: z.boolean() }),

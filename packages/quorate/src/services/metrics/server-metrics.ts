@@ -3,6 +3,7 @@ import type { NodeStatus } from "@quorate/raft";
 import type { Ports } from "@quorate/raft/runtime";
 import { Counter, exponentialBuckets, Gauge, Histogram, Registry } from "prom-client";
 import type { Backend } from "../backend.js";
+import type { ConnectionLimit } from "../grpc/connection-limit.js";
 import type { ServedMethod } from "../grpc/server.js";
 import type { HealthTally } from "../http/health.js";
 import type { Page } from "../http/page.js";
@@ -45,6 +46,7 @@ export class ServerMetrics implements HealthTally {
     leaders: LeaderWatch,
     methods: ReadonlyMap<string, ServedMethod>,
     watches: { readonly watchers: number },
+    connections: ConnectionLimit,
   ) {
     const registers = [this.#registry];
     this.#backend = backend;
@@ -86,6 +88,7 @@ export class ServerMetrics implements HealthTally {
     gaugeOf(this.#registry, "etcd_debugging_mvcc_watcher_total", "Watchers of this member's clients.", [], () => [
       [{}, watches.watchers],
     ]);
+    this.#registerConnections(connections);
     this.#registerPeers();
   }
 
@@ -169,6 +172,15 @@ export class ServerMetrics implements HealthTally {
     gaugeOf(this.#registry, "etcd_server_id", "This member's id.", ["server_id"], () =>
       this.#facts === null ? [] : [[{ server_id: this.#facts.memberId }, 1]],
     );
+  }
+
+  #registerConnections(connections: ConnectionLimit): void {
+    const name = "quorate_client_connections";
+    gaugeOf(this.#registry, name, "Open client connections.", [], () => [[{}, connections.open]]);
+    gaugeOf(this.#registry, `${name}_limit`, "The maximum number of client connections.", [], () => [[{}, connections.max]]);
+    counterOf(this.#registry, `${name}_rejected_total`, "Client connections that were closed because of the limit.", [], () => [
+      [{}, connections.rejected],
+    ]);
   }
 
   #registerPeers(): void {

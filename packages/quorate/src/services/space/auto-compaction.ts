@@ -11,6 +11,8 @@ export interface CompactionSchedule {
   /** The revision to compact to now, or null. Returned again until `done` is called. */
   due(nowMs: number, revision: number): number | null;
   done(nowMs: number, revision: number): void;
+  /** The highest revision that is known to be outside the configured retention. Compacting beyond it is early. */
+  expired(revision: number): number;
 }
 
 const HOUR_MS = 3_600_000;
@@ -59,6 +61,11 @@ class PeriodicSchedule implements CompactionSchedule {
     this.#compacted = revision;
     this.#nextCompactionAt = nowMs + this.#intervalMs;
   }
+
+  expired(): number {
+    const coversPeriod = this.#notes.length > this.#periodMs / (this.#intervalMs / NOTES);
+    return coversPeriod ? (this.#notes[0] ?? 0) : 0;
+  }
 }
 
 /** Keeps a number of revisions. Checks every five minutes. */
@@ -80,5 +87,9 @@ class RevisionSchedule implements CompactionSchedule {
   done(nowMs: number, revision: number): void {
     this.#compacted = revision;
     this.#nextAt = nowMs + REVISION_INTERVAL_MS;
+  }
+
+  expired(revision: number): number {
+    return revision - this.#revisions;
   }
 }

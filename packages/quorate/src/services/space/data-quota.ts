@@ -6,6 +6,7 @@
  * Each member checks its own size and quota. What is applied never depends on either.
  */
 import type { RaftNode } from "@quorate/raft";
+import { WarningLimiter } from "@quorate/raft/tls";
 import {
   type CommandKind,
   encodeAlarm,
@@ -35,6 +36,8 @@ export interface SpaceOptions {
   /** Writes wait when the log in memory exceeds the first; the second limits how many bytes may wait. */
   readonly maxLogBytes: number;
   readonly maxWaitingBytes: number;
+  /** Is told when history is compacted early, at most once a minute. */
+  readonly warn?: (message: string) => void;
 }
 
 export class DataQuota {
@@ -44,6 +47,7 @@ export class DataQuota {
   readonly #schedule: CompactionSchedule | null;
   readonly #pressure: LogPressure;
   readonly #nowMs: () => number;
+  readonly #warn: (message: string) => void;
   #timer: NodeJS.Timeout | undefined;
   /** The store at the last check. Installing a snapshot replaces it. */
   #machine: KvMachine | null = null;
@@ -60,6 +64,10 @@ export class DataQuota {
     this.#memberId = memberId;
     this.#schedule = autoCompaction === null ? null : scheduleOf(autoCompaction, nowMs());
     this.#nowMs = nowMs;
+    const limiter = new WarningLimiter(nowMs);
+    this.#warn = (message) => {
+      if (limiter.allow("early compaction")) options.warn?.(message);
+    };
   }
 
   start(): void {
@@ -137,7 +145,7 @@ export class DataQuota {
   #makeRoom(keptPart: number): Promise<void> {
     this.#making ??= (async () => {
       const revision = await this.#now((machine) => machine.revisionBefore(this.quotaBytes * keptPart));
-      if (this.#schedule !== null) await this.#compact(revision);
+      if (this.#schedule !== null) await this.#compactForSpace(revision, this.#schedule);
       if (keptPart === 0) await this.#now((machine) => machine.tidyThoroughly());
       await freeCompacted(this.#node);
       this.#leftBytes = (await this.#now(factsOf)).size;
@@ -147,6 +155,18 @@ export class DataQuota {
         this.#making = null;
       });
     return this.#making;
+  }
+
+  /** Warns if history within the configured retention is dropped, because watches and reads that rely on it will fail. */
+  async #compactForSpace(revision: number, schedule: CompactionSchedule): Promise<void> {
+    const before = await this.#now(factsOf);
+    await this.#compact(revision);
+    if (revision <= Math.max(before.compacted, schedule.expired(before.revision), 1)) return;
+    this.#warn(
+      `compacted history up to revision ${revision} of ${before.revision}, earlier than the configured retention, because the ` +
+        `data takes ${before.size} bytes of the ${this.quotaBytes}-byte quota: raise --quota-bytes (quotaBytes in a program) ` +
+        "to keep more history",
+    );
   }
 
   async #compact(revision: number): Promise<void> {
@@ -175,6 +195,7 @@ export class DataQuota {
 interface Facts {
   readonly size: number;
   readonly revision: number;
+  readonly compacted: number;
   readonly isTidying: boolean;
   readonly isFull: boolean;
 }
@@ -183,6 +204,7 @@ function factsOf(machine: KvMachine): Facts {
   return {
     size: machine.sizeInBytes,
     revision: machine.currentRevision,
+    compacted: machine.compactedRevision,
     isTidying: machine.tidying,
     isFull: machine.alarms.some(({ type }) => type === "NOSPACE"),
   };

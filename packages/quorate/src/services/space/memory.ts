@@ -6,6 +6,7 @@
 import { readFileSync } from "node:fs";
 import { totalmem } from "node:os";
 import { getHeapStatistics } from "node:v8";
+import { cgroupMemoryLimit } from "./cgroup.js";
 
 const MEBIBYTE = 1024 * 1024;
 /** What the program needs without any data. */
@@ -14,6 +15,11 @@ const PROGRAM_BYTES = 120 * MEBIBYTE;
 const SMALL_BYTES = 1024 * MEBIBYTE;
 /** etcd's default. */
 const MOST_QUOTA_BYTES = 2048 * MEBIBYTE;
+/** What a client connection with TLS and a watch takes, rounded up. */
+const CONNECTION_BYTES = 64 * 1024;
+const MIN_CONNECTIONS = 1000;
+/** As many as there can be calls. */
+const MAX_CONNECTIONS = 65_536;
 
 export interface MemoryPlan {
   /** With more data than this, the node stops with an explanation. */
@@ -31,13 +37,14 @@ export interface MemoryPlan {
   readonly heapGrowthBytes: number | null;
   readonly maxUnfinishedBytes: number;
   readonly maxUnreadBytes: number;
+  readonly maxConnections: number;
 }
 
-/** The smallest limit of this process, its container and the machine. */
+/** The smallest limit of this process, its cgroup (a container or a systemd slice) and the machine. */
 export function availableMemory(): number {
   // Without a limit, this is 0 or an impossibly large number.
   const container = process.constrainedMemory() || Number.POSITIVE_INFINITY;
-  return Math.min(totalmem(), container, dataLimit());
+  return Math.min(totalmem(), container, cgroupMemoryLimit(), dataLimit());
 }
 
 /** RLIMIT_DATA, as `ulimit -d` and systemd's LimitDATA set it. */
@@ -68,5 +75,6 @@ export function planMemory(available: number, heapLimit = getHeapStatistics().he
     heapGrowthBytes: room < SMALL_BYTES ? null : 64 * MEBIBYTE,
     maxUnfinishedBytes: share(8, 256 * MEBIBYTE),
     maxUnreadBytes: share(4, 1024 * MEBIBYTE),
+    maxConnections: Math.max(MIN_CONNECTIONS, share(4 * CONNECTION_BYTES, MAX_CONNECTIONS)),
   };
 }

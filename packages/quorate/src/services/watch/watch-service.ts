@@ -25,7 +25,7 @@ const SLACK_PART = 1 / 16;
 export interface WatchOptions {
   /** How much memory answers to clients may use. The events of one revision may use an eighth of it. Default 1 GiB. */
   readonly memoryBytes?: number;
-  readonly progressIntervalMs?: number;
+  readonly progressIntervalMs?: number | undefined;
   readonly maxWatchers?: number;
 }
 

@@ -102,6 +102,22 @@ test("a watcher below the compacted revision is created and then cancelled", asy
   expect(await client.nextWords()).toBe(`1@${first + 2} DELETE compacted@${first + 2}`);
 });
 
+test("an idle watch gets progress notifications at the configured interval", async () => {
+  const quick = await openSingle(true, { watchProgressNotifyIntervalMs: 100 });
+  const client = new WatchClient(quick.port);
+  try {
+    client.create({ key: "idle", progressNotify: true });
+    expect(await client.next()).toMatchObject({ created: true });
+    expect(await client.next()).toMatchObject({ created: false, canceled: false, events: [] });
+  } finally {
+    client.close();
+    await quick.close();
+  }
+  await expect(openSingle(true, { watchProgressNotifyIntervalMs: 5 })).rejects.toThrow(
+    "watchProgressNotifyIntervalMs is 5: it must be an integer from 100",
+  );
+});
+
 test("progress is told for all watchers at once, when all have everything and their start is reached", async () => {
   const client = watch();
   const revision = await put("progress", "1");
