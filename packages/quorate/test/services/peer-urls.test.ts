@@ -58,7 +58,7 @@ test.skipIf(!hasOpenssl)("with peer TLS, a member joins by its https:// URL and 
   await open({ name: "b", ...shared, join: true, peerAddress: url, listenPeer: url });
   await quorate("add", url);
   expect(await quorate("list")).toMatch(new RegExp(`leader +https://${own} .*\\n.*voter +${url} `));
-  expect(JSON.parse(await quorate("list", "--json")).members[1]).toMatchObject({ address: others[0], peerUrl: url });
+  expect(JSON.parse(await quorate("list", "--json"))).toMatchObject({ members: [{}, { address: others[0], peerUrl: url }] });
   expect(await quorate("add", `http://${others[1]}`)).toContain(`requires TLS between peers: write https://${others[1]}`);
 });
 
@@ -79,7 +79,7 @@ test("without peer TLS, https:// is rejected with the remedy", async () => {
   const { own, others, quorate } = await start("http");
   expect(await quorate("add", `https://${others[0]}`)).toMatch(/asks for TLS.* set --peer-cert-file/);
   expect(await quorate("replace", "--remove", "a", "--add", `b=https://${others[0]}`)).toContain("asks for TLS");
-  expect(JSON.parse(await quorate("list", "--json")).members).toMatchObject([{ peerUrl: `http://${own}` }]);
+  expect(JSON.parse(await quorate("list", "--json"))).toMatchObject({ members: [{ peerUrl: `http://${own}` }] });
   await expect(open({ name: "a", cluster: [{ name: "a", address: "https://127.0.0.1:1" }] })).rejects.toThrow(
     'cluster: "https://127.0.0.1:1" asks for TLS, but this member has no peer certificate: set peerTls',
   );
