@@ -115,10 +115,9 @@ function inOwnOptionNames(error: unknown, options: StoreOptions<unknown>): unkno
     .replace("joins later needs address,", "joins later needs join: true and peerAddress,")
     .replaceAll(/\blistenAddress\b/g, "listenPeer")
     .replace(/^tls\b/, "peerTls")
-    // These limits are derived from memoryBytes.
-    .replace(
-      /^max(Pending|Trailing|SnapshotLog)Bytes is .*/,
-      `memoryBytes is ${options.memoryBytes}: give at least 134217728 (128 MiB)`,
+    // Byte limits that the caller did not set are derived from memoryBytes.
+    .replace(/^(\w+Bytes) is .*/, (text, option: string) =>
+      option in options ? text : `memoryBytes is ${options.memoryBytes}: give at least 134217728 (128 MiB)`,
     );
   if (message === error.message) return error;
   return new StoreError(error.code, message, { outcome: error.outcome, retry: error.retry, cause: error.cause });

@@ -37,6 +37,8 @@ export const DEFAULT_TIMEOUT_MS = 10_000;
  * long.
  */
 const FIRST_ATTEMPT_MS = 3000;
+/** An attempt with less time would probably time out in flight, and turn a known outcome into an unknown one. */
+const MIN_ATTEMPT_MS = 100;
 const FIRST_PAUSE_MS = 20;
 const LONGEST_PAUSE_MS = 500;
 export const MAX_TIMER_MS = 2 ** 31 - 1;
@@ -81,7 +83,8 @@ export class Calls {
           (verdict.isTransient || alsoRetry?.(error) === true) && (kind !== "write" || outcome === "not-executed");
         // The last attempt may have had no time to get anywhere. The one before it knows more.
         const reason: CallError = error.reachedServer || error.code !== CallCode.DEADLINE_EXCEEDED ? error : (known ?? error);
-        if (!mayRepeat || performance.now() + pause >= deadline) throw fromCallError(reason, outcome);
+        if (!mayRepeat || performance.now() + pause + Math.min(MIN_ATTEMPT_MS, timeoutMs / 10) >= deadline)
+          throw fromCallError(reason, outcome);
         known = reason;
       }
       attemptMs *= 2;

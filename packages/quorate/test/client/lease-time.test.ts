@@ -31,7 +31,10 @@ class Server implements Channel {
     return this.streams.at(-1) ?? expect.unreachable("there is no stream");
   }
 
+  grantDelayMs = 0;
+
   unary(): Promise<Uint8Array> {
+    vi.advanceTimersByTime(this.grantDelayMs);
     return Promise.resolve(answer(TTL_MS / 1000));
   }
 
@@ -120,4 +123,47 @@ test("the signal fires after the machine has slept, also when its clock was set 
   // Asleep: the monotonic clock stands still.
   vi.setSystemTime(setBack + 60_000);
   expect(() => lease.check()).toThrow("could not be renewed in time");
+});
+
+test("the first deadline counts from the grant's request, not from its response", async () => {
+  await lease.release();
+  server.grantDelayMs = 2000;
+  lease = await new Leases(new Calls(server)).grant({ ttlMs: TTL_MS });
+  vi.advanceTimersByTime(0.9 * TTL_MS - 2000 - 1);
+  expect(lease.signal.aborted).toBe(false);
+  vi.advanceTimersByTime(1);
+  expect(lease.signal.aborted).toBe(true);
+});
+
+test("a timer that fires early is armed again", () => {
+  const now = performance.now.bind(performance);
+  vi.advanceTimersByTime(0.9 * TTL_MS - 10);
+  // The clock falls behind the timers.
+  const wall = Date.now.bind(Date);
+  const spies = [
+    vi.spyOn(performance, "now").mockImplementation(() => now() - 5),
+    vi.spyOn(Date, "now").mockImplementation(() => wall() - 5),
+  ];
+  vi.advanceTimersByTime(10);
+  expect(lostAt).toBeNull();
+  vi.advanceTimersByTime(5);
+  expect(lostAt).toBe(0.9 * TTL_MS);
+  for (const spy of spies) spy.mockRestore();
+});
+
+test("an idle process notices within a second that the machine was suspended", () => {
+  vi.setSystemTime(Date.now() + 60_000);
+  vi.advanceTimersByTime(1000);
+  expect(lostAt).toBe(1000);
+});
+
+// No callback runs between the pause and the check, as on a runtime without async hooks.
+test.each<[string, (signal: AbortSignal) => void]>([
+  ["aborted", (signal) => expect(signal.aborted).toBe(true)],
+  ["throwIfAborted()", (signal) => expect(() => signal.throwIfAborted()).toThrow("could not be renewed in time")],
+])("%s checks the clock", (_, check) => {
+  vi.setSystemTime(Date.now() + TTL_MS);
+  expect(lostAt).toBeNull();
+  check(lease.signal);
+  expect(lostAt).toBe(0);
 });

@@ -58,7 +58,12 @@ describe.concurrent.each(WAYS)("%s", (_, reach) => {
       await reached.rob("short");
       await lost;
     };
-    await expect(store.lock("short", robbed, { ttlMs: 5000 })).rejects.toMatchObject({ code: "lost" });
+    await expect(store.lock("short", robbed, { ttlMs: 5000 })).rejects.toMatchObject({ code: "lost", outcome: "executed" });
+    const interrupted = async (lock: Lock): Promise<void> => {
+      await robbed(lock);
+      lock.check();
+    };
+    await expect(store.lock("short", interrupted, { ttlMs: 5000 })).rejects.toMatchObject({ code: "lost", outcome: "unknown" });
   });
 
   test("who waits for a lock may give up, and leaves the queue", async () => {
@@ -140,5 +145,73 @@ describe.concurrent.each(WAYS)("%s", (_, reach) => {
     await store.put("jobs/a", "1");
     expect((await watch.next()).value).toMatchObject({ type: "put", key: "jobs/a" });
     await watch.return();
+  });
+
+  test("a holder is found behind younger data, even data that is named like a lock key", async () => {
+    const { store, other } = reached;
+    await using lease = await store.lease();
+    await store.put("mixed/10", "older");
+    const lock = await store.lock("mixed");
+    const [holder] = await store.list("mixed/", { includeLockKeys: true }).then((all) => all.filter(({ value }) => value === ""));
+    await store.transact((transaction) => {
+      for (let id = 1; id <= 100; id += 1) transaction.put(`mixed/${id}`, "data", id % 2 === 0 ? { lease } : {});
+    });
+    await store.put("mixed/plain", "data");
+    await expect(other.lock("mixed", { timeoutMs: 0 })).rejects.toMatchObject({
+      code: "timeout",
+      message: expect.stringContaining(`waits for the key "${holder?.key}"`),
+    });
+    const next = other.lock("mixed");
+    await lock.release();
+    await (await next).release();
+  });
+
+  test("a holder's key that was rewritten without its lease blocks the lock until that lease ends", async () => {
+    const { store, other } = reached;
+    const lock = await store.lock("rewritten");
+    const [{ key } = { key: "" }] = await store.list("rewritten/", { includeLockKeys: true });
+    await other.put(key, "no lease");
+    await expect(other.lock("rewritten", { timeoutMs: 0 })).rejects.toMatchObject({
+      code: "timeout",
+      message: expect.stringMatching(`the key "${key}" may belong to a holder`),
+    });
+    lock.check();
+    const next = other.lock("rewritten");
+    await lock.release();
+    await (await next).release();
+    expect(await store.get(key)).toBe("no lease");
+  });
+
+  test("timeoutMs: 0 takes a free lock, and leaves no key behind if the lock is held", async () => {
+    const { store, other } = reached;
+    await using lock = await store.lock("try", { timeoutMs: 0 });
+    await expect(other.lock("try", { timeoutMs: 0 })).rejects.toMatchObject({ code: "timeout", outcome: "not-executed" });
+    await expect
+      .poll(() => store.list("try/", { includeLockKeys: true }), { timeout: 5000 })
+      .toMatchObject([{ createRevision: lock.token }]);
+  });
+
+  test("options may come before the function, as in Web Locks", async () => {
+    const { store } = reached;
+    const valueIn = async (name: string): Promise<string | undefined> =>
+      (await store.list(`${name}/`, { includeLockKeys: true }))[0]?.value;
+    expect(await store.lock("web", { value: "locked" }, () => valueIn("web"))).toBe("locked");
+    expect(await store.lead("web", { value: "leads" }, () => valueIn("web"))).toBe("leads");
+    expect(await store.lock("web", undefined, () => "ran")).toBe("ran");
+    expect(await valueIn("web")).toBeUndefined();
+  });
+
+  test("lead reports an unknown outcome if it is aborted after its work has started", async () => {
+    const { store } = reached;
+    const stop = new AbortController();
+    const work = (): never => {
+      stop.abort();
+      throw new Error("interrupted");
+    };
+    await expect(store.lead("stopped", work, { signal: stop.signal })).rejects.toMatchObject({
+      code: "aborted",
+      outcome: "unknown",
+    });
+    await expect(store.lead("stopped", work, { signal: stop.signal })).rejects.toMatchObject({ outcome: "not-executed" });
   });
 });

@@ -6,6 +6,7 @@ import { connect, openStore, type StoreError, type StoreOptions, text } from "qu
 import { afterAll, expect, test } from "vitest";
 import { CertificateFolder, hasOpenssl } from "../../../raft/test/certificates.js";
 import { freePorts, until } from "../../../raft/test/proof/processes.js";
+import { collectWarnings } from "./warnings.js";
 
 const folder = mkdtempSync(join(tmpdir(), "quorate-open-"));
 afterAll(() => rmSync(folder, { recursive: true, force: true }));
@@ -146,9 +147,60 @@ test.each<[string, unknown, string]>([
   ["no directory", {}, "directory is missing"],
   ["a misspelled option", { directory: "x", clusters: "" }, "openStore has no option clusters"],
   ["half a member", { directory: "x", cluster: "a=127.0.0.1:1,b" }, 'cluster has "b": write each member as name=host:port'],
+  ["a single node with a cluster", { directory: "x", singleNode: true, cluster: "a=127.0.0.1:1" }, "remove one of them"],
+  [
+    "a name that is not in the cluster",
+    { directory: join(folder, "unused"), name: "z", cluster: "a=127.0.0.1:1" },
+    'name is "z", which is not among the founders in cluster (a): a node that joins later needs join: true and peerAddress',
+  ],
+  ["a wildcard address", { directory: join(folder, "unused"), cluster: "a=0.0.0.0:1" }, "listenPeer may still be"],
+  ["too little memory", { directory: join(folder, "unused"), memoryBytes: 1 }, "memoryBytes is 1: give at least"],
 ])("%s is refused with the remedy", async (_, options, sentence) => {
   await expect(openStore(options as StoreOptions)).rejects.toMatchObject({
     code: "invalidArgument",
     message: expect.stringContaining(sentence),
   });
+});
+
+test.each<[Partial<StoreOptions>, string | null]>([
+  [{ name: "b", cluster: undefined }, "the option cluster is undefined"],
+  [{ cluster: undefined }, "the option cluster is undefined"],
+  [{ name: "b" }, "the option cluster is missing, although name is set"],
+  [{ name: "b", cluster: undefined, singleNode: true }, null],
+  [{}, null],
+])("a process that forms its own cluster with %o warns unless that is clearly meant", async (options, cause) => {
+  const warnings = collectWarnings();
+  await using store = await openStore({ ...options, directory: mkdtempSync(join(folder, "alone-")) });
+  expect(await store.put("a", "1")).toBeGreaterThan(0);
+  expect(warnings).toEqual(
+    cause === null ? [] : [expect.stringMatching(`CLUSTER OF ITS OWN, because ${cause}.*singleNode: true`)],
+  );
+});
+
+test("errors of an embedded store do not mention etcd", async () => {
+  await using store = await openStore({ directory: join(folder, "words") });
+  await expect(store.put("a", "x".repeat(2_000_000))).rejects.toMatchObject({
+    code: "tooLarge",
+    message: "request is too large",
+  });
+});
+
+test("options that would be ignored cause one warning each", async () => {
+  await using store = await openStore({ directory: join(folder, "options") });
+  const warnings = collectWarnings();
+  for (let round = 0; round < 2; round += 1) {
+    await store.put("a", "1", { ttl: 5 } as never);
+    await store.put("a", "1", { lease: 7 } as never);
+    await store.get("a", 5000 as never);
+    await store.lock("l", { timeout: 5, ttlMs: 5000 } as never, () => undefined);
+    await store.transact((transaction) => transaction.put("a", "1", { ttlMs: 5 } as never));
+    await store.list("", { stale: true, limit: undefined } as never);
+  }
+  expect(warnings).toEqual([
+    'put ignores the unknown option "ttl": it accepts signal, timeoutMs, lease',
+    expect.stringContaining("the option lease is ignored"),
+    expect.stringContaining("get ignores its options, which are a number"),
+    expect.stringContaining('lock ignores the unknown option "timeout"'),
+    expect.stringContaining('transaction.put ignores the unknown option "ttlMs"'),
+  ]);
 });

@@ -108,6 +108,9 @@ describe.each(WAYS)("%s", (_, reach) => {
     };
     await refused(store.put("", "x"), { code: "invalidArgument", outcome: "not-executed", retry: "never" });
     await refused(store.put("large", "x".repeat(2_000_000)), { code: "tooLarge", outcome: "not-executed" });
+    // Above gRPC's message limit, which is checked before etcd's own.
+    await refused(store.put("large", "x".repeat(3_000_000)), { code: "tooLarge", outcome: "not-executed" });
+    expect(await store.get("large")).toBeUndefined();
     await refused(store.get("a", { signal: AbortSignal.abort("why") }), { code: "aborted", cause: "why" });
   });
 });

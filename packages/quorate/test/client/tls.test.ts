@@ -5,6 +5,7 @@ import { type Authority, type Certificate, CertificateFolder, hasOpenssl, replac
 import { clientCredentials, Endpoint, normalizeAddress } from "../../src/client/index.js";
 import type { ServerOptions } from "../../src/services/index.js";
 import { openSingle, type Single } from "../services/single.js";
+import { collectWarnings } from "./warnings.js";
 
 const folder = new CertificateFolder();
 const open = new Set<Single>();
@@ -104,5 +105,14 @@ describe.skipIf(!hasOpenssl)("connect", () => {
     await start(server, true, { listenClient: `127.0.0.1:${port}` });
     await store.put("a", "2");
     expect(await store.get("a")).toBe("2");
+  });
+
+  test("warns that an http:// endpoint is used in plaintext although TLS options are set", async () => {
+    const warnings = collectWarnings();
+    const plain = await openSingle();
+    open.add(plain);
+    await using store = connect({ endpoints: `http://127.0.0.1:${plain.port}`, tls: client });
+    await store.put("a", "1");
+    expect(warnings).toEqual([expect.stringContaining(`sent in plaintext: write https://127.0.0.1:${plain.port}`)]);
   });
 });

@@ -1,6 +1,7 @@
 /** Watching keys, by every way to reach a store. */
 import type { Change, Store } from "quorate";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { collectWarnings } from "./warnings.js";
 import { type Reached, WAYS } from "./ways.js";
 
 /** The next changes of a watch, shortly written. */
@@ -85,5 +86,90 @@ describe.each(WAYS)("%s", (_, reach) => {
     while (seen.length < written.length) seen.push(((await watch.next()).value as Change<string>).revision);
     expect(seen).toEqual(written.toSorted((a, b) => a - b));
     await watch.return();
+  });
+
+  test("resuming from any change loses nothing", async () => {
+    for (const key of ["b", "a"]) await store.put(`resume/${key}`, "0");
+    const watch = store.watch("resume/");
+    const changes = [(await watch.next()).value, (await watch.next()).value] as Change<string>[];
+    const listed = await store.revision();
+    await store.transact((transaction) => {
+      for (const key of ["a", "b", "c"]) transaction.put(`resume/${key}`, "1");
+    });
+    await store.delete("resume/a");
+    while (changes.length < 6) changes.push((await watch.next()).value as Change<string>);
+    await watch.return();
+    expect(changes.map(({ resumeAfter }) => resumeAfter)).toEqual([undefined, listed, listed, listed, listed + 1, listed + 2]);
+    const resumed = store.watch("resume/", { after: changes[2]?.resumeAfter });
+    expect(await take(resumed, 4)).toEqual(["resume/a=1", "resume/b=1", "resume/c=1", "-resume/a"]);
+    await resumed.return();
+  });
+
+  test("list and watch omit the same keys, wherever the watch starts", async () => {
+    const lock = await store.lock("hidden/lock");
+    await store.put("hidden/42", "data");
+    const [{ key } = { key: "" }] = await store.list("hidden/lock/", { includeLockKeys: true });
+    const after = await store.revision();
+    const [listing, resumed] = [store.watch("hidden/"), store.watch("hidden/", { after })];
+    const everything = store.watch("hidden/", { after, includeLockKeys: true });
+    expect(await take(listing, 1)).toEqual(["hidden/42=data"]);
+    await lock.release();
+    await store.delete("hidden/42");
+    expect(await take(listing, 1)).toEqual(["-hidden/42"]);
+    expect(await take(resumed, 1)).toEqual(["-hidden/42"]);
+    expect(await take(everything, 2)).toEqual([`-${key}`, "-hidden/42"]);
+    await Promise.all([listing, resumed, everything].map((each) => each.return()));
+  });
+
+  test("a key that ends in its own lease ID can be listed and watched, and writing one warns", async () => {
+    const warnings = collectWarnings();
+    await using lease = await store.lease();
+    const key = `registry/${lease.id.toString(16)}`;
+    const watch = store.watch("registry/", { after: await store.revision() });
+    await store.put(key, "here", { lease });
+    // Once per process.
+    if (reach === WAYS[0]?.[1]) expect(warnings).toEqual([expect.stringContaining("pass includeLockKeys: true")]);
+    expect(await store.list("registry/")).toEqual([]);
+    expect(await store.list("registry/", { includeLockKeys: true })).toMatchObject([{ key }]);
+    expect(await store.list(key)).toMatchObject([{ key }]);
+    expect(await store.transact((each) => each.list("registry/", { includeLockKeys: true }))).toMatchObject([{ key }]);
+    // The watch follows `list` as the key becomes visible, hidden and visible again.
+    await store.put(key, "1");
+    await store.put(key, "2", { lease });
+    await store.put(key, "3");
+    await store.delete(key);
+    expect(await take(watch, 4)).toEqual([`${key}=1`, `-${key}`, `${key}=3`, `-${key}`]);
+    await watch.return();
+  });
+
+  test("more watches than a connection has streams leave room for other calls", async () => {
+    const after = await store.revision();
+    const watches = Array.from({ length: 4500 }, (_each, index) => store.watch(`many/${index}`, { after }));
+    const stop = watches.map((watch) => watch.next());
+    await store.lock("many-lock", () => store.put("unwatched", ""));
+    for (let start = 0; start < watches.length; start += 125)
+      await store.transact((transaction) => {
+        for (let index = start; index < start + 125; index += 1) transaction.put(`many/${index}`, String(index));
+      });
+    const values = (await Promise.all(stop)).map(({ value }) => value?.value);
+    expect(values).toEqual(watches.map((_each, index) => String(index)));
+    await Promise.all(watches.map((watch) => watch.return()));
+  });
+
+  test("a consumer that has stopped reading blocks no other watch, and then catches up", async () => {
+    const after = await store.revision();
+    const [slow, quick] = [store.watch("seven", { after }), store.watch("seven", { after })];
+    const first = slow.next();
+    const written: number[] = [];
+    // Well above the buffer of a watch and the flow control window of its stream.
+    for (let round = 0; round < 24; round += 1) {
+      const next = quick.next();
+      written.push(await store.put("seven", "x".repeat(500_000)));
+      expect((await next).value?.revision).toBe(written.at(-1));
+    }
+    const seen = [(await first).value?.revision];
+    while (seen.length < written.length) seen.push((await slow.next()).value?.revision);
+    expect(seen).toEqual(written);
+    await Promise.all([slow.return(), quick.return()]);
   });
 });

@@ -1,18 +1,21 @@
-/** The three ways to reach a store, so that one set of tests holds for all: embedded, Quorate across a network, and a real etcd. */
+/**
+ * The back ends of the client's contract tests: the embedded store, a Quorate server and real etcd, with and without TLS.
+ * `ETCD_PROGRAMS` lists the etcd binaries, separated by commas. The default is the one on PATH.
+ */
 import { spawnSync } from "node:child_process";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { connect, openStore, type Store } from "quorate";
-import { freePorts, Processes, until } from "../../../raft/test/proof/processes.js";
-import {
-  decodeRangeResponse,
-  encodeCompactionRequest,
-  encodeRangeRequest,
-  rangeRequest,
-  WireWriter,
-} from "../../src/store/index.js";
-import { call, frame, openSingle } from "../services/single.js";
+import { type Certificate, CertificateFolder, hasOpenssl } from "../../../raft/test/certificates.js";
+import { freePorts, Processes } from "../../../raft/test/proof/processes.js";
+import { Calls } from "../../src/client/calls.js";
+import { clientCredentials, normalizeAddress, RemoteChannel } from "../../src/client/index.js";
+import { rangeOf } from "../../src/client/keys.js";
+import { range } from "../../src/client/kv.js";
+import { encodeLeaseId } from "../../src/client/messages/lease.js";
+import { encodeCompactionRequest } from "../../src/store/index.js";
+import { openSingle } from "../services/single.js";
 
 export interface Reached {
   readonly store: Store;
@@ -20,28 +23,32 @@ export interface Reached {
   readonly other: Store;
   /** What an operator may do. */
   readonly compact: (revision: number) => Promise<void>;
-  /** Ends the leases of all who hold or wait for the lock of this name. */
+  /** Revokes the leases of all who hold or wait for the lock of this name. */
   readonly rob: (name: string) => Promise<void>;
   readonly close: () => Promise<void>;
 }
 
-function operator(endpoint: string): Pick<Reached, "compact" | "rob"> {
-  const port = Number(endpoint.split(":")[1]);
-  const ask = async (method: string, request: Uint8Array): Promise<Uint8Array> => {
-    const { code, text, message } = await call(port, `/etcdserverpb.${method}`, frame(request));
-    if (code !== 0) throw new Error(`${method}: ${text}`);
-    return message;
-  };
+interface Server {
+  readonly endpoint: string;
+  readonly close: () => Promise<void>;
+}
+
+function withOperator(store: Store, other: Store, server: Server, tls?: Certificate): Reached {
+  const calls = new Calls(RemoteChannel.to([normalizeAddress(server.endpoint, tls !== undefined)], clientCredentials(tls)));
   return {
-    compact: async (revision) => void (await ask("KV/Compact", encodeCompactionRequest({ revision, physical: true }))),
+    store,
+    other,
+    async compact(revision) {
+      await calls.call("/etcdserverpb.KV/Compact", encodeCompactionRequest({ revision, physical: true }), "write");
+    },
     async rob(name) {
-      const [key, rangeEnd] = [`${name}/`, `${name}0`].map((each) => new TextEncoder().encode(each)) as [Uint8Array, Uint8Array];
-      const { response } = decodeRangeResponse(await ask("KV/Range", encodeRangeRequest(rangeRequest({ key, rangeEnd }))));
-      for (const { lease } of response.kvs) {
-        const request = new WireWriter();
-        request.int64ExactField(1, lease);
-        await ask("Lease/LeaseRevoke", request.finish());
-      }
+      const { response } = await range(calls, rangeOf(`${name}/`));
+      for (const { lease } of response.kvs) await calls.call("/etcdserverpb.Lease/LeaseRevoke", encodeLeaseId(lease), "write");
+    },
+    async close() {
+      calls.channel.close();
+      await Promise.all([store.close(), other.close()]);
+      await server.close();
     },
   };
 }
@@ -49,61 +56,68 @@ function operator(endpoint: string): Pick<Reached, "compact" | "rob"> {
 async function embedded(): Promise<Reached> {
   const directory = mkdtempSync(join(tmpdir(), "quorate-store-"));
   const store = await openStore({ directory, listenClient: "127.0.0.1:0", segmentBytes: 1024 * 1024 });
-  const close = async (): Promise<void> => {
-    await store.close();
-    rmSync(directory, { recursive: true, force: true });
-  };
-  return { store, other: store, ...operator(store.clientAddress ?? ""), close };
+  const close = async (): Promise<void> => rmSync(directory, { recursive: true, force: true });
+  return withOperator(store, store, { endpoint: store.clientAddress ?? "", close });
 }
 
-async function remote(): Promise<Reached> {
-  const server = await openSingle();
-  return between(`127.0.0.1:${server.port}`, server.close);
+async function quorate(tls?: Certificate): Promise<Server> {
+  const { port, close } = await openSingle(true, tls === undefined ? {} : { clientTls: tls });
+  return { endpoint: `127.0.0.1:${port}`, close };
 }
 
-export async function startEtcd(processes: Processes): Promise<string> {
+/** Resolves with its endpoint when it serves. */
+export async function startEtcd(processes: Processes, program = "etcd", tls?: Certificate): Promise<string> {
   const [port = 0, peer = 0] = await freePorts(2);
-  const [client, peers] = [`http://127.0.0.1:${port}`, `http://127.0.0.1:${peer}`];
-  const words = {
+  const [client, peers] = [`${tls === undefined ? "http" : "https"}://127.0.0.1:${port}`, `http://127.0.0.1:${peer}`];
+  const flags = {
     "data-dir": processes.folder(),
     "listen-client-urls": client,
     "advertise-client-urls": client,
     "listen-peer-urls": peers,
     "initial-advertise-peer-urls": peers,
     "initial-cluster": `default=${peers}`,
+    ...(tls !== undefined && { "cert-file": tls.certFile, "key-file": tls.keyFile, "trusted-ca-file": tls.trustedCaFile }),
   };
   const etcd = processes.start(
     "etcd",
-    "etcd",
-    Object.entries(words).flatMap(([name, value]) => [`--${name}`, value]),
+    program,
+    Object.entries(flags).flatMap(([name, value]) => [`--${name}`, value]),
   );
-  const health = (): Promise<string> => fetch(`${client}/health`).then((response) => response.text());
-  await until(
-    async () => (await health().catch(() => "")).includes("true"),
-    () => `etcd to be healthy: ${etcd.errors}`,
-  );
+  await using store = connect({ endpoints: client, tls });
+  await store.revision({ timeoutMs: 60_000 }).catch((error: unknown) => {
+    throw new Error(`${program} did not start: ${etcd.errors}`, { cause: error });
+  });
   return `127.0.0.1:${port}`;
 }
 
-async function etcd(): Promise<Reached> {
-  const processes = new Processes();
-  return between(await startEtcd(processes), () => processes.endAll());
-}
-
-function between(endpoints: string, end: () => Promise<void>): Reached {
-  const [store, other] = [connect({ endpoints }), connect({ endpoints })];
-  const close = async (): Promise<void> => {
-    await Promise.all([store.close(), other.close()]);
-    await end();
+function etcd(program: string): (tls?: Certificate) => Promise<Server> {
+  return async (tls) => {
+    const processes = new Processes();
+    return { endpoint: await startEtcd(processes, program, tls), close: () => processes.endAll() };
   };
-  return { store, other, ...operator(endpoints), close };
 }
 
-const hasEtcd = spawnSync("etcd", ["--version"]).status === 0;
-if (!hasEtcd) console.log("skipped: etcd is not installed (Debian: etcd-server)");
+async function remote(start: (tls?: Certificate) => Promise<Server>, isSecure: boolean): Promise<Reached> {
+  const certificates = isSecure ? new CertificateFolder() : null;
+  const tls = certificates?.authority("ca").issue("all");
+  const { endpoint, close } = await start(tls);
+  const open = (): Store => connect({ endpoints: endpoint, tls });
+  return withOperator(open(), open(), { endpoint, close: () => close().then(() => certificates?.remove()) }, tls);
+}
+
+const ETCDS = (process.env["ETCD_PROGRAMS"] ?? "etcd").split(",").flatMap((program) => {
+  const version = /Version: (\S+)/.exec(spawnSync(program, ["--version"], { encoding: "utf8" }).stdout ?? "")?.[1];
+  if (version === undefined) console.log(`skipped: ${program} is not installed (Debian: etcd-server)`);
+  return version === undefined ? [] : [[`etcd ${version}`, etcd(program)] as const];
+});
+
+/** `npm run test:contract` sets this. Quorate's TLS has tests of its own in the quick suite. */
+const WITH_TLS = process.env["CONTRACT_TLS"] === "1" && hasOpenssl;
 
 export const WAYS: readonly (readonly [string, () => Promise<Reached>])[] = [
   ["embedded", embedded],
-  ["remote", remote],
-  ...(hasEtcd ? [["etcd", etcd] as const] : []),
+  ...[["remote", quorate] as const, ...ETCDS].flatMap(([name, start]) => [
+    [name, () => remote(start, false)] as const,
+    ...(WITH_TLS ? [[`${name} with TLS`, () => remote(start, true)] as const] : []),
+  ]),
 ];

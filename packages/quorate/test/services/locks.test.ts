@@ -201,6 +201,22 @@ describe.each([["quorate", quorate] as const, ...(hasEtcd ? [["etcd", etcd] as c
     await client.call(`${ELECTION}/Resign`, { 1: leaderKey(won) });
   });
 
+  test("a leader whose key was rewritten without its lease still leads", async () => {
+    const lease = await grant(60);
+    const won = await client.call(`${ELECTION}/Campaign`, { 1: "detached", 2: lease, 3: "first" });
+    await store.put(won.message(2).text(2), "rewritten");
+    await store.put("detached/data", "");
+    await expect(client.call(`${ELECTION}/Campaign`, { 1: "detached", 3: "second" }, 1000)).rejects.toMatchObject({
+      details: expect.stringMatching(/deadline/i),
+    });
+    expect((await client.call(`${ELECTION}/Leader`, { 1: "detached" })).message(2).text(5)).toBe("rewritten");
+    // etcd waits until every older key is deleted.
+    if (server === "etcd") return;
+    const next = client.call(`${ELECTION}/Campaign`, { 1: "detached", 3: "third" });
+    await client.call("/etcdserverpb.Lease/LeaseRevoke", { 1: lease });
+    await client.call(`${ELECTION}/Resign`, { 1: leaderKey(await next) });
+  });
+
   test("a call without the leader that it is about is refused", async () => {
     for (const method of ["Proclaim", "Resign"])
       await expect(client.call(`${ELECTION}/${method}`, {})).rejects.toMatchObject({

@@ -1,0 +1,160 @@
+/** The client leaves connections and members that cannot serve it. */
+import dns from "node:dns";
+import { type ClientHttp2Session, connect as connectHttp2, type ServerHttp2Session } from "node:http2";
+import { connect } from "quorate";
+import { expect, onTestFinished, test, vi } from "vitest";
+import { CallCode } from "../../src/client/channel.js";
+import { type Handler, mockServer, refuse, relay, succeed } from "./mock-server.js";
+
+const NO_LEADER = refuse(CallCode.UNAVAILABLE, "etcdserver: no leader");
+/** Serves only calls that do not require a leader. */
+const partitioned: Handler = (stream, headers) => (headers["hasleader"] === "true" ? NO_LEADER : succeed)(stream, headers);
+
+test("behind one address, it leaves a member without a leader, even while stale reads succeed there", async () => {
+  const [stuck, healthy] = [await mockServer(partitioned), await mockServer(succeed)];
+  const balancer = await relay(stuck.port);
+  await using store = connect({ endpoints: balancer.address });
+  await store.get("a", { stale: true });
+  balancer.target = healthy.port;
+  let isWritten = false;
+  const write = store.put("a", "1", { timeoutMs: 60_000 }).finally(() => {
+    isWritten = true;
+  });
+  while (!isWritten) await store.get("a", { stale: true });
+  expect(await write).toBe(7);
+});
+
+test.skipIf(process.platform !== "linux")("it tries the other records of a name", async () => {
+  const stuck = await mockServer(partitioned);
+  await mockServer(succeed, "127.0.0.2", stuck.port);
+  const records = ["127.0.0.1", "127.0.0.2"].map((address) => ({ address, family: 4 }));
+  const resolve = (_name: string, _options: unknown, callback: (error: null, found: typeof records) => void): void =>
+    void setImmediate(callback, null, records);
+  const lookup = vi.spyOn(dns, "lookup").mockImplementation(resolve as never);
+  onTestFinished(() => lookup.mockRestore());
+  await using store = connect({ endpoints: `members.test:${stuck.port}` });
+  expect(await store.put("a", "1", { timeoutMs: 60_000 })).toBe(7);
+  expect(stuck.requests).toBeGreaterThan(0);
+});
+
+test("a brief election causes no redial", async () => {
+  const server = await mockServer((stream, headers) => (server.requests === 1 ? NO_LEADER : succeed)(stream, headers));
+  await using store = connect({ endpoints: server.address });
+  await store.put("a", "1");
+  expect(server.sessions).toHaveLength(1);
+});
+
+test("a learner is avoided", async () => {
+  const learner = await mockServer(refuse(CallCode.FAILED_PRECONDITION, "etcdserver: rpc not supported for learner"));
+  const voter = await mockServer(succeed);
+  await using store = connect({ endpoints: [learner.address, voter.address] });
+  await expect
+    .poll(async () => (await store.put("a", "1")) && learner.requests, { timeout: 30_000, interval: 5 })
+    .toBeGreaterThan(0);
+  // Time stands still, so the learner is not due for another try however slow the machine is.
+  const clock = vi.spyOn(performance, "now").mockReturnValue(0);
+  onTestFinished(() => clock.mockRestore());
+  const before = learner.requests;
+  for (let round = 0; round < 20; round += 1) await store.put("a", "1");
+  expect(learner.requests).toBe(before);
+});
+
+test("it redials when the stream IDs of a connection run out", async () => {
+  const server = await mockServer(succeed);
+  const sample = connectHttp2(`http://${server.address}`).on("error", () => undefined);
+  const request = vi.spyOn(Object.getPrototypeOf(sample) as ClientHttp2Session, "request");
+  onTestFinished(() => request.mockRestore());
+  sample.destroy();
+  await using store = connect({ endpoints: server.address });
+  await store.put("a", "1");
+  (request.mock.contexts[0] as { setNextStreamID(id: number): void }).setNextStreamID(2 ** 31 - 5);
+  for (let round = 0; round < 6; round += 1) expect(await store.put("a", "1")).toBe(7);
+  expect(new Set(request.mock.contexts).size).toBe(2);
+});
+
+test("after GOAWAY, a write in flight finishes and a watch moves to a new connection", async () => {
+  let finish = (): void => undefined;
+  const paths: string[] = [];
+  const server = await mockServer((stream, headers) => {
+    paths.push(`${server.sessions.indexOf(stream.session as ServerHttp2Session)} ${headers[":path"]?.split("/").at(-1)}`);
+    if (headers[":path"]?.endsWith("Put") !== true) return;
+    stream.session?.goaway(0, stream.id);
+    finish = () => succeed(stream, headers);
+  });
+  await using store = connect({ endpoints: server.address });
+  void store.watch("a", { after: 1 }).next();
+  await expect.poll(() => paths, { timeout: 30_000 }).toEqual(["0 Watch"]);
+  const write = store.put("a", "1", { timeoutMs: 60_000 });
+  await expect.poll(() => paths, { timeout: 30_000 }).toEqual(["0 Watch", "0 Put", "1 Watch"]);
+  finish();
+  expect(await write).toBe(7);
+});
+
+/** Intervals are the connection's own clock for silence. Sockets and all other timers stay real. */
+function fakeIntervals(): void {
+  vi.useFakeTimers({ toFake: ["setInterval", "clearInterval"] });
+  onTestFinished(() => void vi.useRealTimers());
+}
+
+const turn = (): Promise<void> => new Promise((resolve) => setImmediate(resolve));
+
+async function advanceUntil<T>(pending: Promise<T>): Promise<T> {
+  let isSettled = false;
+  const settled = pending.finally(() => {
+    isSettled = true;
+  });
+  for (let ms = 0; !isSettled && ms < 60_000; ms += 500) {
+    vi.advanceTimersByTime(500);
+    await turn();
+  }
+  return settled;
+}
+
+const FOREVER = { timeoutMs: Number.POSITIVE_INFINITY };
+
+test("a server that freezes with writes pending fails them, and does not crash the process", async () => {
+  fakeIntervals();
+  const server = await mockServer(succeed);
+  const front = await relay(server.port);
+  await using store = connect({ endpoints: front.address });
+  // Large flow control windows let the writes fill the socket's buffers.
+  await store.revision();
+  server.sessions[0]?.setLocalWindowSize(64 * 1024 * 1024);
+  await new Promise((resolve) => server.sessions[0]?.settings({ initialWindowSize: 2 * 1024 * 1024 }, resolve));
+  front.freeze();
+  const writes = Promise.allSettled(Array.from({ length: 24 }, () => store.put("a", "x".repeat(1e6), FOREVER)));
+  for (const write of await advanceUntil(writes))
+    expect(write).toMatchObject({ reason: { outcome: "unknown", message: expect.stringContaining("stopped responding") } });
+  // The old connection's timer must be gone: a ping on its destroyed session would throw.
+  expect(vi.getTimerCount()).toBe(0);
+  expect(await store.revision()).toBe(7);
+});
+
+test("silence after GOAWAY is noticed", async () => {
+  fakeIntervals();
+  const server = await mockServer(() => undefined);
+  const front = await relay(server.port);
+  await using store = connect({ endpoints: front.address });
+  const write = store.put("a", "1", FOREVER).catch((error: unknown) => error);
+  while (server.requests === 0) await turn();
+  // GOAWAY with the last stream ID 1 and no error.
+  front.freeze(Uint8Array.of(0, 0, 8, 7, 0, 0, 0, 0, 0, 0, 0, 0, 1, 0, 0, 0, 0));
+  expect(await advanceUntil(write)).toMatchObject({ outcome: "unknown", message: expect.stringContaining("stopped responding") });
+});
+
+test("a stale page that reaches a lagging member is retried", async () => {
+  const lagging = refuse(CallCode.OUT_OF_RANGE, "etcdserver: mvcc: required revision is a future revision");
+  const server = await mockServer((stream, headers) => (server.requests === 1 ? lagging : succeed)(stream, headers));
+  await using store = connect({ endpoints: server.address });
+  expect(await store.list("a/", { stale: true })).toEqual([]);
+});
+
+test("a lock with a timeout reports an outage as an outage", async () => {
+  const server = await mockServer(NO_LEADER);
+  await using store = connect({ endpoints: server.address });
+  await expect(store.lock("job", { timeoutMs: 0 })).rejects.toMatchObject({
+    code: "unavailable",
+    outcome: "not-executed",
+    message: expect.stringContaining("because the cluster is unavailable"),
+  });
+});
