@@ -16,7 +16,7 @@ const LONG = [
   "packages/quorate/test/client/{failures,held}.test.ts",
   "packages/quorate/test/open-server.test.ts",
   "packages/quorate/test/proof/**",
-  "packages/quorate/test/services/{beside-etcd,clients-etcdctl,clients-etcdctl-holding,clients-tls,waiting}.test.ts",
+  "packages/quorate/test/services/{beside-etcd,clients-etcdctl,clients-etcdctl-holding,clients-tls,peer-urls,waiting}.test.ts",
   "packages/quorate/test/sim/**",
   "packages/quorate/test/services/watch/beside-etcd.test.ts",
   "packages/quorate/test/testing/{cluster,leftovers}.test.ts",

@@ -65,7 +65,7 @@ test.concurrent("the command has a token and standard input, and its exit code i
   const late = hold(["lock", "tokens", "--timeout-ms", "50"], "echo never");
   expect(await late.ended).toMatchObject({ code: 124 });
   expect(late.lines).toEqual([]);
-  expect(late.errors).toBe('quorate: lock "tokens" was not free within 50 ms\n');
+  expect(late.errors).toMatch(/^quorate: lock "tokens" was not free within 50 ms: it waits for the key "tokens\/\w+"\n$/);
   const next = hold(["lock", "tokens"], 'echo "$QUORATE_TOKEN"');
   first.send("hello");
   expect(await first.waitForLine(() => true, "what it was told")).toBe("hello");
