@@ -24,7 +24,7 @@ import {
   type TxnResponse,
   txnRequest,
 } from "../store/index.js";
-import type { CallKind, Calls, RequestOptions } from "./calls.js";
+import type { CallKind, Calls, InternalOptions, RequestOptions } from "./calls.js";
 import type { CallError } from "./channel.js";
 
 /** Another member may have served the previous page of a stale read, and this member has not applied its revision yet. */
@@ -58,7 +58,7 @@ export function txn(
   calls: Calls,
   request: Partial<TxnRequest>,
   kind: CallKind,
-  options?: RequestOptions,
+  options?: InternalOptions,
 ): Promise<Decoded<TxnResponse>> {
   return calls.request("/etcdserverpb.KV/Txn", encodeTxnRequest(txnRequest(request)), kind, decodeTxnResponse, options);
 }

@@ -6,11 +6,18 @@
 import type { KeyValue } from "../store/index.js";
 import { isNamedAfterItsLease, leaseInName, MAX_TXN_OPS, rangeOp } from "../store/index.js";
 import type { Calls } from "./calls.js";
+import { HttpError } from "./channel.js";
 import { hasCode } from "./errors.js";
 import { type KeyRange, keyText } from "./keys.js";
 import { txn } from "./kv.js";
 import type { WatchEvent } from "./messages/watch.js";
 import { warnOnce } from "./warnings.js";
+
+/**
+ * A proxy may reject requests for a moment, for example with 404 while its routes change. These retries take a few seconds. They
+ * are limited because a read-only proxy may reject every transaction.
+ */
+const MAX_PROXY_RETRIES = 10;
 
 /** Options of calls that return a range of keys. */
 export interface LockKeyOptions {
@@ -81,10 +88,12 @@ export class LockKeyFilter {
       const success = unseen
         .slice(start, start + MAX_TXN_OPS)
         .map(({ key, modRevision }) => rangeOp({ key, revision: modRevision - 1 }));
+      let retries = 0;
       try {
         const { response } = await txn(this.#calls, { success }, "read", {
           signal: this.#signal,
           timeoutMs: Number.POSITIVE_INFINITY,
+          alsoRetry: (error) => error instanceof HttpError && ++retries <= MAX_PROXY_RETRIES,
         });
         for (const each of response.responses)
           if (each.kind === "range") for (const found of each.response.kvs) this.admits(found);
