@@ -29,6 +29,7 @@ export * from "./faults.js";
 export { encodeKnowsLeases, knowsLeases, startThatKnowsLeases } from "./features.js";
 export type { HistoryHash } from "./history-hash.js";
 export * from "./kv-codec.js";
+export { leaseCheckpointOf } from "./lease-checkpoint.js";
 export {
   decodeLeaseExpiry,
   decodeLeaseGrant,

@@ -6,6 +6,7 @@
  * A lease needs about 400 bytes, and each of its keys about 70 besides its text. Both count towards the store's size, and so
  * towards the quota.
  */
+import type { LeaseCheckpoint } from "./lease-checkpoint.js";
 
 /** A snapshot copies the table in one turn of the event loop, so it must be small. */
 export const LEASES_LIMIT = 1_000_000;
@@ -82,6 +83,8 @@ export class LeaseTable {
   private keyBytes = 0;
   /** The highest `renewedAt` so far. */
   newestRenewal = 0;
+  /** The newest checkpoint in the log. Only the keeper reads it; no command depends on it. */
+  checkpoint: LeaseCheckpoint | null = null;
   /** Its lease may have ended. */
   lastGrant: Grant = { lease: null, next: null };
 

@@ -20,6 +20,7 @@ import {
 import { CommandKind, decodeAttributes, type MemberAttributes } from "./commands.js";
 import { COMPACTED, FUTURE_REVISION, malformed, RESPONSE_TOO_LARGE, type StoreFault } from "./faults.js";
 import { type HistoryHash, hashingHistory } from "./history-hash.js";
+import { leaseCheckpointOf } from "./lease-checkpoint.js";
 import { applyingLeaseExpire, applyingLeaseRevoke, applyLeaseGrant, applyLeaseRenew } from "./lease-commands.js";
 import type { LeaseTable } from "./leases.js";
 import { MvccStore } from "./mvcc.js";
@@ -108,7 +109,7 @@ export class KvMachine implements StateMachine {
     return this.store.compactedRevision;
   }
 
-  /** What the members published about themselves, the longest silent first, and the records of alarms. */
+  /** What the members published about themselves, the longest silent first, and the records of alarms and lease ages. */
   get members(): ReadonlyMap<bigint, MemberAttributes> {
     return this.attributes;
   }
@@ -398,6 +399,7 @@ export class KvMachine implements StateMachine {
       this.attributes.delete(oldest);
     }
     this.standing = [...this.attributes.values()].flatMap((each) => alarmOf(each) ?? []);
+    this.store.leases.checkpoint = leaseCheckpointOf(member) ?? this.store.leases.checkpoint;
   }
 
   private done(): Uint8Array {

@@ -87,20 +87,56 @@ export const BUGS: readonly Bug[] = [
 /** A bug in the time of leases, or in locks that rest on it, and what the rule that it breaks says then (lease-rules.ts and others). */
 export interface LeaseBug extends Bug {
   readonly complaint: RegExp;
+  /** Shows only while leadership keeps moving (`churningRun`). */
+  readonly needsChurn?: true;
 }
 
 const ENDS_EARLY = /lease \d+ of \d+ ms ended before a leader had counted its time/;
 const NEVER_ENDS = /^this did not happen within .*: the end of all leases whose clients are gone/;
+const IS_OVERDUE = /lease \d+ of \d+ ms is overdue/;
 const IS_RELIED_ON = /lease \d+ has ended, and its client still relies on it/;
 const IS_HELD_TWICE = /leases \d+ and \d+ hold the lock, and both clients rely on it/;
 
 export const LEASE_BUGS: readonly LeaseBug[] = [
   {
-    bug: "a lease does not have its full time again under a new leader",
+    bug: "a new leader gives no grace period",
     file: "lease-keeper.js",
-    find: "this.since = this.elapsed;",
-    replace: ";",
+    find: "Math.min(GRACE_MS, ttl * 1000)",
+    replace: "0",
     complaint: ENDS_EARLY,
+    needsChurn: true,
+  },
+  {
+    bug: "time without a leader counts against leases",
+    file: "lease-keeper.js",
+    find: "this.checkpointedAt = this.elapsed;\n            this.moments = [];",
+    replace: "this.checkpointedAt = this.elapsed;",
+    complaint: ENDS_EARLY,
+    needsChurn: true,
+  },
+  {
+    bug: "a leader that has lost its quorum keeps counting",
+    file: "lease-timer.js",
+    find: "leaderHeardMs ?? 0",
+    replace: "0",
+    complaint: ENDS_EARLY,
+    needsChurn: true,
+  },
+  {
+    bug: "a checkpoint also ages leases that were renewed after it",
+    file: "lease-keeper.js",
+    find: "({ index, at: this.elapsed - ageMs })",
+    replace: "({ index: index + 20, at: this.elapsed - ageMs })",
+    complaint: ENDS_EARLY,
+    needsChurn: true,
+  },
+  {
+    bug: "every new leader gives leases their full TTL again",
+    file: "lease-timer.js",
+    find: "leases.checkpoint?.clusterId === clusterId",
+    replace: "false",
+    complaint: IS_OVERDUE,
+    needsChurn: true,
   },
   {
     bug: "a lease has no more time after it was renewed",
@@ -120,8 +156,9 @@ export const LEASE_BUGS: readonly LeaseBug[] = [
   {
     bug: "members that do not lead end leases",
     file: "lease-timer.js",
-    find: '({ term, expired }) => {\n            if (member.status().role === "leader")\n                for (const each of expired)\n                    this.end(each, term);',
-    replace: "({ expired }) => {\n            for (const each of expired)\n                this.end(each, 0);",
+    find: 'role === "leader" && term !== 0;',
+    replace:
+      "term !== 0; this.propose ??= member.propose; member.propose = (command, _, settled) => this.propose(command, 0, settled);",
     complaint: ENDS_EARLY,
   },
   {
@@ -155,8 +192,8 @@ export const LEASE_BUGS: readonly LeaseBug[] = [
   {
     bug: "a lease's time begins with the renewal before the last",
     file: "lease-keeper.js",
-    find: "this.times[low] ?? this.elapsed",
-    replace: "this.times[low - 1] ?? this.elapsed",
+    find: "this.moments[this.placeOf(renewedAt)]?.at",
+    replace: "this.moments[this.placeOf(renewedAt) - 1]?.at",
     complaint: ENDS_EARLY,
   },
   {

@@ -1,10 +1,25 @@
 /**
- * What is owed of the time of leases, whatever happens to the members: a lease never ends early, it has its full time again under a new leader,
- * and when it ends its client has stopped relying on it. Times are those of the world; clocks may run a twentieth faster or slower.
+ * The rules for the time of leases, whatever happens to the members. Times are those of the world; clocks may run 5% fast or slow.
+ *
+ * Safety: a lease expires only after leaders have served for its whole TTL since its last renewal, and after the grace period that
+ * follows a leader change. By then its client has stopped relying on it.
+ * Liveness: a lease that is not renewed expires even if no leader, and no process, lasts for its TTL.
  */
+import type { NodeStatus } from "@quorate/raft";
 import type { LeaseExpiry } from "../../src/store/index.js";
 
 const FASTEST_CLOCK = 1.05;
+const GRACE_MS = 2000;
+/** Members measure in whole milliseconds. */
+const ROUNDING_MS = 5;
+/** Of each stable period, this much may be lost to the delay before the first checkpoint and after the last one. */
+const LOST_SHARE = 0.3;
+const LOST_MS = 700;
+
+interface Period {
+  readonly from: number;
+  until: number;
+}
 
 export interface Holder {
   /** By its own clock it may still rely on the lease. */
@@ -22,6 +37,10 @@ export class LeaseRules {
   private readonly ttls = new Map<bigint, number>();
   /** When each term first had a leader. */
   private readonly ledSince = new Map<number, number>();
+  /** By term, from the election until the leader last heard from a quorum. An upper bound for the time that clients could renew. */
+  private readonly served = new Map<number, Period>();
+  /** Periods in which one leader accepted commands without interruption. A lower bound for that time. */
+  private readonly stable: (Period & { readonly term: number })[] = [];
   /** By lease and renewal, the terms whose leaders proposed the end after the full time had passed. */
   private readonly proposals = new Map<string, Set<number>>();
 
@@ -32,6 +51,42 @@ export class LeaseRules {
 
   leads(term: number): void {
     if (!this.ledSince.has(term)) this.ledSince.set(term, this.nowMs());
+  }
+
+  /** Called whenever a member checks its leases or proposes something for them. */
+  observe({ role, currentTerm: term, leaderHeardMs, transferring }: NodeStatus): void {
+    const from = this.ledSince.get(term);
+    if (role !== "leader" || from === undefined) return;
+    const until = this.nowMs() - (leaderHeardMs ?? 0) / FASTEST_CLOCK;
+    this.served.set(term, { from, until: Math.max(until, this.served.get(term)?.until ?? from) });
+    const last = this.stable.findLast((period) => period.term === term);
+    if (transferring || last === undefined) this.stable.push({ term, from: this.nowMs(), until: this.nowMs() });
+    else last.until = Math.max(last.until, until);
+  }
+
+  /** Complains about a lease that should have expired by now. `leases`: the index of the last renewal, by lease. */
+  checkOverdue(leases: ReadonlyMap<bigint, number>): void {
+    for (const [id, renewedAt] of leases) {
+      const begun = this.begun.get(renewedAt);
+      if (begun === undefined) continue;
+      let countedMs = 0;
+      for (const { from, until } of this.stable)
+        countedMs += Math.max(0, (until - Math.max(from, begun.atMs)) * (1 - LOST_SHARE) - LOST_MS);
+      if (countedMs > begun.ttlMs + GRACE_MS)
+        this.complain(
+          `lease ${id} of ${begun.ttlMs} ms is overdue: it was renewed ${Math.round(this.nowMs() - begun.atMs)} ms ago`,
+        );
+    }
+  }
+
+  private servedSince(atMs: number): number {
+    let totalMs = 0;
+    let countedUntil = atMs;
+    for (const { from, until } of [...this.served.values()].sort((one, other) => one.from - other.from)) {
+      totalMs += Math.max(0, until - Math.max(from, countedUntil));
+      countedUntil = Math.max(countedUntil, until);
+    }
+    return totalMs;
   }
 
   granted(lease: bigint, ttl: number, index: number): void {
@@ -48,8 +103,10 @@ export class LeaseRules {
     const begun = this.begun.get(expiry.renewedAt);
     if (begun === undefined) return this.complain(`lease ${expiry.id} is to end, which was never renewed at ${expiry.renewedAt}`);
     const atMs = this.nowMs();
-    const since = Math.max(begun.atMs, this.ledSince.get(term) ?? atMs);
-    if ((atMs - since) * FASTEST_CLOCK < begun.ttlMs) return;
+    if ((atMs - begun.atMs) * FASTEST_CLOCK < begun.ttlMs) return;
+    const graceMs = Math.min(GRACE_MS, begun.ttlMs);
+    const hasHadGrace = (atMs - (this.ledSince.get(term) ?? atMs)) * FASTEST_CLOCK + ROUNDING_MS >= graceMs;
+    if (this.servedSince(begun.atMs) * FASTEST_CLOCK + ROUNDING_MS < begun.ttlMs + (hasHadGrace ? 0 : graceMs)) return;
     const key = keyOf(expiry);
     this.proposals.set(key, new Set(this.proposals.get(key)).add(term));
   }

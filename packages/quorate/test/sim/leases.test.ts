@@ -1,7 +1,7 @@
 /** Leases that end by time, and locks that rest on them, in simulated clusters whose nodes are killed, cut off, paused and slowed down. */
 import { expect, it } from "vitest";
 import * as store from "../../src/store/index.js";
-import { timedRun } from "./watched-run.js";
+import { churningRun, timedRun } from "./watched-run.js";
 
 const SEEDS = Number(process.env["WATCH_SEEDS"] ?? 8);
 const FIRST = Number(process.env["WATCH_FIRST_SEED"] ?? 1);
@@ -10,4 +10,10 @@ it("no lease ends early, each one ends when its client is gone, and no two clien
   timeout: 24 * 3_600_000,
 }, () => {
   for (let seed = FIRST; seed < FIRST + SEEDS; seed += 1) expect(timedRun(store, seed), `seed ${seed}`).toBeNull();
+});
+
+it("abandoned leases expire, and none expires early, while leadership keeps moving and members keep restarting", {
+  timeout: 24 * 3_600_000,
+}, () => {
+  for (let seed = FIRST; seed < FIRST + SEEDS; seed += 1) expect(churningRun(store, seed), `seed ${seed}`).toBeNull();
 });

@@ -19,6 +19,7 @@ const LONG_TTL = 60;
 export interface LockTime {
   /** This client's clock. */
   readonly nowMs: () => number;
+  readonly maxTtl: number;
   readonly rules: LeaseRules;
   readonly resource: GuardedResource;
   readonly complain: (text: string) => void;
@@ -63,7 +64,7 @@ export class LockingClient implements Holder {
     if (this.lease === 0n) {
       this.leases += 1;
       this.lease = BigInt(1000 * (this.client + 1) + this.leases);
-      if (this.time !== null) this.ttl = random.between(1, 3);
+      if (this.time !== null) this.ttl = random.between(1, this.time.maxTtl);
     }
     const { store, truth, lease, token, time, ttl } = this;
     const isGranted = time === null ? truth.leases.has(lease) : this.sureUntilMs !== null;

@@ -5,7 +5,7 @@ import { fileURLToPath } from "node:url";
 import { expect, it } from "vitest";
 import { BUGS, type Bug, LEASE_BUGS, planted } from "./bugs.js";
 import type { StoreModule } from "./store-module.js";
-import { timedRun, watchedRun } from "./watched-run.js";
+import { churningRun, timedRun, watchedRun } from "./watched-run.js";
 
 const SEEDS = 40;
 /** From here the copy finds the packages that it imports. */
@@ -35,5 +35,5 @@ it.each(BUGS)("$bug: noticed", { timeout: 900_000 }, async (bug) => {
 });
 
 it.each(LEASE_BUGS)("$bug: noticed", { timeout: 900_000 }, async (bug) => {
-  expect(await complaintAbout(bug, timedRun, bug.complaint)).not.toBeNull();
+  expect(await complaintAbout(bug, bug.needsChurn === true ? churningRun : timedRun, bug.complaint)).not.toBeNull();
 });

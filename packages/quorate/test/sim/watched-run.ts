@@ -6,6 +6,7 @@ import type { CommittedEntry, StateMachine } from "@quorate/raft";
 import {
   drawPlan,
   Finding,
+  type Incident,
   type Plan,
   SeededRandom,
   type SimulatedNode,
@@ -69,13 +70,17 @@ export class WatchedRun {
   private last: WatchHub | null = null;
   /** Leases end by time. */
   private readonly isTimed: boolean;
+  /** The faults are so mild that leases must expire while they last, and not only afterwards. */
+  private readonly isChurning: boolean;
   private readonly world: World<WatchedStore, unknown>;
   private readonly rules: LeaseRules;
   private readonly resource: GuardedResource;
 
-  constructor(store: StoreModule, plan: Plan, isTimed: boolean) {
+  constructor(store: StoreModule, plan: Plan, leases: "untimed" | "timed" | "churning") {
+    const isTimed = leases !== "untimed";
     this.store = store;
     this.isTimed = isTimed;
+    this.isChurning = leases === "churning";
     this.random = new SeededRandom(plan.seed, 4);
     const complain = (text: string): void => {
       this.complaint ??= text;
@@ -104,7 +109,8 @@ export class WatchedRun {
     if (!isTimed) return new LockingClient(store, truth, client);
     // As far apart as those of the members.
     const rate = 1 - (drift[client % drift.length] ?? 0) / 1_000_000;
-    return new LockingClient(store, truth, client, { nowMs: () => rules.nowMs() * rate, rules, resource, complain });
+    const maxTtl = this.isChurning ? 8 : 3;
+    return new LockingClient(store, truth, client, { nowMs: () => rules.nowMs() * rate, maxTtl, rules, resource, complain });
   }
 
   /** Null: nothing was wrong. */
@@ -150,6 +156,8 @@ export class WatchedRun {
       status,
       read: (look, done) => query("stale", ({ inner }) => look(inner.leases), done),
       propose: (command, term, settled) => {
+        rules.observe(status());
+        if (command[0] === store.CommandKind.attributes) return propose(command, settled, term);
         const expiry = store.decodeLeaseExpiry(command, 1);
         const { role, currentTerm } = status();
         if (role === "leader") rules.proposed(expiry, currentTerm);
@@ -157,6 +165,8 @@ export class WatchedRun {
       },
     });
     const look = (): void => {
+      rules.observe(status());
+      if (this.isChurning) rules.checkOverdue(truth.leases);
       timer.look();
       clock.setTimer(clock.now() + 1000 * store.LOOK_EVERY_MS, look);
     };
@@ -294,7 +304,7 @@ export function watchedRun(store: StoreModule, seed: number): string | null {
   const drawn = drawPlan(seed, { nodes: 3, stormMicros: 10_000_000 });
   // Many writes in a short storm; what Raft itself owes is checked elsewhere.
   const clients = { ...drawn.clients, count: 10, pauseLow: 500, pauseHigh: 15_000, sessions: null };
-  return new WatchedRun(store, { ...drawn, clients, stormEvents: 10_000 }, false).play();
+  return new WatchedRun(store, { ...drawn, clients, stormEvents: 10_000 }, "untimed").play();
 }
 
 /** The same, with fewer writes in a longer storm, in which leases end by time. */
@@ -302,12 +312,39 @@ export function timedRun(store: StoreModule, seed: number): string | null {
   const drawn = drawPlan(seed, { nodes: 3, stormMicros: 20_000_000 });
   const random = new SeededRandom(seed, 6);
   const clients = { ...drawn.clients, count: 10, pauseLow: 2000, pauseHigh: 60_000, sessions: null };
-  // No lease ends where a leader seldom lasts for its time.
+  // With too many faults there is seldom a leader, and no lease expires.
   const perMille = random.pick([50, 150, 500]) ?? 50;
   // A clock that jumps is outside of what leases promise.
   const incidents = drawn.incidents.filter(({ kind }) => kind !== "clockJump" && random.chance(perMille));
   // In some runs one command in so many takes up to a second, as the deletion of very many keys does.
   const { longCommands, ...plan } = drawn;
   const long = longCommands === undefined ? {} : { longCommands: { oneIn: 50, mostSlices: 50, sliceMicros: 20_000 } };
-  return new WatchedRun(store, { ...plan, ...long, clients, incidents, stormEvents: 40_000 }, true).play();
+  return new WatchedRun(store, { ...plan, ...long, clients, incidents, stormEvents: 40_000 }, "timed").play();
+}
+
+/**
+ * Leadership moves every two to three seconds and members keep restarting, so that neither a term nor a process lasts for the TTL of
+ * the longer leases. Now and then all members lose contact, which must not count against any lease.
+ */
+export function churningRun(store: StoreModule, seed: number): string | null {
+  const SECOND = 1_000_000;
+  const stormMicros = 60 * SECOND;
+  const { longCommands: _, ...drawn } = drawPlan(seed, { nodes: 3, stormMicros });
+  const random = new SeededRandom(seed, 7);
+  const incidents: Incident[] = [];
+  for (let at = SECOND, step = 0; at < stormMicros; at += random.between(2 * SECOND, 3 * SECOND), step += 1) {
+    const node = step % 3;
+    if (random.chance(100)) {
+      const lasts = random.between(SECOND, 5 * SECOND);
+      for (const each of [0, 1]) incidents.push({ kind: "isolate", at, node: each, deaf: true, mute: true, lasts });
+      at += lasts;
+    } else if (random.chance(300)) {
+      incidents.push({ kind: "blackout", at, node, moment: "now", down: [100_000, 100_000, 100_000] });
+    } else {
+      incidents.push({ kind: "transfer", at, node, to: null, timeout: SECOND });
+      incidents.push({ kind: "kill", at: at + 100_000, node, moment: "now", down: 100_000 });
+    }
+  }
+  const clients = { ...drawn.clients, count: 5, pauseLow: 20_000, pauseHigh: 150_000, sessions: null };
+  return new WatchedRun(store, { ...drawn, clients, incidents, stormMicros, stormEvents: 200_000 }, "churning").play();
 }

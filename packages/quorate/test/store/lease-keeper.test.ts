@@ -59,7 +59,7 @@ describe("a lease keeper", () => {
     expect(watched.run(500)).toHaveProperty("1");
   });
 
-  it("gives every lease its full time again under a new leader", () => {
+  it("gives every lease its full time again under a new leader, if no checkpoint tells its age", () => {
     const watched = new Watched();
     watched.store.grant(1n, 2);
     watched.run(1900);

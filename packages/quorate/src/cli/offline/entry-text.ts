@@ -11,6 +11,7 @@ import {
   decodeLeaseIds,
   decodePutRequest,
   decodeTxnRequest,
+  leaseCheckpointOf,
   ProtobufError,
   startThatKnowsLeases,
 } from "../../store/index.js";
@@ -61,6 +62,7 @@ function commandText(command: Uint8Array): string {
       if (alarm !== null) return `alarm ${alarm.type} of member ${alarm.memberId.toString(16)}`;
       if (name === "" && clientUrls.length === 0) return "an alarm ends";
       if (startThatKnowsLeases(attributes) !== null) return "a member supports leases";
+      if (leaseCheckpointOf(attributes) !== null) return "a lease checkpoint";
       return `member ${name} serves clients at ${clientUrls.join(", ")}`;
     }
     case CommandKind.leaseGrant: {
