@@ -163,3 +163,49 @@ test.skipIf(OLD === "")("leases are granted once all members know them, and not 
   }
   await until(isGranted, () => "a lease to be granted", 60_000, 200);
 });
+
+test.skipIf(OLD === "")(
+  "leases survive an upgrade and a downgrade, and expire in a mixed cluster",
+  { timeout: 600_000 },
+  async (context) => {
+    const servers = await Servers.make(processes, { words: ["--snapshot-entries", "20", "--trailing-entries", "5"] });
+    servers.startAll(OLD);
+    await servers.waitForLeader();
+    if ((await grantLease(servers.endpoint("c"))).code === GrpcCode.UNIMPLEMENTED) context.skip("the other build has no leases");
+    const clients = servers.endpoints.map((endpoint) => connect([endpoint], 5000));
+    const eventually = (what: string, isSo: () => Promise<boolean>): Promise<void> =>
+      until(
+        () => isSo().catch(() => false),
+        () => what,
+        60_000,
+        200,
+      );
+    const any = connect(servers.endpoints, 5000);
+    const putLeased = (key: string, TTL: number): Promise<void> =>
+      eventually(`${key} to be put`, async () => {
+        const { ID } = await any.leaseClient.leaseGrant({ TTL, ID: 0 });
+        await any.put(key).value("x").lease(ID);
+        return true;
+      });
+    await putLeased("long", 3600);
+    for (const program of [NEW, OLD]) {
+      for (const name of servers.names) {
+        await servers.kill(name);
+        servers.start(name, program);
+        // The member that has just changed its version leads, so each version applies the entries of the other.
+        await eventually(`${name} to lead`, async () => {
+          const { members } = await any.cluster.memberList({});
+          const leader = clients[servers.names.indexOf(await servers.waitForLeader())];
+          await leader?.maintenance.moveLeader({ targetID: members.find((member) => member.name === name)?.ID ?? "0" });
+          return servers.leader() === name;
+        });
+        await putLeased("short", 2);
+        await eventually("the short lease to expire", async () => (await any.get("short").string()) === null);
+        const states = await Promise.all(clients.map(async (client) => (await client.getAll().exec()).kvs));
+        expect(states[0]?.map(({ key }) => key.toString())).toEqual(["long"]);
+        for (const state of states) expect(state).toEqual(states[0]);
+      }
+    }
+    for (const client of [any, ...clients]) client.close();
+  },
+);

@@ -1,6 +1,7 @@
 /**
- * Data that the first released version has written opens whole. `first.json` has a directory of a server that was started twice and then
- * killed, with a snapshot and a log after it, and a backup of that directory; each file as gzip in base64.
+ * Data that released versions have written opens whole. `first.json` (2f13935) and `second.json` (da4d1ac) each have the directory of
+ * a server that was started twice and then killed, with a snapshot and a log after it, and a backup of that directory; each file as
+ * gzip in base64. Both have the same keys. In the second, one lease is in the snapshot and one in the log.
  */
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -12,10 +13,19 @@ import { afterAll, expect, test } from "vitest";
 import { freePorts } from "../../../raft/test/proof/processes.js";
 import { connect } from "../proof/etcd.js";
 
-const FIRST = JSON.parse(readFileSync(new URL("first.json", import.meta.url), "utf8")) as {
+interface Stored {
   readonly directory: Readonly<Record<string, string>>;
   readonly backup: string;
-};
+}
+
+/** `leases`: the TTL of the lease that each key is attached to. */
+const RELEASES = [
+  { release: "first", leases: {} },
+  { release: "second", leases: { "config/1": "3600", "late/1": "7200" } },
+].map((each) => ({
+  ...each,
+  stored: JSON.parse(readFileSync(new URL(`${each.release}.json`, import.meta.url), "utf8")) as Stored,
+}));
 
 const folder = mkdtempSync(join(tmpdir(), "quorate-released-"));
 afterAll(() => rmSync(folder, { recursive: true, force: true }));
@@ -30,7 +40,13 @@ const EXPECTED: Readonly<Record<string, string>> = {
 };
 
 /** Everything is there, with its history. */
-async function check(name: string, directory: string, clusterToken: string, expected: typeof EXPECTED): Promise<void> {
+async function check(
+  name: string,
+  directory: string,
+  clusterToken: string,
+  expected: typeof EXPECTED,
+  leases: object,
+): Promise<void> {
   const [port = 0] = await freePorts(1);
   const cluster = [{ name, address: `127.0.0.1:${port}` }];
   await using server = await openServer({ name, cluster, clusterToken, directory, listenClient: "127.0.0.1:0" });
@@ -42,6 +58,10 @@ async function check(name: string, directory: string, clusterToken: string, expe
     expect(await etcd.get("counter").revision(27).string()).toBe("14");
     expect(await etcd.get("config/3").revision(27).string()).toBe("value 3");
     await expect(etcd.get("config/1").revision(5).string()).rejects.toThrow(/compacted/);
+    const leased: Record<string, string> = {};
+    for (const { key, lease } of (await etcd.getAll().exec()).kvs)
+      if (lease !== "0") leased[key.toString()] = (await etcd.leaseClient.leaseTimeToLive({ ID: lease })).grantedTTL;
+    expect(leased).toEqual(leases);
     const revision = Object.keys(expected).length + 16;
     expect((await etcd.put("new").value("yes")).header.revision).toBe(String(revision + 1));
   } finally {
@@ -49,20 +69,20 @@ async function check(name: string, directory: string, clusterToken: string, expe
   }
 }
 
-test("a directory", async () => {
-  const directory = join(folder, "a");
-  for (const [path, packed] of Object.entries(FIRST.directory)) {
+test.each(RELEASES)("a directory of the $release release", async ({ release, stored, leases }) => {
+  const directory = join(folder, release);
+  for (const [path, packed] of Object.entries(stored.directory)) {
     mkdirSync(dirname(join(directory, path)), { recursive: true });
     writeFileSync(join(directory, path), unpacked(packed));
   }
-  await check("a", directory, "", EXPECTED);
+  await check("a", directory, "", EXPECTED, leases);
 });
 
-test("a backup", async () => {
-  const file = join(folder, "first.backup");
-  writeFileSync(file, unpacked(FIRST.backup));
-  const directory = join(folder, "restored");
+test.each(RELEASES)("a backup of the $release release", async ({ release, stored, leases }) => {
+  const file = join(folder, `${release}.backup`);
+  writeFileSync(file, unpacked(stored.backup));
+  const directory = join(folder, `${release}-restored`);
   await restoreDirectory(file, directory, { name: "r", address: "127.0.0.1:1", token: "restored" });
   const { "late/5": _notCommitted, ...committed } = EXPECTED;
-  await check("r", directory, "restored", committed);
+  await check("r", directory, "restored", committed, leases);
 });
