@@ -11,7 +11,7 @@ import { LeaseKeeper } from "./lease-keeper.js";
 import type { LeaseTable } from "./leases.js";
 
 /** The most expiries in flight. It bounds how long a mass expiry delays the writes of clients. */
-const MAX_EXPIRING = 1000;
+const MAX_EXPIRING = 4000;
 
 /** What leases need from the member. */
 export interface LeaseMember {
@@ -86,8 +86,10 @@ export class LeaseTimer {
   private expire(expiry: LeaseExpiry, term: number): void {
     this.member.propose(encodeCommand("leaseExpire", encodeLeaseExpiry(expiry)), term, () => {
       this.expiring -= 1;
-      // Continues as fast as the log commits, instead of waiting for the next regular check.
-      if (this.expiring === 0 && this.hasBacklog) this.look();
+      if (!this.hasBacklog || this.expiring > MAX_EXPIRING / 2) return;
+      // Refills the window as fast as the log commits, instead of waiting for the next regular check.
+      this.hasBacklog = false;
+      this.look();
     });
   }
 }

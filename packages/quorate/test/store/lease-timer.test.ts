@@ -228,10 +228,11 @@ it("expires a backlog as fast as the log commits, with a bounded number of propo
   });
   for (let id = 1n; id <= 10_000n; id += 1n) store.grant(id, 2);
   for (; nowMs <= 2300; nowMs += LOOK_EVERY_MS) timer.look();
-  let batches = 0;
-  for (; inFlight.length > 0; batches += 1) {
-    expect(inFlight.length).toBe(1000);
-    for (const commit of inFlight.splice(0)) commit();
+  // No time passes and no regular check runs from here on.
+  let mostInFlight = 0;
+  while (inFlight.length > 0) {
+    mostInFlight = Math.max(mostInFlight, inFlight.length);
+    inFlight.shift()?.();
   }
-  expect([store.machine.leases.size, batches]).toEqual([0, 10]);
+  expect([store.machine.leases.size, mostInFlight]).toEqual([0, 4000]);
 });
