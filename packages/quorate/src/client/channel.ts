@@ -53,6 +53,8 @@ export interface CallOptions {
 
 export interface StreamListener {
   message(bytes: Uint8Array): void;
+  /** Part of a message has arrived. On a slow link, that is the only sign of life for a long time. */
+  heard?(): void;
   /** The call is over. Null: status OK. Called once, last, and not after `cancel`. */
   ended(error: CallError | null): void;
 }

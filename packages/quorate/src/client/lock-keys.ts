@@ -4,7 +4,7 @@
  */
 
 import type { KeyValue } from "../store/index.js";
-import { isNamedAfterItsLease, leaseInName, MAX_TXN_OPS, rangeOp } from "../store/index.js";
+import { isNamedAfterItsLease, leaseInName, MAX_TXN_OPS, rangeOp, SortTarget } from "../store/index.js";
 import type { Calls } from "./calls.js";
 import { HttpError } from "./channel.js";
 import { hasCode } from "./errors.js";
@@ -18,6 +18,9 @@ import { warnOnce } from "./warnings.js";
  * are limited because a read-only proxy may reject every transaction.
  */
 const MAX_PROXY_RETRIES = 10;
+
+/** etcd 3.7 omits leases from `keys_only` responses, unless it has to read the records in order to sort them by value. */
+const WITH_LEASE_ONLY = { keysOnly: true, sortTarget: SortTarget.VALUE };
 
 /** Options of calls that return a range of keys. */
 export interface LockKeyOptions {
@@ -87,7 +90,7 @@ export class LockKeyFilter {
     for (let start = 0; start < unseen.length; start += MAX_TXN_OPS) {
       const success = unseen
         .slice(start, start + MAX_TXN_OPS)
-        .map(({ key, modRevision }) => rangeOp({ key, revision: modRevision - 1 }));
+        .map(({ key, modRevision }) => rangeOp({ ...WITH_LEASE_ONLY, key, revision: modRevision - 1 }));
       let retries = 0;
       try {
         const { response } = await txn(this.#calls, { success }, "read", {

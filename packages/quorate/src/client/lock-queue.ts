@@ -19,6 +19,7 @@ import { keyBytes, keyText } from "./keys.js";
 import { range, txn } from "./kv.js";
 import type { Lease, Leases } from "./lease.js";
 import { Lock, type LockOptions } from "./lock.js";
+import { decodeLeaseAnswer, encodeLeaseId } from "./messages/lease.js";
 import { link } from "./signals.js";
 import { warnOnce } from "./warnings.js";
 import type { Watches } from "./watch/watches.js";
@@ -37,6 +38,7 @@ const MIN_REQUEST_MS = 5000;
 const POLL_MS = 1000;
 /** How long a caller that gives up waits for its key to be removed, so that the key does not block its next attempt. */
 const WITHDRAW_MS = 1000;
+const KEY_DELETED = "the lock was lost: somebody has deleted its key";
 
 /** Rejects with the outcome `not-executed`: whatever became of single requests, the caller does not hold the lock. */
 export async function acquireLock(context: LockContext, name: string, options: LockOptions): Promise<Lock> {
@@ -105,7 +107,7 @@ class LockQueue {
       if (turn.is === "over") return null;
       if (turn.is === "waits") {
         this.#checkDeadline(`it waits for the key "${keyText(turn.for)}"`);
-        await untilDeleted(this.#context.watches, turn.for, turn.header, signal, this.#remainingMs());
+        await untilChanged(this.#context.watches, turn.for, turn.header, signal, this.#remainingMs());
         continue;
       }
       const blocker = await this.#withLiveLease(turn.detached, token, signal);
@@ -113,7 +115,7 @@ class LockQueue {
       const reason = describeDetached(blocker);
       this.#checkDeadline(reason);
       warnOnce(`lock "${this.#name}" is blocked: ${reason}`);
-      await untilDeleted(this.#context.watches, blocker.key, turn.header, signal, Math.min(POLL_MS, this.#remainingMs()));
+      await untilChanged(this.#context.watches, blocker.key, turn.header, signal, Math.min(POLL_MS, this.#remainingMs()));
     }
   }
 
@@ -140,6 +142,7 @@ class LockQueue {
       );
       if (caughtUp.has(header.memberId)) return keys.find(({ lease }) => live.has(lease));
       if (header.revision >= token) caughtUp.add(header.memberId);
+      else if (this.#remainingMs() < -MIN_REQUEST_MS) throw this.#outage("its members lag behind");
       else await calls.pause(100, signal);
     }
   }
@@ -188,35 +191,56 @@ async function followOwnKey(
   lease: Lease,
 ): Promise<void> {
   const { signal } = lease;
+  const retryLater = (): Promise<void> => calls.pause(POLL_MS, signal, true);
+  let isDetached = false;
   for (let seen = confirmed; !signal.aborted && !calls.closing.aborted; ) {
     // If the server refuses the watch, for example at its limit of watchers, this loop polls.
-    await untilDeleted(backgroundWatches, key, seen, signal).catch(() => calls.pause(POLL_MS, signal, true));
+    const change = await untilChanged(backgroundWatches, key, seen, signal, isDetached ? POLL_MS : undefined).catch(retryLater);
+    // The event is proof. A read to confirm it could stall while the next holder is already working.
+    if (change === "deleted") lease.lose("lost", KEY_DELETED);
     if (signal.aborted) return;
-    const read = await range(calls, { key }, { signal }).catch(() => calls.pause(POLL_MS, signal, true));
+    const read = await range(calls, { key }, { signal }).catch(retryLater);
     if (read === undefined) continue;
-    if (read.response.kvs[0]?.createRevision !== token) lease.lose("lost", "the lock was lost: somebody has deleted its key");
+    const [own] = read.response.kvs;
+    if (own?.createRevision !== token) lease.lose("lost", KEY_DELETED);
     seen = read.header;
+    // Revoking the lease does not delete a key that was rewritten without it, so no event would tell the holder.
+    isDetached = own?.lease !== lease.id;
+    if (isDetached && (await isRevoked(calls, lease))) lease.gone();
   }
 }
 
-/** May resolve early, so the caller must read again. It does so after `timeoutMs`, and if the signal is aborted. */
-async function untilDeleted(
+async function isRevoked(calls: Calls, { id, signal }: Lease): Promise<boolean> {
+  const response = await calls
+    .request("/etcdserverpb.Lease/LeaseTimeToLive", encodeLeaseId(id), "read", decodeLeaseAnswer, { signal })
+    .catch(() => null);
+  return response !== null && response.ttl < 0;
+}
+
+/**
+ * Resolves when the key is deleted or written, because a write may detach it from its lease, and then no deletion follows. Also
+ * resolves after `timeoutMs` and if the signal is aborted. "unknown": the caller must read the key.
+ */
+async function untilChanged(
   watches: Watches,
   key: Uint8Array,
   after: ResponseHeader,
   signal: AbortSignal,
   timeoutMs = Number.POSITIVE_INFINITY,
-): Promise<void> {
+): Promise<"deleted" | "unknown"> {
   const timeout = new AbortController();
   const timer = timeoutMs > MAX_TIMER_MS ? undefined : setTimeout(() => timeout.abort(), Math.max(1, Math.ceil(timeoutMs)));
+  // The watch decides whether the process stays alive.
+  timer?.unref();
   using either = link(signal, timeout.signal);
   try {
     for await (const events of watches.follow({ key, rangeEnd: new Uint8Array(0) }, after, either.signal))
-      if (events.some(({ isDelete }) => isDelete)) return;
+      return events.some(({ isDelete }) => isDelete) ? "deleted" : "unknown";
   } catch (error) {
     // After a long disconnection, the deletion may have been compacted.
     if (!hasCode(error, "compacted") && !hasCode(error, "aborted")) throw error;
   } finally {
     clearTimeout(timer);
   }
+  return "unknown";
 }

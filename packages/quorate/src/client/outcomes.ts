@@ -52,8 +52,10 @@ const TABLE: readonly (readonly [Match, StoreErrorCode, Outcome, "transient" | "
   [closedBeforeSending, "closed", "not-executed", "final"],
   [neverSent, "unavailable", "not-executed", "transient"],
 
-  // These statuses state that the request was not applied (RFC 9110, 15.5). A proxy may send any other after forwarding it.
-  [http(401, 403, 404), "refused", "not-executed", "final"],
+  // Only 401 states that the request was not applied (RFC 9110, 15.5.2). A proxy may send any other status after forwarding the
+  // request: nginx responds with 404 if the upstream fails and its error page is missing.
+  [http(401), "refused", "not-executed", "final"],
+  [http(403, 404), "refused", "unknown", "final"],
   [noStatus, "unavailable", "unknown", "transient"],
 
   // The server rejected the request before it entered the log.

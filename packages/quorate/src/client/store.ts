@@ -164,8 +164,8 @@ export class Store<Value = string> implements AsyncDisposable {
    * result. If the lock was lost before the function ended, rejects with code `lost`.
    */
   lock(name: string, options?: LockOptions): Promise<Lock>;
-  lock<Result>(name: string, work: (lock: Lock) => Result | Promise<Result>, options?: LockOptions): Promise<Result>;
   lock<Result>(name: string, options: LockOptions | undefined, work: (lock: Lock) => Result | Promise<Result>): Promise<Result>;
+  lock<Result>(name: string, work: (lock: Lock) => Result | Promise<Result>, options?: LockOptions): Promise<Result>;
   lock<Result>(
     name: string,
     first?: LockOptions | Work<Lock, Result>,
@@ -185,13 +185,13 @@ export class Store<Value = string> implements AsyncDisposable {
    */
   lead<Result>(
     name: string,
+    options: LeadOptions | undefined,
     work: (leadership: Leadership) => Result | Promise<Result>,
-    options?: LeadOptions,
   ): Promise<Result | undefined>;
   lead<Result>(
     name: string,
-    options: LeadOptions | undefined,
     work: (leadership: Leadership) => Result | Promise<Result>,
+    options?: LeadOptions,
   ): Promise<Result | undefined>;
   lead<Result>(
     name: string,

@@ -73,7 +73,7 @@ test("an attempt that had no time left does not hide why the others failed", asy
 
 test.each([
   [504, { code: "timeout", outcome: "unknown" }],
-  [404, { code: "refused", outcome: "not-executed" }],
+  [404, { code: "refused", outcome: "unknown" }],
 ])("a write that a proxy answers with HTTP status %d is sent once, and the error is honest", async (status, error) => {
   let requests = 0;
   const proxy = createHttp2Server();

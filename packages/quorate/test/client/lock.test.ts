@@ -214,4 +214,30 @@ describe.concurrent.each(WAYS)("%s", (_, reach) => {
     });
     await expect(store.lead("stopped", work, { signal: stop.signal })).rejects.toMatchObject({ outcome: "not-executed" });
   });
+
+  test("a waiter is not stranded if the holder's key is rewritten while it waits", async () => {
+    const { store, other } = reached;
+    const lock = await store.lock("stranded");
+    const keys = async (): Promise<string[]> => (await store.list("stranded/", { includeLockKeys: true })).map(({ key }) => key);
+    const [key = ""] = await keys();
+    const next = other.lock("stranded");
+    await expect.poll(keys, { timeout: 30_000 }).toHaveLength(2);
+    // A round trip through the same queue, after which the first waiter has long read the holder's key.
+    await expect(other.lock("stranded", { timeoutMs: 50 })).rejects.toMatchObject({ code: "timeout" });
+    await store.put(key, "no lease");
+    await lock.release();
+    await (await next).release();
+  });
+
+  test("a holder whose key was rewritten notices that its lease is revoked", async () => {
+    const { store } = reached;
+    // No renewal is due within the test's time limit.
+    const lock = await store.lock("revoked", { ttlMs: 600_000 });
+    const lost = new Promise((resolve) => lock.signal.addEventListener("abort", resolve));
+    const [{ key } = { key: "" }] = await store.list("revoked/", { includeLockKeys: true });
+    await store.put(key, "no lease");
+    await reached.rob("revoked");
+    await lost;
+    expect(lock.signal.reason).toMatchObject({ code: "lost" });
+  });
 });

@@ -84,7 +84,8 @@ test.each<[string, string, string, Handler]>([
   ["an unfamiliar limit", "refused", "unknown", refuse(CallCode.RESOURCE_EXHAUSTED, "some limit")],
   ["an unfamiliar error", "refused", "unknown", refuse(CallCode.UNKNOWN, "something")],
   ["an invalid request", "refused", "not-executed", refuse(CallCode.INVALID_ARGUMENT, "etcdserver: key is not provided")],
-  ["HTTP 403", "refused", "not-executed", httpError(403, "forbidden")],
+  ["HTTP 401", "refused", "not-executed", httpError(401, "unauthorized")],
+  ["HTTP 403", "refused", "unknown", httpError(403, "forbidden")],
   ["a malformed response", "timeout", "unknown", malformed],
 ])("%s is reported as %s, %s", async (_, code, outcome, fail) => {
   const server = await mockServer(fail);
@@ -95,7 +96,11 @@ test.each<[string, string, string, Handler]>([
 
 test("a rejected attempt does not hide that an earlier one may have been executed", async () => {
   const errors = [new CallError(CallCode.UNAVAILABLE, "reset"), new RefusedCall(CallCode.INVALID_ARGUMENT, "invalid")];
-  const calls = new Calls({ unary: () => Promise.reject(errors.shift()), stream: () => expect.unreachable(), close() {} });
+  const calls = new Calls({
+    unary: () => Promise.reject(errors.shift() ?? new Error("one attempt too many")),
+    stream: () => expect.unreachable(),
+    close() {},
+  });
   await expect(calls.call("/a/b", new Uint8Array(0), "repeatable")).rejects.toMatchObject({
     code: "refused",
     outcome: "unknown",

@@ -3,7 +3,8 @@ import dns from "node:dns";
 import { type ClientHttp2Session, connect as connectHttp2, type ServerHttp2Session } from "node:http2";
 import { connect } from "quorate";
 import { expect, onTestFinished, test, vi } from "vitest";
-import { CallCode } from "../../src/client/channel.js";
+import { CallCode, RemoteChannel, Store, text } from "../../src/client/index.js";
+import { openSingle } from "../services/single.js";
 import { type Handler, mockServer, refuse, relay, succeed } from "./mock-server.js";
 
 const NO_LEADER = refuse(CallCode.UNAVAILABLE, "etcdserver: no leader");
@@ -157,4 +158,28 @@ test("a lock with a timeout reports an outage as an outage", async () => {
     outcome: "not-executed",
     message: expect.stringContaining("because the cluster is unavailable"),
   });
+});
+
+test("a host that is not valid in a URL fails the call and nothing else", async () => {
+  await using store = connect({ endpoints: "127.0.0.256:2379" });
+  await expect(store.put("a", "1", { timeoutMs: 200 })).rejects.toMatchObject({
+    outcome: "not-executed",
+    message: expect.stringContaining("127.0.0.256:2379: it is not a valid address"),
+  });
+});
+
+test("a holder gives up its lock on the event of its key's deletion, even if reads stall", async () => {
+  const server = await openSingle();
+  onTestFinished(server.close);
+  const channel = RemoteChannel.to([`127.0.0.1:${server.port}`]);
+  const unary = channel.unary.bind(channel);
+  vi.spyOn(channel, "unary").mockImplementation((path, ...rest) =>
+    path.endsWith("/Range") ? new Promise(() => {}) : unary(path, ...rest),
+  );
+  await using store = Store.over(channel, text);
+  const lock = await store.lock("job", { ttlMs: 600_000 });
+  const lost = new Promise((resolve) => lock.signal.addEventListener("abort", resolve));
+  await store.deleteAll("job/");
+  await lost;
+  expect(lock.signal.reason).toMatchObject({ code: "lost" });
 });

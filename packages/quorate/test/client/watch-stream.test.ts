@@ -57,8 +57,8 @@ class Server implements Channel {
     };
     return {
       send,
-      pause: () => expect.unreachable("a shared stream is never paused"),
-      resume() {},
+      pause: () => this.requests.push("pause"),
+      resume: () => this.requests.push("resume"),
       cancel: (reason) => this.cancellations.push(reason),
     };
   }
@@ -92,6 +92,10 @@ class Server implements Channel {
     }
     this.#listener?.message(writer.finish());
     await vi.advanceTimersByTimeAsync(0);
+  }
+
+  sendPartOfMessage(): void {
+    this.#listener?.heard?.();
   }
 
   /** Returns the requests of the next stream. */
@@ -175,7 +179,7 @@ test("a watcher that is abandoned before its confirmation is canceled after it",
   expect(server.requests.slice(2)).toEqual(["cancel 1"]);
 });
 
-test("a full watcher is suspended, and resumes where it stopped when its consumer reads", async () => {
+test("a full watcher leaves the shared stream, and resumes on its own stream with flow control", async () => {
   const watch = watches.follow(rangeOf(""), { revision: 10 });
   const first = watch.next();
   await server.send({ created: true });
@@ -183,7 +187,12 @@ test("a full watcher is suspended, and resumes where it stopped when its consume
   expect((await first).value).toHaveLength(1);
   expect(server.requests).toEqual(["create 0 from 11", "cancel 0"]);
   expect((await watch.next()).value).toHaveLength(4);
-  expect(server.requests.at(-1)).toBe("create 1 from 16");
+  await server.send({ created: true });
+  for (let revision = 16; revision <= 19; revision += 1) await server.send({ events: [`a@${revision}`], valueBytes: 1 << 20 });
+  // A paused stream is silent for a good reason.
+  await vi.advanceTimersByTimeAsync(60_000);
+  expect((await watch.next()).value).toHaveLength(4);
+  expect([server.streams, server.requests]).toEqual([2, ["create 0 from 16", "pause", "resume"]]);
 });
 
 test("an idle watcher resumes from the progress that it has requested", async () => {
@@ -272,4 +281,16 @@ test("an error that every stream would get ends the watch", async () => {
   const seen = follow({ revision: 10 });
   await server.reconnect(new RefusedCall(CallCode.PERMISSION_DENIED, "permission denied"));
   expect([seen.error, server.streams]).toMatchObject([{ code: "refused" }, 1]);
+});
+
+test("a message that arrives slowly keeps its stream alive", async () => {
+  follow({ revision: 10 });
+  await server.send({ created: true });
+  for (let second = 0; second < 120; second += 1) {
+    server.sendPartOfMessage();
+    await vi.advanceTimersByTimeAsync(1000);
+  }
+  expect(server.streams).toBe(1);
+  // Progress requests that get no response become rare.
+  expect(server.requests.filter((each) => each === "progress")).toHaveLength(18);
 });

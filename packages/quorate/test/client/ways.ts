@@ -14,7 +14,7 @@ import { clientCredentials, normalizeAddress, RemoteChannel } from "../../src/cl
 import { rangeOf } from "../../src/client/keys.js";
 import { range } from "../../src/client/kv.js";
 import { encodeLeaseId } from "../../src/client/messages/lease.js";
-import { encodeCompactionRequest } from "../../src/store/index.js";
+import { encodeCompactionRequest, leaseInName } from "../../src/store/index.js";
 import { openSingle } from "../services/single.js";
 
 export interface Reached {
@@ -43,7 +43,8 @@ function withOperator(store: Store, other: Store, server: Server, tls?: Certific
     },
     async rob(name) {
       const { response } = await range(calls, rangeOf(`${name}/`));
-      for (const { lease } of response.kvs) await calls.call("/etcdserverpb.Lease/LeaseRevoke", encodeLeaseId(lease), "write");
+      for (const { key } of response.kvs)
+        await calls.call("/etcdserverpb.Lease/LeaseRevoke", encodeLeaseId(leaseInName(key) ?? 0n), "write");
     },
     async close() {
       calls.channel.close();

@@ -204,15 +204,16 @@ describe.each([["quorate", quorate] as const, ...(hasEtcd ? [["etcd", etcd] as c
   test("a leader whose key was rewritten without its lease still leads", async () => {
     const lease = await grant(60);
     const won = await client.call(`${ELECTION}/Campaign`, { 1: "detached", 2: lease, 3: "first" });
-    await store.put(won.message(2).text(2), "rewritten");
+    const next = client.call(`${ELECTION}/Campaign`, { 1: "detached", 3: "third" });
+    next.catch(() => undefined);
+    await untilCandidates("detached", 2);
     await store.put("detached/data", "");
-    await expect(client.call(`${ELECTION}/Campaign`, { 1: "detached", 3: "second" }, 1000)).rejects.toMatchObject({
-      details: expect.stringMatching(/deadline/i),
-    });
+    await store.put(won.message(2).text(2), "rewritten");
+    const soon = new Promise((resolve) => setTimeout(resolve, 1000, "waits"));
+    expect(await Promise.race([next, soon])).toBe("waits");
     expect((await client.call(`${ELECTION}/Leader`, { 1: "detached" })).message(2).text(5)).toBe("rewritten");
     // etcd waits until every older key is deleted.
-    if (server === "etcd") return;
-    const next = client.call(`${ELECTION}/Campaign`, { 1: "detached", 3: "third" });
+    if (server === "etcd") return next.cancel();
     await client.call("/etcdserverpb.Lease/LeaseRevoke", { 1: lease });
     await client.call(`${ELECTION}/Resign`, { 1: leaderKey(await next) });
   });

@@ -114,6 +114,7 @@ export class GrpcCall {
   #received(chunk: Buffer): void {
     this.#host.heard();
     if (this.#isOver) return;
+    this.#listener.heard?.();
     try {
       this.#cutter.push(chunk, (message) => {
         if (!this.#isOver) this.#listener.message(message);

@@ -106,6 +106,7 @@ export class Connection implements CallHost {
     };
     const call: GrpcCall = new GrpcCall(stream, this, {
       message: (bytes) => listener.message(bytes),
+      heard: () => listener.heard?.(),
       ended: (error) => {
         forget();
         listener.ended(error);

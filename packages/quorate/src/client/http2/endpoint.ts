@@ -98,6 +98,7 @@ export class Endpoint {
       { path, needsLeader: this.#needsLeader && !isStale, isBackground },
       {
         message: (bytes) => listener.message(bytes),
+        heard: () => listener.heard?.(),
         ended: (error) => {
           // A partitioned member still serves stale reads, so those do not show that it has recovered.
           if (error === null && !isStale) this.#failingSince = null;
@@ -142,7 +143,11 @@ export class Endpoint {
     this.#lastDialAt = performance.now();
     if (this.#credentials !== null) await renew(this.#credentials);
     const target = parseAddress(this.address);
-    if (target === null) throw new CallError(CallCode.UNAVAILABLE, "is not an address: write it as host:port", false);
+    // Checked before a socket exists: `http2.connect` throws for a host such as 127.0.0.256, and would leave the socket unattended.
+    if (target === null || !URL.canParse(urlOf(this.address))) {
+      this.failure = "it is not a valid address: check the host";
+      throw new CallError(CallCode.UNAVAILABLE, this.failure, false);
+    }
     if (this.#isClosed) throw new CallError(CallCode.CANCELLED, "the store is closed", false);
     const connection = new Connection(urlOf(this.address), dial(target, this.#credentials, this.#dials), this.#connectTimeoutMs);
     this.#dials += 1;

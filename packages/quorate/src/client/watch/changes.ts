@@ -5,6 +5,7 @@ import type { Codec } from "../codec.js";
 import { type Entry, readPages, toEntry } from "../entries.js";
 import { hasCode } from "../errors.js";
 import { type KeyRange, keyText } from "../keys.js";
+import { currentHeader } from "../kv.js";
 import { LockKeyFilter, type LockKeyOptions, omitsLockKeys } from "../lock-keys.js";
 import { warnOnce } from "../warnings.js";
 import type { WatchStart } from "./watcher.js";
@@ -44,7 +45,8 @@ export async function* watchChanges<Value>(
   const { after, signal } = options;
   const lockKeys = omitsLockKeys(range, options) ? new LockKeyFilter(calls, after === undefined, signal) : null;
   try {
-    const start = after === undefined ? yield* currentEntries(context, range, lockKeys, signal) : { revision: revisionIn(after) };
+    const start =
+      after === undefined ? yield* currentEntries(context, range, lockKeys, signal) : await startAfter(calls, after, signal);
     for await (const batch of watches.follow(range, start, signal)) {
       const events = lockKeys === null ? batch : await lockKeys.filter(batch);
       for (const [index, { isDelete, keyValue }] of events.entries()) {
@@ -87,9 +89,9 @@ async function* currentEntries<Value>(
 }
 
 /** A revision that was saved in a file or a database often comes back as a string or a bigint. */
-function revisionIn(after: unknown): number {
+async function startAfter(calls: Calls, after: unknown, signal: AbortSignal | undefined): Promise<WatchStart> {
   const revision = Number(after);
-  if (Number.isSafeInteger(revision) && revision >= 0) return revision;
-  warnOnce(`watch was given after: ${String(after)}, which is not a revision, so it starts at the first revision`, "after");
-  return 0;
+  if (Number.isSafeInteger(revision) && revision >= 0) return { revision };
+  warnOnce(`watch was given after: ${String(after)}, which is not a revision, so it starts at the current revision`, "after");
+  return currentHeader(calls, { signal, timeoutMs: Number.POSITIVE_INFINITY });
 }

@@ -1,4 +1,4 @@
-/** One call of etcdserverpb.Watch, shared by any number of watchers. When it fails, `Watches` opens another. */
+/** One call of etcdserverpb.Watch, shared by any number of watchers. When it fails, its lane opens another. */
 import type { Calls } from "../calls.js";
 import { CallCode, CallError, type ClientStream, RefusedCall } from "../channel.js";
 import {
@@ -24,6 +24,16 @@ const PROBE_ID = -2;
 /** How often to ask for the member's version before giving up on progress requests for this stream. */
 const MAX_VERSION_CHECKS = 3;
 
+/** etcd's gRPC proxy ignores progress requests and logs each one. After this many without a response, only every such one is sent. */
+const PROGRESS_BACKOFF_TICKS = 15;
+
+export interface StreamSettings {
+  /** The stream does not keep the process alive, and requests no progress. */
+  readonly isBackground: boolean;
+  /** The stream has one watcher, and is paused while that watcher's buffer is full. */
+  readonly isDedicated: boolean;
+}
+
 export interface StreamOwner {
   /** The server has created this watcher at a member that is at `revision`. */
   created(watcher: Watcher, revision: number): void;
@@ -42,6 +52,7 @@ export class WatchStream {
   readonly #calls: Calls;
   readonly #owner: StreamOwner;
   readonly #stream: ClientStream;
+  readonly #isDedicated: boolean;
   readonly #timer: NodeJS.Timeout;
   readonly #byId = new Map<number, Registration>();
   readonly #byWatcher = new Map<Watcher, Registration>();
@@ -55,10 +66,12 @@ export class WatchStream {
   #versionChecks = 0;
   #progressRequests = 0;
   #progressResponses = 0;
+  #ticksWithoutProgress = 0;
+  #isPaused = false;
   #isClosed = false;
 
-  /** `isBackground`: the stream does not keep the process alive, and requests no progress. */
-  constructor(calls: Calls, owner: StreamOwner, isBackground: boolean) {
+  constructor(calls: Calls, owner: StreamOwner, { isBackground, isDedicated }: StreamSettings) {
+    this.#isDedicated = isDedicated;
     this.#calls = calls;
     this.#owner = owner;
     this.#progress = isBackground ? "off" : "unknown";
@@ -67,6 +80,9 @@ export class WatchStream {
       {
         // A copy, because a buffered event would otherwise retain the whole network buffer that it shares with others.
         message: (bytes) => this.#received(decodeWatchResponse(new Uint8Array(bytes))),
+        heard: () => {
+          this.#silentTicks = 0;
+        },
         ended: (error) => this.#fail(error ?? new CallError(CallCode.UNAVAILABLE, "the server ended the watch stream")),
       },
       isBackground,
@@ -74,8 +90,10 @@ export class WatchStream {
     this.#timer = setInterval(() => this.#tick(), TICK_MS).unref();
   }
 
-  /** Ignores a watcher that is already on this stream. */
+  /** Adds a watcher, or resumes the stream that was paused for it. */
   attach(watcher: Watcher): void {
+    if (this.#isPaused) this.#stream.resume();
+    this.#isPaused = false;
     if (this.#byWatcher.has(watcher)) return;
     const registration = { id: this.#nextId, watcher, created: null };
     this.#nextId += 1;
@@ -141,7 +159,11 @@ export class WatchStream {
     const { watcher } = registration;
     if (response.canceled) watcher.canceled(response);
     else watcher.receive(response);
-    if (watcher.isFull || watcher.isOver) this.detach(watcher);
+    if (watcher.isOver || (watcher.isFull && !this.#isDedicated)) this.detach(watcher);
+    else if (watcher.isFull) {
+      this.#isPaused = true;
+      this.#stream.pause();
+    }
   }
 
   /**
@@ -150,6 +172,7 @@ export class WatchStream {
    */
   #progressed(response: WatchResponse): void {
     this.#progressResponses += 1;
+    this.#ticksWithoutProgress = 0;
     if (this.#progress !== "on") return;
     for (const registration of this.#byId.values()) {
       const { created } = registration;
@@ -161,6 +184,7 @@ export class WatchStream {
   }
 
   #tick(): void {
+    if (this.#isPaused) return;
     this.#silentTicks += 1;
     if (this.#silentTicks > 2 * PROBE_AFTER_TICKS) {
       this.#fail(new CallError(CallCode.DEADLINE_EXCEEDED, "the watch stream stopped responding"), "silent");
@@ -184,6 +208,8 @@ export class WatchStream {
   }
 
   #requestProgress(): void {
+    this.#ticksWithoutProgress += 1;
+    if (this.#ticksWithoutProgress > PROGRESS_BACKOFF_TICKS && this.#ticksWithoutProgress % PROGRESS_BACKOFF_TICKS !== 0) return;
     this.#progressRequests += 1;
     this.#stream.send(PROGRESS_REQUEST);
   }

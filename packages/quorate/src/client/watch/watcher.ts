@@ -4,7 +4,7 @@ import { StoreError } from "../errors.js";
 import type { KeyRange } from "../keys.js";
 import type { WatchEvent, WatchResponse } from "../messages/watch.js";
 
-/** A watcher whose consumer is this far behind is suspended, so that it does not block the others on its stream. */
+/** A watcher whose consumer is this far behind receives nothing more until the consumer reads. */
 const MAX_BUFFERED_BYTES = 4 * 1024 * 1024;
 /** The approximate memory of an event's objects. */
 const EVENT_OVERHEAD_BYTES = 300;
@@ -21,6 +21,8 @@ export class Watcher {
   nextRevision: number;
   /** The highest revision that the cluster is known to have reached. */
   clusterRevision: number;
+  /** The buffer has been full at least once. */
+  hasOverflowed = false;
   /** 0: not known yet. */
   #clusterId: bigint;
   /** Events of `nextRevision` whose remaining fragments have not arrived. */
@@ -75,6 +77,7 @@ export class Watcher {
       this.#bufferedBytes += EVENT_OVERHEAD_BYTES + event.keyValue.key.length + event.keyValue.value.length;
     }
     this.#partial = [];
+    if (this.isFull) this.hasOverflowed = true;
     this.#wake?.();
   }
 

@@ -1,40 +1,35 @@
 /**
  * The watches of a store. They share one stream, because servers limit the streams of a connection, and lease renewals need one
- * too. When the stream fails, each watcher resumes on a new one after the last revision that it received completely.
+ * too.
+ *
+ * A shared stream must never be paused, so a watcher whose consumer falls behind is canceled there. It continues on a stream of
+ * its own, where flow control can slow the server down. Canceling it again and again would transfer the same events many times.
  */
-import { type Calls, pauses } from "../calls.js";
-import { CallCode, type CallError, HttpError } from "../channel.js";
-import { fromCallError } from "../errors.js";
+import type { Calls } from "../calls.js";
 import type { KeyRange } from "../keys.js";
 import type { WatchEvent } from "../messages/watch.js";
 import { allowManyListeners } from "../signals.js";
 import { RestoreCheck } from "./restore-check.js";
-import { type StreamOwner, WatchStream } from "./watch-stream.js";
+import { WatchLane } from "./watch-lane.js";
 import { Watcher, type WatchStart } from "./watcher.js";
 
-/** Errors that another stream would get too. */
-const FINAL: ReadonlySet<number> = new Set([
-  CallCode.INVALID_ARGUMENT,
-  CallCode.PERMISSION_DENIED,
-  CallCode.UNAUTHENTICATED,
-  CallCode.UNIMPLEMENTED,
-]);
+/** Proxies commonly allow 100 streams on a connection. Further slow watchers stay on the shared stream. */
+const MAX_DEDICATED_STREAMS = 32;
 
-export class Watches implements StreamOwner {
+export class Watches {
   readonly #calls: Calls;
   readonly #isBackground: boolean;
   readonly #restoreCheck: RestoreCheck;
+  readonly #shared: WatchLane;
   readonly #watchers = new Set<Watcher>();
-  #stream: WatchStream | null = null;
-  #reopenTimer: NodeJS.Timeout | null = null;
-  #pauses = pauses();
-  #hasWorked = false;
+  readonly #dedicated = new Map<Watcher, WatchLane>();
 
   /** `isBackground`: the watches do not keep the process alive. */
   constructor(calls: Calls, isBackground = false) {
     this.#calls = calls;
     this.#isBackground = isBackground;
     this.#restoreCheck = new RestoreCheck(calls);
+    this.#shared = new WatchLane(calls, this.#restoreCheck, { isBackground, isDedicated: false });
     calls.closing.addEventListener("abort", () => {
       for (const watcher of this.#watchers) this.#remove(watcher);
     });
@@ -53,14 +48,13 @@ export class Watches implements StreamOwner {
     signal?.addEventListener("abort", remove, { once: true });
     this.#watchers.add(watcher);
     try {
-      this.#attach(watcher);
+      this.#shared.serve(watcher);
       for (;;) {
         const events = await watcher.take();
         if (this.#calls.closing.aborted) return;
         this.#calls.check(signal);
         if (events === null) return;
-        // Resumes a watcher that was suspended because its buffer was full.
-        this.#attach(watcher);
+        if (watcher.hasOverflowed) this.#resume(watcher);
         yield events;
       }
     } finally {
@@ -69,43 +63,23 @@ export class Watches implements StreamOwner {
     }
   }
 
-  created(watcher: Watcher, revision: number): void {
-    this.#hasWorked = true;
-    this.#pauses = pauses();
-    this.#restoreCheck.check(watcher, revision);
-  }
-
-  failed(error: CallError): void {
-    this.#stream = null;
-    this.#calls.waitWarning.failed(error.message);
-    // A proxy that has worked before may respond with 404 for a moment, while its routes change.
-    if (FINAL.has(error.code) && !(error instanceof HttpError && this.#hasWorked)) {
-      for (const watcher of this.#watchers) watcher.end(fromCallError(error, "not-executed"));
-      return;
+  #resume(watcher: Watcher): void {
+    if (!this.#dedicated.has(watcher) && this.#dedicated.size < MAX_DEDICATED_STREAMS) {
+      this.#shared.remove(watcher);
+      const settings = { isBackground: this.#isBackground, isDedicated: true };
+      this.#dedicated.set(watcher, new WatchLane(this.#calls, this.#restoreCheck, settings));
     }
-    this.#reopenTimer = setTimeout(() => {
-      this.#reopenTimer = null;
-      for (const watcher of this.#watchers) this.#attach(watcher);
-    }, this.#pauses.next().value);
-    if (this.#isBackground) this.#reopenTimer.unref();
-  }
-
-  #attach(watcher: Watcher): void {
-    if (this.#reopenTimer !== null || watcher.isOver || watcher.isFull) return;
-    this.#stream ??= new WatchStream(this.#calls, this, this.#isBackground);
-    this.#stream.attach(watcher);
+    this.#laneOf(watcher).serve(watcher);
   }
 
   #remove(watcher: Watcher): void {
     watcher.end(null);
-    if (!this.#watchers.delete(watcher)) return;
-    if (this.#watchers.size > 0) {
-      this.#stream?.detach(watcher);
-      return;
-    }
-    this.#stream?.close();
-    this.#stream = null;
-    if (this.#reopenTimer !== null) clearTimeout(this.#reopenTimer);
-    this.#reopenTimer = null;
+    this.#laneOf(watcher).remove(watcher);
+    this.#dedicated.delete(watcher);
+    this.#watchers.delete(watcher);
+  }
+
+  #laneOf(watcher: Watcher): WatchLane {
+    return this.#dedicated.get(watcher) ?? this.#shared;
   }
 }

@@ -97,7 +97,7 @@ export class CandidateQueue {
       const isBlocked = turn.is === "next" && (await retryWhileUnavailable(() => this.#hasLiveLease(turn.detached), signal));
       if (signal.aborted) throw new GrpcError(GrpcCode.CANCELLED, "context canceled");
       if (turn.is === "over") throw new GrpcError(GrpcCode.UNKNOWN, "mutex: session is expired");
-      if (turn.is === "waits") await this.#untilOneIsDeleted([turn.for, key], turn.header.revision + 1, signal);
+      if (turn.is === "waits") await this.#untilOneChanges([turn.for, key], turn.header.revision + 1, signal);
       else if (isBlocked) await sleep(POLL_MS, undefined, { ref: false, signal }).catch(() => undefined);
       else return turn.header;
     }
@@ -116,23 +116,28 @@ export class CandidateQueue {
     return keys.some(({ lease }) => live.has(lease));
   }
 
-  /** Resolves early if `signal` is aborted, or the history was compacted. */
-  async #untilOneIsDeleted(keys: readonly Uint8Array[], startRevision: number, signal: AbortSignal): Promise<void> {
+  /**
+   * A write counts too, because it may detach the key from its lease, and then no deletion follows. Resolves early if `signal` is
+   * aborted, or the history was compacted.
+   */
+  async #untilOneChanges(keys: readonly Uint8Array[], startRevision: number, signal: AbortSignal): Promise<void> {
     const watchers: Watcher[] = [];
+    let wake = (): true => true;
     await new Promise<void>((resolve) => {
-      const wake = (): true => {
+      wake = () => {
         resolve();
         return true;
       };
       const listener = { events: wake, compacted: wake, tooLarge: wake };
       for (const key of keys) {
         const range = rangeOf(key, new Uint8Array(0));
-        const interest = { puts: false, deletes: true, previous: false };
+        const interest = { puts: true, deletes: true, previous: false };
         if (range !== null) watchers.push(this.#hub.add({ ...range, ...interest }, startRevision, listener));
       }
       signal.addEventListener("abort", wake, { once: true });
       if (signal.aborted) wake();
     });
+    signal.removeEventListener("abort", wake);
     for (const watcher of watchers) this.#hub.remove(watcher);
   }
 }
