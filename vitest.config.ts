@@ -16,9 +16,9 @@ const LONG = [
   "packages/quorate/test/client/{failures,held}.test.ts",
   "packages/quorate/test/open-server.test.ts",
   "packages/quorate/test/proof/**",
-  "packages/quorate/test/services/{beside-etcd,clients-etcdctl,clients-etcdctl-holding,clients-tls,peer-urls,waiting}.test.ts",
+  "packages/quorate/test/server/{beside-etcd,clients-etcdctl,clients-etcdctl-holding,clients-tls,peer-urls,waiting}.test.ts",
   "packages/quorate/test/sim/**",
-  "packages/quorate/test/services/watch/beside-etcd.test.ts",
+  "packages/quorate/test/server/watch/beside-etcd.test.ts",
   "packages/quorate/test/testing/{cluster,leftovers}.test.ts",
   "packages/raft/test/check/{budget,html,objects}.test.ts",
   "packages/raft/test/proof/{fifty-starts,killed-leader,order,repair,sigstop,stalled-disk,strace}.test.ts",
@@ -28,7 +28,7 @@ const LONG = [
   "packages/raft/test/sim/{determinism,leases,long-commands,power,power-more,request-numbers}.test.ts",
 ];
 /** They keep nothing between tests and touch no process: their files share workers, which saves half a minute of starting and loading. */
-const PURE = ["packages/raft/test/{check,core,runtime,sim}/**/*.test.ts", "packages/quorate/test/store/**/*.test.ts"];
+const PURE = ["packages/raft/test/{check,core,runtime,sim}/**/*.test.ts", "packages/quorate/test/{protocol,store}/**/*.test.ts"];
 const ALL = ["packages/*/test/**/*.test.ts", "examples/**/*.test.ts", "bench/**/*.test.ts"];
 const isAll = process.env["TESTS"] === "all" || process.argv.some((word) => word.endsWith(".test.ts"));
 const EXCLUDED = ["**/node_modules/**", "**/dist/**", ...(isAll ? [] : LONG)];

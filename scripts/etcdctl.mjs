@@ -6,7 +6,7 @@ import { buildGoProgramOrSkip } from "./go-program.mjs";
 
 const VERSIONS = ["3.5.33", "3.6.14"];
 const PACKAGE = "go.etcd.io/etcd/etcdctl/v3";
-const SERVICES = "packages/quorate/test/services";
+const SERVICES = "packages/quorate/test/server";
 
 const programs = VERSIONS.map((version) => buildGoProgramOrSkip({ name: "etcdctl", package: PACKAGE, module: PACKAGE, version }));
 const client = buildGoProgramOrSkip({

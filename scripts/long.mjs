@@ -26,7 +26,7 @@ const RUNS = {
     defaults: { ROUNDS: "1", GAP: "1" },
   },
   growth: {
-    files: ["packages/quorate/test/proof/growth.test.ts", "packages/quorate/test/services/overwriting.test.ts"],
+    files: ["packages/quorate/test/proof/growth.test.ts", "packages/quorate/test/server/overwriting.test.ts"],
     options: { megabytes: "MEGABYTES" },
     defaults: { MEGABYTES: "2000", SIMULATED_SECONDS: "3600" },
   },
@@ -36,7 +36,7 @@ const RUNS = {
     defaults: { WATCH_SEEDS: "200" },
   },
   beside: {
-    files: ["packages/quorate/test/services/beside-etcd.test.ts"],
+    files: ["packages/quorate/test/server/beside-etcd.test.ts"],
     options: { requests: "BESIDE_REQUESTS", seed: "BESIDE_SEED" },
     defaults: { BESIDE_REQUESTS: "1000000" },
   },

@@ -1,6 +1,6 @@
 /**
  * What the benchmarks that end in one table have in common: whole numbers as options, a directory on a real disk that is gone afterwards,
- * and a place in docs/benchmarks.md.
+ * and a place in docs/reference/benchmarks.md.
  */
 import { mkdirSync, mkdtempSync, rmSync } from "node:fs";
 import { join, resolve } from "node:path";
@@ -82,7 +82,7 @@ function help<Name extends string>({ name, about, numbers, hasProfiles }: Bench<
   ]);
   options.push(
     ["--dir <directory>", "where the data of the nodes goes while it runs; on a disk (default bench-data)"],
-    ["--update-docs", "put the table into docs/benchmarks.md"],
+    ["--update-docs", "put the table into docs/reference/benchmarks.md"],
     ...(hasProfiles === true ? [["--cpu-prof <directory>", "write CPU profiles of the nodes there"]] : []),
     ["--help", "this text"],
   );

@@ -30,7 +30,7 @@ export interface BenchOptions {
   readonly words: readonly string[];
 }
 
-/** docs/benchmarks.md says what they are for. */
+/** docs/reference/benchmarks.md says what they are for. */
 const NODE_OPTIONS = "--no-parallel-scavenge --heap-growing-percent=400 --max-semi-space-size=32";
 
 export const HELP = `Usage: npm run bench -- [options]
@@ -52,7 +52,7 @@ is installed. With the defaults it takes about forty minutes.
   --other-etcd <version>   another etcd to measure too, such as 3.7.4; built with Go, once
   --dir <directory>        where the data of the nodes goes while it runs; on a disk (default bench-data)
   --out <directory>        where the results go (default bench-results)
-  --update-docs            put the results into docs/benchmarks.md
+  --update-docs            put the results into docs/reference/benchmarks.md
   --cpu-prof <directory>   write CPU profiles of the nodes there; slows them down a little
   --help                   this text
 `;

@@ -1,10 +1,10 @@
-/** Where the results go: two files that are kept, and docs/benchmarks.md when asked. */
+/** Where the results go: two files that are kept, and docs/reference/benchmarks.md when asked. */
 import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { BenchFailure } from "./failure.js";
 import type { Results } from "./report.js";
 
-const DOCUMENT = new URL("../../docs/benchmarks.md", import.meta.url);
+const DOCUMENT = new URL("../../docs/reference/benchmarks.md", import.meta.url);
 
 /** Writes the tables and every single measurement; returns the names of the files. */
 export function writeResults(directory: string, results: Results, text: string): string[] {
@@ -16,13 +16,13 @@ export function writeResults(directory: string, results: Results, text: string):
   return [...files];
 }
 
-/** Puts text between two marks of docs/benchmarks.md. */
+/** Puts text between two marks of docs/reference/benchmarks.md. */
 export function updateDocument(text: string, part = "last run"): void {
   const [first, last] = [`<!-- ${part}: begin -->`, `<!-- ${part}: end -->`];
   const old = readFileSync(DOCUMENT, "utf8");
   const begin = old.indexOf(first);
   const end = old.indexOf(last);
   if (begin < 0 || end < begin)
-    throw new BenchFailure(`docs/benchmarks.md has lost its marks: put "${first}" and "${last}" back`);
+    throw new BenchFailure(`docs/reference/benchmarks.md has lost its marks: put "${first}" and "${last}" back`);
   writeFileSync(DOCUMENT, `${old.slice(0, begin + first.length)}\n\n${text}\n${old.slice(end)}`);
 }

@@ -1,10 +1,10 @@
 // What the clients call: a gRPC server of this build on a free port, without a store behind it.
 import { createServer } from "node:net";
-import { GrpcServer } from "../../packages/quorate/dist/services/grpc/server.js";
+import { GrpcServer } from "../../packages/quorate/dist/transport/grpc/server.js";
 
 const LARGE = Buffer.alloc(100_000_000, "large");
 
-/** Answers each message with itself. @type {import("../../packages/quorate/dist/services/grpc/router.js").StreamHandler} */
+/** Answers each message with itself. @type {import("../../packages/quorate/dist/transport/grpc/router.js").StreamHandler} */
 const exchange = (call) => ({
   message: (request) => {
     if (!call.send(request)) call.pause();
@@ -18,7 +18,7 @@ const exchange = (call) => ({
 export async function openTestServer() {
   const grpc = new GrpcServer({
     routes: new Map(
-      /** @type {[string, import("../../packages/quorate/dist/services/grpc/router.js").Method][]} */ ([
+      /** @type {[string, import("../../packages/quorate/dist/transport/grpc/router.js").Method][]} */ ([
         ["/test.Test/Echo", { kind: "unary", handle: (request) => request }],
         ["/test.Test/Exchange", { kind: "stream", clientStreams: true, open: exchange }],
         ["/test.Test/Wait", { kind: "unary", handle: () => new Promise(() => {}) }],

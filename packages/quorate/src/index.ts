@@ -12,7 +12,7 @@
  * `connect` gives the same over a cluster elsewhere, and `openServer` is a server for etcd's clients.
  */
 import type { RaftNode } from "@quorate/raft";
-import { openServer as open, type ServerOptions } from "./services/index.js";
+import { openServer as open, type ServerOptions } from "./server/index.js";
 
 export { type Founder, type NodeEvent, type NodeStatus, type PeerTlsOptions, RaftError } from "@quorate/raft";
 export {
@@ -43,8 +43,8 @@ export {
   type WatchOptions,
   type WriteOptions,
 } from "./client/index.js";
-export { type EmbeddedStore, openStore, type StoreOptions } from "./open-store.js";
-export type { ClientTlsOptions, ServerOptions } from "./services/index.js";
+export { type EmbeddedStore, openStore, type StoreOptions } from "./embedded/index.js";
+export type { ClientTlsOptions, ServerOptions } from "./server/index.js";
 
 /** A running server. */
 export interface QuorateServer extends AsyncDisposable {

@@ -5,7 +5,7 @@ import { basename, join } from "node:path";
 import { openServer, type ServerOptions } from "quorate";
 import { afterAll, expect, test } from "vitest";
 import { freePorts } from "../../raft/test/proof/processes.js";
-import { openServer as openWithExtras, type ServerExtras } from "../src/services/server.js";
+import { openServer as openWithExtras, type ServerExtras } from "../src/server/server.js";
 import { FrameType } from "../src/transport/http2/frames.js";
 import { connect } from "./proof/etcd.js";
 import { RawClient } from "./transport/raw-client.js";

@@ -107,7 +107,7 @@ export function openRaftNode<Machine extends StateMachine>(
 }
 
 /**
- * Opens one process of a cluster that keeps many groups (docs/many-groups.md). Resolves when it listens and has opened the groups that its
+ * Opens one process of a cluster that keeps many groups (docs/guides/many-groups.md). Resolves when it listens and has opened the groups that its
  * directory holds. Rejects as `openRaftNode` does.
  */
 export function openRaftHost<Machine extends StateMachine>(

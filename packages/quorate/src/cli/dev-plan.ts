@@ -8,7 +8,7 @@ import { createServer } from "node:net";
 import { totalmem } from "node:os";
 import { dirname, join, resolve } from "node:path";
 import { z } from "zod";
-import { cgroupMemoryLimit } from "../services/space/cgroup.js";
+import { cgroupMemoryLimit } from "../server/memory/cgroup.js";
 import { CommandFailure, usage } from "./failure.js";
 import { type SpaceArgs, spaceArguments, spaceSettings } from "./space-options.js";
 import { type TemporaryTlsFiles, temporaryTlsFiles } from "./temporary-tls.js";

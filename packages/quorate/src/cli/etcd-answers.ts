@@ -4,7 +4,7 @@
  *
  * Source: etcd's rpc.proto, for the field numbers.
  */
-import { LENGTH_DELIMITED, VARINT, WireReader } from "../store/protobuf.js";
+import { LENGTH_DELIMITED, VARINT, WireReader } from "../protocol/wire-format.js";
 
 export interface StatusAnswer {
   readonly memberId: bigint;

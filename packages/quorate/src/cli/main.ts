@@ -74,7 +74,7 @@ const actions: Actions = {
     servedUntilNow = true;
     // Created first, because a signal may arrive at any time.
     const stopRequested = Promise.race([stopSignal(), parentGone()]);
-    const [{ serve }, { openServer }] = await Promise.all([import("./serve.js"), import("../services/index.js")]);
+    const [{ serve }, { openServer }] = await Promise.all([import("./serve.js"), import("../server/index.js")]);
     return await serve(settings, openServer, {
       print: (line) => (jsonStatus ? errors : output).log(line),
       report: (report) => {

@@ -1,5 +1,5 @@
 /** Turns the options of `quorate serve` into those of the server. */
-import { PEER_TLS_FLAGS, schemeMismatch, splitPeerUrl } from "../services/members/peer-url.js";
+import { PEER_TLS_FLAGS, schemeMismatch, splitPeerUrl } from "../api/cluster/peer-url.js";
 import { parseDuration } from "./duration.js";
 import { usage } from "./failure.js";
 import { type TlsArgs, type TlsSettings, tlsSettings } from "./serve-tls.js";

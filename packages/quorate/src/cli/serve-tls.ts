@@ -1,6 +1,6 @@
 /** The TLS options of `quorate serve`, named as in etcd. */
 import type { Command } from "commander";
-import type { ClientTlsOptions, ServerOptions } from "../services/index.js";
+import type { ClientTlsOptions, ServerOptions } from "../server/index.js";
 import { usage } from "./failure.js";
 
 export interface TlsArgs {

@@ -9,7 +9,7 @@ import { RepeatedWarnings } from "./repeated-warnings.js";
 import type { Report, StatusReport } from "./report.js";
 import type { ServeSettings } from "./serve-options.js";
 
-/** What the command needs of a server (services/server.ts). */
+/** What the command needs of a server (server/server.ts). */
 export interface RunningServer {
   readonly node: {
     status(): NodeStatus;

@@ -2,7 +2,7 @@
 
 import type { TlsCredentials } from "@quorate/raft/tls";
 import { clientCredentials } from "../client/index.js";
-import { ProtobufError } from "../store/protobuf.js";
+import { ProtobufError } from "../protocol/wire-format.js";
 import type { Connection } from "./connection.js";
 import { decodeMembers, decodeStatus } from "./etcd-answers.js";
 import type { ExitCode } from "./failure.js";

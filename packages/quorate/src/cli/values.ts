@@ -4,8 +4,8 @@
  * errors for the command line.
  */
 import { z } from "zod";
+import { splitPeerUrl } from "../api/cluster/peer-url.js";
 import { normalizeAddress, parseAddress } from "../client/address.js";
-import { splitPeerUrl } from "../services/members/peer-url.js";
 import { usage } from "./failure.js";
 
 export interface Address {

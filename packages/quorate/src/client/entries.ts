@@ -1,5 +1,5 @@
 /** Stored entries with decoded values. */
-import type { KeyValue } from "../store/index.js";
+import type { KeyValue } from "../protocol/index.js";
 import type { Calls, RequestOptions } from "./calls.js";
 import type { Codec } from "./codec.js";
 import { StoreError } from "./errors.js";

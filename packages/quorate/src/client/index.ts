@@ -19,10 +19,10 @@ export { describeConnectionError, withPortHint } from "./http2/connection-errors
 export { Endpoint } from "./http2/endpoint.js";
 export { RemoteChannel } from "./http2/remote-channel.js";
 export type { Keys } from "./keys.js";
-export type { Leadership, LeadOptions } from "./lead.js";
 export type { Lease, LeaseOptions } from "./lease.js";
-export type { Lock, LockOptions } from "./lock.js";
 export type { LockKeyOptions } from "./lock-keys.js";
+export type { Leadership, LeadOptions } from "./recipes/lead.js";
+export type { Lock, LockOptions } from "./recipes/lock.js";
 export { Store, type WriteOptions } from "./store.js";
 export { type ConnectTlsOptions, clientCredentials, secureOptions, warnIfPlaintext } from "./tls.js";
 export type { Transaction } from "./transaction.js";

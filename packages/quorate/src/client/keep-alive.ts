@@ -1,5 +1,5 @@
 /** Renews leases. All leases of a store share one stream. */
-import { LeaseRequest, type Validity } from "../store/index.js";
+import { LeaseRequest, type Validity } from "../protocol/index.js";
 import type { Calls } from "./calls.js";
 import { pauses } from "./calls.js";
 import type { ClientStream } from "./channel.js";

@@ -23,7 +23,7 @@ import {
   type TxnRequest,
   type TxnResponse,
   txnRequest,
-} from "../store/index.js";
+} from "../protocol/index.js";
 import type { CallKind, Calls, InternalOptions, RequestOptions } from "./calls.js";
 import type { CallError } from "./channel.js";
 

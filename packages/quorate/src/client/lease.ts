@@ -1,5 +1,5 @@
 /** A lease: keys written with it exist as long as this process runs and reaches the cluster. */
-import { LeaseRequest, type Validity } from "../store/index.js";
+import { LeaseRequest, type Validity } from "../protocol/index.js";
 import type { Calls, RequestOptions } from "./calls.js";
 import { invalid, StoreError } from "./errors.js";
 import { checkClockOnRead, Expiry, fireExpired, type Moment, now } from "./expiry.js";

@@ -3,8 +3,8 @@
  * that lease's ID. Nothing else marks it, so a program's own key of this form is omitted too.
  */
 
-import type { KeyValue } from "../store/index.js";
-import { isNamedAfterItsLease, leaseInName, MAX_TXN_OPS, rangeOp, SortTarget } from "../store/index.js";
+import type { KeyValue } from "../protocol/index.js";
+import { isNamedAfterItsLease, leaseInName, MAX_TXN_OPS, rangeOp, SortTarget } from "../protocol/index.js";
 import type { Calls } from "./calls.js";
 import { HttpError } from "./channel.js";
 import { hasCode } from "./errors.js";

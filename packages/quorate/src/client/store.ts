@@ -1,5 +1,5 @@
 /** The store as programs see it, embedded or remote. */
-import { isAtRevision, isNamedAfterItsLease, putOp } from "../store/index.js";
+import { isAtRevision, isNamedAfterItsLease, putOp } from "../protocol/index.js";
 import { warnAboutOptions } from "./call-options.js";
 import { Calls, type RequestOptions } from "./calls.js";
 import type { Channel } from "./channel.js";
@@ -8,11 +8,11 @@ import { type Entry, type ListOptions, type ReadOptions, readPages, toEntry, toW
 import { invalid } from "./errors.js";
 import { type Keys, keyBytes, rangeOf } from "./keys.js";
 import { currentHeader, deleteRange, put, range, txn } from "./kv.js";
-import { type Leadership, type LeadOptions, lead } from "./lead.js";
 import { type Lease, type LeaseOptions, Leases } from "./lease.js";
-import { type Lock, type LockOptions, workLocked } from "./lock.js";
 import { omitsLockKeys } from "./lock-keys.js";
-import { acquireLock, type LockContext } from "./lock-queue.js";
+import { type Leadership, type LeadOptions, lead } from "./recipes/lead.js";
+import { type Lock, type LockOptions, workLocked } from "./recipes/lock.js";
+import { acquireLock, type LockContext } from "./recipes/lock-queue.js";
 import { type Transaction, transact } from "./transaction.js";
 import { type Change, type WatchOptions, watchChanges } from "./watch/changes.js";
 import { Watches } from "./watch/watches.js";

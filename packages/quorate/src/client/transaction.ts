@@ -10,7 +10,7 @@ import {
   type KeyValue,
   putOp,
   type RequestOp,
-} from "../store/index.js";
+} from "../protocol/index.js";
 import { warnAboutOptions } from "./call-options.js";
 import { type Calls, DEFAULT_TIMEOUT_MS, pauses, type RequestOptions } from "./calls.js";
 import type { Codec } from "./codec.js";

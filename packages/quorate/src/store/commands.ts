@@ -16,8 +16,9 @@
  * Numbers are never reused. A member that does not know a command answers with an error and changes nothing. So a new command is
  * only sent once every member knows it.
  */
-import { ProtobufError, WireReader, WireWriter } from "./protobuf.js";
-import { decodeText, encodeText } from "./utf8.js";
+
+import { decodeText, encodeText } from "../protocol/utf8.js";
+import { ProtobufError, WireReader, WireWriter } from "../protocol/wire-format.js";
 
 export const CommandKind = {
   put: 0x11,

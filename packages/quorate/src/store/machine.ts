@@ -8,7 +8,7 @@
  * was requested).
  */
 import type { CommittedEntry, StateMachine } from "@quorate/raft/runtime";
-import { type Alarm, alarmOf } from "./alarms.js";
+import { COMPACTED, FUTURE_REVISION, malformed, RESPONSE_TOO_LARGE, type StoreFault } from "../protocol/faults.js";
 import {
   checkDeleteRangeRequest,
   checkPutRequest,
@@ -16,25 +16,30 @@ import {
   checkTxnRequest,
   isReadOnly,
   MAX_TXN_OPS,
-} from "./checks.js";
+} from "../protocol/kv/checks.js";
+import type { RangeRequest, RangeResponse, TxnRequest } from "../protocol/kv/messages.js";
+import {
+  decodeCompactionRequest,
+  decodeDeleteRangeRequest,
+  decodePutRequest,
+  decodeTxnRequest,
+} from "../protocol/kv/request-codec.js";
+import { writeHeader } from "../protocol/kv/response-codec.js";
+import { ProtobufError, WireWriter, WriterFullError } from "../protocol/wire-format.js";
+import { type Alarm, alarmOf } from "./cluster/alarms.js";
 import { CommandKind, decodeAttributes, type MemberAttributes } from "./commands.js";
-import { COMPACTED, FUTURE_REVISION, malformed, RESPONSE_TOO_LARGE, type StoreFault } from "./faults.js";
-import { type HistoryHash, hashingHistory } from "./history-hash.js";
-import { leaseCheckpointOf } from "./lease-checkpoint.js";
-import { applyingLeaseExpire, applyingLeaseRevoke, applyLeaseGrant, applyLeaseRenew } from "./lease-commands.js";
-import type { LeaseTable } from "./leases.js";
-import { MvccStore } from "./mvcc.js";
-import { type Outcome, writingOutcome } from "./outcome.js";
-import { ProtobufError, WireWriter, WriterFullError } from "./protobuf.js";
-import type { RangeRequest, RangeResponse, TxnRequest } from "./protocol.js";
-import { estimateBytes, selectingRange, toRangeResponse, writingSelection } from "./range.js";
-import { decodeCompactionRequest, decodeDeleteRangeRequest, decodePutRequest, decodeTxnRequest } from "./request-codec.js";
-import { writeHeader } from "./response-codec.js";
+import { leaseCheckpointOf } from "./leases/checkpoint.js";
+import { applyingLeaseExpire, applyingLeaseRevoke, applyLeaseGrant, applyLeaseRenew } from "./leases/commands.js";
+import type { LeaseTable } from "./leases/table.js";
+import { type HistoryHash, hashingHistory } from "./mvcc/history-hash.js";
+import { MvccStore } from "./mvcc/mvcc.js";
+import { type Outcome, writingOutcome } from "./mvcc/outcome.js";
+import { estimateBytes, selectingRange, toRangeResponse, writingSelection } from "./mvcc/range.js";
+import { checkPut, createBudget, deletingRange, executePut, executingTxn, type LeaseExists } from "./mvcc/txn.js";
 import { beginDone, encodeFault, headerOf, type ResponseOrigin } from "./results.js";
-import { freeze, SnapshotError, snapshotPieces } from "./snapshot.js";
-import { SnapshotReader } from "./snapshot-reader.js";
+import { SnapshotReader } from "./snapshot/reader.js";
+import { freeze, SnapshotError, snapshotPieces } from "./snapshot/writer.js";
 import { inOneGo, type Steps } from "./steps.js";
-import { checkPut, createBudget, deletingRange, executePut, executingTxn, type LeaseExists } from "./txn.js";
 import type { HistoryObserver } from "./watch/history.js";
 
 /** How many members' attributes are kept. The member that has been silent longest is forgotten first. */

@@ -7,10 +7,10 @@
  *
  * `revision` is the store's revision after the command, for the header.
  */
-import type { FaultCode, StoreFault } from "./faults.js";
-import { ProtobufError, partOf, WireWriter } from "./protobuf.js";
-import { type ResponseHeader, withHeader } from "./response-codec.js";
-import { decodeText, encodeText } from "./utf8.js";
+import type { FaultCode, StoreFault } from "../protocol/faults.js";
+import { type ResponseHeader, withHeader } from "../protocol/kv/response-codec.js";
+import { decodeText, encodeText } from "../protocol/utf8.js";
+import { ProtobufError, partOf, WireWriter } from "../protocol/wire-format.js";
 
 const DONE = 0x10;
 const REFUSED = 0x11;

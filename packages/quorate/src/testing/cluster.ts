@@ -2,7 +2,7 @@
 /** A cluster for tests: real servers with real ports and files, each in a thread of this process. */
 import { join } from "node:path";
 import { type Codec, connect, type Store } from "../client/index.js";
-import type { ServerOptions } from "../services/index.js";
+import type { ServerOptions } from "../server/index.js";
 import { Control } from "./control.js";
 import { freePorts } from "./free-ports.js";
 import { makeTemporaryDirectory, type TemporaryDirectory } from "./temporary-directory.js";

@@ -1,5 +1,5 @@
 /** Messages between the test and the thread of a node. */
-import type { ServerOptions } from "../services/index.js";
+import type { ServerOptions } from "../server/index.js";
 
 /** The data that a thread is started with. */
 export interface NodeThreadData {

@@ -5,7 +5,7 @@
  */
 import { Socket } from "node:net";
 import { parentPort, workerData } from "node:worker_threads";
-import { openServer } from "../services/index.js";
+import { openServer } from "../server/index.js";
 import { Control } from "./control.js";
 import { CLOSE_AND_BLOCK, type FromNode, type NodeThreadData, PAUSE } from "./messages.js";
 import { testPorts } from "./test-ports.js";

@@ -1,7 +1,7 @@
 /** One node of a test cluster, as the test sees it: a thread that is started, paused and killed. */
 import { existsSync } from "node:fs";
 import { Worker } from "node:worker_threads";
-import type { ServerOptions } from "../services/index.js";
+import type { ServerOptions } from "../server/index.js";
 import type { Control } from "./control.js";
 import { CLOSE_AND_BLOCK, type FromNode, type Leadership, type NodeThreadData, PAUSE } from "./messages.js";
 

@@ -1,4 +1,4 @@
-/** The session in docs/checker.md is what happens. */
+/** The session in docs/guides/checker.md is what happens. */
 import { spawnSync } from "node:child_process";
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -8,7 +8,7 @@ import { MODEL_NAMES } from "@quorate/raft/check";
 import { expect, it } from "vitest";
 
 const MAIN = fileURLToPath(new URL("../../dist/cli/main.js", import.meta.url));
-const DOCS = readFileSync(new URL("../../../../docs/checker.md", import.meta.url), "utf8");
+const DOCS = readFileSync(new URL("../../../../docs/guides/checker.md", import.meta.url), "utf8");
 
 function block(begin: string): string {
   const from = DOCS.indexOf(begin) + begin.length;

@@ -7,7 +7,7 @@ import { fileURLToPath } from "node:url";
 import { startCluster, type TestCluster } from "quorate/testing";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { type Child, Processes, until } from "../../../raft/test/proof/processes.js";
-import { type Answer, LockClient } from "../services/lock-client.js";
+import { type Answer, LockClient } from "../server/lock-client.js";
 
 const MAIN = fileURLToPath(new URL("../../dist/cli/main.js", import.meta.url));
 const processes = new Processes();

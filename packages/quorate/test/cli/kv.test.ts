@@ -5,10 +5,10 @@ import { kvCommand } from "../../src/cli/kv/run.js";
 import type { KvSettings } from "../../src/cli/kv/settings.js";
 import { parseComparison, splitWords } from "../../src/cli/kv/txn-text.js";
 import { run } from "../../src/cli/program.js";
-import { ClientPort } from "../../src/services/grpc/port.js";
-import { GrpcServer } from "../../src/services/grpc/server.js";
-import { GrpcCode, GrpcError } from "../../src/services/grpc/status.js";
-import { openSingle, type Single } from "../services/single.js";
+import { GrpcServer } from "../../src/transport/grpc/server.js";
+import { GrpcCode, GrpcError } from "../../src/transport/grpc/status.js";
+import { ClientPort } from "../../src/transport/port/client-port.js";
+import { openSingle, type Single } from "../server/single.js";
 import { NO_ACTIONS } from "./no-actions.js";
 
 const BINARY = Buffer.from([0, 255, 10, 13, 128]);

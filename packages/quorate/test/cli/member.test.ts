@@ -8,9 +8,9 @@ import { afterEach, describe, expect, it } from "vitest";
 import { freePorts, until } from "../../../raft/test/proof/processes.js";
 import { memberCommand } from "../../src/cli/member/member.js";
 import { renderMembers, renderProgress, stageOf } from "../../src/cli/member/view.js";
-import { openServer } from "../../src/services/index.js";
-import type { ChangeProgress, MembersView, WantedMemberChange } from "../../src/services/members/protocol.js";
-import { openSingle } from "../services/single.js";
+import type { ChangeProgress, MembersView, WantedMemberChange } from "../../src/server/http/members/protocol.js";
+import { openServer } from "../../src/server/index.js";
+import { openSingle } from "../server/single.js";
 
 const ends: (() => Promise<unknown> | undefined)[] = [];
 afterEach(async () => {

@@ -4,12 +4,12 @@ import { type AddressInfo, createServer, type Server } from "node:net";
 import { afterEach, describe, expect, it, vi } from "vitest";
 import { status } from "../../src/cli/status.js";
 import { formatBytes } from "../../src/cli/status-view.js";
-import { ClientPort } from "../../src/services/grpc/port.js";
-import type { Method } from "../../src/services/grpc/router.js";
-import { GrpcServer } from "../../src/services/grpc/server.js";
-import { GrpcCode, GrpcError } from "../../src/services/grpc/status.js";
-import { WireWriter } from "../../src/store/protobuf.js";
-import { openSingle } from "../services/single.js";
+import { WireWriter } from "../../src/protocol/wire-format.js";
+import type { Method } from "../../src/transport/grpc/router.js";
+import { GrpcServer } from "../../src/transport/grpc/server.js";
+import { GrpcCode, GrpcError } from "../../src/transport/grpc/status.js";
+import { ClientPort } from "../../src/transport/port/client-port.js";
+import { openSingle } from "../server/single.js";
 
 const ends: (() => Promise<void>)[] = [];
 

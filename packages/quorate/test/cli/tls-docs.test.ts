@@ -13,7 +13,7 @@ import { NO_ACTIONS } from "./no-actions.js";
 const folder = new CertificateFolder();
 afterAll(() => folder.remove());
 
-const page = readFileSync(new URL("../../../../docs/operating.md", import.meta.url), "utf8");
+const page = readFileSync(new URL("../../../../docs/guides/operating.md", import.meta.url), "utf8");
 const [, section = ""] = /\n## TLS\n(.*?)\n## /s.exec(page) ?? [];
 const [authority = "", certificates = "", serve = "", clients = ""] = [...section.matchAll(/```sh\n(.*?)```/gs)].map(
   ([, code = ""]) => code,

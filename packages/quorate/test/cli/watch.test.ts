@@ -4,7 +4,7 @@ import { run } from "../../src/cli/program.js";
 import type { WatchSettings } from "../../src/cli/watch/commands.js";
 import { watch } from "../../src/cli/watch/run.js";
 import { bytes, connect, type Store } from "../../src/index.js";
-import { openSingle, type Single } from "../services/single.js";
+import { openSingle, type Single } from "../server/single.js";
 import { NO_ACTIONS } from "./no-actions.js";
 
 let server: Single;

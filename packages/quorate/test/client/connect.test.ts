@@ -6,7 +6,7 @@ import { expect, onTestFinished, test, vi } from "vitest";
 import { freePorts } from "../../../raft/test/proof/processes.js";
 import { Calls } from "../../src/client/calls.js";
 import { CallCode, CallError } from "../../src/client/channel.js";
-import { openSingle } from "../services/single.js";
+import { openSingle } from "../server/single.js";
 
 test.each<[unknown, string]>([
   [undefined, "connect was given no options"],

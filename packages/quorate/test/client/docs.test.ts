@@ -1,4 +1,4 @@
-/** The examples of README.md, docs/store.md and docs/state-machines.md, as they are printed there. */
+/** The examples of README.md, docs/guides/store.md and docs/guides/state-machines.md, as they are printed there. */
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
@@ -6,8 +6,8 @@ import { afterAll, expect, test } from "vitest";
 import { freePorts, Processes } from "../../../raft/test/proof/processes.js";
 import { examplesIn, promised, runProgram } from "./page-program.js";
 
-test("every example of docs/store.md compiles, runs, and prints what it says", async () => {
-  const [opening = "", ...examples] = examplesIn("docs/store.md");
+test("every example of docs/guides/store.md compiles, runs, and prints what it says", async () => {
+  const [opening = "", ...examples] = examplesIn("docs/guides/store.md");
   const imports = examples.flatMap((example) => example.match(/^import .*$/gm) ?? []);
   const blocks = examples.map((example) => `{\n${example.replace(/^import .*$/gm, "")}\n}`);
   const printed = await runProgram([...imports, opening, ...blocks, "await store.close();"].join("\n"));
@@ -15,8 +15,8 @@ test("every example of docs/store.md compiles, runs, and prints what it says", a
   expect(printed).toEqual(examples.flatMap(promised));
 });
 
-test("the state machine of docs/state-machines.md is one program with its nodes and its simulation", async () => {
-  const examples = examplesIn("docs/state-machines.md");
+test("the state machine of docs/guides/state-machines.md is one program with its nodes and its simulation", async () => {
+  const examples = examplesIn("docs/guides/state-machines.md");
   const [port] = await freePorts(3);
   const program = examples.join("\n").replace("7400", String(port)).replace("seeds: 100,", "seeds: 2, stormMicros: 2_000_000,");
   const printed = await runProgram(program);

@@ -3,7 +3,7 @@ import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import { Calls } from "../../src/client/calls.js";
 import { CallCode, CallError, type Channel, type ClientStream, type StreamListener } from "../../src/client/channel.js";
 import { type Lease, Leases } from "../../src/client/lease.js";
-import { WireWriter } from "../../src/store/index.js";
+import { WireWriter } from "../../src/protocol/index.js";
 
 const TTL_MS = 9000;
 const ID = 7n;

@@ -7,8 +7,8 @@ import {
 } from "node:http2";
 import { type AddressInfo, connect, createServer, type Server, type Socket } from "node:net";
 import { onTestFinished } from "vitest";
-import { encodeRangeResponse } from "../../src/store/index.js";
-import { frame } from "../services/single.js";
+import { encodeRangeResponse } from "../../src/protocol/index.js";
+import { frame } from "../server/single.js";
 
 export type Handler = (stream: ServerHttp2Stream, headers: IncomingHttpHeaders) => void;
 

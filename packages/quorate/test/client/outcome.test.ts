@@ -4,8 +4,8 @@ import { connect } from "quorate";
 import { expect, test } from "vitest";
 import { Calls } from "../../src/client/calls.js";
 import { CallCode, CallError, RefusedCall } from "../../src/client/channel.js";
-import { RESPONSE_TOO_LARGE } from "../../src/store/index.js";
-import { frame } from "../services/single.js";
+import { RESPONSE_TOO_LARGE } from "../../src/protocol/index.js";
+import { frame } from "../server/single.js";
 import { EMPTY_RESPONSE, GRPC_HEADERS, type Handler, mockServer, refuse, succeed } from "./mock-server.js";
 
 function httpError(status: number, page?: string): Handler {

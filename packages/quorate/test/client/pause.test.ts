@@ -5,7 +5,7 @@ import { connect } from "quorate";
 import { afterAll, beforeAll, expect, test, vi } from "vitest";
 import { Processes } from "../../../raft/test/proof/processes.js";
 import { Expiry, now } from "../../src/client/expiry.js";
-import { openSingle, type Single } from "../services/single.js";
+import { openSingle, type Single } from "../server/single.js";
 
 const processes = new Processes();
 let server: Single;

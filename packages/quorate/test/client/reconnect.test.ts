@@ -4,7 +4,7 @@ import { type ClientHttp2Session, connect as connectHttp2, type ServerHttp2Sessi
 import { connect } from "quorate";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { CallCode, RemoteChannel, Store, text } from "../../src/client/index.js";
-import { openSingle } from "../services/single.js";
+import { openSingle } from "../server/single.js";
 import { type Handler, mockServer, refuse, relay, succeed } from "./mock-server.js";
 
 const NO_LEADER = refuse(CallCode.UNAVAILABLE, "etcdserver: no leader");

@@ -1,7 +1,7 @@
 /** One signal for many calls is usual, and no leak. */
 import { connect } from "quorate";
 import { expect, test } from "vitest";
-import { openSingle } from "../services/single.js";
+import { openSingle } from "../server/single.js";
 
 test("many watches and calls with one signal give no warning of a leak", async () => {
   const warnings: Error[] = [];

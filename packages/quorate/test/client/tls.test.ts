@@ -3,8 +3,8 @@ import { type ConnectTlsOptions, connect } from "quorate";
 import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
 import { type Authority, type Certificate, CertificateFolder, hasOpenssl, replaceFile } from "../../../raft/test/certificates.js";
 import { clientCredentials, Endpoint, normalizeAddress } from "../../src/client/index.js";
-import type { ServerOptions } from "../../src/services/index.js";
-import { openSingle, type Single } from "../services/single.js";
+import type { ServerOptions } from "../../src/server/index.js";
+import { openSingle, type Single } from "../server/single.js";
 import { collectWarnings } from "./warnings.js";
 
 const folder = new CertificateFolder();

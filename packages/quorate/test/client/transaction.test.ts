@@ -3,7 +3,8 @@ import { expect, test } from "vitest";
 import { CallCode, CallError, type Channel } from "../../src/client/channel.js";
 import { Store } from "../../src/client/store.js";
 import { text } from "../../src/index.js";
-import { decodeRangeRequest, decodeResult, encodeCommand, encodeResponseWithHeader } from "../../src/store/index.js";
+import { decodeRangeRequest } from "../../src/protocol/index.js";
+import { decodeResult, encodeCommand, encodeResponseWithHeader } from "../../src/store/index.js";
 import { putRequest, TestStore } from "../store/harness.js";
 
 const ORIGIN = { clusterId: 1n, memberId: 2n, raftTerm: 3 };

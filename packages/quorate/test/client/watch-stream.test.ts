@@ -13,7 +13,7 @@ import { keyText, rangeOf } from "../../src/client/keys.js";
 import { hasOrderedProgress } from "../../src/client/watch/progress.js";
 import type { WatchStart } from "../../src/client/watch/watcher.js";
 import { Watches } from "../../src/client/watch/watches.js";
-import { decodeWatchRequest, WireWriter, writeHeader } from "../../src/store/index.js";
+import { decodeWatchRequest, WireWriter, writeHeader } from "../../src/protocol/index.js";
 import { collectWarnings } from "./warnings.js";
 
 interface Response {

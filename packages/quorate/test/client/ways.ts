@@ -14,8 +14,8 @@ import { clientCredentials, normalizeAddress, RemoteChannel } from "../../src/cl
 import { rangeOf } from "../../src/client/keys.js";
 import { range } from "../../src/client/kv.js";
 import { encodeLeaseId } from "../../src/client/messages/lease.js";
-import { encodeCompactionRequest, leaseInName } from "../../src/store/index.js";
-import { openSingle } from "../services/single.js";
+import { encodeCompactionRequest, leaseInName } from "../../src/protocol/index.js";
+import { openSingle } from "../server/single.js";
 
 export interface Reached {
   readonly store: Store;

@@ -10,9 +10,10 @@
 import { fileURLToPath } from "node:url";
 import { afterEach, expect, test } from "vitest";
 import { Processes, until } from "../../../raft/test/proof/processes.js";
-import { GrpcCode } from "../../src/services/index.js";
-import { AlarmType, WireWriter } from "../../src/store/index.js";
-import { type Answer, call, frame } from "../services/single.js";
+import { WireWriter } from "../../src/protocol/index.js";
+import { GrpcCode } from "../../src/server/index.js";
+import { AlarmType } from "../../src/store/index.js";
+import { type Answer, call, frame } from "../server/single.js";
 import { connect } from "./etcd.js";
 import { History } from "./history.js";
 import { judge } from "./judge.js";

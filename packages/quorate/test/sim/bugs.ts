@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { fileURLToPath, pathToFileURL } from "node:url";
 import type { StoreModule } from "./store-module.js";
 
-const COMPILED = fileURLToPath(new URL("../../dist/store", import.meta.url));
+const COMPILED = fileURLToPath(new URL("../../dist", import.meta.url));
 
 export interface Bug {
   /** What it does. A number is that of an issue of etcd. */
@@ -18,67 +18,67 @@ export interface Bug {
 export const BUGS: readonly Bug[] = [
   {
     bug: "progress is told before the events that it stands for (15220)",
-    file: "watch/scan.js",
+    file: "store/watch/scan.js",
     find: "return (this.given > revision && (watcher.place",
     replace: "return (this.reading > revision && (watcher.place",
   },
   {
     bug: "progress is lost for those who watch from the newest revision on (15220)",
-    file: "watch/hub.js",
+    file: "store/watch/hub.js",
     find: "watcher.startRevision <= currentRevision",
     replace: "watcher.startRevision < currentRevision",
   },
   {
     bug: "after a snapshot from the leader watchers are taken back in time (15271)",
-    file: "watch/scan.js",
+    file: "store/watch/scan.js",
     find: "this.reading = this.given;",
     replace: "this.reading = Math.min(this.given, Math.max(1, history.compactedRevision));",
   },
   {
     bug: "watchers that come back late for a pass over the history starve (17529)",
-    file: "watch/scan.js",
+    file: "store/watch/scan.js",
     find: "[this.waiting, this.nextPass] = [this.nextPass, this.waiting];",
     replace: ";",
   },
   {
     bug: "compaction removes the deletions of its own revision (18089)",
-    file: "records.js",
+    file: "store/mvcc/records.js",
     find: "this.modRevision < compactedRevision",
     replace: "this.modRevision <= compactedRevision",
   },
   {
     bug: "watchers from the compacted revision on miss its deletions, although they are there (19179)",
-    file: "watch/history.js",
+    file: "store/watch/history.js",
     find: "if (!cursor.isDead(compactedRevision))",
     replace: "if (!cursor.isDead(compactedRevision + 1))",
   },
   {
     bug: "watchers see events before the revision in the future from which on they watch (20221)",
-    file: "watch/scan.js",
+    file: "store/watch/scan.js",
     find: "while (this.waiting.first <= revision)",
     replace: "while (this.waiting.first <= revision + 3)",
   },
   {
     bug: "a candidate has the lock although an older one has it",
-    file: "candidates.js",
+    file: "protocol/recipes/candidates.js",
     find: "if (before === undefined)",
     replace: "if (own !== undefined)",
   },
   {
     bug: "a lease ends although it was renewed since it seemed to have ended",
-    file: "lease-commands.js",
+    file: "store/leases/commands.js",
     find: "store.leases.get(id)?.renewedAt === renewedAt",
     replace: "store.leases.get(id) !== undefined",
   },
   {
     bug: "a client that reads slowly misses what it did not take",
-    file: "watch/scan.js",
+    file: "store/watch/scan.js",
     find: "watcher.place = null;\n                watcher.next = this.given;",
     replace: "watcher.place = null;\n                watcher.next = reading;",
   },
   {
     bug: "the events of one revision come in two parts",
-    file: "watch/scan.js",
+    file: "store/watch/scan.js",
     find: "if (this.collect(history))\n                continue;\n            if (this.touched.length > 0 && !this.midway)",
     replace: "this.collect(history);\n            if (this.touched.length > 0)",
   },
@@ -100,7 +100,7 @@ const IS_HELD_TWICE = /leases \d+ and \d+ hold the lock, and both clients rely o
 export const LEASE_BUGS: readonly LeaseBug[] = [
   {
     bug: "a new leader gives no grace period",
-    file: "lease-keeper.js",
+    file: "store/leases/keeper.js",
     find: "Math.min(GRACE_MS, ttl * 1000)",
     replace: "0",
     complaint: ENDS_EARLY,
@@ -108,7 +108,7 @@ export const LEASE_BUGS: readonly LeaseBug[] = [
   },
   {
     bug: "time without a leader counts against leases",
-    file: "lease-keeper.js",
+    file: "store/leases/keeper.js",
     find: "this.checkpointedAt = this.elapsed;\n            this.moments = [];",
     replace: "this.checkpointedAt = this.elapsed;",
     complaint: ENDS_EARLY,
@@ -116,7 +116,7 @@ export const LEASE_BUGS: readonly LeaseBug[] = [
   },
   {
     bug: "a leader that has lost its quorum keeps counting",
-    file: "lease-timer.js",
+    file: "store/leases/timer.js",
     find: "leaderHeardMs ?? 0",
     replace: "0",
     complaint: ENDS_EARLY,
@@ -124,7 +124,7 @@ export const LEASE_BUGS: readonly LeaseBug[] = [
   },
   {
     bug: "a checkpoint also ages leases that were renewed after it",
-    file: "lease-keeper.js",
+    file: "store/leases/keeper.js",
     find: "({ index, at: this.elapsed - ageMs })",
     replace: "({ index: index + 20, at: this.elapsed - ageMs })",
     complaint: ENDS_EARLY,
@@ -132,7 +132,7 @@ export const LEASE_BUGS: readonly LeaseBug[] = [
   },
   {
     bug: "every new leader gives leases their full TTL again",
-    file: "lease-timer.js",
+    file: "store/leases/timer.js",
     find: "leases.checkpoint?.clusterId === clusterId",
     replace: "false",
     complaint: IS_OVERDUE,
@@ -140,7 +140,7 @@ export const LEASE_BUGS: readonly LeaseBug[] = [
   },
   {
     bug: "a lease has no more time after it was renewed",
-    file: "leases.js",
+    file: "store/leases/table.js",
     find: "lease.renewedAt = index;",
     replace: ";",
     // Two clients hold the lock: both say so, or what it guards hears from both.
@@ -148,14 +148,14 @@ export const LEASE_BUGS: readonly LeaseBug[] = [
   },
   {
     bug: "a keep-alive that comes to the log after the end of the lease is answered as if the lease were there",
-    file: "leases.js",
+    file: "store/leases/table.js",
     find: "if (lease === undefined)\n            return 0;",
     replace: "if (lease === undefined)\n            return 1;",
     complaint: /the renewal of a lease at \d+ was answered as if it were there/,
   },
   {
     bug: "members that do not lead end leases",
-    file: "lease-timer.js",
+    file: "store/leases/timer.js",
     find: 'role === "leader" && term !== 0;',
     replace:
       "term !== 0; this.propose ??= member.propose; member.propose = (command, _, settled) => this.propose(command, 0, settled);",
@@ -163,63 +163,63 @@ export const LEASE_BUGS: readonly LeaseBug[] = [
   },
   {
     bug: "the keys of a lease stay when it ends",
-    file: "lease-commands.js",
+    file: "store/leases/commands.js",
     find: "store.delete(key);",
     replace: ";",
     complaint: /a watcher of .* was told/,
   },
   {
     bug: "a lease whose end was lost on its way to the log never ends",
-    file: "lease-keeper.js",
+    file: "store/leases/keeper.js",
     find: "this.schedule(lease, AGAIN_MS);",
     replace: ";",
     complaint: NEVER_ENDS,
   },
   {
     bug: "leases that came with a snapshot never end",
-    file: "lease-keeper.js",
+    file: "store/leases/keeper.js",
     find: "for (const lease of table.all())",
     replace: "for (const lease of [])",
     complaint: NEVER_ENDS,
   },
   {
     bug: "a holder relies on its lease from the answer on, not from when it asked",
-    file: "lease-request.js",
+    file: "protocol/recipes/lease-request.js",
     find: "this.sentAt ?? this.now()",
     replace: "this.now()",
     complaint: IS_RELIED_ON,
   },
   {
     bug: "a lease's time begins with the renewal before the last",
-    file: "lease-keeper.js",
+    file: "store/leases/keeper.js",
     find: "this.moments[this.placeOf(renewedAt)]?.at",
     replace: "this.moments[this.placeOf(renewedAt) - 1]?.at",
     complaint: ENDS_EARLY,
   },
   {
     bug: "a leader ends a lease as of another renewal than the last",
-    file: "lease-keeper.js",
+    file: "store/leases/keeper.js",
     find: "renewedAt: lease.renewedAt });",
     replace: "renewedAt: lease.renewedAt + 1 });",
     complaint: /lease \d+ is to end, which was never renewed at \d+/,
   },
   {
     bug: "a client relies on its lease for longer than it has",
-    file: "lease-request.js",
+    file: "protocol/recipes/lease-request.js",
     find: "ttlMs * (1 - EARLY)",
     replace: "ttlMs * (1 + EARLY)",
     complaint: IS_RELIED_ON,
   },
   {
     bug: "a lock is given to the next candidate while its holder relies on it",
-    file: "candidates.js",
+    file: "protocol/recipes/candidates.js",
     find: "if (before === undefined)",
     replace: "if (own !== undefined)",
     complaint: IS_HELD_TWICE,
   },
   {
     bug: "who asks again for a lock, because the answer was lost, is given another token",
-    file: "candidates.js",
+    file: "protocol/recipes/candidates.js",
     find: "before?.createRevision ?? header.revision",
     replace: "header.revision",
     complaint: /lease \d+ has token \d+ for the lock, and became a candidate at/,
@@ -227,11 +227,12 @@ export const LEASE_BUGS: readonly LeaseBug[] = [
 ];
 
 export async function planted({ file, find, replace }: Bug, folder: string): Promise<StoreModule> {
-  cpSync(COMPILED, join(folder, "store"), { recursive: true });
+  for (const part of ["protocol", "store"]) cpSync(join(COMPILED, part), join(folder, part), { recursive: true });
   writeFileSync(join(folder, "package.json"), '{ "type": "module" }');
-  const path = join(folder, "store", file);
+  const path = join(folder, file);
   const parts = readFileSync(path, "utf8").split(find);
   if (parts.length !== 2) throw new Error(`"${find}" is ${parts.length - 1} times in ${file}, not once`);
   writeFileSync(path, parts.join(replace));
-  return (await import(pathToFileURL(join(folder, "store/index.js")).href)) as StoreModule;
+  const load = (part: string): Promise<object> => import(pathToFileURL(join(folder, part, "index.js")).href);
+  return { ...(await load("protocol")), ...(await load("store")) } as StoreModule;
 }

@@ -1,6 +1,6 @@
 /** Leases that end by time, and locks that rest on them, in simulated clusters whose nodes are killed, cut off, paused and slowed down. */
 import { expect, it } from "vitest";
-import * as store from "../../src/store/index.js";
+import { UNCHANGED_STORE as store } from "./store-module.js";
 import { churningRun, timedRun } from "./watched-run.js";
 
 const SEEDS = Number(process.env["WATCH_SEEDS"] ?? 8);

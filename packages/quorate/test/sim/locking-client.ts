@@ -6,7 +6,8 @@
  * stand still for a while.
  */
 import type { ClientOperation, SeededRandom } from "@quorate/raft/sim";
-import type { CommandResult, KvMachine, LeaseRequest } from "../../src/store/index.js";
+import type { LeaseRequest } from "../../src/protocol/index.js";
+import type { CommandResult, KvMachine } from "../../src/store/index.js";
 import type { GuardedResource } from "./guarded-resource.js";
 import type { Holder, LeaseRules } from "./lease-rules.js";
 import type { StoreModule } from "./store-module.js";

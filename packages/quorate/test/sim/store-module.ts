@@ -1,4 +1,7 @@
-import type * as store from "../../src/store/index.js";
+import * as protocol from "../../src/protocol/index.js";
+import * as store from "../../src/store/index.js";
 
-/** The store's code, as it is or with a bug planted in it. */
-export type StoreModule = typeof store;
+export const UNCHANGED_STORE = { ...protocol, ...store };
+
+/** The code of the store and its protocol, as it is or with a seeded bug. */
+export type StoreModule = typeof UNCHANGED_STORE;

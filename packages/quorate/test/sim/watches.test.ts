@@ -1,6 +1,6 @@
 /** The store and its watches in simulated clusters whose nodes are killed, cut off, paused and sent snapshots. */
 import { expect, it } from "vitest";
-import * as store from "../../src/store/index.js";
+import { UNCHANGED_STORE as store } from "./store-module.js";
 import { watchedRun } from "./watched-run.js";
 
 const SEEDS = Number(process.env["WATCH_SEEDS"] ?? 8);

@@ -14,7 +14,7 @@ import type {
   ResponseOp,
   TxnRequest,
   TxnResponse,
-} from "../../src/store/index.js";
+} from "../../src/protocol/index.js";
 
 const bytes = fc.uint8Array({ maxLength: 200 });
 /** Signed, up to what a number holds exactly. */

@@ -9,7 +9,7 @@ import {
   searchingTurn,
   type TxnRequest,
   type TxnResponse,
-} from "../../src/store/index.js";
+} from "../../src/protocol/index.js";
 import { bytes, TestStore, text } from "./harness.js";
 
 const NAME = bytes("lock");

@@ -6,20 +6,11 @@ import {
   type DeleteRangeResponse,
   decodeDeleteRangeResponse,
   decodePutResponse,
-  decodeRenewedTtls,
-  decodeResult,
   decodeTxnResponse,
-  encodeCommand,
   encodeCompactionRequest,
   encodeDeleteRangeRequest,
-  encodeLeaseExpiry,
-  encodeLeaseGrant,
-  encodeLeaseIds,
   encodePutRequest,
-  encodeResponseWithHeader,
   encodeTxnRequest,
-  KvMachine,
-  type KvMachineOptions,
   type PutRequest,
   type PutResponse,
   type RangeRequest,
@@ -28,6 +19,17 @@ import {
   type TxnRequest,
   type TxnResponse,
   WireReader,
+} from "../../src/protocol/index.js";
+import {
+  decodeRenewedTtls,
+  decodeResult,
+  encodeCommand,
+  encodeLeaseExpiry,
+  encodeLeaseGrant,
+  encodeLeaseIds,
+  encodeResponseWithHeader,
+  KvMachine,
+  type KvMachineOptions,
 } from "../../src/store/index.js";
 
 export const bytes = (text: string): Uint8Array => new Uint8Array(Buffer.from(text, "latin1"));

@@ -1,9 +1,9 @@
 /** The index reads its keys from records that tidying moves and removes. It must still agree with a sorted array. */
 import { describe, expect, it } from "vitest";
-import { hashOf } from "../../src/store/key-hashes.js";
-import { NO_SLOT } from "../../src/store/key-index.js";
-import { keyToBytes } from "../../src/store/keys.js";
-import { MvccStore } from "../../src/store/mvcc.js";
+import { keyToBytes } from "../../src/protocol/keys.js";
+import { hashOf } from "../../src/store/mvcc/key-hashes.js";
+import { NO_SLOT } from "../../src/store/mvcc/key-index.js";
+import { MvccStore } from "../../src/store/mvcc/mvcc.js";
 
 const VALUE = new Uint8Array(300);
 /** Writing this key raises the revision. It is in the middle, so that the first and the last leaf can become empty. */

@@ -4,7 +4,7 @@
  */
 import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
-import { checkTxnRequest, type RequestOp, type TxnRequest } from "../../src/store/index.js";
+import { checkTxnRequest, type RequestOp, type TxnRequest } from "../../src/protocol/index.js";
 import { compare, deleteRequest, OPEN, putRequest, rangeRequest, TestStore, type Texts, text } from "./harness.js";
 import { Model } from "./model.js";
 

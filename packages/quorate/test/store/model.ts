@@ -12,7 +12,7 @@ import type {
   RequestOp,
   ResponseOp,
   TxnRequest,
-} from "../../src/store/index.js";
+} from "../../src/protocol/index.js";
 import { bytes, text } from "./harness.js";
 
 interface Version {

@@ -4,11 +4,11 @@ import {
   CompareResult,
   CompareTarget,
   decodeRangeResponse,
-  encodeCommand,
   type RequestOp,
   SortOrder,
   SortTarget,
-} from "../../src/store/index.js";
+} from "../../src/protocol/index.js";
+import { encodeCommand } from "../../src/store/index.js";
 import { type Answer, bytes, compare, deleteRequest, OPEN, putRequest, rangeRequest, TestStore, text } from "./harness.js";
 
 const EMPTY_KEY = "InvalidArgument: etcdserver: key is not provided";

@@ -1,7 +1,8 @@
 /** Snapshots whose checksums are right and whose content is not: each claim of the format is checked. */
 import { describe, expect, it } from "vitest";
+import { WireWriter } from "../../src/protocol/index.js";
 import { crc32c } from "../../src/store/crc32c.js";
-import { KvMachine, SnapshotError, WireWriter } from "../../src/store/index.js";
+import { KvMachine, SnapshotError } from "../../src/store/index.js";
 import { bytes, OPEN, rangeRequest } from "./harness.js";
 
 interface Parts {

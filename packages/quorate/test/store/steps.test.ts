@@ -1,7 +1,7 @@
 /** A large range is read in steps, between which the store goes on: the answer is that of one moment all the same. */
 import { describe, expect, it } from "vitest";
-import type { RangeRequest, StoreFault } from "../../src/store/index.js";
-import { COMPACTED } from "../../src/store/index.js";
+import type { RangeRequest, StoreFault } from "../../src/protocol/index.js";
+import { COMPACTED } from "../../src/protocol/index.js";
 import { STEP_KEYS } from "../../src/store/steps.js";
 import { OPEN, rangeRequest, TestStore, type Texts } from "./harness.js";
 

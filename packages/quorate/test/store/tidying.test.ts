@@ -1,10 +1,10 @@
 /** What is kept of a key's history: found in few steps, and its memory given back after compaction. */
 import { describe, expect, it } from "vitest";
-import { entryReference, findAt, indexEntry, isTombstoneEntry } from "../../src/store/history.js";
-import { NO_SLOT } from "../../src/store/key-index.js";
-import { keyFromBytes, keyToBytes } from "../../src/store/keys.js";
-import { MvccStore } from "../../src/store/mvcc.js";
-import { NO_RECORD, RecordCursor, walkSlab } from "../../src/store/records.js";
+import { keyFromBytes, keyToBytes } from "../../src/protocol/keys.js";
+import { entryReference, findAt, indexEntry, isTombstoneEntry } from "../../src/store/mvcc/history.js";
+import { NO_SLOT } from "../../src/store/mvcc/key-index.js";
+import { MvccStore } from "../../src/store/mvcc/mvcc.js";
+import { NO_RECORD, RecordCursor, walkSlab } from "../../src/store/mvcc/records.js";
 import { bytes, OPEN, TestStore, text } from "./harness.js";
 
 const KIB = 1024;

@@ -5,11 +5,11 @@ import { setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { until } from "../../../raft/test/proof/processes.js";
-import { GrpcServer } from "../../src/services/grpc/server.js";
-import type { Method } from "../../src/services/index.js";
+import type { Method } from "../../src/server/index.js";
+import { GrpcServer } from "../../src/transport/grpc/server.js";
 import { ErrorCode, FrameType, Setting } from "../../src/transport/http2/frames.js";
 import { IdleFrames } from "../../src/transport/http2/peer-limits.js";
-import { call, frame } from "../services/single.js";
+import { call, frame } from "../server/single.js";
 import { type Header, HeaderWriter } from "./header-writer.js";
 import { frameOf, message, number, RawClient } from "./raw-client.js";
 

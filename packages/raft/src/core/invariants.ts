@@ -1,7 +1,7 @@
 import type { RaftState } from "./state.js";
 
 /**
- * Invariants, each at the line it guards and under its name in docs/invariants.md. A broken one is proof of a bug, a lying disk or two
+ * Invariants, each at the line it guards and under its name in docs/internals/invariants.md. A broken one is proof of a bug, a lying disk or two
  * clusters that were mixed. The core stops at once, so that the damage stays on one node (rule: a broken invariant stops the node).
  */
 export class InvariantViolation extends Error {

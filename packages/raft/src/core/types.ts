@@ -36,7 +36,7 @@ export interface Entry {
   checksum?: number | null | undefined;
 }
 
-/** An entry of which the disk has lost everything but the name; see docs/corruption-repair.md. */
+/** An entry of which the disk has lost everything but the name; see docs/internals/corruption-repair.md. */
 export interface LostEntry {
   readonly index: Index;
   readonly term: Term;

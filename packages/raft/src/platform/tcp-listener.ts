@@ -253,10 +253,10 @@ export class TcpListener {
 }
 
 const SPEAKS_PLAIN =
-  "it speaks without TLS, and this node only with it: start all members with certificates from one authority (docs/operating.md)";
+  "it speaks without TLS, and this node only with it: start all members with certificates from one authority (docs/guides/operating.md)";
 
 const SPEAKS_TLS =
-  "it speaks TLS, and this node does not: start all members with certificates, or all without (docs/operating.md)";
+  "it speaks TLS, and this node does not: start all members with certificates, or all without (docs/guides/operating.md)";
 
 /** Turns a reason about "it" into one that addresses the caller. */
 function toCaller(objection: string): string {

@@ -1,6 +1,6 @@
 /**
  * Detects dead connections. TCP accepts writes for many minutes on a path that is cut, and after a cut it can wait as long again before it
- * retransmits. So the accepting side confirms how many bytes it has received since the handshake, as a u64 (docs/wire-format.md), and the
+ * retransmits. So the accepting side confirms how many bytes it has received since the handshake, as a u64 (docs/internals/wire-format.md), and the
  * dialling side notices when the confirmations stop.
  */
 import type { Socket } from "node:net";

@@ -2,7 +2,7 @@
  * The network of a real node: the Transport port over TCP.
  *
  * Every node dials every peer twice, once per channel, and sends only on connections that it dialled (tcp-link.ts). Accepted
- * connections only receive (tcp-listener.ts). Frames and handshake are in runtime/wire, and described in docs/wire-format.md.
+ * connections only receive (tcp-listener.ts). Frames and handshake are in runtime/wire, and described in docs/internals/wire-format.md.
  *
  * Each connection is checked by the receipts that come back on it (tcp-receipts.ts). Peers of protocol version 5 send none, so
  * the traffic in both directions is watched instead: see `silenceTimeoutMs`. An accepted connection shows when a peer has

@@ -105,7 +105,7 @@ export interface PeerAddress {
 }
 
 /**
- * What each side says first on a connection (fields and versions in docs/wire-format.md). The transport carries it and
+ * What each side says first on a connection (fields and versions in docs/internals/wire-format.md). The transport carries it and
  * shows it to `TransportHandler.greet`; it does not understand it.
  */
 export interface Hello {

@@ -10,7 +10,7 @@ import type { Cluster, Member } from "./cluster.js";
 
 /**
  * All members of the leader's configuration are up, one leads, and all have applied the same log. No change is left half done
- * (docs/invariants.md): the configuration is not joint, and if everybody is there, no change is staged.
+ * (docs/internals/invariants.md): the configuration is not joint, and if everybody is there, no change is staged.
  */
 export function agree<Machine extends StateMachine>(
   cluster: Cluster<Machine>,

@@ -1,5 +1,5 @@
 /**
- * Checks that all nodes apply the same commands in the same order (docs/invariants.md: Apply order, Exactly once). The simulator
+ * Checks that all nodes apply the same commands in the same order (docs/internals/invariants.md: Apply order, Exactly once). The simulator
  * sees everything that any node applies, so it knows the one order. It compares the state of each node and each answer to a
  * client with that order, and needs no search.
  *

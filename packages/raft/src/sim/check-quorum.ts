@@ -1,6 +1,6 @@
 /**
  * Check-quorum, seen from outside: a leader that has not heard from a majority of the voters for three election timeouts must
- * have stepped down (dissertation section 6.2; docs/invariants.md). Every message that arrives counts, whatever the core does
+ * have stepped down (dissertation section 6.2; docs/internals/invariants.md). Every message that arrives counts, whatever the core does
  * with it.
  */
 import { quorumValue } from "../core/membership/quorum.js";

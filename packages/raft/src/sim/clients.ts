@@ -2,7 +2,7 @@
  * The clients of a simulated cluster. Each sends one request at a time, to a node that it chooses, through the same functions as
  * the promises that a program gets (runtime/group/requests.ts). If the node dies, the client never learns the outcome.
  *
- * The clients check these guarantees as they go (docs/invariants.md):
+ * The clients check these guarantees as they go (docs/internals/invariants.md):
  * - Linearizability: an operation has one place in the log, and its answer is the one that the log gives. A client that begins
  *   after another got its answer sees at least what that one saw.
  * - True refusals: a request that was refused as "not executed" is never executed.

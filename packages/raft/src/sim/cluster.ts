@@ -1,6 +1,6 @@
 /**
  * The nodes of a simulated cluster: real `NodeHost`s on virtual ports, which are started, killed, lose their power and start
- * again. Forgiveness (docs/invariants.md) is decided here. A node that fails because of an injected disk fault is started again.
+ * again. Forgiveness (docs/internals/invariants.md) is decided here. A node that fails because of an injected disk fault is started again.
  * A node whose disk was damaged may run only to be repaired; if it can't know how it voted, it stays down. Any other failure is a
  * finding.
  */
@@ -96,7 +96,7 @@ export interface ClusterOptions<Machine extends StateMachine> {
   readonly coverage: Coverage;
   readonly observers: readonly Observer[];
   readonly complain: (text: string) => never;
-  /** Called for every record of the trace (docs/trace-format.md). Null: no trace. */
+  /** Called for every record of the trace (docs/reference/trace-format.md). Null: no trace. */
   readonly trace: ((record: TraceRecord) => void) | null;
   /** Syncs of the log do nothing, as in a build that forgot to call them. */
   readonly withoutSync: boolean;

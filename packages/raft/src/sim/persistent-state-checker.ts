@@ -1,5 +1,5 @@
 /**
- * Persistent state (docs/invariants.md). Records every term, vote and acknowledgement that a node has sent. After a restart, the
+ * Persistent state (docs/internals/invariants.md). Records every term, vote and acknowledgement that a node has sent. After a restart, the
  * node's disk must still honour them. This finds bugs even where the cluster was lucky and nothing else went wrong.
  */
 import type { Message } from "../core/message.js";

@@ -1,5 +1,5 @@
 /**
- * Checks the rules of Raft's Figure 3, and what follows from them, over all nodes after every event (docs/invariants.md).
+ * Checks the rules of Raft's Figure 3, and what follows from them, over all nodes after every event (docs/internals/invariants.md).
  *
  * - Election Safety: at most one leader is elected in a term.
  * - Log Matching: an entry with the same index and term is the same entry, after the same entry, in every log.

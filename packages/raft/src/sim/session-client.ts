@@ -4,7 +4,7 @@
  * commands again, in the same order. It has several commands under way, sometimes closes its session, and is sometimes away for
  * longer than the session lasts.
  *
- * It checks Exactly once (docs/invariants.md): every answer to a command is the same, and no session expires early. The
+ * It checks Exactly once (docs/internals/invariants.md): every answer to a command is the same, and no session expires early. The
  * apply-order checker checks that a command has one place in the order.
  */
 import type { Index, Micros } from "../core/types.js";

@@ -122,7 +122,7 @@ export function explainFinding<Machine extends StateMachine, State>(
   return { seed: finding.plan.seed, complaint: finding.complaint, ...explained, story: explained.timeline };
 }
 
-/** Runs a failing plan once more and describes what happens. `trace` gets every step (docs/trace-format.md). */
+/** Runs a failing plan once more and describes what happens. `trace` gets every step (docs/reference/trace-format.md). */
 export function explainPlan<Machine extends StateMachine, State>(
   plan: Plan,
   workload: Workload<Machine, State>,

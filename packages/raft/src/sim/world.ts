@@ -11,7 +11,7 @@
  * - All nodes lose their power at once. What was acknowledged must be on the disks.
  *
  * This checks Liveness. At the end, Linearizability is checked once more, by search, if the workload has a model. Whenever states
- * are compared, the session tables must be equal too, for Exactly once (docs/invariants.md).
+ * are compared, the session tables must be equal too, for Exactly once (docs/internals/invariants.md).
  */
 import { checkHistory, explain } from "../check/index.js";
 import { isPlaceholder } from "../core/membership/configuration.js";
@@ -58,7 +58,7 @@ export interface WorldOptions<Machine extends StateMachine, State> {
   readonly withoutSync?: boolean;
   /** More observers, such as a trace. They change nothing. */
   readonly observers?: readonly Observer[];
-  /** Called for every record of the trace (docs/trace-format.md). */
+  /** Called for every record of the trace (docs/reference/trace-format.md). */
   readonly trace?: (record: TraceRecord) => void;
   /** Checks every step against the reference model. Default true. */
   readonly withReference?: boolean;

@@ -321,7 +321,7 @@ function section(title: string, declarations: readonly Declaration[]): readonly 
 
 /** Comments name pages of the docs by their path. */
 function linked(comment: string): string {
-  return comment.replaceAll(/(?<!\]\()\bdocs\/([\w-]+\.md)/g, "[$1](../$1)");
+  return comment.replaceAll(/(?<!\]\()\bdocs\/([\w/-]+\.md)/g, "[$1](../$1)");
 }
 
 /** Each page by its path, and the list of them. */

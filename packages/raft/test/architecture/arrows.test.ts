@@ -103,11 +103,8 @@ describe("the rules", () => {
     ["packages/raft/src/index.ts", 'export { RaftNode } from "./platform/node.js"; export type { A } from "./core/types.js";'],
     ["packages/raft/src/sim/world.ts", 'import { check } from "../check/index.js"; import { Raft } from "../core/index.js";'],
     ["packages/quorate/src/store/tree.ts", 'import BTree from "sorted-btree"; import type { Index } from "@quorate/raft/core";'],
-    ["packages/quorate/src/services/kv.ts", 'import { RaftNode } from "@quorate/raft"; import { S } from "../store/index.js";'],
-    [
-      "packages/quorate/src/cli/main.ts",
-      'import { simulate } from "@quorate/raft/sim"; import { s } from "../services/index.js";',
-    ],
+    ["packages/quorate/src/api/kv.ts", 'import { RaftNode } from "@quorate/raft"; import { S } from "../store/index.js";'],
+    ["packages/quorate/src/cli/main.ts", 'import { simulate } from "@quorate/raft/sim"; import { s } from "../server/index.js";'],
     ["packages/quorate/src/index.ts", 'export { open } from "./client/index.js"; import { join } from "node:path";'],
   ])("allow what the house allows: %s", (path, text) => {
     expect(wrongWith(path, text)).toEqual([]);
@@ -138,11 +135,19 @@ describe("the rules", () => {
     ["packages/quorate/src/store/tree.ts", 'import { type Index } from "@quorate/raft/core";', "only types from raft/core"],
     ["packages/quorate/src/store/tree.ts", 'import type { RaftNode } from "@quorate/raft";', "may not import raft "],
     ["packages/quorate/src/store/tree.ts", 'import { hash } from "node:crypto";', "knows no platform"],
-    ["packages/quorate/src/store/tree.ts", 'import { s } from "../services/kv.js";', "may not import quorate/services"],
-    ["packages/quorate/src/services/kv.ts", 'import { c } from "../client/kv.js";', "may not import quorate/client"],
-    ["packages/quorate/src/services/kv.ts", 'import { simulate } from "@quorate/raft/sim";', "may not import raft/sim"],
-    ["packages/quorate/src/services/kv.ts", 'import * as grpc from "@grpc/grpc-js";', "@grpc/grpc-js is no dependency"],
-    ["packages/quorate/src/services/kv.ts", 'import "@quorate/raft/platform";', "@quorate/raft/platform is no dependency"],
+    ["packages/quorate/src/store/tree.ts", 'import { s } from "../api/kv.js";', "may not import quorate/api"],
+    ["packages/quorate/src/api/kv.ts", 'import { c } from "../client/kv.js";', "may not import quorate/client"],
+    ["packages/quorate/src/api/kv.ts", 'import { simulate } from "@quorate/raft/sim";', "may not import raft/sim"],
+    ["packages/quorate/src/api/kv.ts", 'import * as grpc from "@grpc/grpc-js";', "@grpc/grpc-js is no dependency"],
+    ["packages/quorate/src/api/kv.ts", 'import "@quorate/raft/platform";', "@quorate/raft/platform is no dependency"],
+    ["packages/quorate/src/client/kv.ts", 'import type { KvMachine } from "../store/index.js";', "may not import quorate/store"],
+    ["packages/quorate/src/protocol/watch.ts", 'import { hub } from "../store/index.js";', "may not import quorate/store"],
+    [
+      "packages/quorate/src/transport/grpc/server.ts",
+      'import { f } from "../../protocol/index.js";',
+      "may not import quorate/protocol",
+    ],
+    ["packages/quorate/src/api/kv.ts", 'import { openServer } from "../server/index.js";', "may not import quorate/server"],
     ["packages/quorate/src/client/kv.ts", 'import { main } from "../cli/main.js";', "may not import quorate/cli"],
     ["packages/quorate/src/client/kv.ts", 'import { open } from "../index.js";', "may not import quorate "],
   ])("refuse what it does not: %s: %s", (path, text, complaint) => {

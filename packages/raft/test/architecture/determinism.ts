@@ -43,6 +43,7 @@ const BANS: Readonly<Partial<Record<Folder, readonly Ban[]>>> = {
   // What a user's workload returns, and RaftNode itself, are promises: the simulator has to speak them.
   "raft/sim": ["time", "platform", "engine"],
   "raft/check": ["time", "platform"],
+  "quorate/protocol": ["time", "platform", "engine", "promises"],
   "quorate/store": ["time", "platform", "engine", "promises"],
 };
 

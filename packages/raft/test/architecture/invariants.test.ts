@@ -1,10 +1,10 @@
-/** docs/invariants.md and the code say the same: every invariant of the core has a row, and every row a place that knows it. */
+/** docs/internals/invariants.md and the code say the same: every invariant of the core has a row, and every row a place that knows it. */
 import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { expect, test } from "vitest";
 import { ROOT } from "./house.js";
 import { tokenize } from "./scanner.js";
 
-const PAGE = "docs/invariants.md";
+const PAGE = "docs/internals/invariants.md";
 const page = readFileSync(new URL(PAGE, ROOT), "utf8");
 
 interface Row {
@@ -19,7 +19,7 @@ function rowsOf(heading: string): readonly Row[] {
     .filter((line) => line.startsWith("| ") && !line.startsWith("| ---") && !/^\| (invariant|rule) /.test(line))
     .map((line) => {
       const cells = line.split("|").map((cell) => cell.trim());
-      const files = [...(cells[4] ?? "").matchAll(/\(\.\.\/([^)]+)\)/g)].map(([, path = ""]) => path);
+      const files = [...(cells[4] ?? "").matchAll(/\(\.\.\/\.\.\/([^)]+)\)/g)].map(([, path = ""]) => path);
       return { name: (cells[1] ?? "").replaceAll("`", ""), files };
     });
 }

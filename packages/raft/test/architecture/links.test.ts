@@ -7,7 +7,7 @@ import { expect, test } from "vitest";
 const ROOT = fileURLToPath(new URL("../../../../", import.meta.url));
 const PAGES = [
   ...readdirSync(ROOT).filter((name) => name.endsWith(".md")),
-  ...readdirSync(join(ROOT, "docs"))
+  ...readdirSync(join(ROOT, "docs"), { recursive: true, encoding: "utf8" })
     .filter((name) => name.endsWith(".md"))
     .map((name) => `docs/${name}`),
 ];
@@ -45,7 +45,7 @@ test.each(PAGES)("%s leads only to headings that are there", (page) => {
   expect(wrong.map(([link]) => link)).toEqual([]);
 });
 
-test.each(["README.md", "docs/comparison.md"])("every yes of ours beside others, in %s, leads to a test", (page) => {
+test.each(["README.md", "docs/reference/comparison.md"])("every yes of ours beside others, in %s, leads to a test", (page) => {
   const text = readFileSync(join(ROOT, page), "utf8");
   // Of tables that name the others in their head.
   const tables = text.split("\n\n").filter((part) => part.startsWith("| | Quorate |"));

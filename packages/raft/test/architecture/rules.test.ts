@@ -1,9 +1,9 @@
-/** Comments name rules of docs/rules.md; each must be there. */
+/** Comments name rules of docs/internals/rules.md; each must be there. */
 import { readFileSync } from "node:fs";
 import { expect, test } from "vitest";
 import { ROOT, readSources } from "./house.js";
 
-const page = readFileSync(new URL("docs/rules.md", ROOT), "utf8");
+const page = readFileSync(new URL("docs/internals/rules.md", ROOT), "utf8");
 const names = new Set([...page.matchAll(/^- \*\*(.+?)\.\*\*/gm)].map(([, name = ""]) => name.toLowerCase()));
 
 /** Lines are joined, because a name may be broken by the end of one. */

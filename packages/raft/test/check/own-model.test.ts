@@ -43,7 +43,7 @@ describe("a stack", () => {
   test("is the same in the docs", () => {
     const source = readFileSync(new URL("./own-model.ts", import.meta.url), "utf8");
     const model = source.slice(source.indexOf("/** Last in")).replace("export const", "const");
-    const docs = readFileSync(new URL("../../../../docs/checker.md", import.meta.url), "utf8");
+    const docs = readFileSync(new URL("../../../../docs/guides/checker.md", import.meta.url), "utf8");
     expect(docs).toContain(model);
   });
 });

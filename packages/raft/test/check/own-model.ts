@@ -1,4 +1,4 @@
-/** The model in docs/checker.md, word for word. */
+/** The model in docs/guides/checker.md, word for word. */
 import type { Model } from "../../src/check/index.js";
 
 /** Last in, first out. `push` puts its input on top. `pop` returns the top element, or null if there is none. */

@@ -1,5 +1,5 @@
 /**
- * A server that has lost entries which it acknowledged (docs/corruption-repair.md): it backs nobody until its log is whole again, and nothing is
+ * A server that has lost entries which it acknowledged (docs/internals/corruption-repair.md): it backs nobody until its log is whole again, and nothing is
  * discarded that could be committed. The stories of several servers are golden scripts.
  */
 import { describe, expect, test } from "vitest";

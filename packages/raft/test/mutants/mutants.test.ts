@@ -71,7 +71,7 @@ describe("the table of seeded bugs", () => {
   });
 
   test("the page says what the results say; if not: npm run test:mutants -- --summarise", () => {
-    expect(readFileSync(join(ROOT, "docs/mutants.md"), "utf8")).toBe(documentation(MUTANTS, readResults(), TIERS));
+    expect(readFileSync(join(ROOT, "docs/internals/mutants.md"), "utf8")).toBe(documentation(MUTANTS, readResults(), TIERS));
   });
 });
 

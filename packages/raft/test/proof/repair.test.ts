@@ -24,7 +24,7 @@ function flipBit(directory: string): number {
     const path = join(folder, name);
     const bytes = readFileSync(path);
     const places: { readonly path: string; readonly at: number }[] = [];
-    // An entry that is a command: magic, type 2, entry type 1 (docs/disk-format.md); its content follows 64 bytes of header.
+    // An entry that is a command: magic, type 2, entry type 1 (docs/internals/disk-format.md); its content follows 64 bytes of header.
     for (let at = 4096; at + 72 <= bytes.length; at += 8)
       if (bytes.readUInt32LE(at) === 0x4c455251 && bytes[at + 8] === 2 && bytes[at + 9] === 1) places.push({ path, at: at + 64 });
     return places;

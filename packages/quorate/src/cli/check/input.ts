@@ -16,7 +16,7 @@ export async function readHistoryText(history: string, standardInput: StandardIn
     return new TextDecoder(encodingOf(bytes), { fatal: true }).decode(bytes);
   } catch {
     throw usage(
-      `${name} is not a text in UTF-8, nor in UTF-16 with its mark: give a history as text (docs/checker.md has the formats)`,
+      `${name} is not a text in UTF-8, nor in UTF-16 with its mark: give a history as text (docs/guides/checker.md has the formats)`,
     );
   }
 }

@@ -3,7 +3,7 @@
  *
  * Source: etcd's rpc.proto, for the field numbers.
  */
-import { LENGTH_DELIMITED, VARINT, WireReader, WireWriter } from "../../store/index.js";
+import { LENGTH_DELIMITED, VARINT, WireReader, WireWriter } from "../../protocol/index.js";
 
 export const AlarmAction = { GET: 0, DEACTIVATE: 2 } as const;
 

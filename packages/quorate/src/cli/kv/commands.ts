@@ -37,7 +37,7 @@ Comparisons are of value, version, create and mod (revisions), with =, !=, < or 
 `;
 
 const OUTPUT_HELP = `
-Prints keys and values as they are, a line for each; with --json what is not UTF-8 is {"base64": "…"}. See docs/command-line.md.
+Prints keys and values as they are, a line for each; with --json what is not UTF-8 is {"base64": "…"}. See docs/reference/command-line.md.
 `;
 
 /** Defines the commands that an operation in a transaction may use. Calls `take` with the parsed operation. */

@@ -12,7 +12,7 @@ import {
   encodeTxnRequest,
   isReadOnly,
   ProtobufError,
-} from "../../store/index.js";
+} from "../../protocol/index.js";
 import { CommandFailure, type ExitCode } from "../failure.js";
 import { AlarmAction, decodeAlarms, encodeAlarmRequest } from "./alarms.js";
 import { ClusterClient } from "./cluster-client.js";

@@ -6,7 +6,7 @@ import {
   type RangeRequest,
   SortOrder,
   SortTarget,
-} from "../../store/index.js";
+} from "../../protocol/index.js";
 import type { Connection } from "../connection.js";
 import { usage } from "../failure.js";
 import { parseWhole, shown } from "../values.js";

@@ -2,7 +2,7 @@
  * Parses a typed transaction: comparisons, operations if they hold, and operations otherwise, with an empty line after each part.
  */
 import { Command, CommanderError } from "commander";
-import { type Compare, CompareResult, CompareTarget, type RequestOp, type TxnRequest } from "../../store/index.js";
+import { type Compare, CompareResult, CompareTarget, type RequestOp, type TxnRequest } from "../../protocol/index.js";
 import { CommandFailure, usage } from "../failure.js";
 import { parseWhole, shown } from "../values.js";
 import { addOperations } from "./commands.js";

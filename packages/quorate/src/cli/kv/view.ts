@@ -7,7 +7,7 @@ import type {
   RangeResponse,
   ResponseOp,
   TxnResponse,
-} from "../../store/index.js";
+} from "../../protocol/index.js";
 import { type Alarm, alarmName } from "./alarms.js";
 
 /** In parts, because an answer may be larger than a string can be. */

@@ -1,5 +1,5 @@
 /**
- * The client side of the members' JSON protocol (services/members/protocol.ts). Finds a node that answers, preferably the leader,
+ * The client side of the members' JSON protocol (server/http/members/protocol.ts). Finds a node that answers, preferably the leader,
  * sends it a change, and reads its progress line by line.
  */
 import { type IncomingMessage, request } from "node:http";
@@ -14,14 +14,14 @@ import {
   warnIfPlaintext,
   withPortHint,
 } from "../../client/index.js";
-import { CHANGE_PATH, MEMBERS_PATH } from "../../services/members/paths.js";
+import { CHANGE_PATH, MEMBERS_PATH } from "../../server/http/members/paths.js";
 import {
   type ChangeLine,
   type MembersView,
   parseChangeLine,
   parseMembersView,
   type WantedMemberChange,
-} from "../../services/members/protocol.js";
+} from "../../server/http/members/protocol.js";
 
 export interface Found {
   /** host:port of the node that answered. */

@@ -1,6 +1,6 @@
 /** Parses the options of `quorate member`. */
-import { type PeerScheme, splitPeerUrl } from "../../services/members/peer-url.js";
-import type { WantedMemberChange } from "../../services/members/protocol.js";
+import { type PeerScheme, splitPeerUrl } from "../../api/cluster/peer-url.js";
+import type { WantedMemberChange } from "../../server/http/members/protocol.js";
 import { type Connection, type ConnectionArgs, connectionOf } from "../connection.js";
 import { usage } from "../failure.js";
 import { checkPeerAddress, parseWhole, shown } from "../values.js";

@@ -1,5 +1,5 @@
 /** What `quorate member` prints: the table of members, the progress of a change, and its result. Pure functions. */
-import type { ChangeProgress, MembersView, MemberView, WantedMemberChange } from "../../services/members/protocol.js";
+import type { ChangeProgress, MembersView, MemberView, WantedMemberChange } from "../../server/http/members/protocol.js";
 import { alignColumns } from "../table.js";
 
 const HEADINGS = ["NAME", "ID", "ROLE", "PEERS AT", "CLIENTS AT", "LOG"] as const;

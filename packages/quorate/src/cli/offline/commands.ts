@@ -88,7 +88,7 @@ export type Take = (command: OfflineCommand) => Promise<void>;
 
 const LOG_EXITS = `
 Exits with 0 if everything is whole, 1 if the last write was not finished or can't be judged, and 2 if something is
-damaged or the directory can't be read. See docs/disaster.md.
+damaged or the directory can't be read. See docs/guides/disaster.md.
 `;
 
 export function addOffline(program: Command, take: Take): void {

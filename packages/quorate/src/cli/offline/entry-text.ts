@@ -1,18 +1,20 @@
 /** Describes entries of the log for people. */
 import { type Configuration, decodeConfiguration } from "@quorate/raft/core";
 import {
+  decodeCompactionRequest,
+  decodeDeleteRangeRequest,
+  decodePutRequest,
+  decodeTxnRequest,
+  ProtobufError,
+} from "../../protocol/index.js";
+import {
   alarmOf,
   CommandKind,
   decodeAttributes,
-  decodeCompactionRequest,
-  decodeDeleteRangeRequest,
   decodeLeaseExpiry,
   decodeLeaseGrant,
   decodeLeaseIds,
-  decodePutRequest,
-  decodeTxnRequest,
   leaseCheckpointOf,
-  ProtobufError,
   startThatKnowsLeases,
 } from "../../store/index.js";
 

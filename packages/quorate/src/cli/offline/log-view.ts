@@ -31,8 +31,8 @@ export function verifyLines(found: ScannedDirectory): readonly string[] {
   const verdicts: Readonly<Record<Finding["degree"], string>> = {
     note: "whole",
     torn: "whole but for a write that was never finished; a node starts here and leaves it out",
-    doubtful: "its last write can't be read, and may have been promised: see docs/disaster.md",
-    damage: "damaged: see docs/disaster.md",
+    doubtful: "its last write can't be read, and may have been promised: see docs/guides/disaster.md",
+    damage: "damaged: see docs/guides/disaster.md",
   };
   return [...lines, `${location}: ${verdicts[worstOf(findings)]} (${holds})`];
 }

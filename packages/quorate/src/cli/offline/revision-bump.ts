@@ -3,7 +3,7 @@ import { Refusal, type StateRewrite } from "@quorate/raft";
 import { KvMachine, MAX_BUMPED_REVISION } from "../../store/index.js";
 
 export const NO_BUMP_WARNING =
-  "without --bump-revision and --mark-compacted the new cluster may reuse revisions that clients have already seen: fencing tokens go backwards, and watchers such as kube-apiserver miss changes and keep deleted objects. Unless no such client exists, use --bump-revision 1000000000 --mark-compacted (see docs/disaster.md)";
+  "without --bump-revision and --mark-compacted the new cluster may reuse revisions that clients have already seen: fencing tokens go backwards, and watchers such as kube-apiserver miss changes and keep deleted objects. Unless no such client exists, use --bump-revision 1000000000 --mark-compacted (see docs/guides/disaster.md)";
 
 export class RevisionBump implements StateRewrite<KvMachine> {
   readonly stateMachine = (): KvMachine => new KvMachine();

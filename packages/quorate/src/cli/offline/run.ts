@@ -17,7 +17,7 @@ import {
 import { checkName, hexadecimal, incarnationText } from "@quorate/raft/runtime";
 import type { TlsCredentials } from "@quorate/raft/tls";
 import { clientCredentials, normalizeAddress } from "../../client/index.js";
-import { WireReader } from "../../store/index.js";
+import { WireReader } from "../../protocol/index.js";
 import { CommandFailure, type ExitCode, withoutCodes } from "../failure.js";
 import { CallFailure, GrpcChannel } from "../grpc-call.js";
 import { isEndpoint, type NewClusterArgs, type OfflineCommand } from "./commands.js";

@@ -34,7 +34,7 @@ export interface SimulateSettings {
   readonly json?: true;
 }
 
-/** The workloads that the command offers. Other state machines are simulated from a program (docs/simulator.md). */
+/** The workloads that the command offers. Other state machines are simulated from a program (docs/guides/simulator.md). */
 export const WORKLOADS: ReadonlyMap<string, Workload<never>> = new Map(
   // The forgetful registers have a bug, to show what a finding looks like.
   [registers, forgetfulRegisters].map((workload) => [workload.name, workload as unknown as Workload<never>]),

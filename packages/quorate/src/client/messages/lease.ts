@@ -1,5 +1,5 @@
 /** The messages of etcdserverpb.Lease, as a client writes and reads them. */
-import { WireReader, WireWriter } from "../../store/index.js";
+import { WireReader, WireWriter } from "../../protocol/index.js";
 
 export interface LeaseAnswer {
   readonly id: bigint;

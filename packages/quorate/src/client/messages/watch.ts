@@ -1,5 +1,12 @@
 /** The messages of etcdserverpb.Watch, as a client writes and reads them. */
-import { decodeHeader, decodeKeyValue, type KeyValue, type ResponseHeader, WireReader, WireWriter } from "../../store/index.js";
+import {
+  decodeHeader,
+  decodeKeyValue,
+  type KeyValue,
+  type ResponseHeader,
+  WireReader,
+  WireWriter,
+} from "../../protocol/index.js";
 
 export interface WatchRequest {
   readonly key: Uint8Array;

@@ -1,5 +1,5 @@
 /** `store.watch`: the current entries, and then every change, with decoded values and resume points. */
-import type { KeyValue } from "../../store/index.js";
+import type { KeyValue } from "../../protocol/index.js";
 import type { Calls } from "../calls.js";
 import type { Codec } from "../codec.js";
 import { type Entry, readPages, toEntry } from "../entries.js";

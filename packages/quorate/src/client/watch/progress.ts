@@ -2,7 +2,7 @@
  * Progress requests keep an idle watch's position current. Without them, it would resume from its last event after a reconnect,
  * and fail if that revision has been compacted, although it missed nothing.
  */
-import { decodeHeader, WireReader } from "../../store/index.js";
+import { decodeHeader, WireReader } from "../../protocol/index.js";
 import type { Calls } from "../calls.js";
 
 /** Calls are spread over all members, so it takes a few to reach the one that serves the stream. */

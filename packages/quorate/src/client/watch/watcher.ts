@@ -1,5 +1,5 @@
 /** One watch: how much of the history it has received, and the events that wait for its consumer. */
-import type { ResponseHeader } from "../../store/index.js";
+import type { ResponseHeader } from "../../protocol/index.js";
 import { StoreError } from "../errors.js";
 import type { KeyRange } from "../keys.js";
 import type { WatchEvent, WatchResponse } from "../messages/watch.js";

@@ -4,8 +4,8 @@
  * Source: etcd's rpc.proto and kv.proto, for the field numbers; server/storage/mvcc/watchable_store.go, for the content of
  * events.
  */
-import { varintSize, WireWriter } from "../protobuf.js";
-import type { RecordCursor } from "../records.js";
+import { varintSize, WireWriter } from "../../protocol/wire-format.js";
+import type { RecordCursor } from "../mvcc/records.js";
 import type { History } from "./history.js";
 
 /** Events are cut into pieces of about this size, each of which can be a response of its own that every client accepts. */

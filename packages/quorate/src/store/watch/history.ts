@@ -1,5 +1,5 @@
 /** Reads the store's records in the order of writing, while the store continues to write, compact and tidy. */
-import { RecordCursor, type RecordLog, recordBytes, type Slab } from "../records.js";
+import { RecordCursor, type RecordLog, recordBytes, type Slab } from "../mvcc/records.js";
 
 /** What a watch reads from the store. */
 export interface History {

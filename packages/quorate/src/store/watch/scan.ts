@@ -3,8 +3,8 @@
  * watchers with the same interest, and delivered. Then it reads on. Watchers join between revisions, so they only see complete
  * ones.
  */
-import { keyFromBytes } from "../keys.js";
-import { RecordCursor } from "../records.js";
+import { keyFromBytes } from "../../protocol/keys.js";
+import { RecordCursor } from "../mvcc/records.js";
 import type { Steps } from "../steps.js";
 import { previousVersion } from "./event-writer.js";
 import { type History, HistoryReader } from "./history.js";

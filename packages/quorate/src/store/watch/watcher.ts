@@ -1,5 +1,5 @@
 /** Watchers, and what they watch. */
-import { isOpenEnd, keyFromBytes } from "../keys.js";
+import { isOpenEnd, keyFromBytes } from "../../protocol/keys.js";
 
 /** The events that a watcher wants. Watchers with the same interest share the encoded events. */
 export interface Interest {

@@ -1,7 +1,7 @@
 /** The watch hub against a list of all events that there ever were. */
 import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
-import type { RequestOp } from "../../../src/store/index.js";
+import type { RequestOp } from "../../../src/protocol/index.js";
 import { OPEN, putRequest } from "../harness.js";
 import { act, Run } from "./random-run.js";
 import { World } from "./world.js";

@@ -11,7 +11,7 @@ import {
   encodeWatchResponse,
   type WatchRequest,
   type WatchResponse,
-} from "../../../src/store/index.js";
+} from "../../../src/protocol/index.js";
 import * as any from "../arbitraries.js";
 
 const schema = new protobufjs.Root();

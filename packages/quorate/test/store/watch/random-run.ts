@@ -1,6 +1,7 @@
 /** Random writes, watchers, compactions and restored snapshots, and what each watcher must have seen of them in the end. */
 import * as fc from "fast-check";
-import { type Interest, type RequestOp, rangeOf, type Watcher } from "../../../src/store/index.js";
+import type { RequestOp } from "../../../src/protocol/index.js";
+import { type Interest, rangeOf, type Watcher } from "../../../src/store/index.js";
 import { bytes, deleteRequest, OPEN, putRequest } from "../harness.js";
 import { Recorder, World } from "./world.js";
 

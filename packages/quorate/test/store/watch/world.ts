@@ -1,13 +1,6 @@
 /** A store, its hub, and watchers that write down what they are given. */
-import {
-  decodeWatchResponse,
-  type EventBatch,
-  type Interest,
-  rangeOf,
-  type Watcher,
-  WatchHub,
-  type WatchListener,
-} from "../../../src/store/index.js";
+import { decodeWatchResponse } from "../../../src/protocol/index.js";
+import { type EventBatch, type Interest, rangeOf, type Watcher, WatchHub, type WatchListener } from "../../../src/store/index.js";
 import { bytes, TestStore, text } from "../harness.js";
 
 /** `PUT a=1@2 was 0@1`, `DELETE a@3` */

@@ -6,7 +6,7 @@ import { parseJsonLines } from "./json-lines.js";
 import { withPlainLineEnds } from "./line-ends.js";
 import { quoted } from "./pairing.js";
 
-/** How a history is written down; docs/checker.md describes each format. */
+/** How a history is written down; docs/guides/checker.md describes each format. */
 export type HistoryFormat = "jsonl" | "edn" | "jepsen-log";
 
 /** The names of the formats. */

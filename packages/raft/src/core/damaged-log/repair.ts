@@ -1,5 +1,5 @@
 /**
- * Repair of a log that has lost entries which this server had acknowledged (docs/corruption-repair.md; Alagappan and others, "Protocol-Aware
+ * Repair of a log that has lost entries which this server had acknowledged (docs/internals/corruption-repair.md; Alagappan and others, "Protocol-Aware
  * Recovery for Consensus-Based Storage", FAST 2018). The disk has shown that this is damage and not a torn write, and term and vote are
  * known. Until the log is repaired, the server neither votes nor campaigns: a candidate that wins with its vote might lack a committed entry
  * that only this server and a dead one have held. What it acknowledges in the meantime counts as always, because it has it. Older

@@ -41,7 +41,7 @@ export interface Configuration {
   readonly learners: readonly MemberId[];
   /** One record for each id above, sorted by id. */
   readonly members: readonly MemberRecord[];
-  /** Whether leaders may answer reads from a lease. Off by default; see the rule "a lease outlives a restart" (docs/rules.md). */
+  /** Whether leaders may answer reads from a lease. Off by default; see the rule "a lease outlives a restart" (docs/internals/rules.md). */
   readonly leases: boolean;
   /** Null when no change waits; always null while the configuration is joint. */
   readonly staged: StagedChange | null;

@@ -81,7 +81,7 @@ export interface RaftNodeOptions<Machine extends StateMachine = StateMachine> {
    * 1,000,000,000, default 100,000.
    */
   readonly maxApplyLag?: number;
-  /** Sessions that may be open; counts for those opened through this node. See docs/sessions.md. 1 to 1,000,000, default 1,000. */
+  /** Sessions that may be open; counts for those opened through this node. See docs/guides/sessions.md. 1 to 1,000,000, default 1,000. */
   readonly maxSessions?: number;
   /** Commands of one session that may wait at once, as far as their numbers go; counts for sessions opened through this node. 1 to 4,096, default 64. */
   readonly maxSessionRequests?: number;
@@ -400,7 +400,7 @@ export interface NodeStatus {
   readonly obstacles: readonly string[];
   /** What was written since this node started. */
   readonly log: { readonly syncs: number; readonly batches: number; readonly entries: number; readonly bytes: number };
-  /** Bytes of commands in memory; docs/limits.md says how many that may be. */
+  /** Bytes of commands in memory; docs/reference/limits.md says how many that may be. */
   readonly logBytesInMemory: number;
 }
 

@@ -19,7 +19,7 @@ export interface KeptRecord {
 }
 
 /**
- * What a machine offers that keeps itself on disk (docs/on-disk-state-machines.md). The node then does not rebuild it at a start:
+ * What a machine offers that keeps itself on disk (docs/guides/on-disk-state-machines.md). The node then does not rebuild it at a start:
  * what the newest transaction holds is applied, and only the log after it is. In return the machine stores a few records of the
  * node's, without reading them, in the same transactions as its data.
  */

@@ -428,7 +428,7 @@ export class Driver<Machine extends StateMachine> implements GroupLogHandler {
   }
 
   /**
-   * Late is not dead (docs/rules.md): what has arrived is read before time is told to the core, all of it by those who wait for a leader. A
+   * Late is not dead (docs/internals/rules.md): what has arrived is read before time is told to the core, all of it by those who wait for a leader. A
    * leader's heartbeats are due on time; after a pause it takes one look, and may find that it leads no more.
    */
   #onTimer(at: Micros): void {

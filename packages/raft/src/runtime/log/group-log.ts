@@ -16,7 +16,7 @@ export interface RecoveredGroup {
   readonly recovering?: RecoveringLog;
 }
 
-/** What is known of the part of a log that was lost (docs/corruption-repair.md). */
+/** What is known of the part of a log that was lost (docs/internals/corruption-repair.md). */
 export interface RecoveringLog {
   /** What followed `entries`, first an entry that is lost, then lost and whole ones to the end. Null: not known. */
   readonly remaining: readonly LogItem[] | null;

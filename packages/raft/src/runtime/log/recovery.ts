@@ -1,7 +1,7 @@
 /**
  * What a start makes of the log: the segments are replayed in order into the log of each group.
  *
- * Of damage, what can be read is given back (docs/corruption-repair.md). Most often that is everything but the content of some
+ * Of damage, what can be read is given back (docs/internals/corruption-repair.md). Most often that is everything but the content of some
  * entries, whose names are known (salvage.ts): the replay goes on with `lost` in their place, as exact as before. Where not even
  * that is known, the groups' logs are *broken*: nothing above their start is given back, and the replay goes on at the next place
  * that can be read, for the sake of the hard state. The newest vote and term must be found in any case; if a batch that may

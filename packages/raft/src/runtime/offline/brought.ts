@@ -103,7 +103,7 @@ export function stateOf(disk: Disk, found: ScannedDirectory, upTo: Index): Broug
   const wanted = follows || base.index === 0 ? upTo : base.index;
   if (last.index < wanted)
     throw new Refusal(
-      `${found.location}: entry ${last.index + 1} can't be read, of ${wanted} that are wanted: see quorate log verify, and docs/disaster.md for what can be done`,
+      `${found.location}: entry ${last.index + 1} can't be read, of ${wanted} that are wanted: see quorate log verify, and docs/guides/disaster.md for what can be done`,
     );
   let term: Term = Math.max(found.hardState.currentTerm, base.term, last.term);
   for (const entry of found.entries) term = Math.max(term, entry.term);

@@ -85,7 +85,7 @@ export function* scanDirectory(disk: Disk, keeps: (index: Index) => boolean = ()
     const before = newest === null ? "no snapshot is whole" : `the newest whole snapshot ends at ${reached}`;
     damaged("snapshots", `the log goes on after ${start.index}, and ${before}: what came before is nowhere`);
   }
-  // Whole by its checksums, and yet less than it has acknowledged (docs/corruption-repair.md).
+  // Whole by its checksums, and yet less than it has acknowledged (docs/internals/corruption-repair.md).
   const isRecovering = hardState.recovering === true;
   const lost = entries.filter(({ index, type }) => type === null && index > reached);
   if (isRecovering)

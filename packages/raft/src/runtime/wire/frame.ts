@@ -1,5 +1,5 @@
 /**
- * Frames: how payloads follow each other on a connection once the handshake is done (docs/wire-format.md).
+ * Frames: how payloads follow each other on a connection once the handshake is done (docs/internals/wire-format.md).
  *
  *     u32 length | u32 crc32c(payload) | payload
  *

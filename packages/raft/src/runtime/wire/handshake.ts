@@ -1,5 +1,5 @@
 /**
- * The handshake: what is said once, in each direction, before the first frame (docs/wire-format.md).
+ * The handshake: what is said once, in each direction, before the first frame (docs/internals/wire-format.md).
  *
  *     "QUOR" | u16 minVersion | u16 maxVersion | u8 kind | u8 0 | u16 length | body | u32 crc32c(all before)
  *

@@ -1,5 +1,5 @@
 /**
- * The core's messages as bytes (docs/wire-format.md): for each how it is written and read. All begin with the term.
+ * The core's messages as bytes (docs/internals/wire-format.md): for each how it is written and read. All begin with the term.
  *
  * Most are lists of fields. Those that every commit needs are written out, which costs less than going through a list.
  */

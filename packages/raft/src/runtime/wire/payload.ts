@@ -1,6 +1,6 @@
 /**
  * What peers say once they have shaken hands: the core's messages (messages.ts), and notes of the runtime. Fields are fixed in place
- * and size, little endian; docs/wire-format.md is the same layout in words. The protocol's version is settled in the handshake, so a
+ * and size, little endian; docs/internals/wire-format.md is the same layout in words. The protocol's version is settled in the handshake, so a
  * payload carries none.
  *
  * Layout: kind u8, group u32, then by kind.

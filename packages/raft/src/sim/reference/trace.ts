@@ -1,6 +1,6 @@
 /**
  * What the nodes of a cluster did, as records in one order. This is the input of the reference model, and of any other tool that
- * checks a run (docs/trace-format.md has the text format).
+ * checks a run (docs/reference/trace-format.md has the text format).
  *
  * The order is that of an observer who sees everything: a message is sent before it is received. A core handles a `receive`, but
  * its effects are known only when the output is taken, at the end of the turn. Then the records of the turn follow in this order:
@@ -152,7 +152,7 @@ export type TracedEventType = (typeof TRACED_EVENTS)[number];
 export type TracedEvent<Type extends TracedEventType = TracedEventType> = Extract<RaftEvent, { readonly type: Type }>;
 export type EventRecord = TracedEvent & { readonly node: MemberId };
 
-/** One record of a trace (docs/trace-format.md). */
+/** One record of a trace (docs/reference/trace-format.md). */
 export type TraceRecord =
   | StartRecord
   | StopRecord

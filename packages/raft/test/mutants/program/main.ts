@@ -18,7 +18,7 @@ import { type Sandbox, Sandboxes } from "./sandbox.js";
 import { MUTANTS } from "./table/index.js";
 import { TIERS } from "./tiers.js";
 
-const PAGE = join(ROOT, "docs/mutants.md");
+const PAGE = join(ROOT, "docs/internals/mutants.md");
 
 const say = (line: string): void => console.log(line);
 
@@ -84,7 +84,7 @@ async function main(): Promise<boolean> {
   const options = optionsOrExit();
   if (options.summarise) {
     writeFileSync(PAGE, documentation(MUTANTS, readResults(), TIERS));
-    say("docs/mutants.md is written from the last results");
+    say("docs/internals/mutants.md is written from the last results");
     return true;
   }
   const kept = loadKept(hashOfEverything());
@@ -162,7 +162,7 @@ function conclude({ mutants, tiers, updateDocs }: Options, results: ReadonlyMap<
     const all = new Map([...readResults(), ...results]);
     writeResults(all, MUTANTS);
     writeFileSync(PAGE, documentation(MUTANTS, all, tiers));
-    say("docs/mutants.md is written");
+    say("docs/internals/mutants.md is written");
   }
   say(`${killed.length} passed, ${failed.length} failed`);
   return failed.length === 0;

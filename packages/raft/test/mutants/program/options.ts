@@ -16,8 +16,8 @@ export const USAGE = `npm run test:mutants -- [options]
   --compile        run no tests: whether each is still a program, as after a change of many sources
   --checked        the correct build has just passed these tiers, as after npm test: it is not run again
   --resume         go on with a run that was ended: what is known of the very same sources is not run again
-  --update-docs    put what is found into results.json and docs/mutants.md; other results stay as they are
-  --summarise      run nothing: write docs/mutants.md from results.json, as after a merge
+  --update-docs    put what is found into results.json and docs/internals/mutants.md; other results stay as they are
+  --summarise      run nothing: write docs/internals/mutants.md from results.json, as after a merge
 `;
 
 export interface Options {

@@ -1,4 +1,4 @@
-/** docs/mutants.md: what seeded bugs are for, and a summary of what kills them. */
+/** docs/internals/mutants.md: what seeded bugs are for, and a summary of what kills them. */
 import type { Result } from "./judge.js";
 import type { Difficulty, Mutant } from "./mutant.js";
 import type { Tier } from "./tiers.js";
@@ -18,7 +18,7 @@ export function documentation(mutants: readonly Mutant[], results: ReadonlyMap<s
 
 A test proves little until it has failed. So \`npm run test:mutants\` plants bugs in a copy of the source, one after the other, and runs the tests
 below until one of them notices: first what noticed the bug the last time, then all from cheap to costly. Each bug is one small edit that breaks a promise of Raft, of the log or of sessions, or
-that only the simulator finds. [The table](../packages/raft/test/mutants/program/table) has them.
+that only the simulator finds. [The table](../../packages/raft/test/mutants/program/table) has them.
 
 - \`npm run test:mutants -- --only EL01,WL03\` plants these. \`-- --rotate 6\` plants six others each day. \`-- --help\` lists the options.
 - \`-- --update-docs\` writes what it finds into this page.

@@ -55,7 +55,7 @@ export const TIERS: readonly Tier[] = [
   }),
   {
     name: "simulator",
-    what: "whole nodes on virtual disks, networks and clocks that fail in every way (docs/simulator.md)",
+    what: "whole nodes on virtual disks, networks and clocks that fail in every way (docs/guides/simulator.md)",
     seeds: 60,
     entries: () => ["src/sim/index.ts"],
     entriesAreTests: false,

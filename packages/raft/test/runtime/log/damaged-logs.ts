@@ -1,5 +1,5 @@
 /**
- * Logs with one thing wrong: every fault of docs/disk-faults.md that can hit a log on its own. Each is what a process wrote, and then what
+ * Logs with one thing wrong: every fault of docs/internals/disk-faults.md that can hit a log on its own. Each is what a process wrote, and then what
  * a disk may have made of it.
  */
 import type { Entry } from "../../../src/core/index.js";
@@ -9,7 +9,7 @@ import { BytesDisk, flip } from "./bytes-disk.js";
 import { entry, open, SECTOR, state, threeBatches } from "./log-bench.js";
 
 export interface DamagedLog {
-  /** Its row in docs/disk-faults.md. */
+  /** Its row in docs/internals/disk-faults.md. */
   readonly fault: string;
   readonly name: string;
   readonly disk: BytesDisk;
@@ -134,7 +134,7 @@ export function* damageOf({ disk, path, ends }: Log, step: number, cuts: number)
     const to = ends[place + 1] ?? end;
     const until = ends[place + 2] ?? to;
     yield damaged("D9", `batch ${place} is zeros`, (bytes) => bytes.fill(0, from, to));
-    // Of the end of a log nobody can tell that it was there: docs/disk-faults.md, outside the model.
+    // Of the end of a log nobody can tell that it was there: docs/internals/disk-faults.md, outside the model.
     if (until < end) yield damaged("D9", `batches ${place} and ${place + 1} are zeros`, (bytes) => bytes.fill(0, from, until));
     yield damaged("D8", `batch ${place} is noise`, (bytes) => bytes.fill(0x77, from, to));
     yield damaged("D8", `batches ${place} and ${place + 1} are noise`, (bytes) => bytes.fill(0x77, from, until));

@@ -1,4 +1,4 @@
-/** Faults of the disk under the identity and the snapshots, one test a row of docs/disk-faults.md. */
+/** Faults of the disk under the identity and the snapshots, one test a row of docs/internals/disk-faults.md. */
 import { describe, expect, test } from "vitest";
 import type { SnapshotMetadata } from "../../../src/core/index.js";
 import { openSnapshots, type SnapshotStore } from "../../../src/runtime/group/snapshots/snapshot-store.js";

@@ -1,6 +1,6 @@
 /**
  * The session table (dissertation section 6.3): what makes a repeated command one command. It stands beside the user's state
- * machine, is changed by nothing but the log, and is in every snapshot at the same index as the state (docs/invariants.md,
+ * machine, is changed by nothing but the log, and is in every snapshot at the same index as the state (docs/internals/invariants.md,
  * Exactly once). So it is the same on every node, and a command that two leaders appended, or that one repeats after a
  * restart, meets its first answer wherever it is applied. Duplicates are found here, where entries are applied; a leader that
  * looked for them when it appends could not know what another has appended.

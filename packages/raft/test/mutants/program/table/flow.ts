@@ -1,4 +1,4 @@
-/** Flow: what may wait, for whom, and how much is kept (docs/limits.md). */
+/** Flow: what may wait, for whom, and how much is kept (docs/reference/limits.md). */
 import type { Mutant } from "../mutant.js";
 
 export const FLOW: readonly Mutant[] = [

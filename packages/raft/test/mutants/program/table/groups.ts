@@ -1,4 +1,4 @@
-/** Many groups in one process, and rest where nothing happens (docs/many-groups.md). */
+/** Many groups in one process, and rest where nothing happens (docs/guides/many-groups.md). */
 import type { Mutant } from "../mutant.js";
 
 export const GROUPS: readonly Mutant[] = [

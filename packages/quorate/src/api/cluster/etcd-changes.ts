@@ -1,0 +1,228 @@
+/**
+ * The calls of etcdserverpb.Cluster that change members: MemberAdd, MemberRemove, MemberUpdate, MemberPromote.
+ *
+ * Internally, every change of voters is a joint one, and a new voter is a learner until it has caught up. etcd's clients do not
+ * see this. MemberAdd answers once the change is accepted, because the member is started only afterwards.
+ *
+ * Source: etcd's server/etcdserver/server.go and api/v3rpc, for what is refused and with which text.
+ */
+import { type MemberStatus, type NodeStatus, RaftError } from "@quorate/raft";
+import { WarningLimiter } from "@quorate/raft/tls";
+import type { CallContext, Method } from "../../transport/grpc/router.js";
+import { GrpcCode, GrpcError } from "../../transport/grpc/status.js";
+import { type Backend, nodeError, timeoutOf } from "../backend.js";
+import { idOf, isUnheard } from "./ids.js";
+import { type ClientUrls, decodeAdd, decodeChange, isLearnerForGood, membersAnswer } from "./messages.js";
+import { PEER_TLS_FLAGS, schemeMismatch } from "./peer-url.js";
+import { shortageAfter } from "./safety.js";
+
+/** The part of a promotion's time in which the learner must catch up. The rest is for taking the change back. */
+const PROMOTION_SHARE = 0.6;
+/** How often to try again if another change came in between. */
+const ATTEMPTS = 3;
+
+const refusal = (code: number, text: string): GrpcError => new GrpcError(code, `etcdserver: ${text}`);
+const badUrls = (): GrpcError => refusal(GrpcCode.INVALID_ARGUMENT, "given member URLs are invalid");
+const notFound = (): GrpcError => refusal(GrpcCode.NOT_FOUND, "member not found");
+const urlTaken = (): GrpcError => refusal(GrpcCode.FAILED_PRECONDITION, "Peer URLs already exists");
+const notLearner = (): GrpcError => refusal(GrpcCode.FAILED_PRECONDITION, "can only promote a learner member");
+const notInSync = (): GrpcError =>
+  refusal(GrpcCode.FAILED_PRECONDITION, "can only promote a learner member which is in sync with leader");
+const notEnoughStarted = (): GrpcError =>
+  refusal(GrpcCode.FAILED_PRECONDITION, "re-configuration failed due to not enough started members");
+const unhealthy = (): GrpcError => refusal(GrpcCode.UNAVAILABLE, "unhealthy cluster");
+
+export function memberChangeRoutes(
+  backendNow: () => Backend,
+  warn: (message: string) => void,
+): readonly (readonly [string, Method])[] {
+  const limiter = new WarningLimiter(() => performance.now());
+  const warnOnce = (message: string): void => {
+    if (limiter.allow(message)) warn(message);
+  };
+  const unary = (name: string, handle: (call: Call, request: Uint8Array) => Promise<MemberStatus | null>) =>
+    [
+      `/etcdserverpb.Cluster/${name}`,
+      { kind: "unary", handle: (request, context) => answer(new Call(backendNow(), context, warnOnce), request, handle) },
+    ] satisfies readonly [string, Method];
+  return [unary("MemberAdd", add), unary("MemberRemove", remove), unary("MemberUpdate", update), unary("MemberPromote", promote)];
+}
+
+/** One call: its node, and the remaining time. */
+class Call {
+  readonly backend: Backend;
+  readonly warn: (message: string) => void;
+  readonly #ends: number;
+
+  constructor(backend: Backend, context: CallContext, warn: (message: string) => void) {
+    this.warn = warn;
+    this.backend = backend;
+    this.#ends = performance.now() + timeoutOf(context);
+  }
+
+  get leftMs(): number {
+    return Math.max(1, this.#ends - performance.now());
+  }
+
+  get membership(): Backend["node"]["membership"] {
+    return this.backend.node.membership;
+  }
+
+  /** The members, including all changes made before the call began. */
+  async look(): Promise<NodeStatus> {
+    await this.backend.node.read(() => null, { timeoutMs: this.leftMs });
+    return this.backend.status();
+  }
+}
+
+async function answer(
+  call: Call,
+  request: Uint8Array,
+  handle: (call: Call, request: Uint8Array) => Promise<MemberStatus | null>,
+): Promise<Uint8Array> {
+  try {
+    const about = await handle(call, request);
+    return membersAnswer(call.backend, call.backend.status(), await publishedBy(call.backend), about);
+  } catch (error) {
+    throw changeError(error, call.backend.status());
+  }
+}
+
+/** A node that this call has removed has no store any more. */
+async function publishedBy({ node }: Backend): Promise<ClientUrls> {
+  try {
+    return await node.read(({ members }) => new Map([...members].map(([id, { clientUrls }]) => [id, clientUrls])), {
+      consistency: "stale",
+    });
+  } catch {
+    return new Map();
+  }
+}
+
+async function add(call: Call, request: Uint8Array): Promise<MemberStatus> {
+  const { peerUrls, isLearner } = decodeAdd(request);
+  const address = addressOf(call, peerUrls);
+  await attempts(async () => {
+    const { members, configuration } = await call.look();
+    if (members.some((member) => member.address === address)) throw urlTaken();
+    const options = { expectedIndex: configuration.index, timeoutMs: call.leftMs, waitFor: "committed" } as const;
+    await call.membership.add({ address }, { ...options, learner: isLearner });
+  });
+  const added = call.backend.status().members.find((member) => member.address === address);
+  // Somebody removed it again before it could be shown.
+  if (added === undefined) throw notFound();
+  return added;
+}
+
+async function remove(call: Call, request: Uint8Array): Promise<null> {
+  const { id } = decodeChange(request);
+  const node = await call.look();
+  const { name } = memberOf(node, id);
+  mayRemove(node, name);
+  const { staged } = node.configuration;
+  // It waits to become a voter, and nothing else was requested with it. That change is taken back first.
+  if (staged?.promote.join() === name && staged.remove.length + staged.demote.length === 0)
+    await call.membership.cancel({ expectedIndex: node.configuration.index, timeoutMs: call.leftMs });
+  await call.membership.remove(name, { timeoutMs: call.leftMs });
+  return null;
+}
+
+async function update(call: Call, request: Uint8Array): Promise<null> {
+  const { id, peerUrls } = decodeChange(request);
+  const address = addressOf(call, peerUrls);
+  const node = await call.look();
+  const member = memberOf(node, id);
+  if (member.address === address) return null;
+  if (node.members.some((other) => other.address === address)) throw urlTaken();
+  if (isUnheard(member) && member.name === member.address)
+    throw refusal(
+      GrpcCode.FAILED_PRECONDITION,
+      "a member that has not started is known by its address alone: remove it, and add it at the other one",
+    );
+  await call.membership.readdress(member.name, address, { timeoutMs: call.leftMs, waitFor: "committed" });
+  return null;
+}
+
+async function promote(call: Call, request: Uint8Array): Promise<null> {
+  const { id } = decodeChange(request);
+  const node = await call.look();
+  const member = memberOf(node, id);
+  if (!isLearnerForGood(node, member)) throw notLearner();
+  if (isUnheard(member)) throw notInSync();
+  try {
+    await call.membership.promote(member.name, { timeoutMs: call.leftMs * PROMOTION_SHARE });
+  } catch (error) {
+    if (!(error instanceof RaftError) || error.code !== "timeout") throw error;
+    await takeBack(call);
+  }
+  return null;
+}
+
+/** The learner did not catch up and stays a learner. Throws that error, unless the change was committed at the last moment. */
+async function takeBack(call: Call): Promise<void> {
+  try {
+    await call.membership.cancel({ timeoutMs: call.leftMs });
+  } catch (error) {
+    if (!(error instanceof RaftError) || (error.code !== "nothingToDo" && error.code !== "changePending")) throw error;
+    await call.membership.wait({ timeoutMs: call.leftMs });
+    return;
+  }
+  throw notInSync();
+}
+
+async function attempts(attempt: () => Promise<void>): Promise<void> {
+  for (let left = ATTEMPTS; ; left -= 1) {
+    try {
+      return await attempt();
+    } catch (error) {
+      if (left <= 1 || !(error instanceof RaftError) || error.code !== "configurationMoved") throw error;
+    }
+  }
+}
+
+function memberOf(node: NodeStatus, id: bigint): MemberStatus {
+  const member = node.members.find((each) => idOf(each) === id);
+  if (member === undefined) throw notFound();
+  return member;
+}
+
+/**
+ * A member has one address here. The text is etcd's, although etcd would accept several addresses, because clients compare it.
+ */
+function addressOf({ backend, warn }: Call, peerUrls: readonly string[]): string {
+  const [text = "", ...more] = peerUrls;
+  const address = /^https?:\/\/((?:\[[0-9a-fA-F:.]+\]|[^:[\]\s/?#@]+):\d{1,5})$/.exec(text)?.[1];
+  const port = Number(address?.slice(address.lastIndexOf(":") + 1));
+  if (address === undefined || more.length > 0 || port < 1 || port > 65_535) throw badUrls();
+  const mismatch = schemeMismatch(text, backend.peerTls, PEER_TLS_FLAGS);
+  if (mismatch === null) return address;
+  // Without TLS, https:// would promise encryption that does not happen. With TLS, http:// is harmless, and scripts that were
+  // written for earlier versions depend on it.
+  const isRejected = backend.peerTls === undefined;
+  warn(`a peer URL was ${isRejected ? "rejected" : "accepted, and TLS is used anyway"}: ${mismatch}`);
+  if (isRejected) throw badUrls();
+  return address;
+}
+
+function mayRemove(node: NodeStatus, name: string): void {
+  const shortage = shortageAfter(node, [name]);
+  if (shortage !== null) throw shortage.staying.length === 0 ? notEnoughStarted() : unhealthy();
+}
+
+/** Uses etcd's text if there is one. */
+function changeError(error: unknown, { members, configuration }: NodeStatus): unknown {
+  if (!(error instanceof RaftError)) return error;
+  switch (error.code) {
+    case "changePending": {
+      const waited = configuration.staged?.promote ?? [];
+      return members.some((member) => isUnheard(member) && waited.includes(member.name)) ? notEnoughStarted() : unhealthy();
+    }
+    case "termNotCommitted":
+    case "transferring":
+      return unhealthy();
+    case "noVoterLeft":
+      return notEnoughStarted();
+    default:
+      return nodeError(error);
+  }
+}

@@ -1,0 +1,159 @@
+/**
+ * The server's side of etcd's recipe for locks and elections (protocol/recipes/candidates.ts). Waiting candidates cost the cluster nothing:
+ * this member's own store shows when a turn may have come. Only the cluster can confirm it, because the store of a member that is
+ * cut off still has candidates whose leases have ended.
+ */
+import { setTimeout as sleep } from "node:timers/promises";
+import {
+  candidacyAnew,
+  candidacyOf,
+  candidateKey,
+  type DetachedKey,
+  putOp,
+  type ResponseHeader,
+  type SearchedTurn,
+  searchingTurn,
+  txnRequest,
+  wasCreatedAt,
+  withdrawal,
+  withdrawalOfUntouched,
+} from "../../protocol/index.js";
+import { rangeOf, type Watcher, type WatchHub } from "../../store/index.js";
+import { GrpcCode, GrpcError } from "../../transport/grpc/status.js";
+import type { CandidacyRequest, LeaderKey } from "./messages.js";
+import type { ServiceClient } from "./service-client.js";
+
+/**
+ * The lease that the server creates for a client without one, as in etcd. It is renewed while the client waits, and not
+ * afterwards.
+ */
+const LEASE_SECONDS = 60;
+const RENEW_MS = (LEASE_SECONDS * 1000) / 3;
+const TRY_AGAIN_MS = 200;
+/** The end of a lease causes no event if no key is attached to it, so it is polled for. */
+const POLL_MS = 1000;
+
+export interface Won extends LeaderKey {
+  readonly header: ResponseHeader;
+}
+
+export class CandidateQueue {
+  readonly #calls: ServiceClient;
+  readonly #hub: WatchHub;
+
+  constructor(calls: ServiceClient, hub: WatchHub) {
+    this.#calls = calls;
+    this.#hub = hub;
+  }
+
+  /**
+   * Resolves when it is this candidate's turn. If it rejects, also because `signal` was aborted, it is not a candidate any more.
+   */
+  async win(request: CandidacyRequest, signal: AbortSignal): Promise<Won> {
+    if (request.lease !== 0n) return this.#wait(request, signal);
+    const lease = await this.#calls.grantLease(LEASE_SECONDS);
+    const stop = this.#calls.keepAlive(lease, RENEW_MS);
+    try {
+      return await this.#wait({ ...request, lease }, signal);
+    } catch (error) {
+      void retryUntilDone(() => this.#calls.revokeLease(lease));
+      throw error;
+    } finally {
+      stop();
+    }
+  }
+
+  /** Changes the value of the leader's key. */
+  async proclaim({ key, revision, lease }: LeaderKey, value: Uint8Array): Promise<ResponseHeader> {
+    const compare = [wasCreatedAt(key, revision)];
+    const { header, response } = await this.#calls.txn(txnRequest({ compare, success: [putOp({ key, value, lease })] }));
+    if (!response.succeeded) throw new GrpcError(GrpcCode.UNKNOWN, "election: not leader");
+    return header;
+  }
+
+  async withdraw({ key, revision }: LeaderKey): Promise<ResponseHeader> {
+    return (await this.#calls.txn(withdrawal(key, revision))).header;
+  }
+
+  async #wait({ name, lease, value }: CandidacyRequest, signal: AbortSignal): Promise<Won> {
+    const key = candidateKey(name, lease);
+    const answer = await this.#calls.txn(candidacyAnew(key, value, lease));
+    const { token: revision, isNew } = candidacyOf(answer);
+    const candidate = { name, key, revision, lease };
+    try {
+      return { ...candidate, header: await this.#untilTurn(candidate, signal) };
+    } catch (error) {
+      // An existing key belongs to another call, which may have the lock.
+      if (isNew) void retryUntilDone(() => this.#calls.txn(withdrawalOfUntouched(key, revision)));
+      throw error;
+    }
+  }
+
+  async #untilTurn({ name, key, revision }: LeaderKey, signal: AbortSignal): Promise<ResponseHeader> {
+    for (;;) {
+      const turn = await retryWhileUnavailable(() => this.#searchTurn(name, key, revision), signal);
+      const isBlocked = turn.is === "next" && (await retryWhileUnavailable(() => this.#hasLiveLease(turn.detached), signal));
+      if (signal.aborted) throw new GrpcError(GrpcCode.CANCELLED, "context canceled");
+      if (turn.is === "over") throw new GrpcError(GrpcCode.UNKNOWN, "mutex: session is expired");
+      if (turn.is === "waits") await this.#untilOneChanges([turn.for, key], turn.header.revision + 1, signal);
+      else if (isBlocked) await sleep(POLL_MS, undefined, { ref: false, signal }).catch(() => undefined);
+      else return turn.header;
+    }
+  }
+
+  async #searchTurn(name: Uint8Array, key: Uint8Array, token: number): Promise<SearchedTurn> {
+    const search = searchingTurn(name, key, token);
+    let step = search.next();
+    while (step.done !== true) step = search.next(await this.#calls.txn(step.value));
+    return step.value;
+  }
+
+  async #hasLiveLease(keys: readonly DetachedKey[]): Promise<boolean> {
+    if (keys.length === 0) return false;
+    const live = await this.#calls.liveLeases();
+    return keys.some(({ lease }) => live.has(lease));
+  }
+
+  /**
+   * A write counts too, because it may detach the key from its lease, and then no deletion follows. Resolves early if `signal` is
+   * aborted, or the history was compacted.
+   */
+  async #untilOneChanges(keys: readonly Uint8Array[], startRevision: number, signal: AbortSignal): Promise<void> {
+    const watchers: Watcher[] = [];
+    let wake = (): true => true;
+    await new Promise<void>((resolve) => {
+      wake = () => {
+        resolve();
+        return true;
+      };
+      const listener = { events: wake, compacted: wake, tooLarge: wake };
+      for (const key of keys) {
+        const range = rangeOf(key, new Uint8Array(0));
+        const interest = { puts: true, deletes: true, previous: false };
+        if (range !== null) watchers.push(this.#hub.add({ ...range, ...interest }, startRevision, listener));
+      }
+      signal.addEventListener("abort", wake, { once: true });
+      if (signal.aborted) wake();
+    });
+    signal.removeEventListener("abort", wake);
+    for (const watcher of watchers) this.#hub.remove(watcher);
+  }
+}
+
+/** Retries an action that must happen although nobody waits for it. */
+async function retryUntilDone(action: () => Promise<unknown>): Promise<void> {
+  await retryWhileUnavailable(action).catch(() => undefined);
+}
+
+/** Retries while there is no leader, until the server stops or `signal` is aborted. */
+async function retryWhileUnavailable<T>(action: () => Promise<T>, signal?: AbortSignal): Promise<T> {
+  for (;;) {
+    try {
+      return await action();
+    } catch (error) {
+      const isTransient = error instanceof GrpcError && error.code === GrpcCode.UNAVAILABLE;
+      if (!isTransient || error.message === "etcdserver: server stopped" || signal?.aborted === true) throw error;
+      await sleep(TRY_AGAIN_MS, undefined, { ref: false });
+    }
+  }
+}

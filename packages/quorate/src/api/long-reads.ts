@@ -1,0 +1,42 @@
+/**
+ * Runs long reads in steps of a few milliseconds, with time for the network in between. A leader that blocks the event loop for
+ * longer than an election timeout would lose its leadership. Reads run one at a time, in order, because each unfinished answer
+ * needs memory.
+ */
+import type { Steps } from "../store/index.js";
+import { GrpcCode, GrpcError } from "../transport/grpc/status.js";
+
+export class LongReads {
+  /** Resolves when all earlier reads are done. */
+  #last: Promise<void> = Promise.resolve();
+
+  /** `deadline`: a time of `performance.now()`, after which nobody waits for the result. */
+  async finish<T>(steps: Steps<T>, deadline: number): Promise<T> {
+    const before = this.#last;
+    let end = (): void => undefined;
+    this.#last = new Promise((resolve) => {
+      end = resolve;
+    });
+    try {
+      await before;
+      for (;;) {
+        await new Promise<void>((resolve) => {
+          setImmediate(resolve);
+        });
+        if (performance.now() > deadline) throw new GrpcError(GrpcCode.DEADLINE_EXCEEDED, "context deadline exceeded");
+        const step = steps.next();
+        if (step.done === true) return step.value;
+      }
+    } finally {
+      end();
+    }
+  }
+}
+
+export type Begun<T> = { readonly answer: T } | { readonly rest: Steps<T> };
+
+/** Runs the first step, which completes most reads. */
+export function begin<T>(steps: Steps<T>): Begun<T> {
+  const first = steps.next();
+  return first.done === true ? { answer: first.value } : { rest: steps };
+}

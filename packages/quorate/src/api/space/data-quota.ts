@@ -1,0 +1,208 @@
+/**
+ * Keeps this member's data within its quota. History is compacted when it is due (auto-compaction.ts), and earlier if space runs
+ * short. If that is not enough, a write is refused, and the NOSPACE alarm is raised through the log. Then all members refuse
+ * writes until somebody has made room and ended the alarm.
+ *
+ * Each member checks its own size and quota. What is applied never depends on either.
+ */
+import type { RaftNode } from "@quorate/raft";
+import { WarningLimiter } from "@quorate/raft/tls";
+import { encodeCompactionRequest, NO_SPACE } from "../../protocol/index.js";
+import { type CommandKind, encodeAlarm, encodeCommand, type KvMachine } from "../../store/index.js";
+import { GrpcCode, GrpcError } from "../../transport/grpc/status.js";
+import { type AutoCompaction, type CompactionSchedule, scheduleOf } from "./auto-compaction.js";
+import { freeCompacted } from "./free-compacted.js";
+import { LogPressure } from "./log-pressure.js";
+
+const LOOK_EVERY_MS = 100;
+/**
+ * Parts of the quota. When the data exceeds the first, old history is compacted. The second is how much of it stays, and the
+ * third how much must have been written since the last time.
+ */
+const SHORT_PART = 1 / 2;
+const KEPT_PART = 1 / 8;
+const WRITTEN_PART = 1 / 16;
+
+export interface SpaceOptions {
+  readonly quotaBytes: number;
+  /** Null: history is compacted only when a client asks for it. */
+  readonly autoCompaction: AutoCompaction | null;
+  /** Writes wait when the log in memory exceeds the first; the second limits how many bytes may wait. */
+  readonly maxLogBytes: number;
+  readonly maxWaitingBytes: number;
+  /** Is told when history is compacted early, at most once a minute. */
+  readonly warn?: (message: string) => void;
+}
+
+export class DataQuota {
+  readonly quotaBytes: number;
+  readonly #node: RaftNode<KvMachine>;
+  readonly #memberId: bigint;
+  readonly #schedule: CompactionSchedule | null;
+  readonly #pressure: LogPressure;
+  readonly #nowMs: () => number;
+  readonly #warn: (message: string) => void;
+  #timer: NodeJS.Timeout | undefined;
+  /** The store at the last check. Installing a snapshot replaces it. */
+  #machine: KvMachine | null = null;
+  /** The size after the last compaction for space. */
+  #leftBytes = 0;
+  #making: Promise<void> | null = null;
+  #raising: Promise<void> | null = null;
+
+  constructor(node: RaftNode<KvMachine>, memberId: bigint, options: SpaceOptions, nowMs = (): number => performance.now()) {
+    const { quotaBytes, autoCompaction, maxLogBytes, maxWaitingBytes } = options;
+    this.quotaBytes = quotaBytes;
+    this.#pressure = new LogPressure(maxLogBytes, maxWaitingBytes, () => node.status().logBytesInMemory);
+    this.#node = node;
+    this.#memberId = memberId;
+    this.#schedule = autoCompaction === null ? null : scheduleOf(autoCompaction, nowMs());
+    this.#nowMs = nowMs;
+    const limiter = new WarningLimiter(nowMs);
+    this.#warn = (message) => {
+      if (limiter.allow("early compaction")) options.warn?.(message);
+    };
+  }
+
+  start(): void {
+    this.#timer = setInterval(() => void this.look().catch(ignore), LOOK_EVERY_MS);
+    this.#timer.unref();
+  }
+
+  stop(): void {
+    clearInterval(this.#timer);
+  }
+
+  /**
+   * Null: there is room for a write of about `bytes`. Otherwise resolves when there is, and rejects with etcd's error if there is
+   * none in time.
+   */
+  admit(bytes: number, timeoutMs: number): Promise<void> | null {
+    const waiting = this.#pressure.pass(bytes, timeoutMs);
+    if (waiting !== null) return waiting.then(() => this.#admit(bytes));
+    return this.#hasPlenty(bytes) ? null : this.#admit(bytes);
+  }
+
+  /** True in nearly all cases, so that most writes need not wait. */
+  #hasPlenty(bytes: number): boolean {
+    const machine = this.#machine;
+    return machine !== null && machine.alarms.length === 0 && machine.sizeInBytes + bytes <= this.quotaBytes * SHORT_PART;
+  }
+
+  async #admit(bytes: number): Promise<void> {
+    const facts = await this.#now(factsOf).catch(ignore);
+    // There is no state yet, or none any more. A proposal waits for it, or reports why it can't.
+    if (facts === undefined) return;
+    const { size, isFull } = facts;
+    if (isFull) throw new GrpcError(GrpcCode.RESOURCE_EXHAUSTED, NO_SPACE.message);
+    if (this.#isShort(size)) void this.#makeRoom(KEPT_PART);
+    if (size + bytes <= this.quotaBytes) return;
+    if (await this.#hasRoomFor(bytes)) return;
+    await this.#raise();
+    throw new GrpcError(GrpcCode.RESOURCE_EXHAUSTED, NO_SPACE.message);
+  }
+
+  /** Called periodically: compacts, frees memory, and raises the alarm. */
+  async look(): Promise<void> {
+    this.#pressure.look();
+    this.#machine = await this.#now((machine) => machine);
+    const { size, isFull, revision, isTidying } = await this.#now(factsOf);
+    if (this.#isShort(size)) void this.#makeRoom(KEPT_PART);
+    else if (isTidying && this.#making === null) await freeCompacted(this.#node);
+    if (size > this.quotaBytes && !isFull && !(await this.#hasRoomFor(0))) await this.#raise();
+    const due = this.#schedule?.due(this.#nowMs(), revision) ?? null;
+    if (due === null || this.#node.status().role !== "leader") return;
+    await this.#compact(due);
+    this.#schedule?.done(this.#nowMs(), due);
+  }
+
+  #isShort(size: number): boolean {
+    const { quotaBytes } = this;
+    return this.#schedule !== null && size > quotaBytes * SHORT_PART && size > this.#leftBytes + quotaBytes * WRITTEN_PART;
+  }
+
+  /** After everything possible was freed. */
+  async #hasRoomFor(bytes: number): Promise<boolean> {
+    await this.#making;
+    await freeCompacted(this.#node);
+    const before = await this.#now(factsOf);
+    if (before.size + bytes <= this.quotaBytes) return true;
+    if (before.size === this.#leftBytes) return false;
+    await this.#makeRoom(0);
+    return (await this.#now(factsOf)).size + bytes <= this.quotaBytes;
+  }
+
+  /**
+   * Compacts all but the newest history, which may use this part of the quota; 0: everything possible. Runs once at a time, and
+   * never throws.
+   */
+  #makeRoom(keptPart: number): Promise<void> {
+    this.#making ??= (async () => {
+      const revision = await this.#now((machine) => machine.revisionBefore(this.quotaBytes * keptPart));
+      if (this.#schedule !== null) await this.#compactForSpace(revision, this.#schedule);
+      if (keptPart === 0) await this.#now((machine) => machine.tidyThoroughly());
+      await freeCompacted(this.#node);
+      this.#leftBytes = (await this.#now(factsOf)).size;
+    })()
+      .catch(ignore)
+      .finally(() => {
+        this.#making = null;
+      });
+    return this.#making;
+  }
+
+  /** Warns if history within the configured retention is dropped, because watches and reads that rely on it will fail. */
+  async #compactForSpace(revision: number, schedule: CompactionSchedule): Promise<void> {
+    const before = await this.#now(factsOf);
+    await this.#compact(revision);
+    if (revision <= Math.max(before.compacted, schedule.expired(before.revision), 1)) return;
+    this.#warn(
+      `compacted history up to revision ${revision} of ${before.revision}, earlier than the configured retention, because the ` +
+        `data takes ${before.size} bytes of the ${this.quotaBytes}-byte quota: raise --quota-bytes (quotaBytes in a program) ` +
+        "to keep more history",
+    );
+  }
+
+  async #compact(revision: number): Promise<void> {
+    // It does not matter if another member was faster.
+    await this.#propose("compact", encodeCompactionRequest({ revision, physical: false }));
+  }
+
+  #raise(): Promise<void> {
+    this.#raising ??= this.#propose("attributes", encodeAlarm({ memberId: this.#memberId, type: "NOSPACE" }, true))
+      .catch(ignore)
+      .finally(() => {
+        this.#raising = null;
+      });
+    return this.#raising;
+  }
+
+  async #propose(kind: CommandKind, body: Uint8Array): Promise<void> {
+    await this.#node.propose(encodeCommand(kind, body));
+  }
+
+  #now<T>(query: (machine: KvMachine) => T): Promise<T> {
+    return this.#node.read(query, { consistency: "stale" });
+  }
+}
+
+interface Facts {
+  readonly size: number;
+  readonly revision: number;
+  readonly compacted: number;
+  readonly isTidying: boolean;
+  readonly isFull: boolean;
+}
+
+function factsOf(machine: KvMachine): Facts {
+  return {
+    size: machine.sizeInBytes,
+    revision: machine.currentRevision,
+    compacted: machine.compactedRevision,
+    isTidying: machine.tidying,
+    isFull: machine.alarms.some(({ type }) => type === "NOSPACE"),
+  };
+}
+
+/** The node is closing, or there is no leader now. The next check tries again. */
+function ignore(): void {}

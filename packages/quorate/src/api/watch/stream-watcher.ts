@@ -1,0 +1,109 @@
+/** One watcher of a stream. Puts the events from the hub into responses. */
+import { type WatchCreateRequest, WireWriter } from "../../protocol/index.js";
+import type { EventBatch, Interest, Watcher, WatchListener } from "../../store/index.js";
+import type { Reply } from "../../transport/grpc/frame.js";
+import type { WatchService } from "./watch-service.js";
+import type { WatchStream } from "./watch-stream.js";
+
+/** WatchResponse.fragment: another response with events of the same revisions follows. */
+const FRAGMENT = Uint8Array.of(0x38, 1);
+
+export class StreamWatcher implements WatchListener {
+  private readonly id: bigint;
+  /** `watch_id` as a field of a response. */
+  private readonly idField: Uint8Array;
+  private readonly stream: WatchStream;
+  private readonly service: WatchService;
+  private readonly watcher: Watcher;
+  private readonly fragments: boolean;
+  private readonly notifies: boolean;
+  /** No events were sent since the last tick. */
+  private quiet = true;
+  /** It must report its progress. */
+  isAsked = false;
+  /** Parts of the last events that wait for the stream to drain. While there are any, the stream is full. */
+  private rest: readonly Reply[] = [];
+
+  constructor(id: bigint, interest: Interest, request: WatchCreateRequest, stream: WatchStream, service: WatchService) {
+    this.id = id;
+    const writer = new WireWriter(11);
+    writer.int64ExactField(2, id);
+    this.idField = writer.finish();
+    this.stream = stream;
+    this.service = service;
+    this.fragments = request.fragment;
+    this.notifies = request.progressNotify;
+    this.watcher = service.hub.add(interest, request.startRevision, this);
+    service.watchers += 1;
+  }
+
+  /** The revision at which it begins has not been reached yet. */
+  get isEarly(): boolean {
+    return this.watcher.startRevision > this.service.hub.currentRevision;
+  }
+
+  /** It was sent all events that there are. */
+  get isCurrent(): boolean {
+    return this.service.hub.isCurrent(this.watcher);
+  }
+
+  events({ revision, pieces }: EventBatch): boolean {
+    const { stream } = this;
+    if (stream.isFull) return false;
+    const header = this.service.header(revision);
+    this.quiet = false;
+    if (!this.fragments || pieces.length === 1) {
+      stream.send([header, this.idField, ...pieces]);
+      return true;
+    }
+    const last = pieces.length - 1;
+    this.rest = pieces.map((piece, place) => [header, this.idField, ...(place === last ? [] : [FRAGMENT]), piece]);
+    this.sendRest();
+    return true;
+  }
+
+  private sendRest(): void {
+    const { stream, rest } = this;
+    let sent = 0;
+    for (; sent < rest.length && !stream.isFull; sent += 1) stream.send(rest[sent] ?? []);
+    this.rest = rest.slice(sent);
+  }
+
+  compacted(revision: number): void {
+    this.over();
+    this.stream.answer(this.id, 0, { canceled: true, compacted: revision });
+  }
+
+  tooLarge(revision: number): void {
+    this.over();
+    const reason = `quorate: the events of revision ${revision} do not fit into memory; watch a smaller range, or without prev_kv`;
+    this.stream.answer(this.id, 0, { canceled: true, reason });
+  }
+
+  resume(): void {
+    this.sendRest();
+    this.service.hub.resume(this.watcher);
+  }
+
+  remove(): void {
+    this.service.hub.remove(this.watcher);
+    this.service.watchers -= 1;
+  }
+
+  /** Called periodically. True: it must report its progress. */
+  tick(): boolean {
+    if (this.notifies && this.quiet) this.isAsked = true;
+    this.quiet = true;
+    return this.isAsked;
+  }
+
+  tellProgress(): void {
+    this.isAsked = false;
+    this.stream.answer(this.id, this.service.hub.currentRevision);
+  }
+
+  private over(): void {
+    this.stream.remove(this.id);
+    this.service.watchers -= 1;
+  }
+}

@@ -1,0 +1,72 @@
+/** Work that one process does at a time: the process that holds the lock with that name leads. */
+import { hasCode, withOutcome } from "../errors.js";
+import { checkClockOnRead } from "../expiry.js";
+import { link } from "../signals.js";
+import type { Lock, LockOptions } from "./lock.js";
+import { acquireLock, type LockContext } from "./lock-queue.js";
+
+/** What the function that is given to `store.lead` gets. */
+export interface Leadership {
+  /** Aborted before another process can lead, by this process's clock. Stop then. */
+  readonly signal: AbortSignal;
+  /** Greater than the token of every earlier leader. */
+  readonly token: number;
+  /** Throws if another process may lead by now. */
+  check(): void;
+}
+
+/** Options of `store.lead`. */
+export type LeadOptions = Omit<LockOptions, "timeoutMs">;
+
+/** Undefined: the store was closed. */
+export async function lead<Result>(
+  context: LockContext,
+  name: string,
+  work: (leadership: Leadership) => Result | Promise<Result>,
+  options: LeadOptions,
+): Promise<Result | undefined> {
+  let hasRun = false;
+  try {
+    for (;;) {
+      const lock = await acquireLock(context, name, options).catch((error: unknown) => {
+        // The work of an earlier term was interrupted at an unknown point.
+        throw hasRun ? withOutcome(error, "unknown") : error;
+      });
+      hasRun = true;
+      const term = await serve(lock, work, options.signal);
+      if (term !== null) return term.result;
+    }
+  } catch (error) {
+    if (context.calls.closing.aborted && hasCode(error, "closed")) return undefined;
+    throw error;
+  }
+}
+
+/**
+ * Null: leadership was lost before the work ended, so the result does not count. Never starts again before the work has ended.
+ */
+async function serve<Result>(
+  lock: Lock,
+  work: (leadership: Leadership) => Result | Promise<Result>,
+  signal: AbortSignal | undefined,
+): Promise<{ readonly result: Result } | null> {
+  using either = link(lock.signal, signal);
+  try {
+    const result = await work({ signal: checkClockOnRead(either.signal), token: lock.token, check: () => lock.check() });
+    return isLost(lock) ? null : { result };
+  } catch (error) {
+    if (isLost(lock) || signal?.aborted === true) return null;
+    throw error;
+  } finally {
+    await lock.release();
+  }
+}
+
+function isLost(lock: Lock): boolean {
+  try {
+    lock.check();
+    return false;
+  } catch {
+    return true;
+  }
+}

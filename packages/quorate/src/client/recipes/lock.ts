@@ -1,0 +1,62 @@
+/** A held lock. lock-queue.ts acquires it. */
+import { withOutcome } from "../errors.js";
+import type { Lease, LeaseOptions } from "../lease.js";
+
+/** Options of `store.lock`. */
+export interface LockOptions extends Pick<LeaseOptions, "ttlMs" | "signal"> {
+  /**
+   * How long to wait for other holders. With 0, the call takes a free lock and rejects with code `timeout` otherwise. If the
+   * cluster is down, it rejects with code `unavailable` instead, after at least five seconds. Default: no limit.
+   */
+  readonly timeoutMs?: number | undefined;
+  /** A text that others can read in the lock's key, for example who has it. */
+  readonly value?: string | undefined;
+}
+
+/** A lock that this process has. */
+export class Lock implements AsyncDisposable {
+  readonly name: string;
+  /** Greater than the token of every earlier holder. Pass it to whatever the lock protects, which must refuse smaller ones. */
+  readonly token: number;
+  readonly #lease: Lease;
+
+  /** Created by `store.lock()`. */
+  constructor(name: string, token: number, lease: Lease) {
+    this.name = name;
+    this.token = token;
+    this.#lease = lease;
+  }
+
+  /** Aborted before another process can have the lock, by this process's clock, and when it is released. */
+  get signal(): AbortSignal {
+    return this.#lease.signal;
+  }
+
+  /** Throws a StoreError with code `lost` if another process may have the lock by now. */
+  check(): void {
+    this.#lease.check();
+  }
+
+  release(): Promise<void> {
+    return this.#lease.release();
+  }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.release();
+  }
+}
+
+export async function workLocked<Result>(lock: Lock, work: (lock: Lock) => Result | Promise<Result>): Promise<Result> {
+  try {
+    const result = await work(lock);
+    try {
+      lock.check();
+    } catch (error) {
+      // The function has run to completion, although perhaps not exclusively.
+      throw withOutcome(error, "executed");
+    }
+    return result;
+  } finally {
+    await lock.release();
+  }
+}

@@ -1,0 +1,219 @@
+/**
+ * Calls a member in this process. It uses the same services as the client port, without a socket. As from a network, messages
+ * arrive later (in another microtask), so neither side is called during its own call.
+ */
+import {
+  CallCode,
+  CallError,
+  type CallOptions,
+  type Channel,
+  type ClientStream,
+  MAX_TIMER_MS,
+  RefusedCall,
+  type StreamListener,
+} from "../client/index.js";
+import { type CallContext, GrpcError, type Method, type Reply, type Routes } from "../server/index.js";
+
+/** The services apply the time limit and know the outcome of the call. This is a fallback for one that does not. */
+const GRACE_MS = 500;
+/** After this many waiting messages, the service is told that the reader is slow. */
+const MOST_WAITING = 16;
+
+export class LocalChannel implements Channel {
+  readonly #routes: Routes;
+  readonly #streams = new Set<LocalStream>();
+  #isClosed = false;
+
+  constructor(routes: Routes) {
+    this.#routes = routes;
+  }
+
+  unary(path: string, request: Uint8Array, { timeoutMs, signal }: CallOptions): Promise<Uint8Array> {
+    return new Promise((resolve, reject) => {
+      const method = this.#method(path, "unary");
+      const give = (settle: () => void): void => {
+        clearTimeout(timer);
+        signal?.removeEventListener("abort", abort);
+        settle();
+      };
+      const abort = (): void => give(() => reject(new CallError(CallCode.CANCELLED, "the call was aborted")));
+      const expire = (): void =>
+        give(() => reject(new CallError(CallCode.DEADLINE_EXCEEDED, `no answer within ${timeoutMs} ms`)));
+      const timer = setTimeout(expire, Math.min(timeoutMs + GRACE_MS, MAX_TIMER_MS));
+      signal?.addEventListener("abort", abort, { once: true });
+      const answer = async (): Promise<Reply> => method.handle(request, contextOf(path, timeoutMs));
+      answer().then(
+        (reply) => give(() => resolve(joined(reply))),
+        (error: unknown) => give(() => reject(asCallError(error))),
+      );
+    });
+  }
+
+  stream(path: string, listener: StreamListener): ClientStream {
+    const handler: StreamHandler = (call) => this.#method(path, "stream").open(call);
+    const stream = openStream(handler, contextOf(path, null), {
+      message: (bytes) => listener.message(bytes),
+      ended: (error) => {
+        this.#streams.delete(stream);
+        listener.ended(error);
+      },
+    });
+    this.#streams.add(stream);
+    const cancel = (): void => {
+      this.#streams.delete(stream);
+      stream.cancel();
+    };
+    return { ...stream, cancel };
+  }
+
+  close(): void {
+    this.#isClosed = true;
+    for (const stream of this.#streams) stream.fail(new CallError(CallCode.CANCELLED, "the store is closed"));
+  }
+
+  #method<Kind extends Method["kind"]>(path: string, kind: Kind): Extract<Method, { readonly kind: Kind }> {
+    if (this.#isClosed) throw new CallError(CallCode.CANCELLED, "the store is closed", false);
+    const method = this.#routes.get(path);
+    if (method?.kind !== kind) throw new RefusedCall(CallCode.UNIMPLEMENTED, `the server has no method ${path}`);
+    return method as Extract<Method, { readonly kind: Kind }>;
+  }
+}
+
+function contextOf(path: string, timeoutMs: number | null): CallContext {
+  return { path, metadata: {}, timeoutMs };
+}
+
+function joined(reply: Reply): Uint8Array {
+  return reply instanceof Uint8Array ? reply : Buffer.concat(reply);
+}
+
+function asCallError(error: unknown): CallError {
+  if (error instanceof CallError) return error;
+  // The prefix is for etcd's clients. It would confuse a program that embeds the store.
+  if (error instanceof GrpcError) return new RefusedCall(error.code, error.message.replace(/^etcdserver: /, ""));
+  return new RefusedCall(CallCode.INTERNAL, `the server failed: ${error instanceof Error ? error.message : String(error)}`);
+}
+
+type StreamHandler = Extract<Method, { readonly kind: "stream" }>["open"];
+
+/** One call: a pipe for each direction, and an end that both sides learn of once. */
+function openStream(handler: StreamHandler, context: CallContext, client: StreamListener): LocalStream {
+  let server: ReturnType<StreamHandler> | null = null;
+  let isOver = false;
+  /** Undefined: the client has cancelled the call and expects no answer. */
+  const finish = (error: CallError | null | undefined): void => {
+    if (isOver) return;
+    isOver = true;
+    toClient.clear();
+    toServer.clear();
+    queueMicrotask(() => {
+      server?.ended();
+      if (error !== undefined) client.ended(error);
+    });
+  };
+  const guarded = (action: () => void): void => {
+    try {
+      action();
+    } catch (error) {
+      finish(asCallError(error));
+    }
+  };
+  const toClient = new Pipe(
+    (message) => client.message(message),
+    () => guarded(() => server?.drained()),
+  );
+  const toServer = new Pipe(
+    (message) => guarded(() => server?.message(message)),
+    () => undefined,
+  );
+  guarded(() => {
+    server = handler({
+      context,
+      send: (message) => !isOver && toClient.push(joined(message)),
+      end: () => toClient.end(() => finish(null)),
+      fail: (error) => toClient.end(() => finish(asCallError(error))),
+      pause: () => toServer.pause(),
+      resume: () => toServer.resume(),
+    });
+  });
+  return {
+    send(message) {
+      if (!isOver) toServer.push(message);
+    },
+    pause: () => toClient.pause(),
+    resume: () => toClient.resume(),
+    cancel: () => finish(undefined),
+    fail: finish,
+  };
+}
+
+interface LocalStream extends ClientStream {
+  fail(error: CallError): void;
+}
+
+/** Carries messages in one direction, in order. */
+class Pipe {
+  readonly #deliver: (message: Uint8Array) => void;
+  readonly #drained: () => void;
+  readonly #waiting: Uint8Array[] = [];
+  #end: (() => void) | null = null;
+  #isPaused = false;
+  #isScheduled = false;
+  /** The sender was told to wait. */
+  #isFull = false;
+
+  constructor(deliver: (message: Uint8Array) => void, drained: () => void) {
+    this.#deliver = deliver;
+    this.#drained = drained;
+  }
+
+  /** False: the sender should wait. */
+  push(message: Uint8Array): boolean {
+    if (this.#end !== null) return false;
+    this.#waiting.push(message);
+    this.#schedule();
+    if (this.#waiting.length >= MOST_WAITING) this.#isFull = true;
+    return !this.#isFull;
+  }
+
+  /** No more messages follow. Calls `then` when all are delivered. */
+  end(then: () => void): void {
+    this.#end ??= then;
+    this.#schedule();
+  }
+
+  pause(): void {
+    this.#isPaused = true;
+  }
+
+  resume(): void {
+    this.#isPaused = false;
+    this.#schedule();
+  }
+
+  clear(): void {
+    this.#waiting.length = 0;
+    this.#end = () => undefined;
+  }
+
+  #schedule(): void {
+    if (this.#isScheduled) return;
+    this.#isScheduled = true;
+    queueMicrotask(() => this.#run());
+  }
+
+  #run(): void {
+    this.#isScheduled = false;
+    for (let message = this.#next(); message !== undefined; message = this.#next()) this.#deliver(message);
+    if (this.#waiting.length > 0) return;
+    if (this.#end !== null) this.#end();
+    else if (this.#isFull) {
+      this.#isFull = false;
+      this.#drained();
+    }
+  }
+
+  #next(): Uint8Array | undefined {
+    return this.#isPaused ? undefined : this.#waiting.shift();
+  }
+}

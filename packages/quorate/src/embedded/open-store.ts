@@ -1,0 +1,185 @@
+/** The store inside a program: a member of the cluster in this process, with the client's interface. */
+import type { Founder, RaftNode } from "@quorate/raft";
+import { checkOptionNames, clusterIdOf, hexadecimal } from "@quorate/raft/runtime";
+import { type Codec, fromRaftError, invalid, Store, StoreError, text, warn } from "../client/index.js";
+import { openServer, type QuorateServer, SERVER_OPTION_NAMES, type ServerOptions } from "../server/index.js";
+import { LocalChannel } from "./local-channel.js";
+import { withoutPeers } from "./no-peers.js";
+
+/** Options of `openStore`. The others are those of a server. */
+export interface StoreOptions<Value = string> extends Partial<Omit<ServerOptions, "cluster" | "directory">> {
+  /** The directory for this member's data. Made if missing, used by one process at a time. */
+  readonly directory: string;
+  /**
+   * The founding members and their addresses for each other, the same in every process:
+   * "a=10.0.0.1:2380,b=10.0.0.2:2380,c=10.0.0.3:2380", or a list of `{ name, address }`. Default: only this process, without a
+   * port.
+   */
+  readonly cluster?: string | readonly Founder[] | undefined;
+  /**
+   * States that this process is meant to be the whole cluster. Without it, options that suggest a missing `cluster`, such as
+   * `name`, cause a warning: replicas that each form a cluster of their own would all hold the same lock.
+   */
+  readonly singleNode?: boolean | undefined;
+  /** host:port for other clients, such as etcdctl. Default: none. */
+  readonly listenClient?: string;
+  /** How values are encoded. Default: as text. */
+  readonly codec?: Codec<Value> | undefined;
+  /** Aborts waiting for the cluster. */
+  readonly signal?: AbortSignal | undefined;
+}
+
+/** A store with the member of the cluster in this process. */
+export type EmbeddedStore<Value = string> = Store<Value> & {
+  readonly node: Pick<RaftNode, "status" | "events" | "membership" | "transferLeadership" | "stepDown" | "backup">;
+  /** host:port on which it listens for clients. Null: none. */
+  readonly clientAddress: string | null;
+  /** Resolves with the reason if the member fails or is removed from its cluster; otherwise never. Close the store then. */
+  readonly failed: Promise<string>;
+};
+
+/** The default name of the only member. */
+const FIRST_NAME = "a";
+/** The address of a member without peers. Nobody dials it; a later `cluster` option gives the real one. */
+const NO_ADDRESS = "127.0.0.1:1";
+/** Short timeouts, because a single member has nobody to wait for after a restart. */
+const SINGLE_MEMBER_TIMEOUTS = { electionTimeoutMs: 100, heartbeatIntervalMs: 50 };
+const WARN_AFTER_MS = 5000;
+
+/**
+ * Opens this process's member. Resolves when the cluster has a leader; at the very first start, all founders must be up for that.
+ * Rejects with a StoreError: `invalidArgument` for an option, `dataDirectory` for a directory that can't be used, `address` for a
+ * port that can't be used.
+ */
+export function openStore(options: StoreOptions): Promise<EmbeddedStore>;
+export function openStore<Value>(options: StoreOptions<Value> & { readonly codec: Codec<Value> }): Promise<EmbeddedStore<Value>>;
+export async function openStore(options: StoreOptions<unknown>): Promise<EmbeddedStore<unknown>> {
+  const server = await openMember(options);
+  const { node, clientAddress, failed, routes } = server;
+  const store = Store.over(new LocalChannel(routes), options.codec ?? (text as Codec<unknown>), () => server.close());
+  try {
+    await untilReady(store, server, options.signal);
+  } catch (error) {
+    await store.close();
+    throw error;
+  }
+  return Object.assign(store, { node, clientAddress: clientAddress === "" ? null : clientAddress, failed });
+}
+
+async function openMember(options: StoreOptions<unknown>): Promise<QuorateServer> {
+  try {
+    checkOptionNames("openStore", options, [...SERVER_OPTION_NAMES, "codec", "signal", "singleNode"], '{ directory: "data" }');
+    const { codec: _codec, signal: _signal, singleNode, cluster, name = FIRST_NAME, ...rest } = options;
+    // Without a client port, nobody can read metrics.
+    const extras = rest.listenClient === undefined ? { clientPort: false, metrics: false } : {};
+    if (cluster === undefined) {
+      if (singleNode !== true) warnIfClusterIsMissing(options);
+      const alone = { ...SINGLE_MEMBER_TIMEOUTS, ...rest, name, cluster: [{ name, address: NO_ADDRESS }] };
+      const server = await openServer(alone, { ...extras, wrapPorts: withoutPeers });
+      const refusal = singleMemberError(server, options.directory);
+      if (refusal === null) return server;
+      await server.close();
+      throw refusal;
+    }
+    if (singleNode === true) throw invalid("singleNode is true, but cluster is set too: remove one of them");
+    const founders = typeof cluster === "string" ? parseCluster(cluster) : cluster;
+    return await openServer({ ...rest, name, cluster: founders }, extras);
+  } catch (error) {
+    throw explainClusterMismatch(inOwnOptionNames(fromRaftError(error), options), options);
+  }
+}
+
+/** These options only make sense in a cluster of several processes. */
+const PEER_OPTIONS = ["name", "join", "peerAddress", "listenPeer", "peerTls", "clusterToken"] as const;
+
+/** Typically an unset environment variable. Not an error, because released programs may run like this on purpose. */
+function warnIfClusterIsMissing(options: StoreOptions<unknown>): void {
+  const given = PEER_OPTIONS.filter((option) => options[option] !== undefined && options[option] !== false);
+  if (!("cluster" in options) && given.length === 0) return;
+  const cause =
+    "cluster" in options
+      ? "the option cluster is undefined (is an environment variable unset?)"
+      : `the option cluster is missing, although ${given.join(" and ")} ${given.length === 1 ? "is" : "are"} set`;
+  warn(
+    `THIS PROCESS IS A CLUSTER OF ITS OWN, because ${cause}. Its locks, leaders and data are not shared with any other replica. ` +
+      'Pass cluster: "a=host:port,b=host:port,c=host:port" to openStore, or singleNode: true if one process is what you want',
+  );
+}
+
+/** The Raft library's errors use the names of its own options. */
+function inOwnOptionNames(error: unknown, options: StoreOptions<unknown>): unknown {
+  if (!(error instanceof StoreError)) return error;
+  const message = error.message
+    .replace(/^id is\b/, "name is")
+    .replace(/^address is\b/, "peerAddress is")
+    .replace("joins later needs address,", "joins later needs join: true and peerAddress,")
+    .replaceAll(/\blistenAddress\b/g, "listenPeer")
+    .replace(/^tls\b/, "peerTls")
+    // Byte limits that the caller did not set are derived from memoryBytes.
+    .replace(/^(\w+Bytes) is .*/, (text, option: string) =>
+      option in options ? text : `memoryBytes is ${options.memoryBytes}: give at least 134217728 (128 MiB)`,
+    );
+  if (message === error.message) return error;
+  return new StoreError(error.code, message, { outcome: error.outcome, retry: error.retry, cause: error.cause });
+}
+
+/**
+ * The directory belongs to another cluster. Most likely a process started alone, and now others should join it, or the other way
+ * round.
+ */
+function explainClusterMismatch(error: unknown, options: StoreOptions<unknown>): unknown {
+  if (!(error instanceof StoreError) || !error.message.includes("belongs to cluster")) return error;
+  const { name = FIRST_NAME, clusterToken = "", directory, cluster } = options;
+  const refuse = (message: string): StoreError => new StoreError("dataDirectory", `${directory} ${message}`, { cause: error });
+  if (cluster === undefined)
+    return refuse(`does not belong to member "${name}" alone: give openStore the same name and cluster as at its first start`);
+  if (!error.message.includes(hexadecimal(clusterIdOf([name], clusterToken)))) return error;
+  const founders = typeof cluster === "string" ? parseCluster(cluster) : cluster;
+  const address = founders.find((founder) => founder.name === name)?.address ?? "10.0.0.1:2380";
+  return refuse(
+    `was begun by member "${name}" alone, and others can join it: give cluster as "${name}=${address}" in every process; in the others also join: true, a name and peerAddress, and add them with store.node.membership.add`,
+  );
+}
+
+function parseCluster(given: string): readonly Founder[] {
+  return given.split(",").map((part) => {
+    const [, name, address] = /^\s*([^=]+)=(.+?)\s*$/.exec(part) ?? [];
+    if (name === undefined || address === undefined)
+      throw invalid(`cluster has "${part}": write each member as name=host:port, with commas between them`);
+    return { name, address };
+  });
+}
+
+/** A directory from a larger cluster can't be used alone. */
+function singleMemberError({ node }: QuorateServer, directory: string): StoreError | null {
+  const { id, members } = node.status();
+  const others = members.filter(({ name }) => name !== id).map(({ name, address }) => `${name} at ${address}`);
+  if (others.length === 0) return null;
+  const why = `${directory} belongs to a cluster with ${others.join(", ")}: give openStore the option cluster, as at its first start`;
+  return new StoreError("dataDirectory", why);
+}
+
+/** Callers can't see what the promise waits for, so after a while a warning explains it. */
+async function untilReady(
+  store: Store<unknown>,
+  { node, failed }: QuorateServer,
+  signal: AbortSignal | undefined,
+): Promise<void> {
+  const explain = (): void => {
+    const { obstacles, id, state, peers } = node.status();
+    const missing = peers.filter(({ connected }) => !connected).map(({ name, address }) => `${name} at ${address}`);
+    const silence = missing.length > 0 ? `no connection to ${missing.join(", ")}` : "no leader is known";
+    const why = obstacles.join("; ") || (state === "joining" ? "a member must add it, with node.membership.add" : silence);
+    warn(`the store of member ${id} still waits for its cluster: ${why}`);
+  };
+  const timer = setTimeout(explain, WARN_AFTER_MS);
+  const failure = failed.then((reason) => {
+    throw new StoreError("failed", reason);
+  });
+  failure.catch(() => undefined);
+  try {
+    await Promise.race([store.revision({ signal, timeoutMs: Number.POSITIVE_INFINITY }), failure]);
+  } finally {
+    clearTimeout(timer);
+  }
+}

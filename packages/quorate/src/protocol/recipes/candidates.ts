@@ -1,0 +1,110 @@
+/**
+ * etcd's recipe for locks and elections, which works across languages. Each candidate writes a key of its own below the name,
+ * bound to its lease. Its turn comes when no older candidate is left. The revision at which its key was created is its token.
+ *
+ * Source: etcd's client/v3/concurrency (mutex.go, election.go).
+ */
+
+import { type KeyValue, SortOrder, SortTarget, type TxnRequest, type TxnResponse } from "../kv/messages.js";
+import { deleteOp, isAtRevision, putOp, rangeOp, txnRequest, wasCreatedAt } from "../kv/operations.js";
+import type { Decoded } from "../kv/response-codec.js";
+
+const SLASH = 0x2f;
+/** Sixteen digits and a sign. */
+const MAX_ID_LENGTH = 17;
+
+/** `name/lease`, with the lease in hexadecimal. */
+export function candidateKey(name: Uint8Array, lease: bigint): Uint8Array {
+  const id = Array.from(lease.toString(16), (digit) => digit.charCodeAt(0));
+  return Uint8Array.of(...name, SLASH, ...id);
+}
+
+/** The lease ID in the last segment of a key, as `candidateKey` writes it. Null: the segment is something else. */
+export function leaseInName(key: Uint8Array): bigint | null {
+  const start = key.lastIndexOf(SLASH) + 1;
+  if (start === 0 || key.length - start > MAX_ID_LENGTH) return null;
+  const [, sign, digits] = /^(-?)([1-9a-f][0-9a-f]*)$/.exec(String.fromCharCode(...key.subarray(start))) ?? [];
+  if (digits === undefined) return null;
+  const id = sign === "-" ? -BigInt(`0x${digits}`) : BigInt(`0x${digits}`);
+  return id === BigInt.asIntN(64, id) ? id : null;
+}
+
+/** Whether the key is a candidate for a lock of any name. */
+export function isNamedAfterItsLease({ key, lease }: Pick<KeyValue, "key" | "lease">): boolean {
+  return lease !== 0n && leaseInName(key) === lease;
+}
+
+/** The lease that a key below the name would have if it were a candidate. Null: it cannot be one. */
+export function leaseOfCandidate(name: Uint8Array, key: Uint8Array): bigint | null {
+  return key.lastIndexOf(SLASH) === name.length ? leaseInName(key) : null;
+}
+
+/** Whether a key below the name is certainly a candidate. It must have been read with its lease. */
+export function isCandidate(name: Uint8Array, { key, lease }: KeyValue): boolean {
+  return leaseOfCandidate(name, key) === lease;
+}
+
+/** The range with the keys of all candidates. */
+export function candidatesOf(name: Uint8Array): { readonly key: Uint8Array; readonly rangeEnd: Uint8Array } {
+  return { key: Uint8Array.of(...name, SLASH), rangeEnd: Uint8Array.of(...name, SLASH + 1) };
+}
+
+/** Becomes a candidate. May be repeated, because the key belongs to the lease. */
+export function candidacy(key: Uint8Array, value: Uint8Array, lease: bigint): TxnRequest {
+  return txnRequest({ compare: [wasCreatedAt(key, 0)], success: [putOp({ key, value, lease })], failure: [rangeOp({ key })] });
+}
+
+/**
+ * The same for a call that may be cancelled while another one with the same lease begins. It writes an existing key again, which
+ * tells the other call's `withdrawalOfUntouched` that the key is still needed.
+ */
+export function candidacyAnew(key: Uint8Array, value: Uint8Array, lease: bigint): TxnRequest {
+  const request = candidacy(key, value, lease);
+  return { ...request, failure: [putOp({ key, value, lease }), ...request.failure] };
+}
+
+/** Reads the answer to `candidacy`. `isNew`: the key did not exist before. */
+export function candidacyOf({ header, response }: Decoded<TxnResponse>): { readonly token: number; readonly isNew: boolean } {
+  const last = response.responses.at(-1);
+  const before = last?.kind === "range" ? last.response.kvs[0] : undefined;
+  return { token: before?.createRevision ?? header.revision, isNew: before === undefined };
+}
+
+/** Asks for the youngest key that is older than the candidate's. Not with `keys_only`, with which etcd 3.7 omits the lease. */
+export function turnQuestion(name: Uint8Array, key: Uint8Array, token: number): TxnRequest {
+  const youngestBefore = {
+    ...candidatesOf(name),
+    maxCreateRevision: token - 1,
+    sortOrder: SortOrder.DESCEND,
+    sortTarget: SortTarget.CREATE,
+    limit: 1,
+  };
+  return txnRequest({ success: [rangeOp(youngestBefore), rangeOp({ key, keysOnly: true })] });
+}
+
+export type Turn =
+  | { readonly is: "now" }
+  /** Somebody has deleted the candidate's key, or its lease has ended. */
+  | { readonly is: "over" }
+  /** At least until the key `for` is deleted. */
+  | { readonly is: "waits"; readonly for: Uint8Array }
+  /** That key may be data, which etcd's own clients would wait for. candidate-search.ts looks further. */
+  | { readonly is: "unknown" };
+
+/** Reads the answer to `turnQuestion`. */
+export function turnOf({ response }: Decoded<TxnResponse>, name: Uint8Array, token: number): Turn {
+  const [before, own] = response.responses.map((each) => (each.kind === "range" ? each.response.kvs[0] : undefined));
+  if (own?.createRevision !== token) return { is: "over" };
+  if (before === undefined) return { is: "now" };
+  return isCandidate(name, before) ? { is: "waits", for: before.key } : { is: "unknown" };
+}
+
+/** Gives up the place in the queue, or the lock. */
+export function withdrawal(key: Uint8Array, token: number): TxnRequest {
+  return txnRequest({ compare: [wasCreatedAt(key, token)], success: [deleteOp({ key })] });
+}
+
+/** Gives up a place whose key was not written again since it was created. */
+export function withdrawalOfUntouched(key: Uint8Array, token: number): TxnRequest {
+  return txnRequest({ compare: [isAtRevision(key, token)], success: [deleteOp({ key })] });
+}

@@ -1,0 +1,129 @@
+/**
+ * Health checks of this member for load balancers, orchestrators and people with curl: /health, and /livez and /readyz with a
+ * path for each check.
+ *
+ * Source: etcd 3.6, server/etcdserver/api/etcdhttp/health.go, for paths, parameters, statuses and texts.
+ */
+import { type Backend, nodeError } from "../../api/backend.js";
+import type { HttpAnswer, Page } from "../../transport/http/page.js";
+
+/** Shorter than the timeout of most probes, so that they get a reason. */
+const READ_TIMEOUT_MS = 2000;
+
+/** Resolves if the check passes, and rejects with the reason if not. */
+type Check = (backend: Backend) => Promise<void>;
+
+const serializableRead: Check = async ({ node }) => {
+  await node.read(() => null, { consistency: "stale" });
+};
+
+const linearizableRead: Check = async ({ node }) => {
+  await node.read(() => null, { timeoutMs: READ_TIMEOUT_MS });
+};
+
+const dataCorruption: Check = async ({ node }) => {
+  const alarms = await node.read((machine) => machine.alarms, { consistency: "stale" });
+  if (alarms.some(({ type }) => type === "CORRUPT")) throw new Error("alarm activated: CORRUPT");
+};
+
+const nonLearner: Check = async (backend) => {
+  const { id, learners } = backend.status();
+  if (learners.includes(id)) throw new Error("not supported for learner");
+};
+
+const CHECKS: ReadonlyMap<string, ReadonlyMap<string, Check>> = new Map([
+  ["livez", new Map([["serializable_read", serializableRead]])],
+  [
+    "readyz",
+    new Map([
+      ["data_corruption", dataCorruption],
+      ["serializable_read", serializableRead],
+      ["linearizable_read", linearizableRead],
+      ["non_learner", nonLearner],
+    ]),
+  ],
+]);
+
+/** Counts results for the metrics. */
+export interface HealthTally {
+  checked(type: string, name: string, passed: boolean): void;
+  /** The result of /health as a whole. */
+  answered(healthy: boolean): void;
+}
+
+export function healthPages(backendNow: () => Backend, tally: HealthTally | null): [string, Page][] {
+  const pages: [string, Page][] = [["/health", (query) => health(backendNow, tally, query)]];
+  for (const [type, checks] of CHECKS) {
+    pages.push([
+      `/${type}`,
+      (query) => {
+        const excluded = query.getAll("exclude");
+        const wanted = [...checks].filter(([name]) => !excluded.includes(name));
+        return run(backendNow, tally, type, wanted, query.has("verbose"));
+      },
+    ]);
+    for (const check of checks)
+      pages.push([`/${type}/${check[0]}`, (query) => run(backendNow, tally, type, [check], query.has("verbose"))]);
+  }
+  return pages;
+}
+
+/** A failure is always explained, a success only on request. */
+async function run(
+  backendNow: () => Backend,
+  tally: HealthTally | null,
+  type: string,
+  checks: readonly (readonly [string, Check])[],
+  verbose: boolean,
+): Promise<HttpAnswer> {
+  const reasons = await Promise.all(checks.map(([, check]) => failureOf(backendNow, check)));
+  const lines = checks.map(([name], place) => {
+    const reason = reasons[place] ?? null;
+    tally?.checked(type, name, reason === null);
+    return reason === null ? `[+]${name} ok\n` : `[-]${name} failed: ${reason}\n`;
+  });
+  const passed = reasons.every((reason) => reason === null);
+  const text = lines.join("");
+  return {
+    status: passed ? 200 : 503,
+    type: "text/plain; charset=utf-8",
+    body: passed ? `${verbose ? text : ""}ok\n` : `${text}\n`,
+  };
+}
+
+async function health(backendNow: () => Backend, tally: HealthTally | null, query: URLSearchParams): Promise<HttpAnswer> {
+  const reason = await unhealthy(backendNow, query.getAll("exclude"), query.get("serializable") === "true");
+  tally?.answered(reason === "");
+  const body = JSON.stringify({ health: reason === "" ? "true" : "false", reason });
+  return { status: reason === "" ? 200 : 503, type: "application/json", body };
+}
+
+/** Why the member is unhealthy, or "". `serializable` checks only this member, which may be cut off from the others. */
+async function unhealthy(backendNow: () => Backend, excludedAlarms: readonly string[], serializable: boolean): Promise<string> {
+  try {
+    const backend = backendNow();
+    // Without a state there are no alarms. The read below reports what is wrong.
+    const alarms = await backend.node.read((machine) => machine.alarms, { consistency: "stale" }).catch(() => []);
+    const alarm = alarms.find(({ type }) => !excludedAlarms.includes(type));
+    if (alarm !== undefined) return `ALARM ${alarm.type}`;
+    if (!serializable && backend.status().leader === null) return "RAFT NO LEADER";
+  } catch (error) {
+    return `RANGE ERROR:${wordsOf(error)}`;
+  }
+  const failure = await failureOf(backendNow, serializable ? serializableRead : linearizableRead);
+  return failure === null ? "" : `RANGE ERROR:${failure}`;
+}
+
+async function failureOf(backendNow: () => Backend, check: Check): Promise<string | null> {
+  try {
+    await check(backendNow());
+    return null;
+  } catch (error) {
+    return wordsOf(error);
+  }
+}
+
+function wordsOf(error: unknown): string {
+  const known = nodeError(error);
+  return known instanceof Error ? known.message : String(known);
+}

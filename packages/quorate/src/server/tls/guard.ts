@@ -1,0 +1,126 @@
+/**
+ * Decides who may use the client port. Callers that may not still get an answer (refusal.ts), so that one without TLS or with a
+ * wrong certificate reads what to do.
+ */
+import type { Socket } from "node:net";
+import { NO_CERTIFICATE, TLS_FIRST_BYTE, TlsAcceptor, type TlsCredentials, WarningLimiter } from "@quorate/raft/tls";
+import type { Routes } from "../../transport/grpc/router.js";
+import { GrpcCode, GrpcError } from "../../transport/grpc/status.js";
+import type { Answering, PortGuard } from "../../transport/port/client-port.js";
+import { type ClientTlsOptions, readCredentials } from "./options.js";
+import { refusalOf } from "./refusal.js";
+
+export interface Guard extends PortGuard {
+  stop(): void;
+}
+
+/**
+ * gRPC clients only offer h2. Clients that offer both, like browsers, curl and Prometheus, want a page, and pages are in
+ * HTTP/1.1.
+ */
+const PROTOCOLS = ["http/1.1", "h2"];
+
+/** Enough time to ask and to read the answer. */
+const REFUSED_FOR_MS = 5000;
+
+const NEEDS_TLS =
+  "this server speaks TLS: write https:// before its address, and name the authority of its certificate (quorate and etcdctl: --cacert ca.crt)";
+const NEEDS_CERTIFICATE = "this server serves clients that show a certificate from its authority";
+const HOW_TO_SHOW = "give one (quorate and etcdctl: --cert client.crt --key client.key)";
+const HAS_NO_TLS =
+  "speaks TLS, and this port does not: write http:// for it, or start the server with a certificate (--cert-file and --key-file, clientTls in a program)";
+
+export interface GuardOptions {
+  /** Where clients reach this server, if known. Its certificate should name this host. */
+  readonly host?: string;
+  /** How long the connection of a refused caller may last. Default 5,000. */
+  readonly refusedForMs?: number;
+}
+
+export function guardOf(
+  tls: ClientTlsOptions | undefined,
+  routes: Routes,
+  warn: (message: string) => void,
+  { host, refusedForMs = REFUSED_FOR_MS }: GuardOptions = {},
+): Guard {
+  const limiter = new WarningLimiter(() => performance.now());
+  const say = (socket: Socket, what: string): void => {
+    const caller = (socket.remoteAddress ?? "an unknown address").replace(/^::ffff:/, "");
+    if (limiter.allow(`${caller} ${what}`)) warn(`a client at ${caller} ${what}`);
+  };
+  return tls === undefined
+    ? withoutTls(say)
+    : withTls({ credentials: readCredentials(tls, host), tls, routes, say, warn, refusedForMs });
+}
+
+/** A refused caller must not block others by staying. */
+function endAfter(milliseconds: number, socket: Socket): void {
+  const timer = setTimeout(() => socket.destroy(), milliseconds).unref();
+  socket.once("close", () => clearTimeout(timer));
+}
+
+type Say = (socket: Socket, what: string) => void;
+
+function withoutTls(say: Say): Guard {
+  return {
+    accept: (socket, speak) => speak(socket, null),
+    refuses(socket, first) {
+      if (first[0] !== TLS_FIRST_BYTE) return false;
+      say(socket, HAS_NO_TLS);
+      // A client that wants TLS reports this as "not TLS".
+      socket.end("HTTP/1.0 400 Bad Request\r\n\r\nthis port does not speak TLS\n");
+      socket.resume();
+      return true;
+    },
+    stop: () => undefined,
+  };
+}
+
+interface Parts {
+  readonly credentials: TlsCredentials;
+  readonly tls: ClientTlsOptions;
+  readonly routes: Routes;
+  readonly say: Say;
+  readonly warn: (message: string) => void;
+  readonly refusedForMs: number;
+}
+
+function withTls({ credentials, tls, routes, say, warn, refusedForMs }: Parts): Guard {
+  const acceptor = new TlsAcceptor({ credentials, asksForCertificate: tls.trustedCaFile !== undefined, protocols: PROTOCOLS });
+  if (tls.optional === true)
+    warn(
+      "clients without TLS are served too: once all of them speak it, restart this server without that option (clientTls.optional)",
+    );
+  const plain = refusalOf(routes, new GrpcError(GrpcCode.FAILED_PRECONDITION, NEEDS_TLS), 400);
+  /** By objection. There are few different ones. */
+  const refusals = new Map<string, Answering>();
+  const refusalFor = (objection: string): Answering => {
+    const known = refusals.get(objection);
+    if (known !== undefined) return known;
+    const why = objection === NO_CERTIFICATE ? HOW_TO_SHOW : objection.replace(/^its /, "this client's ");
+    const made = refusalOf(routes, new GrpcError(GrpcCode.UNAUTHENTICATED, `${NEEDS_CERTIFICATE}: ${why}`), 403);
+    refusals.set(objection, made);
+    return made;
+  };
+  return {
+    accept(socket, speak) {
+      acceptor.accept(socket, {
+        secured(inner, objection) {
+          if (objection !== null) say(socket, `is refused: ${objection}`);
+          if (objection === null) return speak(inner, null);
+          endAfter(refusedForMs, socket);
+          speak(inner, refusalFor(objection));
+        },
+        plain() {
+          if (tls.optional === true) return speak(socket, null);
+          say(socket, "is refused: it speaks without TLS");
+          endAfter(refusedForMs, socket);
+          speak(socket, plain);
+        },
+        failed: (reason) => say(socket, `was not served: ${reason}`),
+      });
+    },
+    refuses: () => false,
+    stop: credentials.watch(warn),
+  };
+}

@@ -1,0 +1,55 @@
+/** The TLS options of a server. Options and files are checked before anything is opened. */
+import { checkOptionNames, invalid } from "@quorate/raft/runtime";
+import { TlsCredentials } from "@quorate/raft/tls";
+import type { ListenAddress } from "../options.js";
+import type { ServerOptions } from "../server.js";
+
+/** TLS between a server and its clients. */
+export interface ClientTlsOptions {
+  /** PEM file with this node's certificate, followed by intermediate ones. It must name the hosts that clients use. */
+  readonly certFile: string;
+  /** PEM file with the certificate's private key. */
+  readonly keyFile: string;
+  /**
+   * PEM file with the authority of the clients' certificates. Only clients with one are served. Default: no certificate is
+   * required.
+   */
+  readonly trustedCaFile?: string;
+  /** Also serves clients without TLS or without a certificate, while they switch to it. Default false. */
+  readonly optional?: boolean;
+}
+
+const NAMES = ["certFile", "keyFile", "trustedCaFile", "optional"];
+const NEEDED = '{ certFile: "a.crt", keyFile: "a.key" }';
+
+export function schemeOf({ clientTls }: Pick<ServerOptions, "clientTls">): "https://" | "http://" {
+  return clientTls === undefined ? "http://" : "https://";
+}
+
+/** The host at which clients reach this server, without the brackets of IPv6. */
+export function clientHostOf({ advertiseClient }: ServerOptions, listening: ListenAddress): { readonly host?: string } {
+  if (advertiseClient === undefined) return { host: listening.host };
+  return URL.canParse(advertiseClient) ? { host: new URL(advertiseClient).hostname.replace(/^\[|\]$/g, "") } : {};
+}
+
+/** Reads the files of both ports, so that errors use the server's names for options and come before a port is opened. */
+export function checkTlsOptions({ clientTls, peerTls, advertiseClient }: ServerOptions): void {
+  if (clientTls !== undefined) {
+    readCredentials(clientTls);
+    if (clientTls.optional !== true && advertiseClient?.startsWith("http://") === true)
+      throw invalid(
+        `advertiseClient is "${advertiseClient}", and clients without TLS are refused there: write https:// in place of http://`,
+      );
+  }
+  if (peerTls === undefined) return;
+  checkOptionNames("peerTls", peerTls, NAMES, '{ certFile: "a.crt", keyFile: "a.key", trustedCaFile: "ca.crt" }');
+  const needed = ["certFile", "keyFile", "trustedCaFile"] as const;
+  new TlsCredentials(peerTls, { field: "peerTls", needed, isMember: true });
+}
+
+/** `host`: where clients reach this server, if known. */
+export function readCredentials(clientTls: ClientTlsOptions, host?: string): TlsCredentials {
+  checkOptionNames("clientTls", clientTls, NAMES, NEEDED);
+  const needed = ["certFile", "keyFile"] as const;
+  return new TlsCredentials(clientTls, { field: "clientTls", needed, ...(host !== undefined && { host }) });
+}

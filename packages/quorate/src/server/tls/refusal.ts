@@ -1,0 +1,38 @@
+/**
+ * Answers every call and every page with the same sentence, for callers that a port must not serve. Otherwise they would only see
+ * a closed connection.
+ */
+import { createServer } from "node:http";
+import type { Method, Routes } from "../../transport/grpc/router.js";
+import { GrpcServer } from "../../transport/grpc/server.js";
+import type { GrpcError } from "../../transport/grpc/status.js";
+import { limitRequestTime } from "../../transport/http/slow-requests.js";
+import type { Answering } from "../../transport/port/client-port.js";
+
+/** Low limits, because these callers are strangers. */
+const LIMITS = { maxConcurrentStreams: 64, maxCalls: 256, maxUnfinishedBytes: 4 * 1024 * 1024 };
+const REQUEST_TIMEOUT_MS = 10_000;
+
+export function refusalOf(routes: Routes, error: GrpcError, httpStatus: number): Answering {
+  const refuse = (): never => {
+    throw error;
+  };
+  const refused = ({ kind }: Method): Method => (kind === "unary" ? { kind, handle: refuse } : { kind, open: refuse });
+  const grpc = new GrpcServer({
+    routes: new Map([...routes].map(([path, method]) => [path, refused(method)])),
+    limits: LIMITS,
+  });
+  const http = createServer((request, response) => {
+    request.resume();
+    const text = `${error.message}\n`;
+    response.writeHead(httpStatus, {
+      "content-type": "text/plain; charset=utf-8",
+      "content-length": Buffer.byteLength(text),
+      connection: "close",
+    });
+    response.end(text);
+  });
+  limitRequestTime(http, REQUEST_TIMEOUT_MS);
+  http.on("clientError", (_error, socket) => socket.destroy());
+  return { grpc, http };
+}

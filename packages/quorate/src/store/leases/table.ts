@@ -1,0 +1,154 @@
+/**
+ * The table of leases, which is part of the replicated state. Each lease has its time to live, its keys, and the index of the log
+ * entry that granted or last renewed it (`renewedAt`). The table contains no clock time. The leader measures the time
+ * (lease-keeper.ts) and proposes to end a lease. The proposal has no effect if the lease was renewed in the meantime.
+ *
+ * A lease needs about 400 bytes, and each of its keys about 70 besides its text. Both count towards the store's size, and so
+ * towards the quota.
+ */
+import type { LeaseCheckpoint } from "./checkpoint.js";
+
+/** A snapshot copies the table in one turn of the event loop, so it must be small. */
+export const LEASES_LIMIT = 1_000_000;
+
+const LEASE_BYTES = 400;
+const KEY_BYTES = 70;
+/** V8's sets hold at most 2^24 keys. At half of that, a lease gets another set. */
+const SET_LIMIT = 1 << 23;
+
+export interface Lease {
+  readonly id: bigint;
+  /** In seconds. */
+  readonly ttl: number;
+  /** The index of the log entry that granted or last renewed it. */
+  readonly renewedAt: number;
+  /** How many keys are attached to it. */
+  readonly keyCount: number;
+}
+
+/**
+ * A linked list of all grants. A reader that keeps the last one it saw finds the later ones after it. Leases do not refer to
+ * their grants, so grants that no reader keeps are garbage.
+ */
+export interface Grant {
+  readonly lease: Lease | null;
+  next: Grant | null;
+}
+
+class Held implements Lease {
+  readonly id: bigint;
+  readonly ttl: number;
+  renewedAt: number;
+  /** The memory of its keys, estimated. */
+  keyBytes = 0;
+  private readonly sets: Set<string>[] = [];
+
+  constructor(id: bigint, ttl: number, renewedAt: number) {
+    this.id = id;
+    this.ttl = ttl;
+    this.renewedAt = renewedAt;
+  }
+
+  get keyCount(): number {
+    return this.sets.reduce((count, set) => count + set.size, 0);
+  }
+
+  attach(key: string): void {
+    if (this.sets.some((set) => set.has(key))) return;
+    let set = this.sets.find((each) => each.size < SET_LIMIT);
+    if (set === undefined) {
+      set = new Set();
+      this.sets.push(set);
+    }
+    set.add(key);
+    this.keyBytes += KEY_BYTES + key.length;
+  }
+
+  detach(key: string): void {
+    if (this.sets.some((set) => set.delete(key))) this.keyBytes -= KEY_BYTES + key.length;
+  }
+
+  /** Frees the keys, even if a reader still refers to the lease. */
+  release(): void {
+    this.sets.length = 0;
+  }
+
+  *keys(): Generator<string, void, undefined> {
+    for (const set of this.sets) yield* set;
+  }
+}
+
+export class LeaseTable {
+  private readonly byId = new Map<bigint, Held>();
+  private keyBytes = 0;
+  /** The highest `renewedAt` so far. */
+  newestRenewal = 0;
+  /** The newest checkpoint in the log. Only the keeper reads it; no command depends on it. */
+  checkpoint: LeaseCheckpoint | null = null;
+  /** Its lease may have ended. */
+  lastGrant: Grant = { lease: null, next: null };
+
+  get size(): number {
+    return this.byId.size;
+  }
+
+  /** The memory it needs, estimated. */
+  get bytes(): number {
+    return this.byId.size * LEASE_BYTES + this.keyBytes;
+  }
+
+  get(id: bigint): Lease | undefined {
+    return this.byId.get(id);
+  }
+
+  /** In the order of their grants. */
+  all(): Iterable<Lease> {
+    return this.byId.values();
+  }
+
+  /** The keys attached to a lease. Their order differs between members. */
+  keysOf(id: bigint): Iterable<string> {
+    return this.byId.get(id)?.keys() ?? [];
+  }
+
+  /** The id must be free. */
+  grant(id: bigint, ttl: number, index: number): void {
+    const lease = new Held(id, ttl, index);
+    this.byId.set(id, lease);
+    this.lastGrant.next = { lease, next: null };
+    this.lastGrant = this.lastGrant.next;
+    this.newestRenewal = Math.max(this.newestRenewal, index);
+  }
+
+  /** Returns the time to live, or 0 if there is no such lease. */
+  renew(id: bigint, index: number): number {
+    const lease = this.byId.get(id);
+    if (lease === undefined) return 0;
+    lease.renewedAt = index;
+    this.newestRenewal = Math.max(this.newestRenewal, index);
+    return lease.ttl;
+  }
+
+  /** Removes a lease. Its keys are no longer attached to anything. */
+  end(id: bigint): void {
+    const lease = this.byId.get(id);
+    this.keyBytes -= lease?.keyBytes ?? 0;
+    lease?.release();
+    this.byId.delete(id);
+  }
+
+  /** Moves a key from one lease to another. 0: no lease. */
+  move(key: string, from: bigint, to: bigint): void {
+    if (from === to) return;
+    this.change(from, (lease) => lease.detach(key));
+    this.change(to, (lease) => lease.attach(key));
+  }
+
+  private change(id: bigint, how: (lease: Held) => void): void {
+    const lease = id === 0n ? undefined : this.byId.get(id);
+    if (lease === undefined) return;
+    const before = lease.keyBytes;
+    how(lease);
+    this.keyBytes += lease.keyBytes - before;
+  }
+}

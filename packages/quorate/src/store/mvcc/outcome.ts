@@ -1,0 +1,100 @@
+/**
+ * What the operations of a command did, and how that becomes the answer. The answer is encoded after all writes, so that nothing
+ * in it, not even its size, can stop a command halfway.
+ */
+import type { StoreFault } from "../../protocol/faults.js";
+import { writeInnerHeader } from "../../protocol/kv/response-codec.js";
+import { varintSize, type WireWriter } from "../../protocol/wire-format.js";
+import { STEP_KEYS, type Steps } from "../steps.js";
+import type { MvccStore } from "./mvcc.js";
+import { type Selection, writeRecord, writingSelection } from "./range.js";
+import { valueField } from "./record-fields.js";
+import { NO_RECORD, RecordCursor } from "./records.js";
+
+/** Records are given by reference. `bytes`: the approximate length of a long answer; otherwise 0. */
+export type Outcome = { readonly bytes: number } & (
+  | { readonly kind: "range"; readonly selection: Selection }
+  | { readonly kind: "put"; readonly previous: number; readonly revision: number }
+  | { readonly kind: "deleteRange"; readonly deleted: number; readonly previous: readonly number[]; readonly revision: number }
+  | { readonly kind: "txn"; readonly succeeded: boolean; readonly outcomes: readonly Outcome[] }
+);
+
+/** The value of `Outcome.bytes` for an answer with these records. With it, the answer's buffer need not grow or move. */
+export function* sizing(store: MvccStore, references: readonly number[], keysOnly = false): Steps<number> {
+  if (references.length <= STEP_KEYS) return 0;
+  let bytes = 0;
+  for (let from = 0; from < references.length; from += STEP_KEYS) {
+    yield;
+    bytes += sizeSome(store, references, from, keysOnly);
+  }
+  return bytes;
+}
+
+/** One step. V8 optimises it sooner than it would the loop of a generator. */
+function sizeSome(store: MvccStore, references: readonly number[], from: number, keysOnly: boolean): number {
+  const cursor = new RecordCursor();
+  const to = Math.min(from + STEP_KEYS, references.length);
+  let bytes = 0;
+  for (let place = from; place < to; place += 1) {
+    // A record that was compacted meanwhile is noticed when the answer is written.
+    if (!store.records.find(references[place] as number, cursor)) return 0;
+    let length = cursor.bodyLength;
+    if (keysOnly) {
+      const [start, end] = valueField(cursor);
+      length -= end - start;
+    }
+    bytes += 1 + varintSize(length) + length;
+  }
+  return bytes;
+}
+
+/**
+ * The answer's protobuf without its header. Returns an error if a record that a read outside the log has found was compacted
+ * meanwhile.
+ */
+export function* writingOutcome(store: MvccStore, writer: WireWriter, outcome: Outcome): Steps<StoreFault | null> {
+  switch (outcome.kind) {
+    case "range":
+      return yield* writingSelection(store, writer, outcome.selection, null);
+    case "put":
+      if (outcome.previous !== NO_RECORD) writePrevious(store, writer, 2, [outcome.previous]);
+      return null;
+    case "deleteRange":
+      writer.int64Field(2, outcome.deleted);
+      for (let start = 0; start < outcome.previous.length; start += STEP_KEYS) {
+        if (start > 0) yield;
+        writePrevious(store, writer, 3, outcome.previous.slice(start, start + STEP_KEYS));
+      }
+      return null;
+    case "txn":
+      writer.boolField(2, outcome.succeeded);
+      for (const inner of outcome.outcomes) {
+        const fault = yield* writingInnerOutcome(store, writer, inner);
+        if (fault !== null) return fault;
+      }
+      return null;
+  }
+}
+
+function writePrevious(store: MvccStore, writer: WireWriter, field: number, references: readonly number[]): void {
+  const cursor = new RecordCursor();
+  for (const reference of references) {
+    store.read(reference, cursor);
+    writeRecord(writer, field, cursor);
+  }
+}
+
+const RESPONSE_OP_FIELD = { range: 1, put: 2, deleteRange: 3, txn: 4 } as const;
+
+/** An inner answer. Its header has the revision at that moment. The header of a nested transaction is present but empty. */
+function* writingInnerOutcome(store: MvccStore, writer: WireWriter, outcome: Outcome): Steps<StoreFault | null> {
+  const { kind, bytes } = outcome;
+  const op = writer.beginMessage(3, bytes);
+  const message = writer.beginMessage(RESPONSE_OP_FIELD[kind], bytes);
+  writeInnerHeader(writer, kind === "txn" ? 0 : kind === "range" ? outcome.selection.revision : outcome.revision);
+  const fault = yield* writingOutcome(store, writer, outcome);
+  if (fault !== null) return fault;
+  writer.endMessage(message, bytes);
+  writer.endMessage(op, bytes);
+  return null;
+}

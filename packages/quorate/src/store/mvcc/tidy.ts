@@ -1,0 +1,125 @@
+/**
+ * Frees memory after a compaction. Compacting only sets a revision (records.ts explains why that is enough). Afterwards this
+ * visits the slabs, one per step, so that no command waits for it:
+ *
+ * - A key whose newest record is a tombstone that compaction removed is deleted from the index.
+ * - A slab without live records is dropped. One with few is rewritten without the dead ones, together with the slab before it if
+ *   both are small. Otherwise long-lived keys among much traffic would leave a trail of near-empty slabs.
+ *
+ * What a client can see does not depend on this, so a step may run at any time, or never. A rewritten slab is a new one, and a
+ * frozen view keeps reading the old.
+ */
+
+import type { Steps } from "../steps.js";
+import { indexEntry } from "./history.js";
+import { type KeyIndex, NO_SLOT } from "./key-index.js";
+import { keyOf } from "./record-fields.js";
+import { gather, RecordCursor, type RecordLog, recordBytes, SLAB_BYTES, type Slab, walkSlab } from "./records.js";
+
+/** A slab is rewritten if this part of it is dead. If space is short, a smaller part is enough. */
+const DEAD_PART = 1 / 2;
+const SMALL_DEAD_PART = 1 / 8;
+/** How many slabs one step of a long batch visits. */
+const SLABS_A_STEP = 16;
+
+export class Tidying {
+  private readonly records: RecordLog;
+  private readonly index: KeyIndex;
+  /** Called when a tombstone was deleted from the index. */
+  private readonly forgotten: () => void;
+  private readonly cursor = new RecordCursor();
+  /** The compacted revision of the current round. */
+  private round = -1;
+  /** The newest compaction. Another round follows if it is above the current one's. */
+  private wanted = -1;
+  /** The next slab. Beyond the last one if the round is done. */
+  private position = Number.POSITIVE_INFINITY;
+  private deadPart = DEAD_PART;
+  /** How many slabs had been created at the last call of `keepingUp`. */
+  private seen = 0;
+
+  constructor(records: RecordLog, index: KeyIndex, forgotten: () => void) {
+    this.records = records;
+    this.index = index;
+    this.forgotten = forgotten;
+  }
+
+  /** Whether steps are left to take. */
+  get busy(): boolean {
+    return this.round < this.wanted || this.position < this.records.slabCount;
+  }
+
+  /** The current round is finished first. Starting over at each of many compactions would never reach the newer slabs. */
+  start(compactedRevision: number): void {
+    this.wanted = compactedRevision;
+  }
+
+  /** Begins a round that leaves few dead records. It copies most of the store, so it is only for when space is short. */
+  startThorough(): void {
+    this.round = this.wanted;
+    this.position = 0;
+    this.deadPart = SMALL_DEAD_PART;
+  }
+
+  /**
+   * Keeps up with writes of any size: two steps for each new slab, and one for each batch. So a round over n slabs ends before n
+   * / 2 more are created.
+   */
+  *keepingUp(): Steps<void> {
+    const { slabsMade } = this.records;
+    const steps = 1 + 2 * (slabsMade - this.seen);
+    this.seen = slabsMade;
+    for (let step = 0; step < steps && this.busy; step += 1) {
+      if (step % SLABS_A_STEP === SLABS_A_STEP - 1) yield;
+      this.step();
+    }
+  }
+
+  /** Visits one slab, at most 1 MiB or one record, in a few tenths of a millisecond. */
+  step(): void {
+    if (this.position >= this.records.slabCount) {
+      if (this.round >= this.wanted) return;
+      this.round = this.wanted;
+      this.position = 0;
+      this.deadPart = DEAD_PART;
+    }
+    const { position } = this;
+    const slab = this.records.slabAt(position);
+    this.position += 1;
+    if (slab === undefined) return;
+    const live = this.survey(slab);
+    const open = position === this.records.slabCount - 1;
+    if (open || slab.used - live < slab.used * this.deadPart) return;
+    this.rewrite(position, slab, live);
+  }
+
+  /** Counts the bytes of live records, and deletes removed keys from the index. */
+  private survey(slab: Slab): number {
+    const { cursor, round } = this;
+    let live = 0;
+    walkSlab(slab, slab.used, cursor, (reference) => {
+      if (!cursor.isDead(round)) live += recordBytes(cursor.bodyLength);
+      else if (cursor.isTombstone && cursor.supersededAt === 0) this.forget(reference);
+    });
+    return live;
+  }
+
+  private forget(reference: number): void {
+    const key = keyOf(this.cursor);
+    const slot = this.index.find(key);
+    if (slot === NO_SLOT || this.index.newestAt(slot) !== indexEntry(reference, true)) return;
+    this.index.delete(key, slot);
+    this.forgotten();
+  }
+
+  private rewrite(position: number, slab: Slab, live: number): void {
+    const before = this.records.slabAt(position - 1);
+    const merged = before !== undefined && live > 0 && before.references !== null && before.used + live <= SLAB_BYTES / 2;
+    const slabs = merged ? [before, slab] : [slab];
+    const first = merged ? position - 1 : position;
+    const gathered = gather(slabs, (cursor) => !cursor.isDead(this.round));
+    this.records.replace(first, position, gathered);
+    // The slabs after it have moved up.
+    this.position = gathered === null ? first : first + 1;
+  }
+}

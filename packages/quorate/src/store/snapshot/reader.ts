@@ -1,0 +1,190 @@
+/** Fills a store from the pieces of a snapshot (snapshot.ts), and verifies them. */
+
+import type { KeyValue } from "../../protocol/kv/messages.js";
+import { decodeKeyValue } from "../../protocol/kv/response-codec.js";
+import { ProtobufError, varintSize } from "../../protocol/wire-format.js";
+import { decodeAttributes, type MemberAttributes } from "../commands.js";
+import { crc32c } from "../crc32c.js";
+import { LEASE_BYTES, LEASE_RECORD, restoreLease } from "../leases/records.js";
+import type { MvccStore } from "../mvcc/mvcc.js";
+import {
+  END,
+  FORMAT,
+  FORMAT_WITH_LEASES,
+  HEAD_BYTES,
+  MAGIC,
+  PIECE_BYTES,
+  PIECE_HEAD_BYTES,
+  RECORD_HEAD_BYTES,
+  SnapshotError,
+  TOMBSTONE_RECORD,
+  TWO_TO_32,
+  VERSION_RECORD,
+} from "./writer.js";
+
+/** Fills a new store from pieces. After an error, the store must be discarded. */
+export class SnapshotReader {
+  private readonly store: MvccStore;
+  private readonly publish: (member: MemberAttributes) => void;
+  private expected = 0;
+  /** The unread part of the stream is `buffer[start, end)`. */
+  private buffer = new Uint8Array(PIECE_BYTES * 2);
+  private view = new DataView(this.buffer.buffer);
+  private start = 0;
+  private end = 0;
+  private stage: "head" | "records" | "ended" = "head";
+  private hasLeases = false;
+  private count = 0;
+  private lastRevision = 0;
+  private lastSub = 0;
+
+  constructor(store: MvccStore, publish: (member: MemberAttributes) => void) {
+    this.store = store;
+    this.publish = publish;
+  }
+
+  /** Throws a SnapshotError. */
+  feed(piece: Uint8Array, last: boolean): void {
+    this.take(piece);
+    if (this.stage === "head") this.readHead();
+    while (this.stage === "records" && this.readRecord());
+    if (this.stage === "ended" && this.start !== this.end) throw new SnapshotError("the snapshot has bytes after its end");
+    if (last && this.stage !== "ended") throw new SnapshotError("the snapshot is incomplete: pieces are missing at its end");
+  }
+
+  private take(piece: Uint8Array): void {
+    if (piece.length <= PIECE_HEAD_BYTES) throw new SnapshotError("a piece of the snapshot is empty");
+    const head = new DataView(piece.buffer, piece.byteOffset, piece.byteLength);
+    if (head.getUint32(0) !== crc32c(piece, 4))
+      throw new SnapshotError(`piece ${this.expected} of the snapshot is damaged: its checksum differs`);
+    if (head.getUint32(4) !== this.expected)
+      throw new SnapshotError(`piece ${this.expected} of the snapshot is missing or out of order`);
+    this.expected += 1;
+    const body = piece.subarray(PIECE_HEAD_BYTES);
+    this.makeRoom(body.length);
+    this.buffer.set(body, this.end);
+    this.end += body.length;
+  }
+
+  private makeRoom(length: number): void {
+    if (this.end + length <= this.buffer.length) return;
+    const left = this.end - this.start;
+    if (left + length > this.buffer.length) {
+      const larger = new Uint8Array((left + length) * 2);
+      larger.set(this.buffer.subarray(this.start, this.end));
+      this.buffer = larger;
+      this.view = new DataView(larger.buffer);
+    } else this.buffer.copyWithin(0, this.start, this.end);
+    this.start = 0;
+    this.end = left;
+  }
+
+  private readHead(): void {
+    if (this.end - this.start < HEAD_BYTES) return;
+    for (const [place, letter] of MAGIC.entries()) {
+      if (this.buffer[this.start + place] !== letter) throw new SnapshotError("this is no snapshot of a key-value store");
+    }
+    let at = this.start + MAGIC.length;
+    const format = this.view.getUint8(at);
+    if (format !== FORMAT && format !== FORMAT_WITH_LEASES)
+      throw new SnapshotError(
+        `the snapshot has format ${format}; this version reads ${FORMAT} and ${FORMAT_WITH_LEASES}: use the version that wrote it, or a newer one`,
+      );
+    this.hasLeases = format === FORMAT_WITH_LEASES;
+    const currentRevision = this.uint64(at + 1);
+    const compactedRevision = this.uint64(at + 9) - 1;
+    if (currentRevision < 1 || compactedRevision > currentRevision)
+      throw new SnapshotError("the snapshot's revisions contradict each other");
+    const members = this.view.getUint32(at + 17);
+    at += 21;
+    const found: MemberAttributes[] = [];
+    for (let member = 0; member < members; member += 1) {
+      if (this.end - at < 4) return;
+      const length = this.view.getUint32(at);
+      if (this.end - at - 4 < length) return;
+      found.push(protobufOf(() => decodeAttributes(this.buffer.slice(at + 4, at + 4 + length))));
+      at += 4 + length;
+    }
+    for (const member of found) this.publish(member);
+    this.store.currentRevision = currentRevision;
+    this.store.compactedRevision = compactedRevision;
+    this.start = at;
+    this.stage = "records";
+  }
+
+  /** False if more bytes are needed, or the end was reached. */
+  private readRecord(): boolean {
+    const { start } = this;
+    const left = this.end - start;
+    if (left === 0) return false;
+    const kind = this.buffer[start];
+    if (kind === END) return this.readEnd(left);
+    if (kind === LEASE_RECORD && this.hasLeases && this.count === 0) return this.readLease(left);
+    if (kind !== VERSION_RECORD && kind !== TOMBSTONE_RECORD)
+      throw new SnapshotError(`the snapshot has a record of unknown kind ${kind}`);
+    if (left < RECORD_HEAD_BYTES) return false;
+    const bodyStart = start + RECORD_HEAD_BYTES;
+    const bodyEnd = bodyStart + this.view.getUint32(start + 13);
+    if (bodyEnd > this.end) return false;
+    this.restoreRecord(kind === TOMBSTONE_RECORD, this.uint64(start + 1), this.view.getUint32(start + 9), bodyStart, bodyEnd);
+    this.start = bodyEnd;
+    return true;
+  }
+
+  private readLease(left: number): boolean {
+    if (left < LEASE_BYTES) return false;
+    if (!restoreLease(this.store.leases, this.view, this.start)) throw new SnapshotError("the snapshot has an impossible lease");
+    this.start += LEASE_BYTES;
+    return true;
+  }
+
+  private restoreRecord(tombstone: boolean, revision: number, sub: number, bodyStart: number, bodyEnd: number): void {
+    const keyValue = protobufOf(() => decodeKeyValue(this.buffer, bodyStart, bodyEnd));
+    const later = revision > this.lastRevision || (revision === this.lastRevision && sub > this.lastSub);
+    if (!later || revision > this.store.currentRevision)
+      throw new SnapshotError(`the snapshot's records are out of order at revision ${revision}`);
+    const body = this.buffer.subarray(bodyStart, bodyEnd);
+    if (!isSensible(keyValue, revision, tombstone) || !beginsWithKey(body, keyValue.key))
+      throw new SnapshotError(`the snapshot's record of revision ${revision} contradicts itself`);
+    this.store.restore(revision, sub, keyValue, body);
+    this.lastRevision = revision;
+    this.lastSub = sub;
+    this.count += 1;
+  }
+
+  private readEnd(left: number): boolean {
+    if (left < 9) return false;
+    if (this.uint64(this.start + 1) !== this.count)
+      throw new SnapshotError("the snapshot has another number of records than it says");
+    this.start += 9;
+    this.stage = "ended";
+    return false;
+  }
+
+  private uint64(at: number): number {
+    const value = this.view.getUint32(at) * TWO_TO_32 + this.view.getUint32(at + 4);
+    if (!Number.isSafeInteger(value)) throw new SnapshotError("the snapshot has a number that is too large");
+    return value;
+  }
+}
+
+function isSensible(keyValue: KeyValue, revision: number, tombstone: boolean): boolean {
+  const { key, createRevision, modRevision, version, value, lease } = keyValue;
+  if (key.length === 0) return false;
+  if (tombstone) return createRevision === 0 && modRevision === 0 && version === 0 && value.length === 0 && lease === 0n;
+  return modRevision === revision && version >= 1 && createRevision >= 1 && createRevision <= modRevision;
+}
+
+/** Protobuf allows any order of fields, but the index reads the key from the front. `key` is a view of `body`. */
+function beginsWithKey(body: Uint8Array, key: Uint8Array): boolean {
+  return body[0] === 0x0a && key.byteOffset === body.byteOffset + 1 + varintSize(key.length);
+}
+
+function protobufOf<Message>(decode: () => Message): Message {
+  try {
+    return decode();
+  } catch (error) {
+    if (error instanceof ProtobufError) throw new SnapshotError(`the snapshot is damaged: ${error.message}`);
+    throw error;
+  }
+}

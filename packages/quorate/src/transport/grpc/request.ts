@@ -1,0 +1,96 @@
+/** What the headers of a request say about a call. Computed once for all requests of a connection with the same headers. */
+import type { PreparedHeaders, RequestHeaders } from "../index.js";
+import { ACCEPT_ENCODING, refusalOfEncoding } from "./compression.js";
+import { errorHeaders, WRONG_CONTENT_TYPE, WRONG_METHOD } from "./headers.js";
+import type { CallContext, Metadata } from "./router.js";
+import type { ServedMethod } from "./server.js";
+import { GrpcCode, GrpcError, parseGrpcTimeout } from "./status.js";
+
+/** Larger headers count as part of an unfinished request for as long as the call is open. */
+const FREE_HEADER_BYTES = 4096;
+
+export class GrpcRequest implements CallContext {
+  readonly path: string;
+  readonly timeoutMs: number | null;
+  /** The encoding of compressed messages, as named by the client. */
+  readonly encoding: string | undefined;
+  readonly requiresLeader: boolean;
+  /** How much its headers use of the budget for unfinished requests. */
+  readonly headerBytes: number;
+  /** Null: no such method. */
+  readonly served: ServedMethod | null;
+  /** The answer to requests that can never be served. `code` null: not gRPC. */
+  readonly refusal: { readonly code: number | null; readonly headers: PreparedHeaders } | null;
+  readonly #headers: RequestHeaders;
+  #metadata: Metadata | null = null;
+
+  constructor(headers: RequestHeaders, methods: ReadonlyMap<string, ServedMethod>, services: ReadonlySet<string>) {
+    this.#headers = headers;
+    this.headerBytes = headers.bytes > FREE_HEADER_BYTES ? headers.bytes : 0;
+    this.path = headers.path;
+    this.served = methods.get(headers.path) ?? null;
+    this.encoding = headers.get("grpc-encoding") ?? undefined;
+    this.requiresLeader = headers.get("hasleader") === "true";
+    const timeout = headers.get("grpc-timeout");
+    this.timeoutMs = timeout === null ? null : parseGrpcTimeout(timeout);
+    this.refusal = this.#refusal(services, timeout !== null);
+  }
+
+  get metadata(): Metadata {
+    this.#metadata ??= gather(this.#headers);
+    return this.#metadata;
+  }
+
+  #refusal(services: ReadonlySet<string>, hasTimeout: boolean): GrpcRequest["refusal"] {
+    if (this.#headers.method !== "POST") return { code: null, headers: WRONG_METHOD };
+    if (!isGrpc(this.#headers.get("content-type"))) return { code: null, headers: WRONG_CONTENT_TYPE };
+    if (this.served === null) return refusing(unknownMethod(this.path, services));
+    const badEncoding = refusalOfEncoding(this.encoding);
+    if (badEncoding !== null) return { code: badEncoding.code, headers: errorHeaders(badEncoding, [ACCEPT_ENCODING]) };
+    return hasTimeout && this.timeoutMs === null ? refusing(BAD_TIMEOUT) : null;
+  }
+}
+
+const BAD_TIMEOUT = new GrpcError(
+  GrpcCode.INTERNAL,
+  "malformed grpc-timeout: it is at most eight digits and one of H, M, S, m, u, n",
+);
+
+function refusing(error: GrpcError): GrpcRequest["refusal"] {
+  return { code: error.code, headers: errorHeaders(error) };
+}
+
+function gather({ fields }: RequestHeaders): Metadata {
+  const metadata: Record<string, string | string[]> = Object.create(null) as Record<string, string | string[]>;
+  for (const { name, value } of fields) {
+    const before = metadata[name];
+    if (before === undefined) metadata[name] = value;
+    else if (typeof before === "string") metadata[name] = [before, value];
+    else before.push(value);
+  }
+  return metadata;
+}
+
+function unknownMethod(path: string, services: ReadonlySet<string>): GrpcError {
+  const slash = path.lastIndexOf("/");
+  if (!path.startsWith("/") || slash < 1) {
+    return new GrpcError(GrpcCode.UNIMPLEMENTED, `malformed method name: ${JSON.stringify(path.slice(0, 200))}`);
+  }
+  const service = serviceOf(path).slice(0, 200);
+  const method = path.slice(slash + 1, slash + 201);
+  return new GrpcError(
+    GrpcCode.UNIMPLEMENTED,
+    services.has(service) ? `unknown method ${method} for service ${service}` : `unknown service ${service}`,
+  );
+}
+
+export function serviceOf(path: string): string {
+  return path.slice(1, path.lastIndexOf("/"));
+}
+
+/** "application/grpc", "application/grpc+proto", "application/grpc;charset=utf-8", but not "application/grpc-web". */
+function isGrpc(contentType: string | null): boolean {
+  if (contentType === null || !contentType.startsWith("application/grpc")) return false;
+  const next = contentType[16];
+  return next === undefined || next === "+" || next === ";";
+}

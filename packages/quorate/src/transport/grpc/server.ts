@@ -1,0 +1,156 @@
+/**
+ * gRPC over HTTP/2, as far as the services need it. It takes sockets that speak HTTP/2, and calls the methods in `routes`. The
+ * transport below limits what HTTP/2 may use, and this layer limits what calls may use.
+ *
+ * Source: "gRPC over HTTP2" (requests, responses, requests that are not gRPC).
+ */
+import type { Duplex } from "node:stream";
+import { Connection } from "../index.js";
+import { CallCounts } from "./call-counts.js";
+import { Deadlines } from "./deadlines.js";
+import { ReceiveBudget } from "./frame.js";
+import { type GrpcRequest, serviceOf } from "./request.js";
+import type { Method, Routes } from "./router.js";
+import { type CallHost, Session } from "./session.js";
+import { GrpcCode, GrpcError } from "./status.js";
+import type { OpenStream } from "./stream-call.js";
+import { UnreadAnswers } from "./unread.js";
+
+export interface GrpcLimits {
+  /** The largest request message. Default 2 MiB: etcd's 1.5 MiB for a request, and 512 KiB for its envelope. */
+  readonly maxReceiveBytes: number;
+  /** Open calls on one connection. Default 4,096. */
+  readonly maxConcurrentStreams: number;
+  /** Open calls on all connections. More fail with ResourceExhausted. Default 65,536. */
+  readonly maxCalls: number;
+  /** Bytes in unfinished messages on all connections. Default 256 MiB. */
+  readonly maxUnfinishedBytes: number;
+  /** Bytes that may wait for the client of one streaming call. Beyond this, the call is reset. Default 16 MiB. */
+  readonly maxStreamBufferBytes: number;
+  /**
+   * Bytes of unary answers that wait for clients, on all connections. Beyond this, the call that has waited longest is reset.
+   * Default 1 GiB.
+   */
+  readonly maxUnreadBytes: number;
+  /** After how much silence a client is pinged, and how long it may take to answer. Default 60,000 and 20,000. */
+  readonly idleMs: number;
+  readonly signOfLifeMs: number;
+}
+
+export const DEFAULT_GRPC_LIMITS: GrpcLimits = {
+  maxReceiveBytes: 1.5 * 1024 * 1024 + 512 * 1024,
+  maxConcurrentStreams: 4096,
+  maxCalls: 65_536,
+  maxUnfinishedBytes: 256 * 1024 * 1024,
+  maxStreamBufferBytes: 16 * 1024 * 1024,
+  maxUnreadBytes: 1024 * 1024 * 1024,
+  idleMs: 60_000,
+  signOfLifeMs: 20_000,
+};
+
+export interface GrpcServerOptions {
+  readonly routes: Routes;
+  readonly limits?: Partial<GrpcLimits>;
+  /** The status for open streams, and for new calls, when the server stops. */
+  readonly stopError?: GrpcError;
+  /** Clients may ask for a member that knows a leader (metadata `hasleader: true`). Default: this one does. */
+  readonly hasLeader?: () => boolean;
+  /** A handler threw an error other than a GrpcError. The client gets "internal error". */
+  readonly onFault?: (path: string, error: unknown) => void;
+}
+
+/** How much a client may send before it hears that it was read. Several requests of the largest size may be under way. */
+const CONNECTION_WINDOW_BYTES = 16 * 1024 * 1024;
+const STREAM_WINDOW_BYTES = 1024 * 1024;
+
+/** A method with its counters. */
+export interface ServedMethod {
+  readonly method: Method;
+  readonly counts: CallCounts;
+}
+
+const NO_LEADER = new GrpcError(GrpcCode.UNAVAILABLE, "etcdserver: no leader");
+const TOO_MANY_CALLS = new GrpcError(GrpcCode.RESOURCE_EXHAUSTED, "etcdserver: too many requests");
+
+export class GrpcServer {
+  /** By path. */
+  readonly methods: ReadonlyMap<string, ServedMethod>;
+  readonly #limits: GrpcLimits;
+  readonly #stopError: GrpcError;
+  readonly #hasLeader: () => boolean;
+  readonly #connections = new Set<Connection<GrpcRequest>>();
+  readonly #streams = new Set<OpenStream>();
+  readonly #host: CallHost;
+  #isStopping = false;
+  #onLastClosed: (() => void) | null = null;
+
+  constructor(options: GrpcServerOptions) {
+    this.methods = new Map([...options.routes].map(([path, method]) => [path, { method, counts: new CallCounts() }]));
+    this.#limits = { ...DEFAULT_GRPC_LIMITS, ...options.limits };
+    this.#stopError = options.stopError ?? new GrpcError(GrpcCode.UNAVAILABLE, "the server is stopping");
+    this.#hasLeader = options.hasLeader ?? (() => true);
+    this.#host = {
+      methods: this.methods,
+      services: new Set(Array.from(options.routes.keys(), serviceOf)),
+      maxReceiveBytes: this.#limits.maxReceiveBytes,
+      maxStreamBufferBytes: this.#limits.maxStreamBufferBytes,
+      maxConcurrentStreams: this.#limits.maxConcurrentStreams,
+      budget: new ReceiveBudget(this.#limits.maxUnfinishedBytes),
+      unread: new UnreadAnswers(this.#limits.maxUnreadBytes),
+      deadlines: new Deadlines(),
+      streams: this.#streams,
+      calls: 0,
+      refusal: (request) => this.#refusal(request),
+      fault: options.onFault ?? (() => undefined),
+    };
+  }
+
+  /** Open calls, and cancelled ones that the server still works on. */
+  get calls(): number {
+    return this.#host.calls;
+  }
+
+  /** Takes over a socket that speaks HTTP/2 from its first byte (which may have been unshifted). */
+  adopt(socket: Duplex): void {
+    const session = new Session(this.#host, () => {
+      this.#connections.delete(connection);
+      if (this.#connections.size === 0) this.#onLastClosed?.();
+    });
+    const connection = new Connection(socket, session, {
+      maxConcurrentStreams: this.#limits.maxConcurrentStreams,
+      streamWindowBytes: STREAM_WINDOW_BYTES,
+      connectionWindowBytes: CONNECTION_WINDOW_BYTES,
+      idleMs: this.#limits.idleMs,
+      signOfLifeMs: this.#limits.signOfLifeMs,
+    });
+    this.#connections.add(connection);
+    if (this.#isStopping) connection.leave();
+  }
+
+  /** There has been no leader for a while. Ends the streams whose clients asked to be told, so that they try another member. */
+  leaderLost(): void {
+    for (const stream of this.#streams) if (stream.context.requiresLeader) stream.fail(NO_LEADER);
+  }
+
+  /** Ends streaming calls, gives unary ones `graceMs` to finish, and then closes the rest. */
+  async stop(graceMs: number): Promise<void> {
+    this.#isStopping = true;
+    for (const stream of this.#streams) stream.fail(this.#stopError);
+    if (this.#connections.size === 0) return;
+    const closed = new Promise<void>((resolve) => {
+      this.#onLastClosed = resolve;
+    });
+    for (const connection of this.#connections) connection.leave();
+    const timer = setTimeout(() => {
+      for (const connection of this.#connections) connection.destroy();
+    }, graceMs);
+    await closed;
+    clearTimeout(timer);
+  }
+
+  #refusal(request: GrpcRequest): GrpcError | null {
+    if (this.#isStopping) return this.#stopError;
+    if (this.#host.calls >= this.#limits.maxCalls) return TOO_MANY_CALLS;
+    return request.requiresLeader && !this.#hasLeader() ? NO_LEADER : null;
+  }
+}

@@ -1,0 +1,91 @@
+/** The calls of one connection. */
+import type { RequestHeaders, RequestListener, Stream } from "../index.js";
+import type { Deadlines } from "./deadlines.js";
+import type { ReceiveBudget } from "./frame.js";
+import { errorHeaders } from "./headers.js";
+import { GrpcRequest } from "./request.js";
+import type { ServedMethod } from "./server.js";
+import { GrpcCode, GrpcError } from "./status.js";
+import { OpenStream } from "./stream-call.js";
+import { UnaryCall } from "./unary-call.js";
+import type { UnreadAnswers } from "./unread.js";
+
+/** Shared by all calls of a server. */
+export interface CallHost {
+  readonly methods: ReadonlyMap<string, ServedMethod>;
+  readonly services: ReadonlySet<string>;
+  readonly maxReceiveBytes: number;
+  readonly maxStreamBufferBytes: number;
+  readonly maxConcurrentStreams: number;
+  readonly budget: ReceiveBudget;
+  readonly unread: UnreadAnswers;
+  readonly deadlines: Deadlines;
+  readonly streams: Set<OpenStream>;
+  /** Calls on all connections. */
+  calls: number;
+  /** Why a call can't be accepted now. */
+  refusal(request: GrpcRequest): GrpcError | null;
+  /** A handler threw an error other than a GrpcError. */
+  fault(path: string, error: unknown): void;
+}
+
+const TOO_MANY_CALLS = new GrpcError(GrpcCode.RESOURCE_EXHAUSTED, "etcdserver: too many requests");
+
+export class Session implements RequestListener<GrpcRequest> {
+  readonly host: CallHost;
+  readonly #onClosed: () => void;
+  /** Open calls, and cancelled ones that the server still works on. */
+  #calls = 0;
+
+  constructor(host: CallHost, onClosed: () => void) {
+    this.host = host;
+    this.#onClosed = onClosed;
+  }
+
+  head(headers: RequestHeaders): GrpcRequest {
+    return new GrpcRequest(headers, this.host.methods, this.host.services);
+  }
+
+  request(stream: Stream, request: GrpcRequest): void {
+    const { served, refusal } = request;
+    if (refusal !== null) {
+      if (refusal.code !== null) served?.counts.refuse(refusal.code);
+      stream.respondOnly(refusal.headers);
+      return;
+    }
+    if (served === null) return;
+    // A client may cancel calls faster than they end. Cancelled ones count too, or there would be no limit.
+    const error = this.#calls < 2 * this.host.maxConcurrentStreams ? this.#admit(request) : TOO_MANY_CALLS;
+    if (error !== null) {
+      served.counts.refuse(error.code);
+      stream.respondOnly(errorHeaders(error));
+      return;
+    }
+    this.#calls += 1;
+    this.host.calls += 1;
+    if (served.method.kind === "unary") {
+      stream.listener = new UnaryCall(stream, this, request, served.method.handle, served.counts);
+      return;
+    }
+    const call = new OpenStream(stream, this, request, served.counts);
+    stream.listener = call;
+    this.host.streams.add(call);
+    call.start(served.method.open);
+  }
+
+  #admit(request: GrpcRequest): GrpcError | null {
+    const refusal = this.host.refusal(request);
+    if (refusal !== null || request.headerBytes === 0) return refusal;
+    return this.host.budget.tryTake(request.headerBytes);
+  }
+
+  callEnded(request: GrpcRequest): void {
+    this.#calls -= 1;
+    this.host.calls -= 1;
+    if (request.headerBytes > 0) this.host.budget.giveBack(request.headerBytes);
+  }
+
+  closed(): void {
+    this.#onClosed();
+  }
+}

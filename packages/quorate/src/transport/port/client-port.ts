@@ -1,0 +1,200 @@
+/**
+ * The client port: one TCP port for gRPC (HTTP/2 with prior knowledge) and plain HTTP/1.1. The first three bytes show which
+ * protocol a connection speaks: the HTTP/2 preface begins with "PRI", which is not a method of HTTP/1.1.
+ */
+import { createServer as createHttpServer, type Server as HttpServer, type RequestListener } from "node:http";
+import { createServer, type Server, type Socket } from "node:net";
+import type { GrpcServer } from "../grpc/server.js";
+import { limitRequestTime } from "../http/slow-requests.js";
+import { ConnectionLimit } from "./connection-limit.js";
+import { holdUntil } from "./early-clients.js";
+
+/** The handlers of a connection. */
+export interface Answering {
+  readonly grpc: GrpcServer;
+  readonly http: HttpServer;
+}
+
+/** Sees each new connection before the port does. */
+export interface PortGuard {
+  /**
+   * Calls `speak` with the socket for the protocols, which may be inside TLS. `refusal` answers callers that the port must not
+   * serve.
+   */
+  accept(socket: Socket, speak: (inner: Socket, refusal: Answering | null) => void): void;
+  /** Sees the first bytes of a connection given to `speak`. True: it has answered, and the port ignores the connection. */
+  refuses(socket: Socket, first: Uint8Array): boolean;
+}
+
+export interface ClientPortOptions {
+  readonly grpc: GrpcServer;
+  readonly http: RequestListener;
+  /**
+   * gRPC is served once this has resolved. Until then, its clients see a connection that is not ready, and try another member.
+   * Plain HTTP is served at once. Default: both at once.
+   */
+  readonly ready?: Promise<void>;
+  /** Limits and counts the open connections. Default: 1,000. */
+  readonly connections?: ConnectionLimit;
+  /** A connection that has sent nothing by then is closed. Default 10,000. */
+  readonly firstBytesTimeoutMs?: number;
+  /** An HTTP/1.1 request that is incomplete by then is dropped, and its connection closed. Default 30,000. */
+  readonly requestTimeoutMs?: number;
+  /** Default: all connections are served. */
+  readonly guard?: PortGuard;
+}
+
+const NO_GUARD: PortGuard = { accept: (socket, speak) => speak(socket, null), refuses: () => false };
+
+const PREFACE_START = "PRI";
+
+/** Clients that connect to "localhost" try either address first, depending on their system. */
+const LOCALHOST = ["127.0.0.1", "::1"] as const;
+/** A machine without IPv6 or IPv4 has only one of them. */
+const NO_SUCH_ADDRESS: ReadonlySet<unknown> = new Set(["EADDRNOTAVAIL", "EAFNOSUPPORT"]);
+/** How often to look for a port that is free at both addresses. */
+const PORT_ATTEMPTS = 10;
+/** After a restart, all clients reconnect at once. Node's default of 511 would make most of them wait for a retransmission. */
+const LISTEN_BACKLOG = 4096;
+
+export class ClientPort {
+  readonly #grpc: GrpcServer;
+  readonly #http: HttpServer;
+  readonly #guard: PortGuard;
+  readonly #servers: Server[] = [];
+  readonly #connections: ConnectionLimit;
+  /** HTTP/1.1 connections beyond the limit. Each is closed after one response. */
+  readonly #probes = new WeakSet<Socket>();
+  readonly #firstBytesTimeoutMs: number;
+  readonly #ready: Promise<void>;
+
+  constructor(options: ClientPortOptions) {
+    this.#grpc = options.grpc;
+    this.#guard = options.guard ?? NO_GUARD;
+    this.#firstBytesTimeoutMs = options.firstBytesTimeoutMs ?? 10_000;
+    this.#http = createHttpServer({ maxHeaderSize: 16 * 1024 }, (request, response) => {
+      if (this.#probes.has(request.socket)) response.setHeader("connection", "close");
+      options.http(request, response);
+    });
+    limitRequestTime(this.#http, options.requestTimeoutMs ?? 30_000);
+    this.#http.on("clientError", (_error, socket) => socket.destroy());
+    this.#connections = options.connections ?? new ConnectionLimit(1000);
+    this.#ready = options.ready ?? Promise.resolve();
+  }
+
+  /**
+   * Listens, and resolves with the port. "localhost" means both of its addresses. Rejects with the system's error (EADDRINUSE,
+   * EADDRNOTAVAIL, EACCES) if the address can't be used.
+   */
+  async listen(host: string, port: number): Promise<number> {
+    if (host !== "localhost") return this.#listenAt(host, port);
+    for (let attempt = 1; ; attempt += 1) {
+      try {
+        return await this.#listenAtLocalhost(port);
+      } catch (error) {
+        await this.#stopListening();
+        if (port !== 0 || attempt === PORT_ATTEMPTS || codeOf(error) !== "EADDRINUSE") throw error;
+      }
+    }
+  }
+
+  async #listenAtLocalhost(wanted: number): Promise<number> {
+    let port = wanted;
+    let missing: unknown = null;
+    for (const address of LOCALHOST) {
+      try {
+        port = await this.#listenAt(address, port);
+      } catch (error) {
+        if (!NO_SUCH_ADDRESS.has(codeOf(error))) throw error;
+        missing = error;
+      }
+    }
+    if (this.#servers.length === 0) throw missing;
+    return port;
+  }
+
+  #listenAt(host: string, port: number): Promise<number> {
+    const server = createServer({ noDelay: true, keepAlive: true, keepAliveInitialDelay: 30_000 }, (socket) =>
+      this.#accept(socket),
+    );
+    return new Promise((resolve, reject) => {
+      server.once("error", reject);
+      server.listen({ host, port, backlog: LISTEN_BACKLOG }, () => {
+        server.off("error", reject);
+        server.on("error", () => undefined);
+        this.#servers.push(server);
+        const address = server.address();
+        if (address === null || typeof address === "string") reject(new Error("the client port has no address"));
+        else resolve(address.port);
+      });
+    });
+  }
+
+  async #stopListening(): Promise<void> {
+    const closed = this.#servers.splice(0).map((server) => new Promise<void>((resolve) => server.close(() => resolve())));
+    await Promise.all(closed);
+  }
+
+  /** Accepts no more connections, gives running calls `graceMs` to finish, and then closes all connections. */
+  async stop(graceMs: number): Promise<void> {
+    const closed = this.#stopListening();
+    this.#http.closeIdleConnections();
+    await this.#grpc.stop(graceMs);
+    this.#connections.destroyAll();
+    await closed;
+  }
+
+  #accept(socket: Socket): void {
+    const isAdmitted = this.#connections.admit(socket);
+    // Until a protocol takes over, an error only means that the connection is gone. Later each protocol has its own listener.
+    socket.on("error", () => socket.destroy());
+    socket.setTimeout(this.#firstBytesTimeoutMs, () => socket.destroy());
+    this.#guard.accept(socket, (inner, refusal) =>
+      this.#recognize(socket, inner, refusal ?? { grpc: this.#grpc, http: this.#http }, isAdmitted),
+    );
+  }
+
+  #recognize(connection: Socket, socket: Socket, { grpc, http }: Answering, isAdmitted: boolean): void {
+    let first: Buffer = Buffer.alloc(0);
+    const peek = () => {
+      const more = socket.read() as Buffer | null;
+      if (more === null) {
+        return;
+      }
+      first = first.length === 0 ? more : Buffer.concat([first, more]);
+      const start = first.toString("latin1", 0, PREFACE_START.length);
+      if (start.length < PREFACE_START.length && PREFACE_START.startsWith(start)) {
+        return;
+      }
+      if (this.#guard.refuses(socket, first)) {
+        socket.off("readable", peek);
+        return;
+      }
+      socket.off("readable", peek);
+      socket.off("end", endedEarly);
+      connection.setTimeout(0);
+      connection.removeAllListeners("timeout");
+      if (start === PREFACE_START) {
+        // A gRPC client that is disconnected before the HTTP/2 handshake backs off and uses another member.
+        if (isAdmitted) holdUntil(this.#ready, socket, first, () => grpc.adopt(socket));
+        else this.#connections.reject(connection);
+      } else {
+        if (!isAdmitted) {
+          this.#connections.serveProbe(connection);
+          this.#probes.add(socket);
+        }
+        socket.unshift(first);
+        socket.allowHalfOpen = true;
+        http.emit("connection", socket);
+        socket.resume();
+      }
+    };
+    const endedEarly = () => socket.destroy();
+    socket.on("readable", peek);
+    socket.on("end", endedEarly);
+  }
+}
+
+function codeOf(error: unknown): unknown {
+  return error instanceof Error && "code" in error ? error.code : undefined;
+}

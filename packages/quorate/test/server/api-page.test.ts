@@ -1,0 +1,43 @@
+/** docs/reference/etcd-api.md lists what there is of etcd's API, and what not: the server's own list must be the same. */
+import { readFileSync } from "node:fs";
+import { afterAll, beforeAll, expect, test } from "vitest";
+import type { Routes } from "../../src/transport/grpc/router.js";
+import { openSingle, type Single } from "./single.js";
+
+/** As the page calls them. */
+const SERVICES = ["KV", "Cluster", "Maintenance", "Watch", "Lease", "Lock", "Election"];
+
+let single: Single;
+beforeAll(async () => {
+  single = await openSingle(true, {}, { warn: () => undefined });
+});
+afterAll(() => single.close());
+
+/** Methods by service, of which the page says that they are there, or missing. */
+function onPage(column: 2 | 3): ReadonlyMap<string, readonly string[]> {
+  const page = readFileSync(new URL("../../../../docs/reference/etcd-api.md", import.meta.url), "utf8");
+  const rows = page.split("\n").map((line) => line.split("|").map((cell) => cell.trim()));
+  return new Map(rows.map((cells) => [cells[1] ?? "", (cells[column] ?? "").split(", ").filter((name) => name !== "")]));
+}
+
+async function isMissing(routes: Routes, path: string): Promise<boolean> {
+  const method = routes.get(path);
+  if (method?.kind !== "unary") return false;
+  const answer = async (): Promise<unknown> => method.handle(new Uint8Array(0), { path, metadata: {}, timeoutMs: 1 });
+  return answer().then(
+    () => false,
+    (error: unknown) => error instanceof Error && error.message.startsWith("quorate does not have"),
+  );
+}
+
+test.each(SERVICES)("%s", async (service) => {
+  const { routes } = single.server;
+  const there: string[] = [];
+  const missing: string[] = [];
+  for (const path of routes.keys()) {
+    const [, name = "", method = ""] = /\.([^./]+)\/(\w+)$/.exec(path) ?? [];
+    if (name === service) ((await isMissing(routes, path)) ? missing : there).push(method);
+  }
+  expect(there.toSorted()).toEqual(onPage(2).get(service)?.toSorted());
+  expect(missing.toSorted()).toEqual(onPage(3).get(service)?.toSorted());
+});

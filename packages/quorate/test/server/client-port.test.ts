@@ -1,0 +1,85 @@
+/** Where the client port listens, and when it answers. */
+import { connect } from "node:net";
+import { networkInterfaces } from "node:os";
+import { afterEach, expect, test } from "vitest";
+import { until } from "../../../raft/test/proof/processes.js";
+import { GrpcServer } from "../../src/transport/grpc/server.js";
+import { ClientPort, type ClientPortOptions } from "../../src/transport/port/client-port.js";
+import { ConnectionLimit } from "../../src/transport/port/connection-limit.js";
+import { call, frame } from "./single.js";
+
+const opened: ClientPort[] = [];
+afterEach(async () => {
+  for (const port of opened.splice(0)) await port.stop(0);
+});
+
+function clientPort(more: Partial<ClientPortOptions> = {}): ClientPort {
+  const port = new ClientPort({
+    grpc: new GrpcServer({ routes: new Map([["/test.Test/Echo", { kind: "unary", handle: (request) => request }]]) }),
+    http: (request, response) => void request.resume().once("end", () => response.end("here")),
+    ...more,
+  });
+  opened.push(port);
+  return port;
+}
+
+const get = async (url: string): Promise<string> => (await fetch(url, { headers: { connection: "close" } })).text();
+const hasIpv6 = Object.values(networkInterfaces()).some((each) => each?.some(({ address }) => address === "::1"));
+
+test("localhost is answered on both of its addresses, wherever the system sends its name", async () => {
+  const port = await clientPort().listen("localhost", 0);
+  expect(await get(`http://127.0.0.1:${port}`)).toBe("here");
+  if (hasIpv6) expect(await get(`http://[::1]:${port}`)).toBe("here");
+  await expect(clientPort().listen("localhost", port)).rejects.toMatchObject({ code: "EADDRINUSE" });
+});
+
+test("the limit of connections is one for all addresses", async () => {
+  const port = await clientPort({ connections: new ConnectionLimit(0) }).listen("localhost", 0);
+  expect((await call(port, "/test.Test/Echo", frame(Buffer.from("hello")))).code).toBeNull();
+});
+
+test("gRPC is answered once the member can serve, and plain HTTP before that", async () => {
+  let setReady = (): void => undefined;
+  const ready = new Promise<void>((resolve) => {
+    setReady = resolve;
+  });
+  const port = await clientPort({ ready }).listen("127.0.0.1", 0);
+  // What a client sees until it knows that the connection is ready: nothing at all.
+  let answered = 0;
+  const silent = connect(port, "127.0.0.1", () => silent.write("PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"));
+  silent.on("data", (bytes) => {
+    answered += bytes.length;
+  });
+  const waiting = call(port, "/test.Test/Echo", frame(Buffer.from("hello")));
+  expect(await get(`http://127.0.0.1:${port}`)).toBe("here");
+  expect(answered).toBe(0);
+  setReady();
+  expect((await waiting).message.toString()).toBe("hello");
+  silent.destroy();
+});
+
+test("a gRPC client that gives up before the member can serve leaves its place to others", async () => {
+  const connections = new ConnectionLimit(1);
+  const port = await clientPort({ ready: new Promise(() => {}), connections }).listen("127.0.0.1", 0);
+  for (let client = 0; client < 3; client++) {
+    const socket = connect(port, "127.0.0.1", () => socket.end("PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"));
+    socket.resume();
+    await new Promise((resolve) => socket.once("close", resolve));
+    await until(
+      () => connections.open === 0,
+      () => "the connection to be released",
+    );
+  }
+  expect(connections.rejected).toBe(0);
+});
+
+test.each([
+  ["headers without an end", "GET / HTTP/1.1\r\nhost: a\r\n"],
+  ["a body that is cut short", "POST / HTTP/1.1\r\nhost: a\r\ncontent-length: 10\r\n\r\n123"],
+  ["a second request, after a whole one", "GET / HTTP/1.1\r\nhost: a\r\n\r\nGET / HTTP/1.1\r\n"],
+])("an HTTP/1.1 request that is not complete in time ends with its connection: %s", async (_what, bytes) => {
+  const port = await clientPort({ requestTimeoutMs: 100 }).listen("127.0.0.1", 0);
+  const socket = connect(port, "127.0.0.1", () => socket.write(bytes));
+  socket.resume();
+  await new Promise((resolve) => socket.once("close", resolve));
+});

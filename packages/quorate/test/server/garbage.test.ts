@@ -1,0 +1,37 @@
+/** How far the heap of a server may grow before all of it is looked through. */
+import { afterEach, expect, test } from "vitest";
+import { collectLate, heapGrowth } from "../../src/server/memory/garbage.js";
+
+const MB = 1_000_000;
+const started = [...process.execArgv];
+
+afterEach(() => {
+  process.execArgv = [...started];
+});
+
+test.each([
+  [10, 200],
+  [32, 200],
+  [33, 100],
+  [128, 50],
+  [129, 0],
+  [4000, 0],
+])("a heap of %d MB may grow by %d %%", (used, percent) => {
+  expect(heapGrowth(used * MB, 64 * MB)).toBe(percent);
+});
+
+test("when the last server of a process is closed, Node.js decides again", () => {
+  const flags: string[] = [];
+  const [first, second] = [1, 2].map(() => collectLate(1e6 * MB, (flag) => flags.push(flag)));
+  first?.();
+  expect(flags).toEqual(["--heap-growing-percent=200"]);
+  second?.();
+  expect(flags).toEqual(["--heap-growing-percent=200", "--heap-growing-percent=0"]);
+});
+
+test("what the process was started with counts more", () => {
+  process.execArgv = ["--heap_growing_percent=30"];
+  const flags: string[] = [];
+  collectLate(1e6 * MB, (flag) => flags.push(flag))();
+  expect(flags).toEqual([]);
+});

@@ -1,0 +1,137 @@
+/** What clients may say about a request besides its message: how it is compressed, and that they want a member with a leader. */
+import { type AddressInfo, createServer } from "node:net";
+import { gzipSync } from "node:zlib";
+import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { until } from "../../../raft/test/proof/processes.js";
+import { encodePutRequest, type PutRequest } from "../../src/protocol/index.js";
+import { GrpcCode, GrpcError } from "../../src/server/index.js";
+import { LeaderWatch } from "../../src/server/leader-watch.js";
+import { GrpcServer } from "../../src/transport/grpc/server.js";
+import { Line } from "./line.js";
+import { call, frame, openSingle, type Single } from "./single.js";
+
+const MAX_MESSAGE_BYTES = 2 * 1024 * 1024;
+const PUT_PATH = "/etcdserverpb.KV/Put";
+const GZIP = { "grpc-encoding": "gzip" };
+
+let single: Single;
+let lonely: Single;
+beforeAll(async () => {
+  [single, lonely] = await Promise.all([openSingle(), openSingle(false)]);
+});
+afterAll(() => Promise.all([single.close(), lonely.close()]));
+
+function put(value: Uint8Array): Uint8Array {
+  const request: PutRequest = {
+    key: Buffer.from("k"),
+    value,
+    lease: 0n,
+    prevKv: false,
+    ignoreValue: false,
+    ignoreLease: false,
+  };
+  return encodePutRequest(request);
+}
+
+function compressed(message: Uint8Array): Buffer {
+  const marked = frame(message);
+  marked[0] = 1;
+  return marked;
+}
+
+describe("compressed requests", () => {
+  test("gzip is read, and so is a plain message of a client that uses it", async () => {
+    expect(await call(single.port, PUT_PATH, compressed(gzipSync(put(Buffer.alloc(100_000, 7)))), GZIP)).toMatchObject({
+      code: 0,
+    });
+    expect(await call(single.port, PUT_PATH, frame(put(Buffer.from("v"))), GZIP)).toMatchObject({ code: 0 });
+  });
+
+  test("a small message that stands for a large one is unpacked up to the limit only", async () => {
+    const bomb = gzipSync(Buffer.alloc(64 * 1024 * 1024));
+    expect(bomb.length).toBeLessThan(100_000);
+    expect(await call(single.port, PUT_PATH, compressed(bomb), GZIP)).toMatchObject({
+      code: GrpcCode.RESOURCE_EXHAUSTED,
+      text: `grpc: received message after decompression larger than max ${MAX_MESSAGE_BYTES}`,
+    });
+  });
+
+  test("another encoding is refused with those that are there; so is what is no gzip", async () => {
+    expect(await call(single.port, PUT_PATH, frame(put(Buffer.from("v"))), { "grpc-encoding": "snappy" })).toMatchObject({
+      code: GrpcCode.UNIMPLEMENTED,
+      text: 'grpc: Decompressor is not installed for grpc-encoding "snappy"',
+      headers: { "grpc-accept-encoding": "identity,gzip" },
+    });
+    expect((await call(single.port, PUT_PATH, compressed(Buffer.from("no gzip")), GZIP)).code).toBe(GrpcCode.INTERNAL);
+    expect(await call(single.port, PUT_PATH, compressed(put(Buffer.from("v"))))).toMatchObject({
+      code: GrpcCode.INTERNAL,
+      text: "grpc: compressed flag set with identity or empty encoding",
+    });
+  });
+});
+
+test("hasleader: true is refused at once where no leader is known", async () => {
+  const wanted = { hasleader: "true" };
+  expect((await call(single.port, PUT_PATH, frame(put(Buffer.from("v"))), wanted)).code).toBe(GrpcCode.OK);
+  expect(await call(lonely.port, PUT_PATH, frame(put(Buffer.from("v"))), wanted)).toMatchObject({
+    code: GrpcCode.UNAVAILABLE,
+    text: "etcdserver: no leader",
+  });
+});
+
+test("a stream that wants a leader ends when there has been none for a while, and no other does", async () => {
+  const opened: string[] = [];
+  const grpc: GrpcServer = new GrpcServer({
+    routes: new Map([
+      [
+        "/test.Test/Follow",
+        {
+          kind: "stream",
+          open: ({ context }) => {
+            opened.push(context.path);
+            return { message: () => {}, halfClosed: () => {}, drained: () => {}, ended: () => {} };
+          },
+        },
+      ],
+    ]),
+    stopError: new GrpcError(GrpcCode.UNAVAILABLE, "stopped"),
+  });
+  const server = createServer((socket) => grpc.adopt(socket));
+  await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
+  const port = (server.address() as AddressInfo).port;
+  const wanting = call(port, "/test.Test/Follow", frame(new Uint8Array(0)), { hasleader: "true" });
+  const other = call(port, "/test.Test/Follow", frame(new Uint8Array(0)));
+  await until(
+    () => opened.length === 2,
+    () => "both streams to be open",
+  );
+  const leaders = new LeaderWatch(1, () => grpc.leaderLost());
+  leaders.follow({ type: "leaderChanged", leader: null, term: 1 }, () => single.server.node.status());
+  expect(await wanting).toMatchObject({ code: GrpcCode.UNAVAILABLE, text: "etcdserver: no leader" });
+  await grpc.stop(0);
+  expect((await other).text).toBe("stopped");
+  server.close();
+});
+
+test("an error with a very long text still fits into the headers", async () => {
+  const handle = (): never => {
+    throw new GrpcError(GrpcCode.INVALID_ARGUMENT, "長".repeat(100_000));
+  };
+  const grpc = new GrpcServer({ routes: new Map([["/test.Test/Refuse", { kind: "unary", handle }]]) });
+  const server = createServer((socket) => grpc.adopt(socket));
+  await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
+  const answer = await call((server.address() as AddressInfo).port, "/test.Test/Refuse", frame(new Uint8Array(0)));
+  expect(answer.code).toBe(GrpcCode.INVALID_ARGUMENT);
+  expect(answer.text).toMatch(/^長{1000,}$/);
+  await grpc.stop(0);
+  server.close();
+});
+
+test("a connection goes on however many of its calls are refused", async () => {
+  const line = new Line(single.port);
+  const unknownLease = Buffer.from([0x08, 0x07]);
+  for (let count = 0; count < 200; count += 1)
+    expect(await line.ask("/etcdserverpb.Lease/LeaseRevoke", unknownLease)).toMatchObject({ code: GrpcCode.NOT_FOUND });
+  expect(await line.ask(PUT_PATH, put(Buffer.from("v")))).toMatchObject({ code: 0 });
+  line.close();
+});

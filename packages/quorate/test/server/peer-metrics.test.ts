@@ -1,0 +1,42 @@
+/** What a member's metrics say of the others. */
+import { mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { afterEach, test } from "vitest";
+import { freePorts, until } from "../../../raft/test/proof/processes.js";
+import { openServer, type QuorateServer } from "../../src/server/index.js";
+
+const directory = mkdtempSync(join(tmpdir(), "quorate-peers-"));
+const servers: QuorateServer[] = [];
+afterEach(async () => {
+  await Promise.all(servers.map((server) => server.close()));
+  rmSync(directory, { recursive: true, force: true });
+});
+
+async function sampleOf({ clientAddress }: QuorateServer, sample: string): Promise<number> {
+  const text = await (await fetch(`http://${clientAddress}/metrics`)).text();
+  const line = text.split("\n").find((each) => each.startsWith(`${sample} `));
+  return Number(line?.split(" ").at(-1) ?? 0);
+}
+
+test("bytes, round trips and failures are counted by the other member's id", async () => {
+  const ports = await freePorts(2);
+  const cluster = ports.map((port, place) => ({ name: `m${place}`, address: `127.0.0.1:${port}` }));
+  const open = ({ name }: { readonly name: string }): Promise<QuorateServer> =>
+    openServer({ name, cluster, directory: join(directory, name), listenClient: "127.0.0.1:0" });
+  servers.push(...(await Promise.all(cluster.map(open))));
+  const [here, there] = servers;
+  if (here === undefined || there === undefined) throw new Error("two servers were opened");
+  const other = BigInt(`0x${there.node.status().incarnation}`).toString(16);
+  const grows = (name: string, label: string, above = 0): Promise<void> =>
+    until(
+      async () => (await sampleOf(here, `${name}{${label}="${other}"}`)) > above,
+      () => `${name} of ${other} to be above ${above}`,
+    );
+  await grows("etcd_network_peer_sent_bytes_total", "To");
+  await grows("etcd_network_peer_received_bytes_total", "From");
+  await grows("etcd_network_peer_round_trip_time_seconds_count", "To");
+  const failures = await sampleOf(here, `etcd_network_peer_sent_failures_total{To="${other}"}`);
+  await there.close();
+  await grows("etcd_network_peer_sent_failures_total", "To", failures);
+});

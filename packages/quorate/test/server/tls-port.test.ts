@@ -1,0 +1,303 @@
+/** The client port with TLS, and without it: whoever speaks the wrong one, or shows no good certificate, reads what to do. */
+
+import { readFileSync } from "node:fs";
+import { request as httpRequest, type IncomingMessage } from "node:http";
+import { connect } from "node:http2";
+import { request as httpsRequest } from "node:https";
+import { connect as connectPlain } from "node:net";
+import { type ConnectionOptions, connect as connectTls } from "node:tls";
+import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
+import { type Authority, type Certificate, CertificateFolder, hasOpenssl, replaceFile } from "../../../raft/test/certificates.js";
+import { until } from "../../../raft/test/proof/processes.js";
+import { GrpcServer, type ServerOptions } from "../../src/server/index.js";
+import { guardOf } from "../../src/server/tls/guard.js";
+import { ClientPort } from "../../src/transport/port/client-port.js";
+import { openSingle, type Single } from "./single.js";
+
+const folder = new CertificateFolder();
+const open = new Set<Single>();
+const warnings: string[] = [];
+let ours: Authority;
+let server: Certificate;
+let client: Certificate;
+/** Without an authority for clients: none of them needs a certificate. */
+let forAll: Pick<Certificate, "certFile" | "keyFile">;
+
+beforeAll(() => {
+  if (!hasOpenssl) return console.log("skipped: openssl is not installed");
+  ours = folder.authority("ours");
+  server = ours.issue("server", { extendedKeyUsage: "serverAuth" });
+  client = ours.issue("client", { extendedKeyUsage: "clientAuth" });
+  forAll = { certFile: server.certFile, keyFile: server.keyFile };
+});
+afterEach(async () => {
+  await Promise.all([...open].map((single) => single.close()));
+  open.clear();
+  warnings.splice(0);
+});
+afterAll(() => folder.remove());
+
+async function start(options: Partial<ServerOptions>): Promise<number> {
+  const single = await openSingle(true, options, { warn: (message) => warnings.push(message) });
+  open.add(single);
+  return single.port;
+}
+
+interface Page {
+  readonly status: number | undefined;
+  readonly text: string;
+}
+
+/** `shown`: the client's certificate. */
+function page(scheme: "http" | "https", port: number, path: string, shown?: Certificate): Promise<Page> {
+  const credentials = {
+    ca: readFileSync(ours.certFile),
+    ...(shown !== undefined && { cert: readFileSync(shown.certFile), key: readFileSync(shown.keyFile) }),
+  };
+  return new Promise((resolve, reject) => {
+    const answered = (response: IncomingMessage): void => {
+      let text = "";
+      response.setEncoding("utf8").on("data", (chunk: string) => {
+        text += chunk;
+      });
+      response.on("end", () => resolve({ status: response.statusCode, text }));
+    };
+    const url = `${scheme}://127.0.0.1:${port}${path}`;
+    const asked =
+      scheme === "http"
+        ? httpRequest(url, { agent: false }, answered)
+        : httpsRequest(url, { agent: false, ...credentials }, answered);
+    asked.on("error", reject);
+    asked.end();
+  });
+}
+
+interface Ended {
+  readonly status: unknown;
+  readonly message: string;
+}
+
+/** A Range for a key, as gRPC. */
+function range(url: string, shown?: Certificate): Promise<Ended> {
+  const credentials = {
+    ca: readFileSync(ours.certFile),
+    ...(shown !== undefined && { cert: readFileSync(shown.certFile), key: readFileSync(shown.keyFile) }),
+  };
+  return new Promise((resolve, reject) => {
+    const session = connect(url, credentials);
+    session.on("error", reject);
+    const stream = session.request({
+      ":method": "POST",
+      ":path": "/etcdserverpb.KV/Range",
+      "content-type": "application/grpc",
+      te: "trailers",
+    });
+    let end: Ended = { status: undefined, message: "" };
+    const look = (headers: Readonly<Record<string, unknown>>): void => {
+      const { "grpc-status": status, "grpc-message": message } = headers;
+      if (status !== undefined) end = { status, message: typeof message === "string" ? decodeURIComponent(message) : "" };
+    };
+    stream.on("response", look).on("trailers", look).on("error", reject);
+    stream.on("close", () => {
+      session.close();
+      resolve(end);
+    });
+    stream.resume();
+    stream.end(Buffer.from([0, 0, 0, 0, 3, 0x0a, 1, 0x61]));
+  });
+}
+
+describe.skipIf(!hasOpenssl)("a port with TLS", () => {
+  test("answers gRPC and pages, and tells clients an https URL", async () => {
+    const port = await start({ clientTls: forAll });
+    expect(await range(`https://localhost:${port}`)).toEqual({ status: "0", message: "" });
+    expect(await page("https", port, "/health")).toEqual({ status: 200, text: '{"health":"true","reason":""}' });
+    await until(
+      async () => (await page("https", port, "/quorate/v1/members")).text.includes(`"clientUrls":["https://127.0.0.1:${port}"]`),
+      () => "the URL to be published",
+    );
+    expect(warnings).toEqual([]);
+  });
+
+  test("tells a client without TLS to use it", async () => {
+    const port = await start({ clientTls: forAll });
+    expect(await range(`http://127.0.0.1:${port}`)).toMatchObject({
+      status: "9",
+      message: expect.stringMatching(/^this server speaks TLS: write https:\/\/ before its address/),
+    });
+    expect(await page("http", port, "/health")).toMatchObject({
+      status: 400,
+      text: expect.stringMatching(/^this server speaks TLS/),
+    });
+    expect(warnings).toEqual(["a client at 127.0.0.1 is refused: it speaks without TLS"]);
+  });
+
+  test("warns of a certificate that does not name the host that clients are told", async () => {
+    const advertiseClient = "https://etcd.example:2379";
+    await start({ clientTls: forAll, advertiseClient });
+    await until(
+      async () => warnings.length > 0,
+      () => "a warning",
+    );
+    expect(warnings).toEqual([
+      expect.stringMatching(/^clientTls\.certFile is ".*server\.crt", whose certificate is for .*, and not for etcd\.example: /),
+    ]);
+    await expect(start({ clientTls: forAll, advertiseClient: "http://127.0.0.1:2379" })).rejects.toThrow(
+      'advertiseClient is "http://127.0.0.1:2379", and clients without TLS are refused there: write https:// in place of http://',
+    );
+  });
+
+  test("serves one without it where TLS is optional", async () => {
+    const port = await start({ clientTls: { ...forAll, optional: true } });
+    expect(await range(`http://127.0.0.1:${port}`)).toEqual({ status: "0", message: "" });
+    expect(await range(`https://127.0.0.1:${port}`)).toEqual({ status: "0", message: "" });
+  });
+
+  test("speaks no version before 1.2", async () => {
+    const port = await start({ clientTls: forAll });
+    const error = await new Promise((resolve) => {
+      connectTls({ port, host: "127.0.0.1", minVersion: "TLSv1.1", maxVersion: "TLSv1.1", ciphers: "DEFAULT@SECLEVEL=0" }).on(
+        "error",
+        resolve,
+      );
+    });
+    expect(error).toMatchObject({ code: "ERR_SSL_TLSV1_ALERT_PROTOCOL_VERSION" });
+  });
+});
+
+describe.skipIf(!hasOpenssl)("a port that asks for certificates", () => {
+  test("serves clients that show one from its authority, and no others", async () => {
+    const port = await start({ clientTls: { ...server, trustedCaFile: ours.certFile } });
+    const url = `https://127.0.0.1:${port}`;
+    expect(await range(url, client)).toEqual({ status: "0", message: "" });
+    expect(await page("https", port, "/health", client)).toMatchObject({ status: 200 });
+    const strangers: readonly (readonly [Certificate | undefined, string])[] = [
+      [undefined, "give one (quorate and etcdctl: --cert client.crt --key client.key)"],
+      [folder.authority("theirs").issue("stranger"), "this client's certificate does not come from an authority"],
+      [ours.issue("late", { isExpired: true }), "this client's certificate has expired"],
+      [server, "this client's certificate is not for this use"],
+    ];
+    for (const [stranger, why] of strangers)
+      expect(await range(url, stranger)).toMatchObject({
+        status: "16",
+        message: expect.stringContaining(`this server serves clients that show a certificate from its authority: ${why}`),
+      });
+    expect(await page("https", port, "/metrics")).toMatchObject({ status: 403 });
+    expect(warnings).toEqual([
+      "a client at 127.0.0.1 is refused: it showed no certificate",
+      "a client at 127.0.0.1 is refused: its certificate does not come from an authority that this side trusts",
+      "a client at 127.0.0.1 is refused: its certificate has expired, and must be replaced",
+      expect.stringContaining("its certificate is not for this use"),
+    ]);
+  });
+
+  test.each(["TLSv1.2", "TLSv1.3"] as const)(
+    "resumes no session of %s: it would stand for a certificate that is not shown",
+    async (version) => {
+      const port = await start({ clientTls: { ...server, trustedCaFile: ours.certFile } });
+      const visit = (options: ConnectionOptions): Promise<{ readonly session: Buffer | undefined; readonly isReused: boolean }> =>
+        new Promise((resolve, reject) => {
+          const socket = connectTls({
+            port,
+            host: "127.0.0.1",
+            ca: readFileSync(ours.certFile),
+            maxVersion: version,
+            ...options,
+          });
+          let session: Buffer | undefined;
+          let isReused = true;
+          socket.on("session", (given) => {
+            session = given;
+          });
+          // The answer comes after the session.
+          socket.once("data", () => {
+            isReused = socket.isSessionReused();
+            socket.end();
+          });
+          socket.once("close", () => resolve({ session, isReused }));
+          socket.once("error", reject);
+          socket.write("GET /health HTTP/1.1\r\nhost: localhost\r\nconnection: close\r\n\r\n");
+        });
+      const { session } = await visit({ cert: readFileSync(client.certFile), key: readFileSync(client.keyFile) });
+      expect(await visit({ session })).toMatchObject({ isReused: false });
+      expect(warnings).toEqual(["a client at 127.0.0.1 is refused: it showed no certificate"]);
+    },
+  );
+
+  test("takes up replaced files", async () => {
+    const shown = ours.issue("renewed");
+    const port = await start({ clientTls: shown });
+    const next = ours.issue("next", { names: "DNS:localhost,IP:127.0.0.1,DNS:renewed.example" });
+    replaceFile(shown.keyFile, next.keyFile);
+    replaceFile(shown.certFile, next.certFile);
+    const names = (): Promise<string | undefined> =>
+      new Promise((resolve) => {
+        const socket = connectTls({ port, host: "127.0.0.1", ca: readFileSync(ours.certFile) }, () => {
+          resolve(socket.getPeerX509Certificate()?.subjectAltName);
+          socket.destroy();
+        });
+      });
+    await until(
+      async () => (await names())?.includes("renewed.example") === true,
+      () => "the new certificate",
+    );
+  });
+});
+
+test.skipIf(!hasOpenssl)("whoever is refused can't stay, and so keep others out", async () => {
+  const guard = guardOf(forAll, new Map(), (message) => warnings.push(message), { refusedForMs: 100 });
+  const port = new ClientPort({ grpc: new GrpcServer({ routes: new Map() }), http: (_, response) => response.end(), guard });
+  const number = await port.listen("127.0.0.1", 0);
+  const session = connect(`http://127.0.0.1:${number}`);
+  session.on("error", () => undefined);
+  await new Promise((resolve) => session.once("close", resolve));
+  expect(warnings).toEqual(["a client at 127.0.0.1 is refused: it speaks without TLS"]);
+  guard.stop();
+  await port.stop(0);
+});
+
+test.skipIf(!hasOpenssl)("a connection that does not finish the handshake is closed in time, however much it sends", async () => {
+  const guard = guardOf(forAll, new Map(), (message) => warnings.push(message));
+  const grpc = new GrpcServer({ routes: new Map() });
+  const port = new ClientPort({ grpc, http: (_, response) => response.end(), guard, firstBytesTimeoutMs: 300 });
+  const caller = connectPlain(await port.listen("127.0.0.1", 0), "127.0.0.1");
+  // The head of a message that says it has 508 bytes.
+  caller.write(Buffer.from([22, 3, 1, 2, 0, 1, 0, 1, 252]));
+  const timer = setInterval(() => caller.write(Buffer.from([1])), 50);
+  caller.on("error", () => undefined).resume();
+  await new Promise((resolve) => caller.once("close", resolve));
+  clearInterval(timer);
+  await until(
+    () => warnings.length > 0,
+    () => "a warning",
+  );
+  expect(warnings).toEqual([expect.stringMatching(/^a client at 127\.0\.0\.1 was not served: its TLS handshake came to no end/)]);
+  guard.stop();
+  await port.stop(0);
+});
+
+describe.skipIf(!hasOpenssl)("a port without TLS", () => {
+  test("says in its log that somebody speaks it", async () => {
+    const port = await start({});
+    await expect(range(`https://127.0.0.1:${port}`)).rejects.toMatchObject({
+      message: expect.stringMatching(/wrong version number/),
+    });
+    expect(warnings).toEqual([
+      expect.stringMatching(/^a client at 127\.0\.0\.1 speaks TLS, and this port does not: write http:\/\/ for it/),
+    ]);
+  });
+});
+
+describe.skipIf(!hasOpenssl)("files of a server that can't be used", () => {
+  test("are named as the server's options are", async () => {
+    await expect(start({ clientTls: { ...server, keyFile: client.keyFile } })).rejects.toMatchObject({
+      code: "invalidArgument",
+      message: expect.stringMatching(/^clientTls\.keyFile is ".*client\.key", which is not the key of/),
+    });
+    await expect(start({ peerTls: server })).rejects.toMatchObject({
+      message: expect.stringMatching(
+        /^peerTls\.certFile is ".*server\.crt", whose certificate is not for servers and clients both/,
+      ),
+    });
+  });
+});

@@ -1,0 +1,34 @@
+/** Parts of etcd's API that are not there: clients hear it in words, and the server's log once for each. */
+import { Buffer } from "node:buffer";
+import { afterAll, beforeAll, expect, test } from "vitest";
+import { GrpcCode } from "../../src/server/index.js";
+import { call, frame, openSingle, type Single } from "./single.js";
+
+const log: string[] = [];
+let single: Single;
+beforeAll(async () => {
+  single = await openSingle(true, {}, { warn: (message) => log.push(message) });
+});
+afterAll(() => single.close());
+
+test("a client that gives a password is told that there are no users, each time, and the log once", async () => {
+  const text = "quorate does not have this part of etcd's API: users, roles and passwords";
+  for (const method of ["Authenticate", "Authenticate", "RoleList"]) {
+    const answer = await call(single.port, `/etcdserverpb.Auth/${method}`, frame(Buffer.alloc(0)));
+    expect(answer).toMatchObject({ code: GrpcCode.UNIMPLEMENTED, text });
+  }
+  expect(log.splice(0)).toEqual([`a client asked for /etcdserverpb.Auth/Authenticate, and ${text}`]);
+});
+
+test("a client of the JSON gateway gets an error that it can read", async () => {
+  const ask = (path: string) => fetch(`http://127.0.0.1:${single.port}${path}`, { method: "POST", body: "{}" });
+  const text = "quorate does not have this part of etcd's API: the JSON gateway";
+  for (const path of ["/v3/kv/range", "/v3alpha/kv/put", "/v3beta/watch"]) {
+    const answer = await ask(path);
+    expect(answer.status).toBe(501);
+    expect(await answer.json()).toEqual({ error: text, code: GrpcCode.UNIMPLEMENTED, message: text });
+  }
+  expect(log.splice(0)).toEqual([`a client asked for /v3/kv/range, and ${text}`]);
+  expect((await ask("/v4/kv/range")).status).toBe(404);
+  expect(log).toEqual([]);
+});

@@ -1,0 +1,35 @@
+/** A server that waits for the other founders tries again and again to publish its address, and keeps nothing of each try. */
+import { getEventListeners } from "node:events";
+import { mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { afterEach, expect, it, vi } from "vitest";
+import { freePorts, until } from "../../../raft/test/proof/processes.js";
+import { openServer } from "../../src/server/index.js";
+
+const folder = mkdtempSync(join(tmpdir(), "quorate-waiting-"));
+
+afterEach(() => {
+  vi.restoreAllMocks();
+  rmSync(folder, { recursive: true, force: true });
+});
+
+it("leaves no listener behind", async () => {
+  const listens = vi.spyOn(AbortSignal.prototype, "addEventListener");
+  const [own = 0, other = 0] = await freePorts(2);
+  const cluster = [
+    { name: "a", address: `127.0.0.1:${own}` },
+    { name: "b", address: `127.0.0.1:${other}` },
+  ];
+  const server = await openServer({ name: "a", cluster, directory: join(folder, "a"), listenClient: "127.0.0.1:0" });
+  try {
+    await until(
+      () => listens.mock.calls.length >= 3,
+      () => "the second try",
+    );
+    for (const signal of new Set(listens.mock.contexts as AbortSignal[]))
+      expect(getEventListeners(signal, "abort").length).toBeLessThanOrEqual(1);
+  } finally {
+    await server.close();
+  }
+});

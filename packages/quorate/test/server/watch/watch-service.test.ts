@@ -1,0 +1,139 @@
+/** The Watch service without a network: periodic progress, limits, and streams that are full. */
+import { expect, test } from "vitest";
+import { until } from "../../../../raft/test/proof/processes.js";
+import type { Backend } from "../../../src/api/backend.js";
+import { type WatchOptions, WatchService } from "../../../src/api/watch/watch-service.js";
+import { decodeWatchResponse, encodeWatchRequest, type WatchCreateRequest } from "../../../src/protocol/index.js";
+import type { Reply } from "../../../src/transport/grpc/frame.js";
+import type { StreamCall, StreamListener } from "../../../src/transport/grpc/router.js";
+import { bytes, putRequest, TestStore, type Texts } from "../../store/harness.js";
+import { words } from "./watch-client.js";
+
+const backend = { clusterId: 1n, memberId: 2n, term: 3 } as Backend;
+
+class Call implements StreamCall {
+  readonly context = { path: "/etcdserverpb.Watch/Watch", metadata: {}, timeoutMs: null };
+  readonly told: string[] = [];
+  flows = true;
+  reads = true;
+  listener: StreamListener | null = null;
+
+  send(message: Reply): boolean {
+    this.told.push(words(decodeWatchResponse(message instanceof Uint8Array ? message : Buffer.concat(message))));
+    return this.flows;
+  }
+  create(fields: Texts<WatchCreateRequest>): void {
+    const request = { startRevision: 0, progressNotify: false, filters: [], prevKv: false, watchId: 0n, fragment: false };
+    const [key, rangeEnd] = [bytes(fields.key ?? ""), bytes(fields.rangeEnd ?? "")];
+    this.listener?.message(encodeWatchRequest({ kind: "create", request: { ...request, ...fields, key, rangeEnd } }));
+  }
+  pause(): void {
+    this.reads = false;
+  }
+  resume(): void {
+    this.reads = true;
+  }
+  end(): void {}
+  fail(): void {}
+}
+
+function open(options: WatchOptions = {}): {
+  readonly service: WatchService;
+  readonly store: TestStore;
+  readonly call: () => Call;
+} {
+  const service = new WatchService(() => backend, options);
+  const store = new TestStore({ observer: service.hub });
+  store.put({ key: "before" });
+  const [route] = service.routes();
+  const call = (): Call => {
+    const made = new Call();
+    if (route?.[1].kind !== "stream") throw new Error("watch is no stream");
+    made.listener = route[1].open(made);
+    return made;
+  };
+  return { service, store, call };
+}
+
+test("who wants to know hears now and then how far it is, but not right after an event", async () => {
+  const { store, call } = open({ progressIntervalMs: 100 });
+  const one = call();
+  one.create({ key: "a", progressNotify: true });
+  one.create({ key: "b" });
+  one.create({ key: "c", progressNotify: true, startRevision: 9 });
+  store.put({ key: "a", value: "1" });
+  await until(
+    () => one.told.length >= 6,
+    () => "two words of progress",
+  );
+  expect(one.told.slice(0, 6)).toEqual(["0@2 created", "1@2 created", "2@2 created", "0@3 PUT a=1@3", "0@3", "0@3"]);
+  one.listener?.ended();
+});
+
+test("a member has room for so many watchers; one that ends makes room", () => {
+  const { service, call } = open({ maxWatchers: 2 });
+  const [first, second] = [call(), call()];
+  first.create({ key: "a" });
+  first.create({ key: "a" });
+  second.create({ key: "a" });
+  expect(second.told).toEqual([expect.stringMatching(/^-1@2 created canceled \(quorate: this member has 2 watchers, its limit/)]);
+  first.listener?.ended();
+  second.create({ key: "a" });
+  expect([second.told.at(-1), service.watchers]).toEqual(["0@2 created", 1]);
+  second.listener?.ended();
+  expect(service.watchers).toBe(0);
+});
+
+test("a full stream is given nothing more and asked for nothing more, until it has drained; then everything comes", async () => {
+  const { service, store, call } = open();
+  const [slow, other] = [call(), call()];
+  slow.create({ key: "a" });
+  other.create({ key: "a" });
+  slow.flows = false;
+  const value = "x".repeat(300_000);
+  const puts = async (count: number): Promise<void> => {
+    for (let put = 0; put < count; put += 1) {
+      store.put({ key: "a", value });
+      const { length } = other.told;
+      await until(
+        () => other.told.length > length,
+        () => "an event for the other",
+      );
+    }
+  };
+  await puts(8);
+  expect([slow.told.length, slow.reads, other.told.length]).toEqual([5, false, 9]);
+  slow.flows = true;
+  slow.listener?.drained();
+  await until(
+    () => slow.told.join(" ").split("PUT").length === 9,
+    () => "the events that were held back",
+  );
+  expect([slow.reads, service.waitingBytes]).toEqual([true, 0]);
+});
+
+test("the parts of a long revision are sent as fast as they are read, and no progress is told between them", async () => {
+  const { store, call } = open();
+  const [slow, other] = [call(), call()];
+  slow.create({ key: "a", rangeEnd: "b", fragment: true });
+  other.create({ key: "a", rangeEnd: "b", fragment: true });
+  slow.flows = false;
+  const value = "x".repeat(1 << 20);
+  store.txn({ success: [1, 2, 3, 4].map((key) => ({ kind: "put", request: putRequest({ key: `a${key}`, value }) })) });
+  await until(
+    () => other.told.length === 5,
+    () => "all parts for who reads them",
+  );
+  const keys = (): string => slow.told.flatMap((each) => each.match(/created|fragment|a\d|^-1/g) ?? []).join(" ");
+  expect(keys()).toBe("created fragment a1");
+  slow.listener?.message(encodeWatchRequest({ kind: "progress" }));
+  slow.listener?.drained();
+  expect(keys()).toBe("created fragment a1 fragment a2");
+  slow.flows = true;
+  slow.listener?.drained();
+  await until(
+    () => keys().endsWith("-1"),
+    () => "progress",
+  );
+  expect(keys()).toBe("created fragment a1 fragment a2 fragment a3 a4 -1");
+});
