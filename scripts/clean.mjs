@@ -6,6 +6,7 @@ for (const folder of [
   "packages/raft/test/proof/fixtures",
   "packages/raft/test/mutants/program",
   "packages/quorate",
+  "packages/test-support",
   "bench",
   "examples",
 ]) {

@@ -7,7 +7,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { parseArgs } from "node:util";
 import type { PeerTlsOptions } from "@quorate/raft";
-import { makeCertificate } from "./against/certificates.js";
+import { Authority } from "@quorate/test-support";
 import { type Build, thisBuild, withBuild, yesterday } from "./against/checkout.js";
 import { runPuts, STREAMS } from "./against/puts.js";
 import { openCluster } from "./embedded/cluster.js";
@@ -73,7 +73,7 @@ async function compare(part: Part, other: Build, pairs: number, parent: string, 
   const ours: number[] = [];
   const theirs: number[] = [];
   try {
-    const tls = hasTls ? makeCertificate(directory) : null;
+    const tls = hasTls ? new Authority(directory, "ca").issue("node") : null;
     for (const [place, build] of [thisBuild, other].entries())
       opened.push(await PARTS[part].open(build, join(directory, `${place}`), place === 0 ? tls : null));
     const [we, they] = opened as [Loaded, Loaded];

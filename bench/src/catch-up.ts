@@ -7,10 +7,10 @@
 import { type ChildProcess, fork } from "node:child_process";
 import { closeSync, fdatasyncSync, openSync, readdirSync, readSync, rmSync, writeSync } from "node:fs";
 import { join } from "node:path";
+import { freePorts } from "@quorate/test-support";
 import type { Answer, Order } from "./catch-up/messages.js";
 import { BenchFailure } from "./failure.js";
 import { runBench } from "./one-table.js";
-import { freePorts } from "./ports.js";
 
 const NODE = new URL("./catch-up/node.js", import.meta.url);
 const MEBIBYTE = 1024 * 1024;

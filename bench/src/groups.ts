@@ -6,10 +6,10 @@ import { type ChildProcess, fork } from "node:child_process";
 import { mkdtempSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
+import { freePorts } from "@quorate/test-support";
 import { BenchFailure } from "./failure.js";
 import type { GroupsAnswer, GroupsQuestion } from "./groups/member.js";
 import { runBench } from "./one-table.js";
-import { freePorts } from "./ports.js";
 import { cpuSecondsOf } from "./process-cpu.js";
 
 const NAMES = ["a", "b", "c"] as const;

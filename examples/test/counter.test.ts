@@ -1,7 +1,7 @@
 /** The counter example, as a newcomer runs it: three processes of the built file, one of them killed. */
 import { fileURLToPath } from "node:url";
+import { type Child, freePorts, Processes, until } from "@quorate/test-support";
 import { afterEach, expect, test } from "vitest";
-import { type Child, freePorts, Processes, until } from "../../packages/raft/test/proof/processes.js";
 
 const COUNTER = fileURLToPath(new URL("../dist/counter/counter.js", import.meta.url));
 const NAMES = ["a", "b", "c"] as const;

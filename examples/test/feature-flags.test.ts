@@ -1,7 +1,7 @@
 /** The feature flags, as a newcomer runs them. */
 import { fileURLToPath } from "node:url";
+import { freePorts, Processes, until } from "@quorate/test-support";
 import { afterAll, expect, test } from "vitest";
-import { freePorts, Processes, until } from "../../packages/raft/test/proof/processes.js";
 
 const FLAGS = fileURLToPath(new URL("../dist/feature-flags/feature-flags.js", import.meta.url));
 

@@ -1,7 +1,7 @@
 /** The example with many groups, as a newcomer runs it. */
 import { fileURLToPath } from "node:url";
+import { type Child, freePorts, Processes, until } from "@quorate/test-support";
 import { afterEach, expect, test } from "vitest";
-import { type Child, freePorts, Processes, until } from "../../packages/raft/test/proof/processes.js";
 
 const COUNTERS = fileURLToPath(new URL("../dist/many-groups/counters.js", import.meta.url));
 

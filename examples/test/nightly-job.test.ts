@@ -1,7 +1,7 @@
 /** The scheduled job, as a newcomer runs it: three processes, one of them killed. */
 import { fileURLToPath } from "node:url";
+import { freePorts, Processes, until } from "@quorate/test-support";
 import { afterAll, expect, test } from "vitest";
-import { freePorts, Processes, until } from "../../packages/raft/test/proof/processes.js";
 
 const JOB = fileURLToPath(new URL("../dist/nightly-job/nightly-job.js", import.meta.url));
 

@@ -2,8 +2,8 @@
 import { appendFileSync, readFileSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
+import { type Child, freePorts, Processes, until } from "@quorate/test-support";
 import { afterEach, expect, test } from "vitest";
-import { type Child, freePorts, Processes, until } from "../../packages/raft/test/proof/processes.js";
 import { type Change, TransactionFile } from "../on-disk/transaction-file.js";
 
 const TALLY = fileURLToPath(new URL("../dist/on-disk/tally.js", import.meta.url));

@@ -1,9 +1,9 @@
 /** The payment behind a lock: many pay at once, and one is stopped between looking and paying. */
 import { spawnSync } from "node:child_process";
 import { fileURLToPath } from "node:url";
+import { type Child, freePorts, Processes, until } from "@quorate/test-support";
 import { startCluster, type TestCluster } from "quorate/testing";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { type Child, freePorts, Processes, until } from "../../packages/raft/test/proof/processes.js";
 
 const program = (name: string): string => fileURLToPath(new URL(`../dist/payment/${name}.js`, import.meta.url));
 

@@ -3,8 +3,8 @@ import { type ChildProcess, fork } from "node:child_process";
 import { join } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
 import type { PeerTlsOptions } from "@quorate/raft";
+import { freePorts } from "@quorate/test-support";
 import { BenchFailure } from "../failure.js";
-import { freePorts } from "../ports.js";
 import type { Answer, LoadResult, Order, ReadOrder, ReadResult } from "./messages.js";
 
 const MEMBER = new URL("./member.js", import.meta.url);

@@ -4,8 +4,8 @@ import { createWriteStream, mkdirSync } from "node:fs";
 import { createRequire } from "node:module";
 import { dirname, join } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
+import { freePorts } from "@quorate/test-support";
 import { BenchFailure } from "../failure.js";
-import { freePorts } from "../ports.js";
 import { leads } from "./client.js";
 
 const NAMES = ["a", "b", "c"] as const;

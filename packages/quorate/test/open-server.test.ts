@@ -2,9 +2,9 @@
 import { cpSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { basename, join } from "node:path";
+import { freePorts } from "@quorate/test-support";
 import { openServer, type ServerOptions } from "quorate";
 import { afterAll, expect, test } from "vitest";
-import { freePorts } from "../../raft/test/proof/processes.js";
 import { openServer as openWithExtras, type ServerExtras } from "../src/server/server.js";
 import { FrameType } from "../src/transport/http2/frames.js";
 import { connect } from "./proof/etcd.js";

@@ -4,9 +4,9 @@ import { existsSync, readFileSync, symlinkSync } from "node:fs";
 import { hostname } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
+import { type Child, Processes, until } from "@quorate/test-support";
 import { startCluster, type TestCluster } from "quorate/testing";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { type Child, Processes, until } from "../../../raft/test/proof/processes.js";
 import { type Answer, LockClient } from "../server/lock-client.js";
 
 const MAIN = fileURLToPath(new URL("../../dist/cli/main.js", import.meta.url));

@@ -4,8 +4,8 @@ import { createServer, type IncomingMessage, type ServerResponse } from "node:ht
 import type { AddressInfo } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { freePorts, until } from "@quorate/test-support";
 import { afterEach, describe, expect, it } from "vitest";
-import { freePorts, until } from "../../../raft/test/proof/processes.js";
 import { memberCommand } from "../../src/cli/member/member.js";
 import { renderMembers, renderProgress, stageOf } from "../../src/cli/member/view.js";
 import type { ChangeProgress, MembersView, WantedMemberChange } from "../../src/server/http/members/protocol.js";

@@ -3,10 +3,10 @@ import { cpSync, existsSync, readdirSync, readFileSync, writeFileSync } from "no
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { restoreDirectory } from "@quorate/raft";
+import { type Child, freePorts, Processes, until } from "@quorate/test-support";
 import { Etcd3 } from "etcd3";
 import { connect } from "quorate";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
-import { type Child, freePorts, Processes, until } from "../../../raft/test/proof/processes.js";
 import { KvMachine } from "../../src/store/index.js";
 
 const MAIN = fileURLToPath(new URL("../../dist/cli/main.js", import.meta.url));

@@ -7,10 +7,9 @@ import { existsSync, mkdirSync, readdirSync, writeFileSync } from "node:fs";
 import { createServer, type Server } from "node:net";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
+import { type Child, freePorts, hasOpenssl, Processes, until } from "@quorate/test-support";
 import { Etcd3 } from "etcd3";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
-import { hasOpenssl } from "../../../raft/test/certificates.js";
-import { type Child, freePorts, Processes, until } from "../../../raft/test/proof/processes.js";
 import { parseReport } from "../../src/cli/report.js";
 
 const MAIN = fileURLToPath(new URL("../../dist/cli/main.js", import.meta.url));

@@ -3,8 +3,8 @@ import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { parseTrace } from "@quorate/raft/sim";
+import { Processes } from "@quorate/test-support";
 import { afterEach, beforeEach, expect, it } from "vitest";
-import { Processes } from "../../../raft/test/proof/processes.js";
 
 const MAIN = fileURLToPath(new URL("../../dist/cli/main.js", import.meta.url));
 

@@ -5,8 +5,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { openRaftNode } from "@quorate/raft";
+import { freePorts } from "@quorate/test-support";
 import { afterAll, beforeAll, expect, it } from "vitest";
-import { freePorts } from "../../../raft/test/proof/processes.js";
 
 const MAIN = fileURLToPath(new URL("../../dist/cli/main.js", import.meta.url));
 const ENTRIES = 3000;

@@ -5,8 +5,8 @@
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { until } from "@quorate/test-support";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
-import { until } from "../../../raft/test/proof/processes.js";
 import type { EventReport, StatusReport } from "../../src/cli/report.js";
 import { lastSentence, Supervisor } from "../../src/cli/supervisor.js";
 

@@ -1,9 +1,9 @@
 /** The connection to a cluster: what is refused, and what is said when nobody answers. */
 import { createServer as createHttp2Server } from "node:http2";
 import { createServer } from "node:net";
+import { freePorts } from "@quorate/test-support";
 import { connect } from "quorate";
 import { expect, onTestFinished, test, vi } from "vitest";
-import { freePorts } from "../../../raft/test/proof/processes.js";
 import { Calls } from "../../src/client/calls.js";
 import { CallCode, CallError } from "../../src/client/channel.js";
 import { openSingle } from "../server/single.js";

@@ -2,8 +2,8 @@
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
+import { freePorts, Processes } from "@quorate/test-support";
 import { afterAll, expect, test } from "vitest";
-import { freePorts, Processes } from "../../../raft/test/proof/processes.js";
 import { examplesIn, promised, runProgram } from "./page-program.js";
 
 test("every example of docs/guides/store.md compiles, runs, and prints what it says", async () => {

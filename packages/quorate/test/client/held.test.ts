@@ -1,8 +1,9 @@
 /** Locks that are held while leaders are killed and stand still: none is lost, and nobody else gets one. */
+
+import { pause } from "@quorate/test-support";
 import { connect } from "quorate";
 import { startCluster } from "quorate/testing";
 import { expect, test } from "vitest";
-import { pause } from "../../../raft/test/proof/processes.js";
 
 test("locks outlive their time and the change of leaders", async () => {
   await using cluster = await startCluster({ nodes: 3 });

@@ -2,10 +2,9 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { CertificateFolder, freePorts, hasOpenssl, until } from "@quorate/test-support";
 import { connect, openStore, type StoreError, type StoreOptions, text } from "quorate";
 import { afterAll, expect, test } from "vitest";
-import { CertificateFolder, hasOpenssl } from "../../../raft/test/certificates.js";
-import { freePorts, until } from "../../../raft/test/proof/processes.js";
 import { collectWarnings } from "./warnings.js";
 
 const folder = mkdtempSync(join(tmpdir(), "quorate-open-"));

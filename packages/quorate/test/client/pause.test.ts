@@ -1,9 +1,9 @@
 /** A holder that stood still hears that its lock may be another's before anything else of it goes on. */
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { Processes } from "@quorate/test-support";
 import { connect } from "quorate";
 import { afterAll, beforeAll, expect, test, vi } from "vitest";
-import { Processes } from "../../../raft/test/proof/processes.js";
 import { Expiry, now } from "../../src/client/expiry.js";
 import { openSingle, type Single } from "../server/single.js";
 

@@ -1,7 +1,8 @@
 /** `connect` over TLS: whom it trusts, what it shows, and what it says when that does not fit. */
+
+import { type Authority, type Certificate, CertificateFolder, hasOpenssl, replaceFile } from "@quorate/test-support";
 import { type ConnectTlsOptions, connect } from "quorate";
 import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
-import { type Authority, type Certificate, CertificateFolder, hasOpenssl, replaceFile } from "../../../raft/test/certificates.js";
 import { clientCredentials, Endpoint, normalizeAddress } from "../../src/client/index.js";
 import type { ServerOptions } from "../../src/server/index.js";
 import { openSingle, type Single } from "../server/single.js";

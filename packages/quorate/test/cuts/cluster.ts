@@ -1,8 +1,8 @@
 /** A cluster of real servers, Quorate's or etcd's with their default settings, each on a host of its own. */
 import { mkdirSync } from "node:fs";
 import { join } from "node:path";
+import { type Child, type Processes, until } from "@quorate/test-support";
 import type { Etcd3 } from "etcd3";
-import { type Child, type Processes, until } from "../../../raft/test/proof/processes.js";
 import { connect } from "../proof/etcd.js";
 import { PROGRAM } from "../proof/member-process.js";
 import type { Network } from "./network.js";

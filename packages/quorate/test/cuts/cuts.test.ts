@@ -7,8 +7,8 @@
  * scripts/cuts.mjs.
  */
 import { appendFileSync } from "node:fs";
+import { Processes, pause } from "@quorate/test-support";
 import { afterEach, expect, test } from "vitest";
-import { Processes, pause } from "../../../raft/test/proof/processes.js";
 import { History } from "../proof/history.js";
 import { judge } from "../proof/judge.js";
 import { Workload } from "../proof/workload.js";

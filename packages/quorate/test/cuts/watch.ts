@@ -1,6 +1,7 @@
 /** What clients see of a cut: how long nobody can write, and when every server has what was written after the healing. */
+
+import { pause, until } from "@quorate/test-support";
 import type { Etcd3 } from "etcd3";
-import { pause, until } from "../../../raft/test/proof/processes.js";
 import { connect } from "../proof/etcd.js";
 
 const KEY = "watch";

@@ -2,9 +2,9 @@
  * A cluster goes over to TLS between its members while it is under load: three real servers are restarted one after the other, first with TLS
  * as an option, then with nothing else. Nothing that was acknowledged may be lost, and the whole history must be linearizable.
  */
+
+import { CertificateFolder, hasOpenssl, Processes, until } from "@quorate/test-support";
 import { afterEach, expect, test } from "vitest";
-import { CertificateFolder, hasOpenssl } from "../../../raft/test/certificates.js";
-import { Processes, until } from "../../../raft/test/proof/processes.js";
 import { History } from "./history.js";
 import { judge } from "./judge.js";
 import { Servers } from "./servers.js";

@@ -5,8 +5,8 @@
 import { spawnSync } from "node:child_process";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
+import { type Child, freePorts, Processes, pause, until } from "@quorate/test-support";
 import { afterEach, expect, test } from "vitest";
-import { type Child, freePorts, Processes, pause, until } from "../../../raft/test/proof/processes.js";
 import { connect } from "./etcd.js";
 import { PROGRAM } from "./member-process.js";
 

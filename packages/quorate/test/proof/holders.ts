@@ -1,6 +1,7 @@
 /** Programs that take locks from each other. All of them are in this process, so that it knows who holds what at the same moment. */
+
+import { pause } from "@quorate/test-support";
 import { type Lock, type Store, StoreError } from "quorate";
-import { pause } from "../../../raft/test/proof/processes.js";
 
 export class Holders {
   readonly complaints: string[] = [];

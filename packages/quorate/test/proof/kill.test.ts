@@ -8,8 +8,8 @@
  */
 import { existsSync, readdirSync, watch } from "node:fs";
 import { join } from "node:path";
+import { Processes, pause, until } from "@quorate/test-support";
 import { afterEach, expect, test } from "vitest";
-import { Processes, pause, until } from "../../../raft/test/proof/processes.js";
 import { History } from "./history.js";
 import { judge } from "./judge.js";
 import { seeded } from "./seeded.js";

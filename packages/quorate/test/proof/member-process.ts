@@ -1,6 +1,6 @@
 /** One real server of the built program, of any name: a founder, or one that joins. */
 import { fileURLToPath } from "node:url";
-import type { Child, Processes } from "../../../raft/test/proof/processes.js";
+import type { Child, Processes } from "@quorate/test-support";
 
 /** This build. */
 export const PROGRAM = fileURLToPath(new URL("../../dist/cli/main.js", import.meta.url));

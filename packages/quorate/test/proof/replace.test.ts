@@ -11,9 +11,9 @@
 import { spawnSync } from "node:child_process";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
+import { freePorts, Processes, pause, until } from "@quorate/test-support";
 import type { Etcd3 } from "etcd3";
 import { afterEach, expect, test } from "vitest";
-import { freePorts, Processes, pause, until } from "../../../raft/test/proof/processes.js";
 import { connect, wasNeverSent } from "./etcd.js";
 import { type MemberProcess, startMember } from "./member-process.js";
 

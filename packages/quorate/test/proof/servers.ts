@@ -1,7 +1,7 @@
 /** Three real servers of the built program, each a process with a directory and ports of its own, and what they report. */
 import { existsSync, readdirSync } from "node:fs";
 import { join } from "node:path";
-import { type Child, freePorts, type Processes, until } from "../../../raft/test/proof/processes.js";
+import { type Child, freePorts, type Processes, until } from "@quorate/test-support";
 import { PROGRAM, type Reported, startMember } from "./member-process.js";
 
 const NAMES = ["a", "b", "c"] as const;

@@ -8,8 +8,8 @@
  * OLD_PROGRAM names the other build's command line (`npm run test:upgrade` builds the commit before this one, and sets it).
  */
 import { fileURLToPath } from "node:url";
+import { Processes, until } from "@quorate/test-support";
 import { afterEach, expect, test } from "vitest";
-import { Processes, until } from "../../../raft/test/proof/processes.js";
 import { WireWriter } from "../../src/protocol/index.js";
 import { GrpcCode } from "../../src/server/index.js";
 import { AlarmType } from "../../src/store/index.js";

@@ -1,6 +1,7 @@
 /** Programs that watch keys while servers come and go, and what each of them has seen. */
+
+import { pause } from "@quorate/test-support";
 import { connect, type Keys, type Store } from "quorate";
-import { pause } from "../../../raft/test/proof/processes.js";
 
 /** Below it is what they watch. */
 export const WATCHED = "w/";

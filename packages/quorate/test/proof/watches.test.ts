@@ -4,9 +4,10 @@
  *
  * LEADERS says how many leaders fall (default 4; `npm run test:watches -- --leaders 100`).
  */
+
+import { Processes, pause, until } from "@quorate/test-support";
 import { connect, type Lock, type Store } from "quorate";
 import { afterEach, expect, test } from "vitest";
-import { Processes, pause, until } from "../../../raft/test/proof/processes.js";
 import { Holders } from "./holders.js";
 import { seeded } from "./seeded.js";
 import { type Name, Servers } from "./servers.js";

@@ -1,6 +1,7 @@
 /** Clients that fight over a few keys: compare-and-swap, puts and gets, each one operation at a time, all recorded. */
+
+import { pause } from "@quorate/test-support";
 import type { Etcd3 } from "etcd3";
-import { pause } from "../../../raft/test/proof/processes.js";
 import { connect, found, wasNeverSent } from "./etcd.js";
 import type { History } from "./history.js";
 

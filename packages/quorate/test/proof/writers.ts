@@ -1,6 +1,7 @@
 /** Programs that write below `WATCHED`: puts, deletes, and transactions over several keys. */
+
+import { pause } from "@quorate/test-support";
 import { type Store, StoreError } from "quorate";
-import { pause } from "../../../raft/test/proof/processes.js";
 import { KEYS } from "./watchers.js";
 
 export class Writers {

@@ -8,9 +8,9 @@ import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { gunzipSync } from "node:zlib";
 import { restoreDirectory } from "@quorate/raft";
+import { freePorts } from "@quorate/test-support";
 import { openServer } from "quorate";
 import { afterAll, expect, test } from "vitest";
-import { freePorts } from "../../../raft/test/proof/processes.js";
 import { connect } from "../proof/etcd.js";
 
 interface Stored {

@@ -1,8 +1,8 @@
 /** The same random requests to a real etcd and to a server of ours: every answer and every refusal must be the same, revisions included. */
 import { spawnSync } from "node:child_process";
 import { isDeepStrictEqual } from "node:util";
+import { freePorts, Processes, until } from "@quorate/test-support";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { freePorts, Processes, until } from "../../../raft/test/proof/processes.js";
 import {
   decodeCompactionResponse,
   decodeDeleteRangeResponse,

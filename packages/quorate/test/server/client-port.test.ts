@@ -1,8 +1,8 @@
 /** Where the client port listens, and when it answers. */
 import { connect } from "node:net";
 import { networkInterfaces } from "node:os";
+import { until } from "@quorate/test-support";
 import { afterEach, expect, test } from "vitest";
-import { until } from "../../../raft/test/proof/processes.js";
 import { GrpcServer } from "../../src/transport/grpc/server.js";
 import { ClientPort, type ClientPortOptions } from "../../src/transport/port/client-port.js";
 import { ConnectionLimit } from "../../src/transport/port/connection-limit.js";

@@ -1,7 +1,8 @@
 /** The npm client `etcd3` against every member of a real cluster, before and after its leader is killed with -9. */
+
+import { until } from "@quorate/test-support";
 import type { Etcd3 } from "etcd3";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { until } from "../../../raft/test/proof/processes.js";
 import { connect } from "../proof/etcd.js";
 import { ClientCluster } from "./clients.js";
 

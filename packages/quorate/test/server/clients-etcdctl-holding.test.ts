@@ -4,8 +4,8 @@
  */
 import { spawnSync } from "node:child_process";
 import { basename } from "node:path";
+import { type Child, Processes, until } from "@quorate/test-support";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { type Child, Processes, until } from "../../../raft/test/proof/processes.js";
 import { ClientCluster } from "./clients.js";
 
 const ENVIRONMENT = { ETCDCTL_API: "3" };

@@ -4,8 +4,8 @@ import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { checkBackup } from "@quorate/raft";
+import { freePorts, Processes, until } from "@quorate/test-support";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { freePorts, Processes, until } from "../../../raft/test/proof/processes.js";
 import { startMember } from "../proof/member-process.js";
 import { ClientCluster } from "./clients.js";
 

@@ -6,9 +6,9 @@
 import { spawnSync } from "node:child_process";
 import { readFileSync } from "node:fs";
 import { basename } from "node:path";
+import { type Certificate, CertificateFolder, hasOpenssl } from "@quorate/test-support";
 import { Etcd3 } from "etcd3";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { type Certificate, CertificateFolder, hasOpenssl } from "../../../raft/test/certificates.js";
 import { ClientCluster } from "./clients.js";
 
 const installed = spawnSync("etcdctl", ["version"], { env: { ...process.env, ETCDCTL_API: "3" } }).status === 0;

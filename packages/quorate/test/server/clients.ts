@@ -1,5 +1,5 @@
 /** A cluster of three real servers for the tests of clients that nobody here wrote. */
-import { Processes, until } from "../../../raft/test/proof/processes.js";
+import { Processes, until } from "@quorate/test-support";
 import { type Name, Servers, type ServersOptions } from "../proof/servers.js";
 
 export class ClientCluster {

@@ -1,8 +1,8 @@
 /** What clients may say about a request besides its message: how it is compressed, and that they want a member with a leader. */
 import { type AddressInfo, createServer } from "node:net";
 import { gzipSync } from "node:zlib";
+import { until } from "@quorate/test-support";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { until } from "../../../raft/test/proof/processes.js";
 import { encodePutRequest, type PutRequest } from "../../src/protocol/index.js";
 import { GrpcCode, GrpcError } from "../../src/server/index.js";
 import { LeaderWatch } from "../../src/server/leader-watch.js";

@@ -1,7 +1,7 @@
 /** Leases are not granted before every member has said, since its last start, that it knows them. */
 import { type NodeEvent, RaftError, type RaftNode } from "@quorate/raft";
+import { until } from "@quorate/test-support";
 import { expect, test, vi } from "vitest";
-import { until } from "../../../raft/test/proof/processes.js";
 import { LeaseHost } from "../../src/api/leases/lease-host.js";
 import { encodeCommand, encodeKnowsLeases, type KvMachine, knowsLeases } from "../../src/store/index.js";
 import { TestStore } from "../store/harness.js";

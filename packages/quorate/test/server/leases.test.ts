@@ -1,7 +1,7 @@
 /** etcdserverpb.Lease at one server: answers, refusals, and renewals on a stream. */
 import { type ClientHttp2Session, connect } from "node:http2";
+import { until } from "@quorate/test-support";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { until } from "../../../raft/test/proof/processes.js";
 import { decodeRangeResponse, encodePutRequest, encodeRangeRequest, WireReader, WireWriter } from "../../src/protocol/index.js";
 import { GrpcCode } from "../../src/server/index.js";
 import { putRequest, rangeRequest } from "../store/harness.js";

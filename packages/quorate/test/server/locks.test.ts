@@ -1,8 +1,8 @@
 /** Locks and elections by calls, beside a real etcd's where that is installed, and beside clients that follow the recipe themselves. */
 import { spawnSync } from "node:child_process";
+import { Processes, until } from "@quorate/test-support";
 import { connect, type Store } from "quorate";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { Processes, until } from "../../../raft/test/proof/processes.js";
 import { startEtcd } from "../client/ways.js";
 import { type Answer, type Fields, LockClient } from "./lock-client.js";
 import { openSingle } from "./single.js";

@@ -2,8 +2,8 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { freePorts, until } from "@quorate/test-support";
 import { afterEach, beforeEach, expect, test } from "vitest";
-import { freePorts, until } from "../../../raft/test/proof/processes.js";
 import { idOfAddress } from "../../src/api/cluster/ids.js";
 import { WireReader, WireWriter } from "../../src/protocol/index.js";
 import { GrpcCode, openServer, type QuorateServer } from "../../src/server/index.js";

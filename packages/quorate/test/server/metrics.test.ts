@@ -1,6 +1,7 @@
 /** /metrics: the names are those that etcd's dashboards and alerts (contrib/mixin) ask for, and the values follow what happens. */
+
+import { until } from "@quorate/test-support";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { until } from "../../../raft/test/proof/processes.js";
 import { encodePutRequest } from "../../src/protocol/index.js";
 import { call, frame, introduced, openSingle, type Single } from "./single.js";
 import { WatchClient } from "./watch/watch-client.js";

@@ -2,8 +2,8 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { freePorts, until } from "@quorate/test-support";
 import { afterEach, test } from "vitest";
-import { freePorts, until } from "../../../raft/test/proof/processes.js";
 import { openServer, type QuorateServer } from "../../src/server/index.js";
 
 const directory = mkdtempSync(join(tmpdir(), "quorate-peers-"));

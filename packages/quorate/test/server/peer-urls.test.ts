@@ -1,9 +1,8 @@
 /** Peer addresses as http:// and https:// URLs: in options, in `quorate member` and in etcdctl. */
 import { spawnSync } from "node:child_process";
 import { fileURLToPath } from "node:url";
+import { CertificateFolder, freePorts, hasOpenssl, Processes, until } from "@quorate/test-support";
 import { afterAll, afterEach, expect, test } from "vitest";
-import { CertificateFolder, hasOpenssl } from "../../../raft/test/certificates.js";
-import { freePorts, Processes, until } from "../../../raft/test/proof/processes.js";
 import { openServer, type QuorateServer, type ServerOptions } from "../../src/server/index.js";
 
 const MAIN = fileURLToPath(new URL("../../dist/cli/main.js", import.meta.url));

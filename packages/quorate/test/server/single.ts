@@ -3,7 +3,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { connect, constants } from "node:http2";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { freePorts, until } from "../../../raft/test/proof/processes.js";
+import { freePorts, until } from "@quorate/test-support";
 import { openServer, type QuorateServer, type ServerOptions } from "../../src/server/index.js";
 import { decodeGrpcMessage } from "../../src/transport/grpc/status.js";
 

@@ -3,8 +3,8 @@ import { getEventListeners } from "node:events";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { freePorts, until } from "@quorate/test-support";
 import { afterEach, expect, it, vi } from "vitest";
-import { freePorts, until } from "../../../raft/test/proof/processes.js";
 import { openServer } from "../../src/server/index.js";
 
 const folder = mkdtempSync(join(tmpdir(), "quorate-waiting-"));

@@ -3,8 +3,8 @@ import { existsSync, mkdirSync, mkdtempSync, readdirSync, rmSync } from "node:fs
 import { connect } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { Processes, until } from "@quorate/test-support";
 import { afterAll, expect, test } from "vitest";
-import { Processes, until } from "../../../raft/test/proof/processes.js";
 
 const processes = new Processes();
 const folder = mkdtempSync(join(tmpdir(), "quorate-leftovers-"));

@@ -1,8 +1,8 @@
 /** One connection over a socket whose other end is slow, or silent. */
 import { Duplex } from "node:stream";
 import { setTimeout } from "node:timers/promises";
+import { until } from "@quorate/test-support";
 import { expect, test } from "vitest";
-import { until } from "../../../raft/test/proof/processes.js";
 import { FrameType, Setting } from "../../src/transport/http2/frames.js";
 import { Connection, PreparedHeaders } from "../../src/transport/index.js";
 import { HeaderWriter } from "./header-writer.js";

@@ -38,6 +38,7 @@ const MANIFESTS = [
   "package.json",
   "packages/raft/package.json",
   "packages/quorate/package.json",
+  "packages/test-support/package.json",
   "bench/package.json",
   "examples/package.json",
 ];
@@ -109,7 +110,7 @@ describe("packages", () => {
           path: expect.stringMatching(/\/@(biomejs|oxlint|oxlint-tsgolint)\//),
           resolved: undefined,
         });
-      else if (link === true) expect(resolved, path).toMatch(/^(packages\/[a-z]+|bench|examples)$/);
+      else if (link === true) expect(resolved, path).toMatch(/^(packages\/[a-z-]+|bench|examples)$/);
       else expect({ resolved, digest: integrity?.slice(0, 7) }, path).toEqual({ resolved: undefined, digest: "sha512-" });
     }
   });

@@ -2,6 +2,7 @@
 import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { freePorts, until } from "@quorate/test-support";
 import { afterEach, beforeEach, expect, test } from "vitest";
 import {
   checkBackup,
@@ -14,7 +15,6 @@ import {
   type StateMachine,
   writeBackupFile,
 } from "../../src/index.js";
-import { freePorts, until } from "../proof/processes.js";
 
 /** Stores every command, in order. */
 class Lines implements StateMachine {

@@ -1,8 +1,9 @@
 import { once } from "node:events";
+import { freePort } from "@quorate/test-support";
 import { afterEach, describe, expect, test } from "vitest";
 import type { Hello } from "../../src/runtime/ports.js";
 import { FrameDecoder } from "../../src/runtime/wire/frame.js";
-import { deadline, Endpoint, freePort, helloOf, introduce, RawClient, RawServer, turn } from "./tcp-world.js";
+import { deadline, Endpoint, helloOf, introduce, RawClient, RawServer, turn } from "./tcp-world.js";
 
 const things: { close(): Promise<void> | void }[] = [];
 

@@ -1,10 +1,9 @@
 /** The `tls` option of a node: a cluster works with it, and unusable files are reported before anything is changed. */
 import { existsSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { type Authority, type Certificate, CertificateFolder, freePorts, hasOpenssl, replaceFile } from "@quorate/test-support";
 import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
 import { openRaftNode, type RaftNode, type RaftNodeOptions, type StateMachine } from "../../src/index.js";
-import { type Authority, type Certificate, CertificateFolder, hasOpenssl, replaceFile } from "../certificates.js";
-import { freePorts } from "../proof/processes.js";
 
 class Words implements StateMachine {
   all: string[] = [];

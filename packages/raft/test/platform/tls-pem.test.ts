@@ -2,9 +2,9 @@
 import { execFileSync } from "node:child_process";
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { type Certificate, CertificateFolder, hasOpenssl } from "@quorate/test-support";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { TlsCredentials } from "../../src/platform/tls/index.js";
-import { type Certificate, CertificateFolder, hasOpenssl } from "../certificates.js";
 
 const folder = new CertificateFolder();
 let good: Certificate;

@@ -1,9 +1,9 @@
 import { readFileSync } from "node:fs";
 import { connect as connectPlain } from "node:net";
 import { connect, type TLSSocket } from "node:tls";
+import { type Authority, type Certificate, CertificateFolder, hasOpenssl, replaceFile } from "@quorate/test-support";
 import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
 import { encodeOpening } from "../../src/runtime/wire/handshake.js";
-import { type Authority, type Certificate, CertificateFolder, hasOpenssl, replaceFile } from "../certificates.js";
 import { deadline, Endpoint, helloOf, introduce } from "./tcp-world.js";
 
 const things: { close(): Promise<void> | void }[] = [];

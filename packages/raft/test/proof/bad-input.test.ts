@@ -6,10 +6,10 @@ import { createHash } from "node:crypto";
 import { mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { createServer, type Server } from "node:net";
 import { join } from "node:path";
+import { freePorts, Processes, present, until } from "@quorate/test-support";
 import { afterEach, beforeEach, expect, test } from "vitest";
 import { openRaftNode, RaftError, type RaftNode, type RaftNodeOptions, type StateMachine } from "../../src/index.js";
 import { crc32c } from "../../src/runtime/index.js";
-import { freePorts, Processes, present, until } from "./processes.js";
 
 let processes = new Processes();
 let folder = "";

@@ -1,8 +1,8 @@
 /** Fifty processes that want one data directory in the same moment: one gets it, and the others say why they don't. */
 import { readdirSync } from "node:fs";
+import { type Child, Processes, present, until } from "@quorate/test-support";
 import { afterEach, expect, test } from "vitest";
 import { Cluster, waitOpen } from "./members.js";
-import { type Child, Processes, present, until } from "./processes.js";
 
 const STARTS = 50;
 const SENTENCE = /^lock \S+\/a: EEXIST another process uses this data directory: stop it first, or choose another directory\n$/;

@@ -2,9 +2,10 @@
  * A leader that is killed with -9 is replaced because its connections break and are refused, and not because somebody's patience
  * ran out: here nobody's can, for the election timeout is longer than the test waits.
  */
+
+import { Processes, pause } from "@quorate/test-support";
 import { afterEach, expect, test } from "vitest";
 import { Cluster, NAMES } from "./members.js";
-import { Processes, pause } from "./processes.js";
 
 const ELECTION_TIMEOUT_MS = 30_000;
 /** A connection must have lasted before its loss says something; the transport takes two seconds for that. */

@@ -4,8 +4,8 @@
  */
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
+import { type Child, freePorts, type Processes, until } from "@quorate/test-support";
 import type { NodeStatus } from "../../src/index.js";
-import { type Child, freePorts, type Processes, until } from "./processes.js";
 
 const MEMBER = fileURLToPath(new URL("./fixtures/dist/member.js", import.meta.url));
 

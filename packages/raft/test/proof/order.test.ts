@@ -4,11 +4,11 @@
  * is shown to complain: of records that were tampered with, and of a build that reports its syncs too early.
  */
 import { readFileSync } from "node:fs";
+import { Processes, pause, present, until } from "@quorate/test-support";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { decodePayload } from "../../src/runtime/wire/payload.js";
 import { type Effect, judge, parseEffects } from "./effects.js";
 import { Cluster, NAMES } from "./members.js";
-import { Processes, pause, present, until } from "./processes.js";
 
 /** Small segments, so that the log goes over several of them. */
 const OPTIONS = { electionTimeoutMs: 400, heartbeatIntervalMs: 50, segmentBytes: 256 * 1024 };

@@ -4,9 +4,9 @@
  */
 import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { Processes, until } from "@quorate/test-support";
 import { afterEach, expect, test } from "vitest";
 import { Cluster, NAMES } from "./members.js";
-import { Processes, until } from "./processes.js";
 
 const OPTIONS = { electionTimeoutMs: 500, heartbeatIntervalMs: 50, segmentBytes: 1024 * 1024 };
 

@@ -5,9 +5,10 @@
  * On a busy machine the other processes stand still too, and elections happen for good reasons. So what is looked at is what the
  * stopped process does first. That the term does not change is shown on virtual clocks: test/runtime/late-loop.test.ts.
  */
+
+import { Processes, pause } from "@quorate/test-support";
 import { afterEach, expect, test } from "vitest";
 import { Cluster, NAMES } from "./members.js";
-import { Processes, pause } from "./processes.js";
 
 const ELECTION_TIMEOUT_MS = 1000;
 const OPTIONS = { electionTimeoutMs: ELECTION_TIMEOUT_MS, heartbeatIntervalMs: 100, segmentBytes: 1024 * 1024 };

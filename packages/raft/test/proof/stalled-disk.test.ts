@@ -5,9 +5,9 @@
  */
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
+import { Processes, until } from "@quorate/test-support";
 import { afterEach, describe, expect, test } from "vitest";
 import { Cluster, NAMES } from "./members.js";
-import { Processes, until } from "./processes.js";
 import { STRACE_ENVIRONMENT, straceCommand, straceMissing } from "./strace.js";
 
 const missing = process.platform === "linux" ? straceMissing() : "strace exists on Linux only";

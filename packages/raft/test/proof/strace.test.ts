@@ -5,11 +5,11 @@
  */
 import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
+import { Processes, until } from "@quorate/test-support";
 import { afterEach, describe, expect, test } from "vitest";
 import { decodePayload } from "../../src/runtime/wire/payload.js";
 import { type Effect, ProcessJudge } from "./effects.js";
 import { Cluster, NAMES, waitOpen } from "./members.js";
-import { Processes, until } from "./processes.js";
 import { STRACE_ENVIRONMENT, straceCommand, straceMissing, TraceReader } from "./strace.js";
 
 const missing = process.platform === "linux" ? straceMissing() : "strace exists on Linux only";

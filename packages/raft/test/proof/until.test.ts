@@ -1,5 +1,5 @@
+import { Processes, until } from "@quorate/test-support";
 import { expect, test } from "vitest";
-import { Processes, until } from "./processes.js";
 
 /** Keeps the thread for so long, as a command that a test runs with spawnSync does. */
 function block(ms: number): void {

@@ -7,8 +7,8 @@ import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { gunzipSync } from "node:zlib";
 import { type CommittedEntry, openRaftHost, type StateMachine } from "@quorate/raft";
+import { freePorts } from "@quorate/test-support";
 import { afterAll, expect, test } from "vitest";
-import { freePorts } from "../proof/processes.js";
 
 const FILES = JSON.parse(readFileSync(new URL("groups.json", import.meta.url), "utf8")) as Readonly<Record<string, string>>;
 

@@ -1,7 +1,7 @@
 /** The same writes and the same watchers, of a real etcd and of this server: every watcher must be told the same. */
 import { spawnSync } from "node:child_process";
+import { freePorts, Processes, until } from "@quorate/test-support";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { freePorts, Processes, until } from "../../../../raft/test/proof/processes.js";
 import {
   decodeRangeResponse,
   encodeCompactionRequest,

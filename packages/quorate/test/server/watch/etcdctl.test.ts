@@ -1,7 +1,7 @@
 /** `etcdctl watch` of Debian's etcd-client, in every output format. */
 import { type ChildProcess, spawn, spawnSync } from "node:child_process";
+import { until } from "@quorate/test-support";
 import { afterAll, afterEach, beforeAll, expect, test } from "vitest";
-import { until } from "../../../../raft/test/proof/processes.js";
 import { encodeDeleteRangeRequest, encodePutRequest } from "../../../src/protocol/index.js";
 import { deleteRequest, putRequest } from "../../store/harness.js";
 import { call, frame, openSingle, type Single } from "../single.js";

@@ -1,6 +1,6 @@
 /** A call of Watch over plain HTTP/2: requests are sent as they are, and all that comes is kept. */
 import { type ClientHttp2Session, type ClientHttp2Stream, connect } from "node:http2";
-import { until } from "../../../../raft/test/proof/processes.js";
+import { until } from "@quorate/test-support";
 import {
   decodeWatchResponse,
   encodeWatchRequest,

@@ -1,6 +1,7 @@
 /** The Watch service without a network: periodic progress, limits, and streams that are full. */
+
+import { until } from "@quorate/test-support";
 import { expect, test } from "vitest";
-import { until } from "../../../../raft/test/proof/processes.js";
 import type { Backend } from "../../../src/api/backend.js";
 import { type WatchOptions, WatchService } from "../../../src/api/watch/watch-service.js";
 import { decodeWatchResponse, encodeWatchRequest, type WatchCreateRequest } from "../../../src/protocol/index.js";

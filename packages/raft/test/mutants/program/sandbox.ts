@@ -12,6 +12,7 @@ import type { Mutant } from "./mutant.js";
 
 /** What the tests and the compiler need besides the package itself. */
 const ALSO = ["package.json", "tsconfig.base.json", "tsconfig.node.json", "vitest.config.ts", "scripts/count-reporter.ts"];
+const TEST_SUPPORT = "packages/test-support";
 /** Of this repository, linked into node_modules by npm. */
 const OWN = new Set(["@quorate", "quorate", ".cache", ".vite", ".bin"]);
 
@@ -59,6 +60,8 @@ function copyInto(folder: string): void {
   for (const name of readdirSync(join(ROOT, "node_modules")))
     if (!OWN.has(name)) symlinkSync(join(ROOT, "node_modules", name), join(modules, name));
   symlinkSync(join(folder, PACKAGE), join(modules, "@quorate/raft"));
+  cpSync(join(ROOT, TEST_SUPPORT), join(folder, TEST_SUPPORT), { recursive: true });
+  symlinkSync(join(folder, TEST_SUPPORT), join(modules, "@quorate/test-support"));
 }
 
 function sandboxIn(folder: string): Sandbox {

@@ -4,14 +4,11 @@
  */
 import { type ChildProcess, spawn } from "node:child_process";
 import { mkdirSync, mkdtempSync, rmSync, statfsSync } from "node:fs";
-import { createServer, type Server } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { fileURLToPath } from "node:url";
-
-/** A deadline that only catches a hang; no test waits for it when all is well. */
-export const GENEROUS_MS = 60_000;
+import { GENEROUS_MS, until } from "./waiting.js";
 
 export interface Ended {
   readonly code: number | null;
@@ -157,74 +154,7 @@ const MEMORY_FILE_SYSTEMS: ReadonlySet<number> = new Set([0x01021994, 0x858458f6
 
 function diskFolder(temporary: string): string {
   if (!MEMORY_FILE_SYSTEMS.has(statfsSync(temporary).type)) return temporary;
-  const folder = fileURLToPath(new URL("../../../../node_modules/.quorate-proof", import.meta.url));
+  const folder = fileURLToPath(new URL("../../../node_modules/.quorate-proof", import.meta.url));
   mkdirSync(folder, { recursive: true });
   return folder;
-}
-
-/**
- * Waits, and reads what has arrived meanwhile. A timer alone does not: where several wait in turn and block the thread between, the next
- * timer is always due already, and Node.js runs all that are due before it reads anything.
- */
-export function pause(ms: number): Promise<void> {
-  return new Promise((resolve) => setTimeout(() => setImmediate(resolve), ms));
-}
-
-/** Waits for a condition, looking again and again; fails with `what` when the deadline passes. */
-export async function until(
-  condition: () => boolean | Promise<boolean>,
-  what: () => string,
-  deadlineMs = GENEROUS_MS,
-  everyMs = 10,
-): Promise<void> {
-  const deadline = performance.now() + deadlineMs;
-  while (!(await condition())) {
-    if (performance.now() > deadline) throw new Error(`waited ${deadlineMs} ms for ${what()}`);
-    await pause(everyMs);
-  }
-}
-
-/** What must be there; fails with `what` where it is not. */
-export function present<T>(value: T | undefined, what: string): T {
-  if (value === undefined) throw new Error(`there is no ${what}`);
-  return value;
-}
-
-/** Ports from here on are given out in blocks of so many, each of which begins with a claim. */
-const FIRST_PORT = 12_000;
-const BLOCKS = 1125;
-const BLOCK_PORTS = 16;
-
-/**
- * Loopback ports in a row that are free now. From below the range that the system gives to outgoing connections, because a
- * node that is restarted must find its port again. Nobody else gets them as long as this process lives, not even another run of the tests:
- * the port before them is kept open as a claim.
- */
-export async function freePorts(count: number): Promise<number[]> {
-  if (count >= BLOCK_PORTS) throw new Error(`at most ${BLOCK_PORTS - 1} ports in a row can be had, not ${count}`);
-  for (;;) {
-    const claimed = FIRST_PORT + BLOCK_PORTS * Math.floor(Math.random() * BLOCKS);
-    const claim = await listenOn(claimed);
-    if (claim === null) continue;
-    const ports = Array.from({ length: count }, (_, place) => claimed + 1 + place);
-    const free = await Promise.all(ports.map(isFree));
-    if (free.every(Boolean)) return ports;
-    claim.close();
-  }
-}
-
-async function isFree(port: number): Promise<boolean> {
-  const server = await listenOn(port);
-  if (server === null) return false;
-  await new Promise((closed) => server.close(closed));
-  return true;
-}
-
-/** Null: somebody else does. It keeps no process alive. */
-function listenOn(port: number): Promise<Server | null> {
-  return new Promise((resolve) => {
-    const server = createServer((socket) => socket.destroy());
-    server.once("error", () => resolve(null));
-    server.listen(port, "127.0.0.1", () => resolve(server.unref()));
-  });
 }
