@@ -3,7 +3,10 @@
 import { spawnSync } from "node:child_process";
 import { parseArgs } from "node:util";
 
-/** @type {Record<string, { files: string[], options: Record<string, string>, defaults: Record<string, string> }>} */
+/**
+ * `options` take a positive integer and `programs` the name or path of an executable. Both map to environment variables.
+ * @type {Record<string, { files: string[], options: Record<string, string>, programs?: Record<string, string>, defaults: Record<string, string> }>}
+ */
 const RUNS = {
   power: {
     files: ["packages/raft/test/sim/power.test.ts", "packages/raft/test/sim/power-more.test.ts"],
@@ -45,6 +48,12 @@ const RUNS = {
     options: { leaders: "LEADERS" },
     defaults: { LEADERS: "100" },
   },
+  faults: {
+    files: ["packages/quorate/test/faults/seeds.test.ts"],
+    options: { seeds: "FAULT_SEEDS", "first-seed": "FAULT_FIRST_SEED" },
+    programs: { etcd: "FAULT_ETCD" },
+    defaults: { FAULT_SEEDS: "500" },
+  },
   kill: { files: ["packages/quorate/test/proof/kill.test.ts"], options: { kills: "KILLS" }, defaults: { KILLS: "200" } },
 };
 
@@ -58,13 +67,20 @@ const environment = { ...run.defaults };
 try {
   const { values } = parseArgs({
     args: rest,
-    options: Object.fromEntries(Object.keys(run.options).map((option) => [option, { type: "string" }])),
+    options: Object.fromEntries(Object.keys({ ...run.options, ...run.programs }).map((option) => [option, { type: "string" }])),
   });
   for (const [option, variable] of Object.entries(run.options)) {
     const value = values[option];
     if (value === undefined) continue;
     if (typeof value !== "string" || !/^[1-9]\d{0,8}$/.test(value))
       throw new Error(`--${option} is "${value}": give a whole number from 1 on`);
+    environment[variable] = value;
+  }
+  for (const [option, variable] of Object.entries(run.programs ?? {})) {
+    const value = values[option];
+    if (typeof value !== "string") continue;
+    if (spawnSync(value, ["--version"]).status !== 0)
+      throw new Error(`--${option} is "${value}", which could not be run: give the name or path of an executable`);
     environment[variable] = value;
   }
 } catch (error) {
