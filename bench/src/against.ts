@@ -139,6 +139,7 @@ async function main(words: readonly string[]): Promise<void> {
     throw new BenchFailure(`--only is "${only}" and --tls is given, which is for embedded alone`);
   const parts = (Object.keys(PARTS) as Part[]).filter((part) => only === undefined || part === only);
   if (parts.length === 0) throw new BenchFailure(`--only is "${values.only}": it is embedded or grpc`);
+  // Five pairs are too few for a default: on a busy machine, fourteen runs of a build against itself gave ratios from 0.94 to 1.34.
   const pairs = Math.floor(numberOf("pairs", values.pairs, 25, 5, 1000));
   const limit = numberOf("limit", values.limit, Number.POSITIVE_INFINITY, 0.01, Number.POSITIVE_INFINITY);
   const directory = resolve(values.dir ?? "bench-data");

@@ -61,7 +61,7 @@ await runBench({
           rows.push(...(await rowsOf(clusters, HIGHER_PRIORITY, turns, directory)));
         }
         return [
-          `Beside ${threads} busy threads:`,
+          `With ${threads} busy threads:`,
           "",
           "| nice | server | p50 | p99 | elections |",
           "| --- | --- | --- | --- | --- |",

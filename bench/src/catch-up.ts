@@ -107,12 +107,12 @@ await runBench({
     const { catchUpSeconds, copySeconds, leaderMiB, newMemberMiB } = await measure(megabytes, directory, execArgv);
     const rate = (seconds: number): string => `${Math.round((megabytes * MEBIBYTE) / 1_000_000 / seconds)} MB/s`;
     return [
-      "| what | time | rate |",
+      "| operation | time | rate |",
       "| --- | --- | --- |",
-      `| catch-up of a new member over a state of ${megabytes} MiB | ${catchUpSeconds.toFixed(2)} s | ${rate(catchUpSeconds)} |`,
-      `| copy of the snapshot's file on this disk, and fdatasync | ${copySeconds.toFixed(2)} s | ${rate(copySeconds)} |`,
+      `| new member catches up with a state of ${megabytes} MiB | ${catchUpSeconds.toFixed(2)} s | ${rate(catchUpSeconds)} |`,
+      `| local copy of the snapshot file, with fdatasync | ${copySeconds.toFixed(2)} s | ${rate(copySeconds)} |`,
       "",
-      `The copy is ${(catchUpSeconds / copySeconds).toFixed(1)} times as fast. Most memory: leader ${Math.round(leaderMiB)} MiB, new member ${Math.round(newMemberMiB)} MiB.`,
+      `The copy is ${(catchUpSeconds / copySeconds).toFixed(1)} times as fast. Peak memory: leader ${Math.round(leaderMiB)} MiB, new member ${Math.round(newMemberMiB)} MiB.`,
     ];
   },
 });

@@ -21,9 +21,9 @@ export function reportCuts(lines: readonly string[], loadBefore: number, updates
   const cuts = lines.map((line) => JSON.parse(line) as Cut);
   const machine = `${cpus().length} × ${cpus()[0]?.model.trim()}, Node.js ${process.version}`;
   const report = [
-    ...table(cuts, "Seconds from the healing until all servers are level", ({ levelMs }) => levelMs),
+    ...table(cuts, "Seconds from the end of the partition until all servers have caught up", ({ levelMs }) => levelMs),
     "",
-    ...table(cuts, "Seconds without an acknowledged write, the longest time from the cut on", ({ pauseMs }) => pauseMs),
+    ...table(cuts, "Longest interval without an acknowledged write, in seconds", ({ pauseMs }) => pauseMs),
     "",
     `${new Date().toISOString().slice(0, 10)}; ${machine}; load average before the run: ${loadBefore.toFixed(2)}`,
     "",
@@ -44,7 +44,7 @@ function table(cuts: readonly Cut[], what: string, pick: (cut: Cut) => number): 
     title,
     ...lengths.map((seconds) => cell(title, seconds)),
   ]);
-  const heads = ["cut off", ...lengths.map((seconds) => `for ${seconds} s`)];
+  const heads = ["partition", ...lengths.map((seconds) => `for ${seconds} s`)];
   const lines = [heads, heads.map(() => "---"), ...rows].map((cells) => `| ${cells.join(" | ")} |`);
   return [`${what}, ${kinds.map(({ name }) => name).join(" / ")}:`, "", ...lines];
 }

@@ -124,7 +124,7 @@ await runBench({
     const rows: string[] = [];
     for (const kind of kinds) rows.push(row(kind, await measure(kind, kills, directory)));
     return [
-      "| server | kills of the leader | writes back after, median | least | most |",
+      "| server | leader kills | median write outage | min | max |",
       "| --- | --- | --- | --- | --- |",
       ...rows,
       ...(facts.etcd === null ? ["", "etcd was left out: it is not installed (Debian: etcd-server)."] : []),

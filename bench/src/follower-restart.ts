@@ -66,7 +66,7 @@ await runBench({
     const program = buildLoad();
     return withBoth(where, async (clusters) => {
       const rows = [
-        `| ended by | server | puts of ${callers} callers | failed | in each restart |`,
+        `| signal | server | puts from ${callers} callers | failed | failures per restart |`,
         "| --- | --- | --- | --- | --- |",
       ];
       for (const signal of SIGNALS)

@@ -92,15 +92,15 @@ await runBench({
     const row = (what: string, { cpuShare, memory }: Measured): string => {
       const more = (memory - none.memory) / 1024 / groups;
       const each = ((cpuShare - none.cpuShare) * 1e6) / groups;
-      const costs = what === "none" ? "| | |" : `| ${Math.max(0, each).toFixed(1)} µs a second | ${more.toFixed(0)} KiB |`;
+      const costs = what === "none" ? "| | |" : `| ${Math.max(0, each).toFixed(1)} µs/s | ${more.toFixed(0)} KiB |`;
       return `| ${what} | ${(cpuShare * 100).toFixed(1)} % | ${(memory / 2 ** 20).toFixed(0)} MiB ${costs}`;
     };
     return [
-      "| groups in each of three processes | CPU of all three, of one core | memory of one | CPU a group | memory a group |",
+      "| groups per process | total CPU (100 % = one core) | memory per process | CPU per group | memory per group |",
       "| --- | --- | --- | --- | --- |",
       row("none", none),
       row(`${groups}, idle`, rest),
-      row(`${groups}, idle, never at rest`, awake),
+      row(`${groups}, idle, quiescence off`, awake),
     ];
   },
 });

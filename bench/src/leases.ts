@@ -160,9 +160,9 @@ await runBench({
     const rows: string[] = [];
     for (const kind of kinds) rows.push(await measure(kind, given, directory));
     return [
-      `${given.leases} leases of ${given.ttl} seconds:`,
+      `${given.leases} leases with a TTL of ${given.ttl} seconds:`,
       "",
-      "| server | renewals a second | CPU without leases | with them | difference |",
+      "| server | renewals/s | CPU without leases | CPU with leases | difference |",
       "| --- | --- | --- | --- | --- |",
       ...rows,
       ...(facts.etcd === null ? ["", "etcd was left out: it is not installed (Debian: etcd-server)."] : []),

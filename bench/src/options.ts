@@ -30,7 +30,11 @@ export interface BenchOptions {
   readonly words: readonly string[];
 }
 
-/** docs/reference/benchmarks.md says what they are for. */
+/**
+ * Commands and their promises stay alive until they are applied. With its default settings, V8 therefore marks the whole heap
+ * several times a second, on helper threads that compete with the nodes for the cores. These flags save about a fifth of the CPU
+ * time with thousands of commands in flight, and let the heap grow to five times the live data.
+ */
 const NODE_OPTIONS = "--no-parallel-scavenge --heap-growing-percent=400 --max-semi-space-size=32";
 
 export const HELP = `Usage: npm run bench -- [options]

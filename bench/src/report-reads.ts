@@ -17,7 +17,7 @@ export interface ReadRound {
 export const readRatios = (kind: Ratio["kind"]): readonly Ratio[] =>
   [64, 256].map((streams) => ({
     kind,
-    what: `Quorate's linearizable ranges / ranges at ${streams} streams`,
+    what: `Quorate / etcd linearizable ranges at ${streams} streams`,
     ratios: ({ reads }) => {
       const ours = rangesAt(reads, "quorate", streams);
       return rangesAt(reads, kind, streams).map((theirs, turn) => (ours[turn] ?? Number.NaN) / theirs);
@@ -40,8 +40,8 @@ function embeddedTable(rounds: readonly ReadRound[]): string {
   const kinds = [...new Set(rounds.flatMap(({ embedded }) => embedded.map(kindOf)))];
   if (kinds.length === 0) return "";
   return table(
-    "Embedded reads: so many at a time in one turn of the event loop",
-    ["read", "at a time", "reads/s", "p50", "p99", "rounds of heartbeats per 1,000 reads", "CPU a read: reader, others"],
+    "Embedded reads: issued in batches, one batch per event loop iteration",
+    ["read", "batch size", "reads/s", "p50", "p99", "heartbeat rounds per 1,000 reads", "CPU per read: reader, others"],
     kinds.map((kind) => {
       const runs = rounds.flatMap(({ embedded }) => embedded.filter((run) => kindOf(run) === kind));
       return [
@@ -76,8 +76,8 @@ function grpcTable(rounds: readonly ReadRound[], nameOf: (kind: ServerKind) => s
   );
   if (rows.length === 0) return "";
   return table(
-    "gRPC ranges: h2load, one key of one version, before any load of puts",
-    ["range", "streams", "server", "ranges/s", "p50", "p99", "CPU a range: leader, followers"],
+    "gRPC ranges: h2load, one key with one version, before any put load",
+    ["range", "streams", "server", "ranges/s", "p50", "p99", "CPU per range: leader, followers"],
     rows.map(({ name, kind, streams, runs }) => [
       name,
       count(streams),

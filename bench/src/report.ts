@@ -41,12 +41,12 @@ export interface Results {
 const RATIOS: readonly Ratio[] = (["etcd", "otherEtcd"] as const).flatMap((kind) => [
   ...[1, 64, 256, 4096].map((outstanding) => ({
     kind,
-    what: `embedded commits / puts, ${count(outstanding)} outstanding`,
+    what: `embedded commits / etcd puts, ${count(outstanding)} in flight`,
     ratios: ({ turns }: Round) => turns.map((turn) => commitsAt(turn, outstanding) / putsAt(turn, kind, outstanding)),
   })),
   ...[64, 256].map((streams) => ({
     kind,
-    what: `Quorate's puts / puts at ${streams} streams`,
+    what: `Quorate puts / etcd puts at ${streams} streams`,
     ratios: ({ turns }: Round) => turns.map((turn) => putsAt(turn, "quorate", streams) / putsAt(turn, kind, streams)),
   })),
   ...readRatios(kind),
@@ -83,10 +83,10 @@ function machine({ command, facts, rounds, payloadBytes }: Results): string {
     command,
     "```",
     "",
-    `- ${facts.startedAt}; ${rounds.length} rounds of ${rounds[0]?.turns.length ?? 0} turns, medians shown; values of ${payloadBytes} bytes`,
+    `- ${facts.startedAt}; ${rounds.length} rounds of ${rounds[0]?.turns.length ?? 0} measurements, medians shown; values of ${payloadBytes} bytes`,
     `- ${facts.cores} × ${facts.cpu}, ${facts.memoryGiB} GiB, ${facts.kernel}; data on ${facts.fileSystem}`,
     `- Node.js ${facts.node}; ${facts.etcd ?? "etcd not installed"}${facts.otherEtcd === null ? "" : `; ${facts.otherEtcd}`}; ${facts.h2load ?? "h2load not installed"}`,
-    `- load average before the run: ${facts.loadBefore}${facts.loadBefore > QUIET_LOAD ? " (not a quiet machine: on busy cores a program of one thread gets less than one of many, so that even the ratios say little)" : ""}`,
+    `- load average before the run: ${facts.loadBefore}${facts.loadBefore > QUIET_LOAD ? " (the machine was busy, which favors multithreaded programs, so even the ratios are unreliable)" : ""}`,
   ].join("\n");
 }
 
@@ -97,16 +97,16 @@ function embeddedTable({ rounds }: Results): string {
   );
   if (rows.length === 0) return "";
   return table(
-    "Embedded: three processes, the load in the leader's",
+    "Embedded commits: three processes, load generated in the leader",
     [
-      "outstanding",
+      "in flight",
       "durable commits/s",
       "p50",
       "p99",
       "p99.9",
       "fdatasyncs/s",
       "commits per fdatasync",
-      "CPU a commit: leader, followers",
+      "CPU per commit: leader, followers",
     ],
     rows.map(([outstanding, runs]) => [
       count(outstanding),
@@ -131,8 +131,8 @@ function grpcTable({ rounds, facts }: Results): string {
   if (rows.length === 0) return "";
   rows.sort((a, b) => a.streams - b.streams);
   return table(
-    "gRPC puts: h2load on the leader, one canned Put of one key",
-    ["streams", "server", "puts/s", "p50", "p99", "p99.9", "CPU a put: leader, followers"],
+    "gRPC puts: h2load against the leader, one hot key",
+    ["streams", "server", "puts/s", "p50", "p99", "p99.9", "CPU per put: leader, followers"],
     rows.map(({ kind, streams, runs }) => [
       count(streams),
       serverName(kind, facts),
@@ -153,7 +153,7 @@ function ratioTable({ rounds, facts }: Results): string {
     return [[what, serverName(kind, facts), median(all).toFixed(2), each]];
   });
   if (rows.length === 0) return "";
-  return table("Ratios, each within one turn", ["ratio", "to", "median", "turns"], rows);
+  return table("Throughput relative to etcd, from back-to-back measurements", ["ratio", "baseline", "median", "samples"], rows);
 }
 
 function restartTable({ restarts }: Results): string {
@@ -161,8 +161,8 @@ function restartTable({ restarts }: Results): string {
   const names = { embedded: "embedded node", etcd: "etcd", otherEtcd: "etcd", quorate: "Quorate's server" } as const;
   const own = (kind: keyof typeof names): number => median(restarts.find((each) => each.kind === kind)?.milliseconds ?? []);
   return table(
-    "Kill -9 of a follower with a long log: from its start until it answers a linearizable read",
-    ["what", "entries in the log", "serves after, median", "each", "entries/s", "etcd's time / its time"],
+    "Follower restart with a long log: time until the first linearizable read",
+    ["server", "log entries", "median time", "samples", "entries/s", "speedup over etcd"],
     restarts.map(({ kind, entries, milliseconds }) => [
       names[kind],
       count(entries),

@@ -49,7 +49,7 @@ await runBench({
       return `| ${watchers} on ${streams} | ${kind === "etcd" ? "etcd" : "Quorate"} | ${events} | ${answered} |`;
     };
     return [
-      "| watchers on streams | server | events a second | puts a second |",
+      "| watchers on streams | server | events/s | puts/s |",
       "| --- | --- | --- | --- |",
       ...Array.from(rates, row),
       ...(facts.etcd === null ? ["", "etcd was left out: it is not installed (Debian: etcd-server)."] : []),

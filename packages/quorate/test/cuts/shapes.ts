@@ -15,32 +15,32 @@ const between = (one: string, other: string): readonly Pair[] => [
 
 export const SHAPES = {
   follower: {
-    title: "a follower from all others",
+    title: "one follower isolated",
     servers: 3,
     pairs: (leader, [first = "", ...others]) => [leader, ...others].flatMap((other) => between(first, other)),
   },
   leader: {
-    title: "the leader from all others",
+    title: "leader isolated",
     servers: 3,
     pairs: (leader, followers) => followers.flatMap((follower) => between(leader, follower)),
   },
   deaf: {
-    title: "nothing reaches the leader",
+    title: "leader cannot receive",
     servers: 3,
     pairs: (leader, followers) => followers.map((follower) => [follower, leader]),
   },
   mute: {
-    title: "nothing leaves the leader",
+    title: "leader cannot send",
     servers: 3,
     pairs: (leader, followers) => followers.map((follower) => [leader, follower]),
   },
   link: {
-    title: "the leader from one follower",
+    title: "leader separated from one follower",
     servers: 3,
     pairs: (leader, [first = ""]) => between(leader, first),
   },
   all: {
-    title: "all from all",
+    title: "all servers isolated",
     servers: 3,
     pairs: (leader, followers) => {
       const everyone = [leader, ...followers];
@@ -48,7 +48,7 @@ export const SHAPES = {
     },
   },
   bridge: {
-    title: "two pairs that only a fifth server reaches",
+    title: "two pairs bridged by a fifth server",
     servers: 5,
     pairs: (leader, [first = "", second = "", third = ""]) =>
       [leader, first].flatMap((one) => [second, third].flatMap((other) => between(one, other))),

@@ -1,9 +1,10 @@
 /**
- * Messages that only say what is committed. They wait for one turn: a caller's next command most often follows on the result of its
- * last one, and the entries that carry it say the same. So each follower is woken up once for a command, and not twice.
+ * Delays messages that carry only a new commit index by one turn. A caller usually proposes its next command as soon as it has the last
+ * result, and that AppendEntries carries the commit index anyway. Each follower then wakes once per command instead of twice, which
+ * matters because wake-ups dominate latency when only one command is in flight.
  *
- * If the others have committed a command before the leader's own disk has it, its caller has not been answered yet. Then they wait for
- * that disk too, but not for long: callers of other members wait for them.
+ * If the followers commit a command before the leader's own sync completes, the caller has no result yet. The notices then wait for
+ * that sync too, but only briefly, because callers on other members depend on them.
  */
 import type { Envelope } from "../../core/output.js";
 import type { Raft } from "../../core/raft.js";

@@ -24,7 +24,10 @@ export interface RecoveringLog {
 
 /** The durable log of one group. */
 export interface GroupLog {
-  /** Queues a batch; `onDurable` reports it. `mayBlock`: the process may stand still until it is durable, if that is quicker. */
+  /**
+   * Queues a batch, and reports it through `onDurable`. With `mayBlock`, a fast disk may be synced on the main thread, so that a follower
+   * reads, syncs and acknowledges an entry in one wake-up. A server does not allow this, because it serves clients during the sync.
+   */
   append(batch: PersistBatch, mayBlock?: boolean): void;
   /** Entries at or below `position` are no longer needed (a durable snapshot covers them). Frees whole segments, later. */
   release(position: LogPosition): void;
