@@ -1,7 +1,8 @@
 /** The checks of the fault suite must accept correct histories and reject each kind of violation. */
+
+import { until } from "@quorate/test-support";
 import { StoreError } from "quorate";
 import { describe, expect, test } from "vitest";
-import { until } from "../../../raft/test/proof/processes.js";
 import { checkTenures } from "./check-locks.js";
 import { checkLockCalls, checkWrites } from "./check-outcomes.js";
 import { checkWatch } from "./check-watches.js";

@@ -1,7 +1,7 @@
 /** A three-member cluster of Quorate or etcd processes that can be restarted one member at a time. */
 import { join } from "node:path";
+import { type Child, freePorts, type Processes, pause, present, until } from "@quorate/test-support";
 import { connect, StoreError } from "quorate";
-import { type Child, freePorts, type Processes, pause, present, until } from "../../../raft/test/proof/processes.js";
 import { Servers } from "../proof/servers.js";
 import type { Restart } from "./faults.js";
 

@@ -1,6 +1,6 @@
 /** Derives the schedule of faults from a seed. */
 import { SeededRandom } from "@quorate/raft/sim";
-import { present } from "../../../raft/test/proof/processes.js";
+import { present } from "@quorate/test-support";
 import * as faults from "./faults.js";
 
 /** How long faults are injected. */

@@ -1,7 +1,7 @@
 /** The fault proxy between one client and the members of a cluster. */
 import { once } from "node:events";
 import { type AddressInfo, createServer, type Server } from "node:net";
-import { pause, present } from "../../../raft/test/proof/processes.js";
+import { pause, present } from "@quorate/test-support";
 import type { FrameFault, Freeze } from "./faults.js";
 import { inject, matches } from "./inject.js";
 import type { Step } from "./plan.js";

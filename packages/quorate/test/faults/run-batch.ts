@@ -1,7 +1,7 @@
 /** Runs seeds concurrently on a new cluster. They use separate keys, clients and proxies, but feel each other's restarts. */
 import { AsyncLocalStorage } from "node:async_hooks";
 import { performance } from "node:perf_hooks";
-import { Processes, pause } from "../../../raft/test/proof/processes.js";
+import { Processes, pause } from "@quorate/test-support";
 import { Cluster } from "./cluster.js";
 import { describeStep, drawPlan } from "./plan.js";
 import { runSeed, type SeedReport } from "./run-seed.js";

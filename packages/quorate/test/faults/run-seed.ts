@@ -1,6 +1,7 @@
 /** Runs one seed: starts the workload behind the proxies, injects the plan's faults, waits for recovery, and checks the records. */
+
+import { GENEROUS_MS, pause, until } from "@quorate/test-support";
 import { connect, type Store } from "quorate";
-import { GENEROUS_MS, pause, until } from "../../../raft/test/proof/processes.js";
 import { checkTenures } from "./check-locks.js";
 import { checkLockCalls, checkWrites } from "./check-outcomes.js";
 import { checkWatch } from "./check-watches.js";
