@@ -16,7 +16,7 @@ function rowsOf(heading: string): readonly Row[] {
   const section = page.split(/^## /m).find((each) => each.startsWith(heading)) ?? "";
   return section
     .split("\n")
-    .filter((line) => line.startsWith("| ") && !line.startsWith("| ---") && !/^\| (invariant|rule) /.test(line))
+    .filter((line) => line.startsWith("| ") && !line.startsWith("| ---") && !line.startsWith("| Invariant |"))
     .map((line) => {
       const cells = line.split("|").map((cell) => cell.trim());
       const files = [...(cells[4] ?? "").matchAll(/\(\.\.\/\.\.\/([^)]+)\)/g)].map(([, path = ""]) => path);
@@ -53,13 +53,13 @@ function namesInCore(): ReadonlyMap<string, ReadonlySet<string>> {
 test("every invariant of the core has a row that leads to where it is enforced, and every row is true", () => {
   const names = namesInCore();
   expect(names.size).toBeGreaterThan(20);
-  const rows = rowsOf("In every node");
+  const rows = rowsOf("Per-node invariants");
   expect(rows.map(({ name }) => name).sort()).toEqual([...names.keys()].sort());
   for (const { name, files } of rows) expect([...files].sort(), name).toEqual([...(names.get(name) ?? [])].sort());
 });
 
 test("every rule of the simulator leads to a file that leads back", () => {
-  const rows = rowsOf("Over all nodes");
+  const rows = rowsOf("Cluster-wide invariants");
   expect(rows.length).toBeGreaterThan(10);
   for (const { name, files } of rows) {
     expect(files.length, name).toBeGreaterThan(0);
