@@ -7,6 +7,7 @@ import type { StoreFault } from "../protocol/index.js";
 import type { KvMachine, ResponseOrigin } from "../store/index.js";
 import type { CallContext } from "../transport/grpc/router.js";
 import { GrpcCode, GrpcError } from "../transport/grpc/status.js";
+import { FeatureGate } from "./feature-gate.js";
 import { LeaseHost } from "./leases/lease-host.js";
 import { LongReads } from "./long-reads.js";
 import { DataQuota, type SpaceOptions } from "./space/data-quota.js";
@@ -25,6 +26,7 @@ export class Backend {
   /** Runs long reads in steps. */
   readonly longReads = new LongReads();
   readonly space: DataQuota;
+  readonly features: FeatureGate;
   readonly leases: LeaseHost;
   /** Determines the scheme of peer URLs. */
   readonly peerTls: PeerTlsOptions | undefined;
@@ -37,7 +39,8 @@ export class Backend {
     this.memberId = BigInt(`0x${incarnation}`);
     this.term = currentTerm;
     this.space = new DataQuota(node, this.memberId, space);
-    this.leases = new LeaseHost(node, this.memberId);
+    this.features = new FeatureGate(node, this.memberId);
+    this.leases = new LeaseHost(node, this.features);
   }
 
   /** The fields of an answer's header besides the revision. */

@@ -217,6 +217,7 @@ export async function openServer(options: ServerOptions, extras: ServerExtras = 
   );
   backend = opened;
   opened.space.start();
+  opened.features.start();
   opened.leases.start();
   const stopCollecting = memory.collectAfterBytes === null ? null : collectEarly(memory.collectAfterBytes);
   const stopGrowing = memory.heapGrowthBytes === null ? null : collectLate(memory.heapGrowthBytes);
@@ -231,6 +232,7 @@ export async function openServer(options: ServerOptions, extras: ServerExtras = 
     closing ??= (async () => {
       publishing.abort();
       opened.space.stop();
+      opened.features.stop();
       opened.leases.stop();
       stopCollecting?.();
       stopGrowing?.();

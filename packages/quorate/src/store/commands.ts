@@ -1,20 +1,21 @@
 /**
- * The commands in the log. The first byte says which command it is, and its upper half the format (1). Then comes the body. For
- * the four that clients send, the body is the request exactly as received (etcdserverpb protobuf), so it is never decoded and
- * encoded again on its way into the log.
+ * The commands in the log. The first byte identifies the command, and its upper four bits are the format (1). The body follows.
+ * For the four commands that clients send, the body is the etcdserverpb request exactly as received, so it is never re-encoded
+ * on its way into the log.
  *
- *     0x11 put           etcdserverpb.PutRequest
- *     0x12 deleteRange   etcdserverpb.DeleteRangeRequest
- *     0x13 txn           etcdserverpb.TxnRequest
- *     0x14 compact       etcdserverpb.CompactionRequest
- *     0x15 attributes    etcdserverpb.Member with ID, name and clientURLs: what a member publishes about itself
- *     0x16 leaseGrant    this and the next three: lease-commands.ts
+ *     0x11 put                   etcdserverpb.PutRequest
+ *     0x12 deleteRange           etcdserverpb.DeleteRangeRequest
+ *     0x13 txn                   etcdserverpb.TxnRequest
+ *     0x14 compact               etcdserverpb.CompactionRequest
+ *     0x15 attributes            etcdserverpb.Member with ID, name and clientURLs: a cluster record (cluster/compat.ts)
+ *     0x16 leaseGrant            this and the next three: leases/commands.ts
  *     0x17 leaseRevoke
  *     0x18 leaseRenew
  *     0x19 leaseExpire
+ *     0x1a raiseFeatureVersion   cluster/feature-version.ts
  *
- * Numbers are never reused. A member that does not know a command answers with an error and changes nothing. So a new command is
- * only sent once every member knows it.
+ * Numbers are never reused. A member that does not know a command returns an error and changes nothing, so its state would
+ * diverge. Every new command must therefore be gated by a feature version (docs/internals/feature-versions.md).
  */
 
 import { decodeText, encodeText } from "../protocol/utf8.js";
@@ -30,6 +31,7 @@ export const CommandKind = {
   leaseRevoke: 0x17,
   leaseRenew: 0x18,
   leaseExpire: 0x19,
+  raiseFeatureVersion: 0x1a,
 } as const;
 export type CommandKind = keyof typeof CommandKind;
 

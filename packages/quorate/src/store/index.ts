@@ -2,8 +2,16 @@
  * A pure multi-version key-value store with etcd's semantics. The same code runs in the server, the simulator and a browser.
  * Begin reading at machine.ts (the replicated state machine) and mvcc.ts (the store itself).
  */
-export { type Alarm, type AlarmName, AlarmType, alarmOf, encodeAlarm } from "./cluster/alarms.js";
-export { encodeKnowsLeases, knowsLeases, startThatKnowsLeases } from "./cluster/features.js";
+export { type Alarm, type AlarmName, AlarmType } from "./cluster/alarms.js";
+export { alarmCommand, announcementCommand, clusterRecordOf } from "./cluster/compat.js";
+export {
+  announcedVersion,
+  decodeRaisedVersion,
+  FeatureVersion,
+  raiseFeatureVersionCommand,
+  SUPPORTED_FEATURE_VERSION,
+} from "./cluster/feature-version.js";
+export type { ClusterRecord } from "./cluster/records.js";
 export {
   CLIENT_URL_LIMIT_BYTES,
   CLIENT_URLS_LIMIT,
@@ -14,7 +22,6 @@ export {
   type MemberAttributes,
   NAME_LIMIT_BYTES,
 } from "./commands.js";
-export { leaseCheckpointOf } from "./leases/checkpoint.js";
 export {
   decodeLeaseExpiry,
   decodeLeaseGrant,
@@ -30,7 +37,7 @@ export {
 export { LeaseKeeper, LOOK_EVERY_MS } from "./leases/keeper.js";
 export { LEASES_LIMIT, type Lease, type LeaseTable } from "./leases/table.js";
 export { type LeaseMember, LeaseTimer } from "./leases/timer.js";
-export { KvMachine, type KvMachineOptions, MAX_BUMPED_REVISION, MEMBERS_LIMIT, type RangeResult } from "./machine.js";
+export { KvMachine, type KvMachineOptions, MAX_BUMPED_REVISION, type RangeResult } from "./machine.js";
 export type { HistoryHash } from "./mvcc/history-hash.js";
 export { type CommandResult, decodeResult, encodeFault, encodeResponseWithHeader, type ResponseOrigin } from "./results.js";
 export { PIECE_BYTES, SnapshotError } from "./snapshot/writer.js";

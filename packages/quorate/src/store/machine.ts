@@ -26,9 +26,10 @@ import {
 } from "../protocol/kv/request-codec.js";
 import { writeHeader } from "../protocol/kv/response-codec.js";
 import { ProtobufError, WireWriter, WriterFullError } from "../protocol/wire-format.js";
-import { type Alarm, alarmOf } from "./cluster/alarms.js";
+import type { Alarm } from "./cluster/alarms.js";
+import { type Announcement, decodeRaisedVersion, requiredVersion } from "./cluster/feature-version.js";
+import { ClusterState } from "./cluster/state.js";
 import { CommandKind, decodeAttributes, type MemberAttributes } from "./commands.js";
-import { leaseCheckpointOf } from "./leases/checkpoint.js";
 import { applyingLeaseExpire, applyingLeaseRevoke, applyLeaseGrant, applyLeaseRenew } from "./leases/commands.js";
 import type { LeaseTable } from "./leases/table.js";
 import { type HistoryHash, hashingHistory } from "./mvcc/history-hash.js";
@@ -41,9 +42,6 @@ import { SnapshotReader } from "./snapshot/reader.js";
 import { freeze, SnapshotError, snapshotPieces } from "./snapshot/writer.js";
 import { inOneGo, type Steps } from "./steps.js";
 import type { HistoryObserver } from "./watch/history.js";
-
-/** How many members' attributes are kept. The member that has been silent longest is forgotten first. */
-export const MEMBERS_LIMIT = 256;
 
 /** The highest revision that a bump may reach. It leaves half of the safe integers for later writes. */
 export const MAX_BUMPED_REVISION = 2 ** 52;
@@ -87,8 +85,7 @@ export type RangeResult =
 
 export class KvMachine implements StateMachine {
   private readonly store = new MvccStore();
-  private readonly attributes = new Map<bigint, MemberAttributes>();
-  private standing: readonly Alarm[] = [];
+  private readonly cluster = new ClusterState(this.store.leases);
   private readonly mostMemoryBytes: number;
   private readonly maxTxnOps: number;
   private readonly maxResponseBytes: number;
@@ -114,14 +111,24 @@ export class KvMachine implements StateMachine {
     return this.store.compactedRevision;
   }
 
-  /** What the members published about themselves, the longest silent first, and the records of alarms and lease ages. */
+  /** The name and client URLs that each member has published, by member id. May include former members. */
   get members(): ReadonlyMap<bigint, MemberAttributes> {
-    return this.attributes;
+    return this.cluster.view.members;
   }
 
-  /** Active alarms, the oldest first (alarms.ts). */
+  /** The active alarms, oldest first. */
   get alarms(): readonly Alarm[] {
-    return this.standing;
+    return this.cluster.view.alarms;
+  }
+
+  /** The feature version that the cluster uses. */
+  get featureVersion(): number {
+    return this.cluster.featureVersion;
+  }
+
+  /** The feature version that each member supports, by member id. May include former members. */
+  get announcements(): ReadonlyMap<bigint, Announcement> {
+    return this.cluster.view.announcements;
   }
 
   /** Must not be changed. */
@@ -182,6 +189,11 @@ export class KvMachine implements StateMachine {
     const results: Uint8Array[] = [];
     let bytes = 0;
     for (const { data, index } of entries) {
+      if (requiredVersion(data) > this.cluster.raisedVersion) {
+        // Older builds may still be in the cluster, and this is what they do.
+        results.push(unknownCommand(data));
+        continue;
+      }
       if (!LONG_COMMANDS.has(data[0])) {
         results.push(this.applyCommand(data, index));
         continue;
@@ -199,7 +211,7 @@ export class KvMachine implements StateMachine {
   }
 
   snapshot(): Iterable<Uint8Array> {
-    return snapshotPieces(freeze(this.store, this.attributes.values()));
+    return snapshotPieces(freeze(this.store, this.cluster));
   }
 
   /** Throws a SnapshotError if the pieces are not a snapshot of this store. The instance can't be used then. */
@@ -207,7 +219,7 @@ export class KvMachine implements StateMachine {
     if (this.reader === null) {
       if (this.used) throw new SnapshotError("a snapshot is restored into a fresh store only");
       this.used = true;
-      this.reader = new SnapshotReader(this.store, (member) => this.publish(member));
+      this.reader = new SnapshotReader(this.store, this.cluster);
     }
     this.reader.feed(piece, last);
     this.checkMemory();
@@ -333,14 +345,17 @@ export class KvMachine implements StateMachine {
         case CommandKind.compact:
           return this.applyCompact(command);
         case CommandKind.attributes:
-          this.publish(decodeAttributes(command, 1));
+          this.cluster.put(decodeAttributes(command, 1));
+          return this.done();
+        case CommandKind.raiseFeatureVersion:
+          this.cluster.raise(decodeRaisedVersion(command));
           return this.done();
         case CommandKind.leaseGrant:
           return applyLeaseGrant(this.store, command, index);
         case CommandKind.leaseRenew:
           return applyLeaseRenew(this.store, command, index);
         default:
-          return encodeFault(malformed(command.length === 0 ? "it is empty" : `unknown kind ${command[0]}`));
+          return unknownCommand(command);
       }
     } catch (error) {
       // Everything is decoded before anything is changed.
@@ -396,17 +411,6 @@ export class KvMachine implements StateMachine {
     );
   }
 
-  private publish(member: MemberAttributes): void {
-    this.attributes.delete(member.memberId);
-    this.attributes.set(member.memberId, member);
-    for (const oldest of this.attributes.keys()) {
-      if (this.attributes.size <= MEMBERS_LIMIT) break;
-      this.attributes.delete(oldest);
-    }
-    this.standing = [...this.attributes.values()].flatMap((each) => alarmOf(each) ?? []);
-    this.store.leases.checkpoint = leaseCheckpointOf(member) ?? this.store.leases.checkpoint;
-  }
-
   private done(): Uint8Array {
     return beginDone(this.store.currentRevision).finish();
   }
@@ -417,4 +421,8 @@ export class KvMachine implements StateMachine {
     );
     return "code" in answer ? encodeFault(answer) : answer;
   }
+}
+
+function unknownCommand(command: Uint8Array): Uint8Array {
+  return encodeFault(malformed(command.length === 0 ? "it is empty" : `unknown kind ${command[0]}`));
 }

@@ -154,8 +154,7 @@ test.skipIf(OLD === "")("leases are granted once all members know them, and not 
   const isGranted = async (): Promise<boolean> => (await grantLease(servers.endpoint("a"))).code === GrpcCode.OK;
   for (const name of servers.names) {
     // On a busy machine the client's deadline may come first.
-    const isRefused = async (): Promise<boolean> =>
-      /not heard of it from .*c$/.test((await grantLease(servers.endpoint("a"))).text);
+    const isRefused = async (): Promise<boolean> => /start or upgrade .*c$/.test((await grantLease(servers.endpoint("a"))).text);
     if (!knewBefore && name !== "a") await until(isRefused, () => "a lease to be refused", 60_000, 200);
     await servers.kill(name);
     servers.start(name, NEW);

@@ -4,8 +4,7 @@ import fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import {
   type Alarm,
-  alarmOf,
-  encodeAlarm,
+  alarmCommand,
   encodeAttributes,
   encodeCommand,
   KvMachine,
@@ -30,7 +29,7 @@ const step: fc.Arbitrary<Step> = fc.oneof(
 function play(store: TestStore, steps: readonly Step[]): string[] {
   const answers: string[] = [];
   for (const each of steps) {
-    if ("alarm" in each) store.command(encodeCommand("attributes", encodeAlarm(each.alarm, each.stands)));
+    if ("alarm" in each) store.command(alarmCommand(each.alarm, each.stands));
     else if ("member" in each) store.command(encodeCommand("attributes", encodeAttributes(each.member)));
     else answers.push(inspect(store.put({ key: each.put, prevKv: true }), { depth: null }));
   }
@@ -65,15 +64,12 @@ describe("alarms", () => {
     );
   });
 
-  it("are attributes that a version without alarms takes for a member's, and gives back unchanged", () => {
+  it("are not listed as members, whether active or cleared", () => {
     const store = new TestStore();
-    store.command(encodeCommand("attributes", encodeAlarm({ memberId: 0xabcn, type: "NOSPACE" }, true)));
-    const [record] = store.machine.members.values();
-    if (record === undefined) throw new Error("there is no record");
-    const passedOn = new TestStore();
-    passedOn.command(encodeCommand("attributes", encodeAttributes(record)));
-    expect(passedOn.machine.alarms).toEqual([{ memberId: 0xabcn, type: "NOSPACE" }]);
-    expect(alarmOf({ memberId: 1n, name: "a", clientUrls: ["http://10.0.0.1:2379"] })).toBeNull();
+    for (const isActive of [true, false]) {
+      store.command(alarmCommand({ memberId: 0xabcn, type: "NOSPACE" }, isActive));
+      expect([store.machine.alarms.length, store.machine.members.size]).toEqual([isActive ? 1 : 0, 0]);
+    }
   });
 });
 

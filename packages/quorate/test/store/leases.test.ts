@@ -1,7 +1,7 @@
 /** Leases in the store: which keys they have, and that these go with them, at one revision and in order. */
 import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
-import { encodeAttributes, encodeCommand, encodeKnowsLeases, encodeLeaseIds, knowsLeases } from "../../src/store/index.js";
+import { encodeCommand, encodeLeaseIds } from "../../src/store/index.js";
 import { STEP_KEYS } from "../../src/store/steps.js";
 import { bytes, OPEN, putRequest, TestStore, text } from "./harness.js";
 
@@ -120,16 +120,4 @@ describe("leases and keys", () => {
       { seed: 11, numRuns: 400 },
     );
   });
-});
-
-it("a member's word that it knows leases is kept and passed on by versions that know nothing of it", () => {
-  const store = new TestStore();
-  store.command(encodeCommand("attributes", encodeKnowsLeases(0xabcn, 3)));
-  const [record] = store.machine.members.values();
-  if (record === undefined) throw new Error("there is no record");
-  const passedOn = new TestStore();
-  passedOn.command(encodeCommand("attributes", encodeAttributes(record)));
-  const knows = (id: bigint, boot: number | null): boolean => knowsLeases(passedOn.machine.members, id, boot);
-  expect([knows(0xabcn, null), knows(0xabcn, 3), knows(0xabcn, 4), knows(0xabdn, null)]).toEqual([true, true, false, false]);
-  expect(passedOn.machine.alarms).toEqual([]);
 });

@@ -2,7 +2,7 @@
 import { describe, expect, it } from "vitest";
 import { WireWriter } from "../../src/protocol/index.js";
 import { crc32c } from "../../src/store/crc32c.js";
-import { KvMachine, SnapshotError } from "../../src/store/index.js";
+import { KvMachine, SnapshotError, SUPPORTED_FEATURE_VERSION } from "../../src/store/index.js";
 import { bytes, OPEN, rangeRequest } from "./harness.js";
 
 interface Parts {
@@ -106,7 +106,8 @@ describe("the format of a snapshot", () => {
       },
     ],
     ["another name", { magic: "quorate-vk" }],
-    ["a newer format", { format: 3 }],
+    ["a newer format", { format: SUPPORTED_FEATURE_VERSION + 1 }],
+    ["format zero", { format: 0 }],
     ["revision zero", { current: 0 }],
     ["a compacted revision in the future", { compacted: 10 }],
     ["a revision that no number holds", { current: 2 ** 60 }],

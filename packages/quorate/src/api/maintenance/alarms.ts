@@ -4,7 +4,7 @@
  * Source: etcd's rpc.proto, for the field numbers; server/etcdserver/apply, for the answers.
  */
 import { VARINT, WireWriter } from "../../protocol/index.js";
-import { type Alarm, AlarmType, encodeAlarm, encodeCommand } from "../../store/index.js";
+import { type Alarm, AlarmType, alarmCommand } from "../../store/index.js";
 import type { CallContext, Method } from "../../transport/grpc/router.js";
 import { GrpcCode, GrpcError } from "../../transport/grpc/status.js";
 import { type Backend, nodeError, timeoutOf } from "../backend.js";
@@ -38,10 +38,7 @@ async function alarm(backend: Backend, bytes: Uint8Array, context: CallContext):
         standing.filter((each) => request.type === 0 || isOfType(each, request.type)),
       );
     const alarms = changed(backend, request, standing);
-    for (const each of alarms) {
-      const body = encodeAlarm(each, request.action === AlarmAction.ACTIVATE);
-      await backend.node.propose(encodeCommand("attributes", body), options);
-    }
+    for (const each of alarms) await backend.node.propose(alarmCommand(each, request.action === AlarmAction.ACTIVATE), options);
     return answer(backend, alarms);
   } catch (error) {
     throw nodeError(error);
@@ -54,7 +51,7 @@ function changed(backend: Backend, { action, memberId, type }: AlarmRequest, sta
   if (action === AlarmAction.DEACTIVATE || known.length > 0) return known;
   const name = type === AlarmType.NOSPACE ? "NOSPACE" : type === AlarmType.CORRUPT ? "CORRUPT" : null;
   if (action !== AlarmAction.ACTIVATE || name === null) return [];
-  // Alarms and members are stored in one table, which arbitrary ids must not fill.
+  // The number of cluster records is limited, so alarms with arbitrary ids could evict other records.
   const isMember = backend.status().members.some(({ incarnation }) => BigInt(`0x${incarnation}`) === memberId);
   if (memberId !== 0n && !isMember) throw new GrpcError(GrpcCode.NOT_FOUND, "etcdserver: member not found");
   return [{ memberId, type: name }];

@@ -8,7 +8,7 @@
 import type { RaftNode } from "@quorate/raft";
 import { WarningLimiter } from "@quorate/raft/tls";
 import { encodeCompactionRequest, NO_SPACE } from "../../protocol/index.js";
-import { type CommandKind, encodeAlarm, encodeCommand, type KvMachine } from "../../store/index.js";
+import { alarmCommand, encodeCommand, type KvMachine } from "../../store/index.js";
 import { GrpcCode, GrpcError } from "../../transport/grpc/status.js";
 import { type AutoCompaction, type CompactionSchedule, scheduleOf } from "./auto-compaction.js";
 import { freeCompacted } from "./free-compacted.js";
@@ -165,11 +165,11 @@ export class DataQuota {
 
   async #compact(revision: number): Promise<void> {
     // It does not matter if another member was faster.
-    await this.#propose("compact", encodeCompactionRequest({ revision, physical: false }));
+    await this.#propose(encodeCommand("compact", encodeCompactionRequest({ revision, physical: false })));
   }
 
   #raise(): Promise<void> {
-    this.#raising ??= this.#propose("attributes", encodeAlarm({ memberId: this.#memberId, type: "NOSPACE" }, true))
+    this.#raising ??= this.#propose(alarmCommand({ memberId: this.#memberId, type: "NOSPACE" }, true))
       .catch(ignore)
       .finally(() => {
         this.#raising = null;
@@ -177,8 +177,8 @@ export class DataQuota {
     return this.#raising;
   }
 
-  async #propose(kind: CommandKind, body: Uint8Array): Promise<void> {
-    await this.#node.propose(encodeCommand(kind, body));
+  async #propose(command: Uint8Array): Promise<void> {
+    await this.#node.propose(command);
   }
 
   #now<T>(query: (machine: KvMachine) => T): Promise<T> {

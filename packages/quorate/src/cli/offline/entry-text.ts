@@ -8,14 +8,14 @@ import {
   ProtobufError,
 } from "../../protocol/index.js";
 import {
-  alarmOf,
+  type ClusterRecord,
   CommandKind,
+  clusterRecordOf,
   decodeAttributes,
   decodeLeaseExpiry,
   decodeLeaseGrant,
   decodeLeaseIds,
-  leaseCheckpointOf,
-  startThatKnowsLeases,
+  decodeRaisedVersion,
 } from "../../store/index.js";
 
 const MOST_LETTERS = 60;
@@ -57,16 +57,10 @@ function commandText(command: Uint8Array): string {
     }
     case CommandKind.compact:
       return `compact up to revision ${decodeCompactionRequest(command, 1).revision}`;
-    case CommandKind.attributes: {
-      const attributes = decodeAttributes(command, 1);
-      const { name, clientUrls } = attributes;
-      const alarm = alarmOf(attributes);
-      if (alarm !== null) return `alarm ${alarm.type} of member ${alarm.memberId.toString(16)}`;
-      if (name === "" && clientUrls.length === 0) return "an alarm ends";
-      if (startThatKnowsLeases(attributes) !== null) return "a member supports leases";
-      if (leaseCheckpointOf(attributes) !== null) return "a lease checkpoint";
-      return `member ${name} serves clients at ${clientUrls.join(", ")}`;
-    }
+    case CommandKind.attributes:
+      return recordText(clusterRecordOf(decodeAttributes(command, 1)));
+    case CommandKind.raiseFeatureVersion:
+      return `raise the feature version to ${decodeRaisedVersion(command)}`;
     case CommandKind.leaseGrant: {
       const { id, ttl } = decodeLeaseGrant(command, 1);
       return `grant lease ${hexadecimal(id)} for ${ttl} s`;
@@ -81,6 +75,21 @@ function commandText(command: Uint8Array): string {
     }
     default:
       return `a command of unknown kind ${command[0] ?? "(empty)"}`;
+  }
+}
+
+function recordText(record: ClusterRecord): string {
+  switch (record.kind) {
+    case "member":
+      return `member ${record.member.name} serves clients at ${record.member.clientUrls.join(", ")}`;
+    case "alarm":
+      return `alarm ${record.alarm.type} of member ${record.alarm.memberId.toString(16)}`;
+    case "clearedAlarm":
+      return "an alarm ends";
+    case "announcement":
+      return `member ${record.announcement.memberId.toString(16)} supports feature version ${record.announcement.version}`;
+    case "leaseCheckpoint":
+      return "a lease checkpoint";
   }
 }
 

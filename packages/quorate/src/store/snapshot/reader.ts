@@ -3,14 +3,14 @@
 import type { KeyValue } from "../../protocol/kv/messages.js";
 import { decodeKeyValue } from "../../protocol/kv/response-codec.js";
 import { ProtobufError, varintSize } from "../../protocol/wire-format.js";
+import { FeatureVersion, SUPPORTED_FEATURE_VERSION } from "../cluster/feature-version.js";
+import type { ClusterState } from "../cluster/state.js";
 import { decodeAttributes, type MemberAttributes } from "../commands.js";
 import { crc32c } from "../crc32c.js";
 import { LEASE_BYTES, LEASE_RECORD, restoreLease } from "../leases/records.js";
 import type { MvccStore } from "../mvcc/mvcc.js";
 import {
   END,
-  FORMAT,
-  FORMAT_WITH_LEASES,
   HEAD_BYTES,
   MAGIC,
   PIECE_BYTES,
@@ -25,7 +25,7 @@ import {
 /** Fills a new store from pieces. After an error, the store must be discarded. */
 export class SnapshotReader {
   private readonly store: MvccStore;
-  private readonly publish: (member: MemberAttributes) => void;
+  private readonly cluster: ClusterState;
   private expected = 0;
   /** The unread part of the stream is `buffer[start, end)`. */
   private buffer = new Uint8Array(PIECE_BYTES * 2);
@@ -38,9 +38,9 @@ export class SnapshotReader {
   private lastRevision = 0;
   private lastSub = 0;
 
-  constructor(store: MvccStore, publish: (member: MemberAttributes) => void) {
+  constructor(store: MvccStore, cluster: ClusterState) {
     this.store = store;
-    this.publish = publish;
+    this.cluster = cluster;
   }
 
   /** Throws a SnapshotError. */
@@ -86,11 +86,11 @@ export class SnapshotReader {
     }
     let at = this.start + MAGIC.length;
     const format = this.view.getUint8(at);
-    if (format !== FORMAT && format !== FORMAT_WITH_LEASES)
+    if (format < FeatureVersion.base || format > SUPPORTED_FEATURE_VERSION)
       throw new SnapshotError(
-        `the snapshot has format ${format}; this version reads ${FORMAT} and ${FORMAT_WITH_LEASES}: use the version that wrote it, or a newer one`,
+        `the snapshot has format ${format}; this version reads formats 1 to ${SUPPORTED_FEATURE_VERSION}: use the version that wrote it, or a newer one`,
       );
-    this.hasLeases = format === FORMAT_WITH_LEASES;
+    this.hasLeases = format >= FeatureVersion.leases;
     const currentRevision = this.uint64(at + 1);
     const compactedRevision = this.uint64(at + 9) - 1;
     if (currentRevision < 1 || compactedRevision > currentRevision)
@@ -105,7 +105,8 @@ export class SnapshotReader {
       found.push(protobufOf(() => decodeAttributes(this.buffer.slice(at + 4, at + 4 + length))));
       at += 4 + length;
     }
-    for (const member of found) this.publish(member);
+    for (const attributes of found) this.cluster.put(attributes);
+    this.cluster.raise(format);
     this.store.currentRevision = currentRevision;
     this.store.compactedRevision = compactedRevision;
     this.start = at;

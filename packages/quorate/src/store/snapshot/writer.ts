@@ -7,7 +7,7 @@
  *
  *     piece     CRC-32C of what follows (4 bytes), the piece's number from 0 (4), then up to 256 KiB of the stream
  *     stream    head, leases in the order of their grants, records in the order of their revisions, end
- *     head      "quorate-kv", format (1 byte: 1, or 2 if there are leases), current revision (8), compacted revision + 1 (8),
+ *     head      "quorate-kv", format (1 byte: the feature version needed), current revision (8), compacted revision + 1 (8),
  *               number of members (4), for each: length (4), etcdserverpb.Member as in the `attributes` command
  *     lease     3, id (8), time to live in seconds (8), renewedAt (8); the records tell which keys it has
  *     record    1 (a version) or 2 (a tombstone), revision (8), sub (4), length of the body (4), body: mvccpb.KeyValue
@@ -19,7 +19,8 @@
 
 import { encodeText } from "../../protocol/utf8.js";
 import { WireWriter } from "../../protocol/wire-format.js";
-import { encodeAttributes, type MemberAttributes } from "../commands.js";
+import type { ClusterState, FrozenCluster } from "../cluster/state.js";
+import { encodeAttributes } from "../commands.js";
 import { crc32c } from "../crc32c.js";
 import { type FrozenLeases, freezeLeases, leaseRecord } from "../leases/records.js";
 import type { MvccStore } from "../mvcc/mvcc.js";
@@ -33,9 +34,6 @@ export class SnapshotError extends Error {
 export const PIECE_BYTES = 256 * 1024;
 export const PIECE_HEAD_BYTES = 8;
 export const MAGIC = encodeText("quorate-kv");
-/** Without leases, a snapshot has the format of versions that do not support them, and they can read it. */
-export const FORMAT = 1;
-export const FORMAT_WITH_LEASES = 2;
 export const VERSION_RECORD = 1;
 export const TOMBSTONE_RECORD = 2;
 export const END = 255;
@@ -47,14 +45,14 @@ export interface FrozenState {
   readonly records: RecordView;
   readonly currentRevision: number;
   readonly compactedRevision: number;
-  readonly members: readonly MemberAttributes[];
+  readonly cluster: FrozenCluster;
   readonly leases: FrozenLeases;
 }
 
-export function freeze(store: MvccStore, members: Iterable<MemberAttributes>): FrozenState {
+export function freeze(store: MvccStore, cluster: ClusterState): FrozenState {
   const { currentRevision, compactedRevision } = store;
   const leases = freezeLeases(store.leases);
-  return { records: store.records.freeze(), currentRevision, compactedRevision, members: [...members], leases };
+  return { records: store.records.freeze(), currentRevision, compactedRevision, cluster: cluster.freeze(), leases };
 }
 
 /** The pieces, made on demand. */
@@ -95,12 +93,12 @@ export function* snapshotPieces(state: FrozenState): Generator<Uint8Array, void,
 function encodeHead(state: FrozenState): Uint8Array {
   const writer = new WireWriter(256);
   writer.raw(MAGIC);
-  writer.byte(state.leases.ids.length === 0 ? FORMAT : FORMAT_WITH_LEASES);
+  writer.byte(state.cluster.version);
   writer.uint64(state.currentRevision);
   writer.uint64(state.compactedRevision + 1);
-  writer.uint32(state.members.length);
-  for (const member of state.members) {
-    const body = encodeAttributes(member);
+  writer.uint32(state.cluster.attributes.length);
+  for (const attributes of state.cluster.attributes) {
+    const body = encodeAttributes(attributes);
     writer.uint32(body.length);
     writer.raw(body);
   }

@@ -1,0 +1,118 @@
+/**
+ * Announces this member's feature version, and holds back a feature until every member supports it. See
+ * docs/internals/feature-versions.md.
+ */
+import { setTimeout as sleep } from "node:timers/promises";
+import type { MemberStatus, RaftNode } from "@quorate/raft";
+import {
+  announcedVersion,
+  announcementCommand,
+  FeatureVersion,
+  type KvMachine,
+  raiseFeatureVersionCommand,
+  SUPPORTED_FEATURE_VERSION,
+} from "../store/index.js";
+import { GrpcCode, GrpcError } from "../transport/grpc/status.js";
+import { isUnheard } from "./cluster/ids.js";
+
+/** How often a member checks that its announcement is still there. Newer records can evict it from the table. */
+const ANNOUNCEMENT_CHECK_MS = 10_000;
+const ANNOUNCEMENT_RETRY_MS = 100;
+const POLL_MS = 20;
+
+export class FeatureGate {
+  readonly #node: RaftNode<KvMachine>;
+  readonly #memberId: bigint;
+  /** The boot number with which each other member last connected, by name. */
+  readonly #boots = new Map<string, number>();
+  /** The highest cluster version seen so far. Features up to this version need no further checks. */
+  #clusterVersion: number = FeatureVersion.base;
+  #isStopped = false;
+  #timer: NodeJS.Timeout | undefined;
+
+  constructor(node: RaftNode<KvMachine>, memberId: bigint) {
+    this.#node = node;
+    this.#memberId = memberId;
+  }
+
+  start(): void {
+    void this.#keepAnnounced();
+    // Rejects only when the node closes.
+    this.#trackBoots().catch(() => undefined);
+  }
+
+  stop(): void {
+    this.#isStopped = true;
+    clearTimeout(this.#timer);
+  }
+
+  /** Whether the cluster already uses this version, or could start to use it now. Changes nothing. */
+  async isAvailable(version: number, timeoutMs: number): Promise<boolean> {
+    return (await this.#membersBelow(version, timeoutMs)).length === 0;
+  }
+
+  /**
+   * Resolves when commands of this version may be proposed, and raises the cluster's version if necessary. That rules out a
+   * rollback, so call it only when a client uses the feature. `feature` names it in the error, as in "granting a lease".
+   */
+  async require(version: number, feature: string, timeoutMs: number): Promise<void> {
+    const deadline = performance.now() + timeoutMs;
+    for (;;) {
+      const missing = await this.#membersBelow(version, timeoutMs);
+      if (missing.length === 0) break;
+      if (performance.now() + POLL_MS >= deadline)
+        throw new GrpcError(
+          GrpcCode.UNAVAILABLE,
+          `quorate: ${feature} requires feature version ${version} on every member; start or upgrade ${missing.join(", ")}`,
+        );
+      await sleep(POLL_MS);
+    }
+    if (version < FeatureVersion.explicit || version <= this.#clusterVersion) return;
+    const remainingMs = Math.max(1, Math.ceil(deadline - performance.now()));
+    await this.#node.propose(raiseFeatureVersionCommand(version), { timeoutMs: remainingMs });
+  }
+
+  /** The names of the members that keep the cluster from using this version. */
+  async #membersBelow(version: number, timeoutMs: number): Promise<readonly string[]> {
+    if (version <= this.#clusterVersion) return [];
+    const { featureVersion, announcements } = await this.#node.read(
+      (machine) => ({ featureVersion: machine.featureVersion, announcements: machine.announcements }),
+      { timeoutMs },
+    );
+    this.#clusterVersion = Math.max(this.#clusterVersion, featureVersion);
+    if (version <= this.#clusterVersion) return [];
+    // After the linearizable read, the status includes every member that was added before the call.
+    const { members, boot, id } = this.#node.status();
+    const isBelow = (member: MemberStatus): boolean => {
+      // A member that was added but never started may run any build. Leases do not wait for it, as in builds of version 2.
+      if (isUnheard(member)) return version >= FeatureVersion.explicit;
+      const currentBoot = member.name === id ? boot : (this.#boots.get(member.name) ?? null);
+      return announcedVersion(announcements.get(BigInt(`0x${member.incarnation}`)), currentBoot) < version;
+    };
+    return members.filter(isBelow).map(({ name }) => name);
+  }
+
+  async #trackBoots(): Promise<void> {
+    for await (const event of this.#node.events()) {
+      if (event.type === "peerConnected") this.#boots.set(event.name, event.boot);
+      else if (event.type === "dropped") this.#boots.clear();
+    }
+  }
+
+  async #keepAnnounced(): Promise<void> {
+    // Announcing fails while there is no leader.
+    const delayMs = await this.#announce().then(
+      () => ANNOUNCEMENT_CHECK_MS,
+      () => ANNOUNCEMENT_RETRY_MS,
+    );
+    if (!this.#isStopped) this.#timer = setTimeout(() => void this.#keepAnnounced(), delayMs).unref();
+  }
+
+  async #announce(): Promise<void> {
+    const memberId = this.#memberId;
+    const stored = await this.#node.read(({ announcements }) => announcements.get(memberId), { consistency: "stale" });
+    const { boot } = this.#node.status();
+    if (announcedVersion(stored, boot) === SUPPORTED_FEATURE_VERSION) return;
+    await this.#node.propose(announcementCommand({ memberId, boot, version: SUPPORTED_FEATURE_VERSION }));
+  }
+}

@@ -1,0 +1,76 @@
+/**
+ * The feature version says which commands a member must understand to apply the cluster's log. Each member announces the highest
+ * version that it supports. The cluster's own version rises only when a feature is first used, so members can be rolled back
+ * until then. See docs/internals/feature-versions.md.
+ */
+import { WireReader, WireWriter } from "../../protocol/wire-format.js";
+import { CommandKind, encodeCommand } from "../commands.js";
+
+/** Each version includes the earlier ones. A snapshot's format number is the version that is needed to read it. */
+export const FeatureVersion = {
+  /** Keys, transactions and compaction. */
+  base: 1,
+  /** The first lease grant raises the cluster to this version. */
+  leases: 2,
+  /** From here on, only a `raiseFeatureVersion` command raises the version, and a member that does not support it stops. */
+  explicit: 3,
+} as const;
+
+/** The highest version that this build supports. */
+export const SUPPORTED_FEATURE_VERSION: number = Math.max(...Object.values(FeatureVersion));
+
+/** The cluster version from which each command takes effect. */
+const REQUIRED_VERSIONS: Readonly<Record<CommandKind, number>> = {
+  put: FeatureVersion.base,
+  deleteRange: FeatureVersion.base,
+  txn: FeatureVersion.base,
+  compact: FeatureVersion.base,
+  attributes: FeatureVersion.base,
+  // Builds of version 2 apply lease commands unconditionally, so every later build must too. Only their proposal is gated.
+  leaseGrant: FeatureVersion.base,
+  leaseRevoke: FeatureVersion.base,
+  leaseRenew: FeatureVersion.base,
+  leaseExpire: FeatureVersion.base,
+  raiseFeatureVersion: FeatureVersion.base,
+};
+
+const REQUIRED_BY_FIRST_BYTE = new Uint8Array(256);
+for (const [kind, version] of Object.entries(REQUIRED_VERSIONS))
+  REQUIRED_BY_FIRST_BYTE[CommandKind[kind as CommandKind]] = version;
+
+/** The cluster version below which this command must be treated as unknown. 0 for a command that is unknown anyway. */
+export function requiredVersion(command: Uint8Array): number {
+  return REQUIRED_BY_FIRST_BYTE[command[0] ?? 0] ?? 0;
+}
+
+/** A member's statement of the highest feature version that it supports. */
+export interface Announcement {
+  readonly memberId: bigint;
+  /** The member's boot number. The statement holds for that boot only, because the next one may run an older build. */
+  readonly boot: number;
+  readonly version: number;
+}
+
+/** The version that a member is known to support. `boot` is its current boot number, or null if that is unknown. */
+export function announcedVersion(announcement: Announcement | undefined, boot: number | null): number {
+  if (announcement === undefined || (boot !== null && announcement.boot !== boot)) return FeatureVersion.base;
+  return announcement.version;
+}
+
+/** The body has the version as field 1. */
+export function raiseFeatureVersionCommand(version: number): Uint8Array {
+  const writer = new WireWriter(8);
+  writer.int64Field(1, version);
+  return encodeCommand("raiseFeatureVersion", writer.finish());
+}
+
+/** Skips unknown fields: whatever later builds add to the command, this build must still see the version and stop. */
+export function decodeRaisedVersion(command: Uint8Array): number {
+  const reader = new WireReader(command, 1);
+  let version = 0;
+  for (let tag = reader.tag(); tag !== 0; tag = reader.tag()) {
+    if (tag === 0x08) version = reader.int64();
+    else reader.skip(tag);
+  }
+  return version;
+}
