@@ -1,9 +1,14 @@
-/** Requests that the network may deliver twice, and that must be carried out once. A member's numbers never repeat. */
+/**
+ * Deduplicates requests that the network may deliver twice but that must be executed once. A member never reuses a request ID.
+ */
 import type { MemberId } from "./types.js";
 
-/** How far back the requests of one member are remembered: more than may be under way at once, in disorder. */
+/** How many request IDs are remembered per member. This exceeds the number that can be in flight and reordered. */
 const REMEMBERED = 256;
-/** Members that are remembered: many more than a cluster has, so that strangers in turn do not add up. */
+/**
+ * How many members are tracked. The bound is far above any cluster size, and keeps a series of unknown senders from leaking
+ * memory.
+ */
 const MEMBERS = 64;
 
 export interface Arrivals {
@@ -11,7 +16,10 @@ export interface Arrivals {
   readonly recent: Set<number>;
 }
 
-/** True the first time. Repeated requests, and ones too old to tell, are ignored: a refusal would pass for the answer to the first. */
+/**
+ * True the first time a request arrives. Callers ignore duplicates and requests too old to classify, because the sender would
+ * mistake a refusal for the response to the original.
+ */
 export function isFirstArrival(arrivals: Map<MemberId, Arrivals>, from: MemberId, requestId: number): boolean {
   let known = arrivals.get(from);
   if (known === undefined) {

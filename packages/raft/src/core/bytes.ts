@@ -1,6 +1,6 @@
 /**
- * Binary layouts: little endian, integers that must be safe, texts and blobs after their length. A reader checks every length before it
- * believes it; what does not fit is a `DecodeError`.
+ * Readers and writers for binary formats. Integers are little endian and within the safe integer range, and texts and blobs are
+ * length-prefixed. A reader validates every length against the remaining input, and throws a `DecodeError` if it does not fit.
  */
 import { decodeUtf8, encodeUtf8 } from "./utf8.js";
 
@@ -9,10 +9,13 @@ export class DecodeError extends Error {
 }
 
 const HIGH = 2 ** 32;
-/** V8 keeps arrays of up to this size in its heap. For a view it moves them out, which takes ten times as long as a copy. */
+/**
+ * V8 stores typed arrays up to this size on its heap. Taking a `subarray` moves the data off the heap, which is ten times slower
+ * than copying it, so small messages and results are copied.
+ */
 const MOST_HEAP_BYTES = 64;
 
-// Byte by byte: a DataView for every small message would cost more than the message.
+// Works byte by byte, because creating a DataView would cost more than processing a small message.
 
 function put32(bytes: Uint8Array, at: number, value: number): void {
   bytes[at] = value;
@@ -40,7 +43,7 @@ export class ByteWriter {
     return this.#length;
   }
 
-  /** Makes room. May replace the buffer, so it is called before anything else looks at it. */
+  /** Reserves space. This may replace the buffer, so call it before reading the buffer field. */
   #grow(by: number): number {
     const at = this.#length;
     this.#length += by;
@@ -92,7 +95,7 @@ export class ByteWriter {
     this.raw(bytes);
   }
 
-  /** Length in two bytes, then UTF-8. Throws a RangeError for a text that has none or is too long. */
+  /** Writes a two-byte length followed by UTF-8. Throws a RangeError if the text is too long or is not valid Unicode. */
   text(text: string): void {
     const bytes = encodeUtf8(text);
     if (bytes === null || bytes.length > 0xffff) throw new RangeError(`a text of ${text.length} characters can't be written`);
@@ -100,7 +103,7 @@ export class ByteWriter {
     this.raw(bytes);
   }
 
-  /** What was written; the writer is not to be used afterwards. */
+  /** Returns the written bytes. The writer must not be used afterwards. */
   finish(): Uint8Array {
     const bytes = this.#bytes;
     return bytes.length <= MOST_HEAP_BYTES ? bytes.slice(0, this.#length) : bytes.subarray(0, this.#length);
@@ -111,7 +114,7 @@ export class ByteReader {
   readonly #bytes: Uint8Array;
   #at: number;
   readonly #end: number;
-  /** Where the bytes lie, once a view was made: with these a view takes a quarter of the time of `subarray`. */
+  /** The underlying buffer, cached by the first view. Constructing a view from it is four times as fast as `subarray`. */
   #buffer: ArrayBufferLike | null = null;
   #offset = 0;
 
@@ -155,7 +158,7 @@ export class ByteReader {
     const high = get32(this.#bytes, at + 4);
     if (high > 0x1fffff) throw new DecodeError(`holds a number at ${at} that is above 2^53`);
     const low = get32(this.#bytes, at);
-    // The sum is a floating-point number even if it is small, and V8 then boxes it in every entry.
+    // V8 treats the sum as a double even when it is small, and would box it in every entry.
     return high === 0 ? low : high * HIGH + low;
   }
 
@@ -193,7 +196,7 @@ export class ByteReader {
     return text;
   }
 
-  /** A count of things that take at least `leastBytes` each; refused when they can't be there. */
+  /** Reads a count of items that each take at least `leastBytes`. Throws if that many cannot fit in the remaining input. */
   count(leastBytes: number, most: number): number {
     const count = this.u32();
     if (count > most || count * leastBytes > this.remaining) throw new DecodeError(`announces ${count} items, more than fit`);
@@ -205,7 +208,7 @@ export class ByteReader {
   }
 }
 
-/** Runs a decoder; a DecodeError becomes the reason, anything else is a bug and goes on. */
+/** Runs a decoder and reports a DecodeError as the reason for failure. Any other error is a bug, and is rethrown. */
 export function decoding<T>(
   body: () => T,
 ): { readonly ok: true; readonly value: T } | { readonly ok: false; readonly reason: string } {

@@ -1,14 +1,16 @@
 /**
- * Cluster time, by which sessions expire (dissertation section 6.3), without wall clocks. A session's entry begins with a stamp: for how
- * many microseconds its leader had led, by the leader's monotonic clock. A new term continues from the last stamp before it. So every node
- * that applies the same entries reads the same time, which never goes back and stands still while there is no leader.
+ * Cluster time, which expires sessions without wall clocks (dissertation section 6.3).
+ *
+ * Each session entry starts with a stamp: the microseconds that its leader had been in office, by the leader's monotonic clock.
+ * Each term's stamps are added to the time at the end of the previous term. All nodes that apply the same entries therefore
+ * compute the same time, which never goes backwards and pauses while there is no leader.
  */
 import { ByteReader, ByteWriter } from "./bytes.js";
 import type { Leadership, RaftState } from "./state.js";
 import type { Micros } from "./types.js";
 
 const STAMP_BYTES = 8;
-/** What a request of a session may hold besides a command of the largest size, at most. */
+/** The maximum overhead that a session request adds to a command. */
 export const SESSION_HEADER_BYTES = 64;
 
 /** A request with the leader's stamp in front. */
@@ -19,11 +21,11 @@ export function stamped(state: RaftState, leadership: Leadership, request: Uint8
   return writer.finish();
 }
 
-/** The stamp of a session's entry and what follows it. Null: there is none; no leader of this kind made it. */
+/** Splits a session entry into its stamp and its request. Null if the entry has no valid stamp. */
 export function readStamp(data: Uint8Array): { readonly ledFor: Micros; readonly request: Uint8Array } | null {
   if (data.length < STAMP_BYTES) return null;
   const reader = new ByteReader(data);
-  // Written as a safe integer; what is not one can only come from a peer that makes no sense.
+  // Stamps are written as safe integers, so any other value comes from a faulty peer.
   const low = reader.u32();
   const high = reader.u32();
   if (high > 0x1fffff) return null;

@@ -1,4 +1,4 @@
-/** What happened in a core: the one stream that logs, metrics and the simulator's checks read. */
+/** The events of a core. Logs, metrics and the simulator's checks all consume this one stream. */
 
 import type { RepairStatus } from "./damaged-log/repair.js";
 import type { TransferEnd } from "./election/transfer.js";
@@ -8,7 +8,7 @@ import type { LeaseRefusal } from "./reads/lease.js";
 import type { Progress } from "./replication/progress.js";
 import type { Index, LogPosition, MemberId, Role, Term } from "./types.js";
 
-/** Why a message changed nothing. Each is ordinary in a network that delays, repeats and reorders. */
+/** Why a message was ignored. All of these are normal in a network that delays, duplicates and reorders messages. */
 export type IgnoreReason =
   | "staleTerm"
   | "staleResponse"
@@ -35,7 +35,7 @@ export type VoteRefusal =
   | "noConfiguration"
   | "recovering";
 
-/** What happened in a core. It feeds logs, metrics and checks. */
+/** An event emitted by a core, for logs, metrics and checks. */
 export type RaftEvent =
   | { readonly type: "roleChanged"; readonly role: Role; readonly previous: Role; readonly term: Term; readonly reason: string }
   | { readonly type: "termChanged"; readonly term: Term; readonly previous: Term }
@@ -56,7 +56,7 @@ export type RaftEvent =
       readonly term: Term;
       readonly preVote: boolean;
     }
-  /** Lost entries, and what followed them, are in the log again as they were. */
+  /** Lost entries and their successors were restored to the log unchanged. */
   | { readonly type: "entriesRestored"; readonly first: Index; readonly last: Index; readonly term: Term }
   | { readonly type: "entriesAppended"; readonly first: Index; readonly last: Index; readonly term: Term }
   | { readonly type: "logTruncated"; readonly from: Index; readonly previousLast: Index }
@@ -75,9 +75,9 @@ export type RaftEvent =
       "voters" | "votersOutgoing" | "learners"
     >)
   | { readonly type: "configurationCommitted"; readonly index: Index }
-  /** This member is none any more, for good: the committed configuration at `index` does not list it. */
+  /** This member was permanently removed by the committed configuration at `index`. */
   | { readonly type: "memberRemoved"; readonly index: Index }
-  /** A learner that is to vote has come as far as the log was when the round began; `done`: it is close enough. */
+  /** A learner awaiting promotion finished a catch-up round. `done` means that it is close enough to be promoted. */
   | {
       readonly type: "catchUpRound";
       readonly peer: MemberId;
@@ -86,26 +86,26 @@ export type RaftEvent =
       readonly tookMicros: number;
       readonly done: boolean;
     }
-  /** The leader sends no more to a member that has left; `told`: it knows that it has. */
+  /** The leader stopped replicating to a removed member. `told` means that the member knows of its removal. */
   | { readonly type: "farewellEnded"; readonly peer: MemberId; readonly told: boolean }
-  /** `lease`: without asking anybody. */
+  /** `lease` is true if a lease confirmed the read without a round trip. */
   | { readonly type: "readConfirmed"; readonly id: number; readonly readIndex: Index; readonly lease: boolean }
-  /** A read could not be answered from the lease, and is asked for by a round of heartbeats. */
+  /** A read could not use the lease, and falls back to a heartbeat round. */
   | { readonly type: "leaseRefused"; readonly reason: LeaseRefusal }
   | { readonly type: "quorumLost"; readonly term: Term }
-  /** Nothing happens in this group: a leader sends no heartbeats, a follower expects none. Until something does: `awake`. */
+  /** The group is idle. The leader sends no heartbeats and followers expect none, until the `awake` event. */
   | { readonly type: "quiescent"; readonly term: Term }
   | { readonly type: "awake"; readonly term: Term }
-  /** A hint that the leader's process has ended; `held`: a lease that was promised forbids to act on it yet. */
+  /** The leader refused a connection, so its process may have exited. `held` means that a promised lease delays the campaign. */
   | { readonly type: "leaderRefused"; readonly leader: MemberId; readonly term: Term; readonly held: boolean }
-  /** The proof of it; `hadPromise`: what was promised to its lease is void. */
+  /** The leader has restarted. `hadPromise` means that this voided a lease promised to it. */
   | { readonly type: "leaderRestarted"; readonly leader: MemberId; readonly term: Term; readonly hadPromise: boolean }
   | { readonly type: "transferStarted"; readonly target: MemberId; readonly term: Term }
   | { readonly type: "transferEnded"; readonly target: MemberId; readonly term: Term; readonly reason: TransferEnd }
   | ({ readonly type: "transferAnswered"; readonly from: MemberId } & Pick<TransferResponse, "requestId" | "refusal">)
   | { readonly type: "snapshotSending"; readonly peer: MemberId; readonly lastIncludedIndex: Index }
   | { readonly type: "snapshotSent"; readonly peer: MemberId; readonly lastIncludedIndex: Index }
-  /** A transfer went on from `offset`: a leader's after a lost connection, or a follower's under another leader. */
+  /** A snapshot transfer resumed at `offset`, either after a reconnect or under a new leader. */
   | {
       readonly type: "snapshotResumed";
       readonly peer: MemberId;
@@ -113,7 +113,7 @@ export type RaftEvent =
       readonly offset: number;
       readonly after: "reconnect" | "newLeader";
     }
-  /** A part of a snapshot was received, up to `offset`, and is of no use any more. */
+  /** A partial snapshot, received up to `offset`, was discarded. */
   | { readonly type: "snapshotDropped"; readonly lastIncludedIndex: Index; readonly offset: number }
   | {
       readonly type: "snapshotInstalled";
@@ -122,15 +122,15 @@ export type RaftEvent =
       readonly keptSuffix: boolean;
     }
   | { readonly type: "logCompacted"; readonly purgedIndex: Index }
-  /** A leader hears that a follower takes an older copy of its disk for whole. */
+  /** The leader detected that a follower's disk was rolled back without the follower's knowledge. */
   | { readonly type: "durableRegressed"; readonly peer: MemberId; readonly matchIndex: Index; readonly durableIndex: Index }
-  /** A leader hears that a follower has lost entries that it had acknowledged. */
+  /** The leader learned that a follower has lost entries that it had acknowledged. */
   | { readonly type: "followerRecovering"; readonly peer: MemberId; readonly matchIndex: Index; readonly durableIndex: Index }
-  /** This server hears that it had acknowledged committed entries which its log does not have. */
+  /** This server learned that its disk was rolled back: it acknowledged committed entries that its log now lacks. */
   | { readonly type: "diskWentBack"; readonly leader: MemberId; readonly acknowledged: Index; readonly lastIndex: Index }
-  /** This server has lost this entry, knows no leader, and asks the others; what they said so far. */
+  /** This server has lost an entry, knows no leader, and is querying its peers. Includes their responses so far. */
   | ({ readonly type: "recoveryWaits" } & LogPosition & Pick<RepairStatus, "answers">)
-  /** It is whole again (damaged-log/repair.ts says how). */
+  /** The log has been repaired. damaged-log/repair.ts describes the values of `how`. */
   | { readonly type: "recovered"; readonly how: "copied" | "discarded" | "led"; readonly lastIndex: Index }
   | { readonly type: "messageIgnored"; readonly from: MemberId; readonly message: MessageType; readonly reason: IgnoreReason }
   | { readonly type: "invariantViolated"; readonly invariant: string; readonly detail: string };

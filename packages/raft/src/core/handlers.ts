@@ -1,4 +1,7 @@
-/** What a server does with a message: first the term (Raft Figure 2, "Rules for Servers"), then a table of roles and messages. */
+/**
+ * Dispatches incoming messages. The term is checked first (Raft Figure 2, "Rules for Servers"), and then a table selects the
+ * handler by role and message type.
+ */
 import { isFirstArrival } from "./arrivals.js";
 import { handleEntryStatusRequest, handleEntryStatusResponse } from "./damaged-log/repair.js";
 import { handleRequestPreVoteResponse, handleRequestVoteResponse, handleTimeoutNow } from "./election/campaign.js";
@@ -22,10 +25,12 @@ import type { MemberId, Role } from "./types.js";
 type Cell<M extends Message> = (state: RaftState, from: MemberId, message: M) => void;
 type Row = { readonly [Type in MessageType]: Cell<Extract<Message, { readonly type: Type }>> };
 
-/** An answer to a question this role does not ask. */
+/** Ignores a response to a request that this role does not send. */
 const notAsked: Cell<Message> = (state, from, message) => ignore(state, from, message, "wrongRole");
 
-/** A response for the leader: only from somebody it replicates to, who thereby is known to be alive. */
+/**
+ * Wraps a leader's response handler. It accepts responses only from replication targets, and records that the sender is alive.
+ */
 function fromPeer<M extends Message>(handle: (state: RaftState, progress: Progress, message: M) => void): Cell<M> {
   return (state, from, message) => {
     const progress = state.leadership?.progress.get(from);
@@ -36,7 +41,7 @@ function fromPeer<M extends Message>(handle: (state: RaftState, progress: Progre
   };
 }
 
-/** Commands, changes and transfers that another member hands on are carried out once. */
+/** Ensures that forwarded commands, membership changes and transfer requests are executed at most once. */
 function onFirstArrival<M extends ProposeRequest | ChangeRequest | TransferRequest>(handle: Cell<M>): Cell<M> {
   return (state, from, message) => {
     if (isFirstArrival(state.arrivals, from, message.requestId)) handle(state, from, message);
@@ -44,22 +49,23 @@ function onFirstArrival<M extends ProposeRequest | ChangeRequest | TransferReque
   };
 }
 
-/** What all roles do alike, unless their own row says otherwise. */
+/** The default handlers, which a role's own row can override. */
 const everyRole: Row = {
   RequestPreVote: handleRequestPreVote,
   RequestVote: handleRequestVote,
-  // A leader hears these from another leader of its own term: the handlers find the broken invariant (election safety).
+  // A leader can receive these only from a second leader in the same term, which the handlers report as an election safety
+  // violation.
   AppendEntries: handleAppendEntries,
   Heartbeat: handleHeartbeat,
   Quiesce: handleQuiesce,
   InstallSnapshot: handleInstallSnapshot,
-  // Asked of the leader. The others refuse.
+  // Only the leader serves these requests. Other roles refuse them.
   ReadIndexRequest: handleReadIndexRequest,
   ReadIndexResponse: handleReadIndexResponse,
   ProposeRequest: onFirstArrival(handleProposeRequest),
   ChangeRequest: onFirstArrival(handleChangeRequest),
   TransferRequest: onFirstArrival(handleTransferRequest),
-  // The driver knows its requests, and ignores answers to others.
+  // The driver matches responses to its requests, and ignores unknown ones.
   ProposeResponse: (state, _from, message) => state.output.proposeResponses.push(message),
   ChangeResponse: (state, _from, message) => state.output.changeResponses.push(message),
   TransferResponse: handleTransferResponse,
@@ -92,12 +98,12 @@ export function receive(state: RaftState, from: MemberId, message: Message): voi
   if (message.term > state.currentTerm && !takeHigherTerm(state, from, message)) return;
   if (message.term < state.currentTerm && !HANDLED_IN_LATER_TERMS.includes(message.type))
     return refuseLowerTerm(state, from, message);
-  // An answer to the last heartbeats is no reason for more of them; anything else is.
+  // Every message except a heartbeat response counts as activity, and postpones quiescence.
   if (message.type !== "HeartbeatResponse") resetIdle(state);
   (TABLE[state.role][message.type] as Cell<Message>)(state, from, message);
 }
 
-/** What one member asks of another for its clients. It spreads no terms: the protocol's own messages do, and know stickiness. */
+/** Requests forwarded on behalf of clients. They do not propagate terms, because that would bypass leader stickiness. */
 const FOR_CLIENTS: readonly MessageType[] = [
   "ReadIndexRequest",
   "ProposeRequest",
@@ -108,7 +114,9 @@ const FOR_CLIENTS: readonly MessageType[] = [
   "TransferResponse",
 ];
 
-/** These count in later terms too, or their handlers refuse them with an answer. An entry is the same in every term. */
+/**
+ * These are handled even if their term is stale. They either remain valid, as a log entry does, or their handler sends a refusal.
+ */
 const HANDLED_IN_LATER_TERMS: readonly MessageType[] = [
   ...FOR_CLIENTS,
   "RequestPreVote",
@@ -118,7 +126,7 @@ const HANDLED_IN_LATER_TERMS: readonly MessageType[] = [
   "EntryStatusResponse",
 ];
 
-/** False: the message must not be looked at any further. */
+/** Adopts a higher term where appropriate. Returns false if the message must be dropped. */
 function takeHigherTerm(state: RaftState, from: MemberId, message: Message): boolean {
   const { type, term } = message;
   // A pre-vote is about an election that has not begun.
@@ -129,13 +137,13 @@ function takeHigherTerm(state: RaftState, from: MemberId, message: Message): boo
     if (ignoresRequestVote(state, from, message)) return false;
     becomeFollower(state, term, null, "asked for a vote in a higher term");
   } else if (type === "EntryStatusRequest") {
-    // So that what is said of an absent entry is said for good; but not from under a leader that works.
+    // Adopting the term makes a report of lacking the entry conclusive, but must not disrupt a live leader.
     if (leaderStickiness(state, from) === null) becomeFollower(state, term, null, "asked for an entry in a higher term");
   } else becomeFollower(state, term, null, "a higher term was heard");
   return true;
 }
 
-/** A message of an earlier term. A server that still leads that term is told of the new one. */
+/** Handles a message from an earlier term. If its sender still acts as leader, it is told the current term. */
 function refuseLowerTerm(state: RaftState, from: MemberId, message: Message): void {
   const term = state.currentTerm;
   if (message.type === "AppendEntries") refuseEntries(state, from, message.prevLogIndex);

@@ -1,15 +1,15 @@
 /**
- * @quorate/raft/core: the algorithm, without disk, network or clock. raft.ts is the door; state.ts has the state by the names of the paper's
- * Figure 2; handlers.ts says what each role does with each message. Then one file for each question:
+ * @quorate/raft/core: the Raft algorithm, without disk, network or clock. raft.ts is the entry point, state.ts holds the state
+ * under the names of the paper's Figure 2, and handlers.ts dispatches messages by role. Each decision has its own file:
  *
- * - Does a server vote for a candidate?     election/vote.ts
- * - How does it become leader?              election/campaign.ts
- * - How does a follower's log become the leader's?  replication/append-entries.ts
- * - When is an entry committed?             replication/commit.ts
- * - How do the members change?              membership/membership.ts
- * - When may a read be answered?            reads/read-index.ts, reads/lease.ts
- * - What if a follower is too far behind?   snapshot/sending.ts, snapshot/snapshot.ts
- * - What if a disk lost acknowledged entries?  damaged-log/repair.ts
+ * - Granting votes: election/vote.ts
+ * - Becoming leader: election/campaign.ts
+ * - Replicating the log: replication/append-entries.ts
+ * - Committing entries: replication/commit.ts
+ * - Changing membership: membership/membership.ts
+ * - Serving reads: reads/read-index.ts, reads/lease.ts
+ * - Catching up with snapshots: snapshot/sending.ts, snapshot/snapshot.ts
+ * - Repairing a corrupt log: damaged-log/repair.ts
  */
 export { readStamp } from "./cluster-time.js";
 export { isTransferring, type TransferEnd, type TransferRefusal } from "./election/transfer.js";

@@ -1,8 +1,9 @@
 import type { RaftState } from "./state.js";
 
 /**
- * Invariants, each at the line it guards and under its name in docs/internals/invariants.md. A broken one is proof of a bug, a lying disk or two
- * clusters that were mixed. The core stops at once, so that the damage stays on one node (rule: a broken invariant stops the node).
+ * A violated invariant, which indicates a bug, a faulty disk, or messages from two different clusters. The core stops
+ * immediately, so that the fault cannot spread (rule: a broken invariant stops the node). docs/internals/invariants.md lists the
+ * invariants by name.
  */
 export class InvariantViolation extends Error {
   override readonly name = "InvariantViolation";
@@ -15,16 +16,16 @@ export class InvariantViolation extends Error {
   }
 }
 
-/** Caught at the edge of the core (raft.ts), never by anything within. `detail` may be a function, called only on failure. */
+/** Throws unless `holds`. Only raft.ts catches the error. `detail` may be a function, which is called only on failure. */
 export function invariant(holds: boolean, name: string, detail: string | (() => string)): asserts holds {
   if (!holds) throw new InvariantViolation(name, typeof detail === "string" ? detail : detail());
 }
 
-/** The order of the indexes of Figure 2. Cheap, so it is checked after every turn, in production too. */
+/** Checks the ordering of the indexes in Figure 2. This is cheap enough to run after every turn, even in production. */
 export function checkIndexes(state: RaftState): void {
   const { log, snapshot, lastApplied, deliveredIndex, commitIndex, leadership } = state;
   const { lastIndex, durableIndex } = log;
-  // One call, and the words, only for a failure: this runs in every turn.
+  // This runs on every turn, so the message is built only on failure.
   const at = (one: number, other: number): string => `${one} > ${other}`;
   if (!(log.start.index <= snapshot.lastIncludedIndex))
     invariant(false, "purged <= snapshot", at(log.start.index, snapshot.lastIncludedIndex));

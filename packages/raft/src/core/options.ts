@@ -1,49 +1,53 @@
-/** The numbers that govern the core. Ranges are checked once, at construction; each error names the field and the range. */
+/** The core's options. They are validated once, at construction, and each error names the option and its range. */
 import type { Micros } from "./types.js";
 
 /** The options of a core. Times are in microseconds. */
 export interface RaftOptions {
-  /** A leader sends a heartbeat this often. */
+  /** The interval between a leader's heartbeats. */
   readonly heartbeatIntervalMicros: Micros;
   /**
-   * The interval in a group where nothing happens. 0: as above. Only for a driver that watches the other processes itself (quiescence.ts).
+   * The heartbeat interval of an idle group, or 0 to disable quiescence. Requires a driver that monitors peer processes itself
+   * (quiescence.ts).
    */
   readonly idleHeartbeatMicros: Micros;
-  /** 1: a member that has left may come back with its log, its votes and its id. 0: it needs another id (dissertation section 3.8). */
+  /** If 1, a removed member may rejoin with its log, votes and ID. If 0, it needs a new ID (dissertation section 3.8). */
   readonly formerMembersReturn: number;
   /** The minimum election timeout; each wait is drawn from [1, 2) times this (Raft section 9.3, dissertation 4.2.3). */
   readonly electionTimeoutMicros: Micros;
-  /** Command bytes in one AppendEntries; a single larger entry still travels, alone. */
+  /** Maximum command bytes in one AppendEntries. A larger entry is sent in a message of its own. */
   readonly maxBytesPerMessage: number;
-  /** Entries in one AppendEntries. */
+  /** Maximum entries in one AppendEntries. */
   readonly maxEntriesPerMessage: number;
-  /** AppendEntries on their way to one follower. */
+  /** Maximum AppendEntries messages in flight to one follower. */
   readonly maxInflightMessages: number;
-  /** … and the command bytes in them. */
+  /** Maximum command bytes in flight to one follower. */
   readonly maxInflightBytes: number;
-  /** Bytes of commands appended in this term and not committed; beyond it proposals are refused. */
+  /** Maximum bytes of uncommitted commands appended in this term. Further proposals are refused. */
   readonly maxUncommittedBytes: number;
   /** Largest command. */
   readonly maxEntryBytes: number;
-  /** Reads waiting for a confirmation. */
+  /** Maximum reads waiting for confirmation. */
   readonly maxPendingReads: number;
-  /** Entries that are committed and not yet applied; beyond it proposals are refused. */
+  /** Maximum entries that are committed but not yet applied. Further proposals are refused. */
   readonly maxApplyLag: number;
-  /** Bytes of one piece of a snapshot. */
+  /** The size of a snapshot chunk. */
   readonly snapshotChunkBytes: number;
-  /** Bytes of snapshots that a leader sends in a second, to all followers together. NO_RATE_LIMIT: as many as go. */
+  /** Maximum snapshot bytes per second that a leader sends to all followers combined. NO_RATE_LIMIT disables the limit. */
   readonly snapshotBytesPerSecond: number;
-  /** Entries, and bytes, given to the state machine and not yet reported as applied. */
+  /** Maximum entries and bytes delivered to the state machine but not yet reported as applied. */
   readonly maxUnappliedEntries: number;
   readonly maxUnappliedBytes: number;
-  /** By how many thousandths a clock may run faster or slower than true time, at most. Leases are shortened by it. */
+  /** The maximum clock drift, in thousandths. Leases are shortened to allow for it. */
   readonly clockDriftPerMille: number;
-  /** A leader hands over to the voter with the highest priority. 0: only if named, or if nobody else has led for a long time. */
+  /**
+   * A leadership transfer picks the voter with the highest priority. A voter with priority 0 leads only if it is named as the
+   * target, or if there has been no leader for a long time.
+   */
   readonly priority: number;
 }
 
 const MEBIBYTE = 1024 * 1024;
-/** The highest rate, 1 TiB a second, is none. */
+/** The maximum rate, 1 TiB per second, which means unlimited. */
 export const NO_RATE_LIMIT = MEBIBYTE * MEBIBYTE;
 
 /** Lowest value, default and highest value of each option. */

@@ -1,6 +1,6 @@
 /**
- * Messages that wait for the disk (rule: sync before you speak). Each leaves when the present term and vote are durable, and what it
- * acknowledges. It is dropped if the term has changed by then.
+ * Holds messages until the state that they depend on is durable (rule: sync before you speak). A message is released once the
+ * current term and vote, and any entries that it acknowledges, are on disk. It is dropped if the term changes first.
  */
 import type { Message } from "./message.js";
 import type { Envelope } from "./output.js";
@@ -11,14 +11,14 @@ export interface HeldMessage extends Envelope {
   readonly ticket: number;
 }
 
-/** Sends when the present term and vote are durable, and batch `ticket` as well. */
+/** Sends the message once the current term and vote, and the batch `ticket`, are durable. */
 export function send(state: RaftState, to: MemberId, message: Message, ticket = 0): void {
   const needed = Math.max(ticket, state.persistence.hardStateTicket);
   if (needed <= state.persistence.completedTicket) state.output.messages.push({ to, message });
   else state.held.push({ to, message, ticket: needed });
 }
 
-/** Lets go what the completed batches allow; keeps the order among what goes. */
+/** Releases, in their original order, the messages whose batches are now durable. */
 export function releaseHeld(state: RaftState): void {
   const { held, output, persistence } = state;
   if (held.length === 0) return;

@@ -1,8 +1,8 @@
 /**
- * What the core asks of its driver.
+ * The effects that the core asks its driver to perform.
  *
- * The one rule of order: persist the batches as they come, and call `persisted(ticket)` when one is durable. The core holds back what
- * depends on it until then.
+ * The driver has one ordering rule: persist the batches in order, and call `persisted(ticket)` once a batch is durable. Until
+ * then, the core holds back everything that depends on the batch.
  */
 
 import type { RaftEvent } from "./event.js";
@@ -10,20 +10,26 @@ import type { Configuration } from "./membership/configuration.js";
 import type { ChangeResponse, InstallSnapshot, Message, ProposeResponse, SnapshotContent } from "./message.js";
 import type { Entry, HardState, Index, LogPosition, MemberId, Micros } from "./types.js";
 
-/** One unit of durable writing. Batches complete in the order of their tickets, each wholly or not at all. */
+/** One atomic write to the log. Batches must complete in ticket order. */
 export interface PersistBatch {
-  /** Rises by one with each batch. */
+  /** Increases by one with each batch. */
   readonly ticket: number;
-  /** The whole hard state, always present; `hardStateChanged` says that term or vote differ from the last batch. */
+  /**
+   * The complete hard state, present in every batch. `hardStateChanged` is true if the term or vote differs from the previous
+   * batch.
+   */
   readonly hardState: HardState;
   readonly hardStateChanged: boolean;
-  /** A snapshot was installed: entries up to this position go, and without `keepSuffix` all others too. Applied before `entries`. */
+  /**
+   * Set when a snapshot was installed. Before appending `entries`, remove the entries up to this position, and all later ones too
+   * unless `keepSuffix` is set.
+   */
   readonly logStart: { readonly position: LogPosition; readonly keepSuffix: boolean } | null;
-  /** Contiguous. An entry at an index that exists replaces it and removes all above. May be empty. */
+  /** Contiguous entries, possibly none. An entry at an existing index replaces that entry and removes all later ones. */
   readonly entries: readonly Entry[];
 }
 
-/** A message and where it goes. */
+/** A message and its recipient. */
 export interface Envelope {
   readonly to: MemberId;
   readonly message: Message;
@@ -35,16 +41,16 @@ export interface ReadReady {
   readonly index: Index;
 }
 
-/** What a snapshot stands for. */
+/** The log position and configuration that a snapshot covers. */
 export interface SnapshotMetadata {
   readonly lastIncludedIndex: Index;
   readonly lastIncludedTerm: LogPosition["term"];
-  /** The configuration in force at lastIncludedIndex, and the index of the entry that made it (0: the founding one). */
+  /** The configuration in effect at lastIncludedIndex, and the index of its entry (0 for the initial configuration). */
   readonly configuration: Configuration;
   readonly configurationIndex: Index;
 }
 
-/** The core wants bytes of its newest snapshot; answer with `snapshotChunkRead`. */
+/** Asks the driver to read a snapshot chunk. Respond with `snapshotChunkRead`. */
 export interface SnapshotReadRequest {
   readonly to: MemberId;
   readonly lastIncludedIndex: Index;
@@ -53,35 +59,38 @@ export interface SnapshotReadRequest {
   readonly maxBytes: number;
 }
 
-/** The answer to it. */
+/** The result of a `SnapshotReadRequest`. */
 export interface SnapshotPieceRead {
   readonly data: Uint8Array;
-  /** It reaches the end. */
+  /** True for the last chunk. */
   readonly done: boolean;
-  /** Of the whole file that it was read from. */
+  /** The length and hash of the complete snapshot. */
   readonly content: SnapshotContent;
 }
 
-/** Bytes of a snapshot that is being received; answer with `snapshotChunkWritten`, `snapshotInstalled` or `snapshotRejected`. */
+/**
+ * Asks the driver to write a received snapshot chunk. Respond with `snapshotChunkWritten`, `snapshotInstalled` or
+ * `snapshotRejected`.
+ */
 export type SnapshotWriteRequest = Omit<InstallSnapshot, "type" | "term">;
 
 /** What the driver has to do, in this order. */
 export interface Output {
-  /** Null when nothing needs to be durable. */
+  /** The batch to persist, or null if there is none. */
   readonly persist: PersistBatch | null;
   readonly messages: readonly Envelope[];
-  /** Committed and durable here; to be applied in order. Empty when there is none. Report with `applied(index)`. */
+  /** Entries that are committed and locally durable. Apply them in order, and then call `applied(index)`. */
   readonly committed: readonly Entry[];
   readonly readsReady: readonly ReadReady[];
-  /** Reads that can't be confirmed any more (the term ended): nothing was read, ask again. */
+  /** Reads that can no longer be confirmed because the term ended. They are safe to retry. */
   readonly readsFailed: readonly number[];
-  /** Answers to commands that were handed to the leader with `forward`. */
+  /** Responses to commands sent with `forward`. */
   readonly proposeResponses: readonly ProposeResponse[];
-  /** Answers to changes that were handed to the leader with `forwardChange`. */
+  /** Responses to changes sent with `forwardChange`. */
   readonly changeResponses: readonly ChangeResponse[];
   readonly snapshotReads: readonly SnapshotReadRequest[];
   readonly snapshotWrites: readonly SnapshotWriteRequest[];
   readonly events: readonly RaftEvent[];
-  /** When `advance` wants to be called next, or null. */
+  /** When to call `advance` next, or null. */
   readonly deadline: Micros | null;
 }

@@ -1,6 +1,6 @@
 /**
- * The core as one synchronous class. Inputs are method calls with the present time; effects are data, taken with `take()` after a burst of
- * inputs. The same inputs give the same outputs, byte for byte. Only `advance` fires timers.
+ * The core as one synchronous class. Inputs are method calls that pass the current time. Effects are plain data, which the driver
+ * collects with `take()` after a series of inputs. The same inputs always produce identical outputs. Only `advance` fires timers.
  */
 
 import { compareLogs, considerLed, type RepairStatus, remindOfForgotten, repairStatus } from "./damaged-log/repair.js";
@@ -40,11 +40,11 @@ import { type ConfigurationAt, configurationOf, emit, latestConfiguration, newOu
 import { finishTurn, fireTimers, hasOutput } from "./turn.js";
 import type { Entry, Index, LogPosition, MemberId, Micros, ProposedType, Role, Term } from "./types.js";
 
-/** One server of one group: the algorithm as a deterministic state machine. Inputs are calls, and `take` gives the output. */
+/** One Raft server, as a deterministic state machine. Method calls are its inputs, and `take` returns its output. */
 export class Raft {
   readonly #state: RaftState;
 
-  /** Throws a RangeError for an option out of range and an InvariantViolation for a start that can't be. */
+  /** Throws a RangeError if an option is out of range, and an InvariantViolation if the start state is inconsistent. */
   constructor(start: RaftStart) {
     this.#state = createState(start);
     checkIndexes(this.#state);
@@ -52,22 +52,25 @@ export class Raft {
 
   // ---- Inputs ----
 
-  /** Time has passed: fires what is due. The only input that does. */
+  /** Fires the timers that are due. No other input fires timers. */
   advance(now: Micros): void {
     this.#enter(now, (state) => fireTimers(state, now));
   }
 
-  /** This process stood still for so long, or was that late. Call it before `advance`. */
+  /** Reports that this process was paused or delayed for `micros`. Call it before `advance`. */
   stoodStill(now: Micros, micros: Micros): void {
     this.#enter(now, (state) => excuseSilence(state, micros));
   }
 
-  /** A message arrived. Never throws, whatever the message says. */
+  /** Handles a message from a peer. Never throws, whatever the message contains. */
   receive(now: Micros, from: MemberId, message: Message): void {
     this.#enter(now, (state) => receive(state, from, message));
   }
 
-  /** Appends commands, all or none, if this server leads. They are committed, or not, later: watch (index, term). */
+  /**
+   * Appends either all of the commands or none, if this server leads. A command succeeds only if the entry with the returned
+   * index and term is later committed.
+   */
   propose(
     now: Micros,
     commands: readonly Uint8Array[],
@@ -76,50 +79,63 @@ export class Raft {
     return this.#enter(now, (state) => proposeCommands(state, commands, type)) ?? { refusal: "notLeader" };
   }
 
-  /** Hands commands to the leader. False: none is known, nothing was sent. The answer comes in `proposeResponses`. */
+  /**
+   * Forwards commands to the leader, whose response appears in `proposeResponses`. Returns false, and sends nothing, if no leader
+   * is known.
+   */
   forward(now: Micros, requestId: number, commands: readonly Uint8Array[], entryType: ProposedType = "command"): boolean {
     return this.#askLeader(now, (term) => ({ type: "ProposeRequest", term, requestId, entryType, commands }));
   }
 
-  /** Asks for a linearizable read; `id` must be new. Ends up in `readsReady` or `readsFailed` unless it is refused here. */
+  /**
+   * Starts a linearizable read with an unused `id`. Unless it is refused here, the read later appears in `readsReady` or
+   * `readsFailed`.
+   */
   read(now: Micros, id: number): "accepted" | "notLeader" | "overloaded" {
     return (
       this.#enter(now, (state) => (state.role === "leader" ? addRead(state, null, id) : forwardRead(state, id))) ?? "notLeader"
     );
   }
 
-  /** Nobody waits for this read any more: what was asked of the leader, or its answer, seems to be lost. It makes room for another. */
+  /** Abandons a read whose request or response appears to be lost, which frees its slot. */
   forgetRead(now: Micros, id: number): void {
     this.#enter(now, (state) => state.forwardedReads.delete(id));
   }
 
-  /** The index at which a lease answers a read without a message, if `leaseHolds` afterwards. Null: use `read`. */
+  /**
+   * Returns a read index backed by the lease, or null if the caller must use `read`. Check `leaseHolds` after reading the state.
+   */
   readByLease(now: Micros, id: number): Index | null {
     return this.#enter(now, (state) => readByLease(state, id));
   }
 
-  /** Whether the lease still runs, so that what was read meanwhile may be answered. */
+  /** Whether the lease is still valid, so that the result of a lease read may be returned. */
   leaseHolds(now: Micros): boolean {
     return this.#enter(now, leaseHolds) ?? false;
   }
 
   /**
-   * Changes the members, if this server leads. In force at once, committed later: watch configurationCommitted. A change with
-   * new voters goes on by itself until they vote. `expectedIndex`: only if the newest configuration is the one at that index.
-   * Throws a RangeError for a member whose id, name or address no configuration can hold.
+   * Changes the membership, if this server leads. The new configuration takes effect immediately, and `configurationCommitted`
+   * reports its commit. A change that adds voters proceeds automatically until they are promoted.
+   *
+   * With `expectedIndex`, the change applies only if the latest configuration is at that index. Throws a RangeError if a member's
+   * ID, name or address is invalid.
    */
   changeMembership(now: Micros, change: MembershipChange, expectedIndex: Index | null = null): MembershipOutcome {
     checkChange(change);
     return this.#enter(now, (state) => changeMembership(state, change, expectedIndex)) ?? { refusal: "notLeader" };
   }
 
-  /** Hands a change to the leader. False: none is known, nothing was sent. The answer comes in `changeResponses`. */
+  /**
+   * Forwards a change to the leader, whose response appears in `changeResponses`. Returns false, and sends nothing, if no leader
+   * is known.
+   */
   forwardChange(now: Micros, requestId: number, change: MembershipChange, expectedIndex: Index | null): boolean {
     checkChange(change);
     return this.#askLeader(now, (term) => ({ type: "ChangeRequest", term, requestId, change, expectedIndex }));
   }
 
-  /** Every batch up to `ticket` is durable. Tickets complete in order; one that is repeated changes nothing. */
+  /** Reports that every batch up to `ticket` is durable. Tickets must complete in order. Repeating a ticket has no effect. */
   persisted(now: Micros, ticket: number): void {
     this.#enter(now, (state) => {
       const { persistence } = state;
@@ -138,7 +154,7 @@ export class Raft {
     this.#enter(now, (state) => recordApplied(state, index));
   }
 
-  /** Campaigns without waiting for the timer, if this server is a voter that follows nobody; but not before a lease has ended. */
+  /** Campaigns without waiting for the election timer, if this server is a voter with no leader and no active lease promise. */
   campaign(now: Micros): void {
     this.#enter(now, (state) => {
       const follows = state.role === "follower" || state.role === "preCandidate";
@@ -149,7 +165,10 @@ export class Raft {
     });
   }
 
-  /** Begins to hand over to `target`, or to the best voter. The events `leaderChanged` and `transferEnded` say what comes of it. */
+  /**
+   * Starts a leadership transfer to `target`, or to the best voter. The `leaderChanged` and `transferEnded` events report the
+   * outcome.
+   */
   transferLeadership(
     now: Micros,
     target: MemberId | null,
@@ -157,12 +176,18 @@ export class Raft {
     return this.#enter(now, (state) => transferLeadership(state, target)) ?? { refusal: "notLeader" };
   }
 
-  /** Hands such a wish to the leader. False: none is known. A refusal comes as the event `transferAnswered`. */
+  /**
+   * Forwards a leadership transfer request to the leader. Returns false if no leader is known. A refusal is reported by
+   * `transferAnswered`.
+   */
   forwardTransfer(now: Micros, requestId: number, target: MemberId | null): boolean {
     return this.#askLeader(now, (term) => ({ type: "TransferRequest", term, requestId, target }));
   }
 
-  /** Gives up leadership, or a campaign: the disk or the process is stalled. `handsOver`: a voter with all of the log is told to campaign. */
+  /**
+   * Gives up leadership or a campaign, because the disk or the process has stalled. With `handsOver`, a fully caught-up voter is
+   * told to campaign.
+   */
   stepDown(now: Micros, reason: string, handsOver = false): void {
     this.#enter(now, (state) => {
       if (handsOver && state.role === "leader") transferLeadership(state, null);
@@ -170,7 +195,7 @@ export class Raft {
     });
   }
 
-  /** What was under way to this member is lost, or may be; or its process says nothing any more. */
+  /** Reports that messages in flight to this member may have been lost, or that its process has gone silent. */
   peerUnreachable(now: Micros, id: MemberId): void {
     this.#enter(now, (state) => {
       peerLost(state, id);
@@ -178,7 +203,10 @@ export class Raft {
     });
   }
 
-  /** This server is no member any more, by a configuration that somebody else knows to be committed. Ends when a leader is heard. */
+  /**
+   * Reports that a peer knows of a committed configuration that excludes this server. The server stays passive until it hears
+   * from a leader.
+   */
   dismiss(now: Micros): void {
     this.#enter(now, (state) => {
       if (state.role !== "follower") becomeFollower(state, state.currentTerm, null, "it is no member any more");
@@ -186,17 +214,20 @@ export class Raft {
     });
   }
 
-  /** The connection to this member was lost and another one is refused: nobody listens there any more. A hint, no proof. */
+  /**
+   * Reports that the connection to this member was lost and reconnecting was refused. This suggests, but does not prove, that it
+   * has exited.
+   */
   peerRefused(now: Micros, id: MemberId): void {
     this.#enter(now, (state) => peerRefused(state, id));
   }
 
-  /** This member has shaken hands in a later life than before: the earlier one has ended. */
+  /** Reports that this member has restarted, which proves that its previous process has exited. */
   peerRestarted(now: Micros, id: MemberId): void {
     this.#enter(now, (state) => peerRestarted(state, id));
   }
 
-  /** A connection to this member is open: what waits for it can go at once. */
+  /** Reports that a connection to this member has opened, so that pending work for it can resume immediately. */
   peerConnected(now: Micros, id: MemberId): void {
     this.#enter(now, (state) => {
       repeatAnswer(state, id);
@@ -211,7 +242,7 @@ export class Raft {
     });
   }
 
-  /** A piece of a snapshot for this member was dropped: there is no connection for it, or no room. */
+  /** Reports that a snapshot chunk for this member was dropped, because there is no connection or the send queue is full. */
   snapshotChunkLost(now: Micros, to: MemberId): void {
     this.#enter(now, (state) => {
       const progress = state.leadership?.progress.get(to);
@@ -220,13 +251,15 @@ export class Raft {
   }
 
   /**
-   * What a member says of itself first on a new connection: its log, and its priority. A log that is shorter than what it acknowledged
-   * means that its disk went back in time. Nothing else lowers what is known of a member: answers may be late or repeated.
-   * `lastTerm` is the term of its entry at `durableIndex`; null: it is not known.
+   * Reports the log position and priority that a member announces on a new connection. `lastTerm` is the term of its entry at
+   * `durableIndex`, or null if unknown.
+   *
+   * A log shorter than what the member acknowledged means that its disk was rolled back. Ordinary responses never lower
+   * matchIndex, because they may be late or duplicated.
    */
   peerLog(now: Micros, id: MemberId, durableIndex: Index, recovering: boolean, priority = 1, lastTerm: Term | null = null): void {
     this.#enter(now, (state) => {
-      // Only of members, so that strangers do not add up.
+      // Keep priorities only for members, so that unknown peers cannot grow the map.
       for (const known of state.priorities.keys())
         if (!replicationTargets(configurationOf(state)).includes(known)) state.priorities.delete(known);
       if (replicationTargets(configurationOf(state)).includes(id)) state.priorities.set(id, priority);
@@ -236,48 +269,54 @@ export class Raft {
     });
   }
 
-  /** A snapshot of this node's own is durable. */
+  /** Reports that a snapshot taken by this node is durable. */
   snapshotTaken(now: Micros, metadata: SnapshotMetadata): void {
     this.#enter(now, (state) => snapshotTaken(state, metadata));
   }
 
-  /** Forgets entries up to `index`, at most up to the snapshot. Returns where the log now starts. */
+  /** Discards entries up to `index`, but not beyond the latest snapshot. Returns the new start of the log. */
   compact(now: Micros, index: Index): LogPosition {
     this.#enter(now, (state) => compact(state, index));
     return this.#state.log.start;
   }
 
-  /** The next batch holds the whole log, so that a shared log can drop old segments; unless the log begins after `upTo` by then. */
+  /**
+   * Makes the next batch contain the whole log, so that a shared log can drop old segments. Has no effect if the log has been
+   * compacted past `upTo` by then.
+   */
   rewriteLog(now: Micros, upTo: Index): void {
     this.#enter(now, ({ persistence, repair }) => {
-      // What is lost is known to the disk only.
+      // A recovering server cannot rewrite its log, because only the disk has the records of the lost entries.
       if (repair === null) persistence.rewriteUpTo = Math.max(upTo, persistence.rewriteUpTo ?? 0);
     });
   }
 
-  /** Answer to a SnapshotReadRequest. `piece` null: it can't be read. */
+  /** Completes a SnapshotReadRequest. `piece` is null if the read failed. */
   snapshotChunkRead(now: Micros, to: MemberId, lastIncludedIndex: Index, offset: number, piece: SnapshotPieceRead | null): void {
     this.#enter(now, (state) => pieceRead(state, to, lastIncludedIndex, offset, piece));
   }
 
-  /** Answer to a SnapshotWriteRequest that was not the last. Requests are answered in their order. */
+  /** Completes a SnapshotWriteRequest other than the last. Requests must be completed in order. */
   snapshotChunkWritten(now: Micros, lastIncludedIndex: Index, lastIncludedTerm: Term): void {
     this.#enter(now, (state) => pieceWritten(state, lastIncludedIndex, lastIncludedTerm));
   }
 
-  /** Answer to the last SnapshotWriteRequest: it is whole, valid and durable. True: it is in force, swap the state machine. */
+  /**
+   * Completes the last SnapshotWriteRequest, once the snapshot is valid and durable. If this returns true, restore the state
+   * machine from it.
+   */
   snapshotInstalled(now: Micros, metadata: SnapshotMetadata): boolean {
     return this.#enter(now, (state) => snapshotInstalled(state, metadata)) ?? false;
   }
 
-  /** Answer to a SnapshotWriteRequest whose bytes are not valid or could not be written. */
+  /** Fails a SnapshotWriteRequest whose data is invalid or could not be written. */
   snapshotRejected(now: Micros, lastIncludedIndex: Index, lastIncludedTerm: Term): void {
     this.#enter(now, (state) => snapshotRejected(state, lastIncludedIndex, lastIncludedTerm));
   }
 
   // ---- Output ----
 
-  /** Everything to be done now. Each effect is given once. */
+  /** Returns the pending effects. Each effect is returned once. */
   take(): Output {
     this.#enter(this.#state.now, finishTurn);
     const { output } = this.#state;
@@ -317,14 +356,16 @@ export class Raft {
   get durableIndex(): Index {
     return this.#state.log.durableIndex;
   }
-  /** Data of the entries that are in memory. */
+  /** The total data size of the entries in memory. */
   get logBytes(): number {
     return this.#state.log.bytes;
   }
   get logStart(): LogPosition {
     return this.#state.log.start;
   }
-  /** Whether the log on the disk holds what is before that, too. Not while it is being restarted there after an installed snapshot. */
+  /**
+   * Whether the log on disk starts at or before the log in memory. False while it is being reset after a snapshot was installed.
+   */
   get isLogStartDurable(): boolean {
     const { logStart, logStartTicket, completedTicket } = this.#state.persistence;
     return logStart === null && logStartTicket <= completedTicket;
@@ -332,27 +373,33 @@ export class Raft {
   get snapshot(): SnapshotMetadata {
     return this.#state.snapshot;
   }
-  /** The configuration in force. */
+  /** The current configuration. */
   get configuration(): Configuration {
     return configurationOf(this.#state);
   }
-  /** The index of the entry that made the configuration in force. */
+  /** The index of the current configuration's entry. */
   get configurationIndex(): Index {
     return latestConfiguration(this.#state).index;
   }
-  /** Whether a configuration that this log still knows, and that is committed as far as this server knows, lists it. */
+  /** Whether this server appears in any retained configuration that it knows to be committed. */
   get wasCommittedMember(): boolean {
     return memberAt(this.#state) !== null;
   }
-  /** The index of the newest such configuration, also of one that was forgotten for a snapshot in this life; null: there is none. */
+  /**
+   * The index of the latest committed configuration that lists this server, including one replaced by a snapshot since startup.
+   * Null if there is none.
+   */
   get memberAt(): Index | null {
     return memberAt(this.#state) ?? this.#state.forgottenMemberAt;
   }
-  /** Whether this server has left, if the configuration at `index` is committed and does not list it. */
+  /** Whether this server has been removed, given that the configuration at `index` is committed and does not list it. */
   isLeftOutBy(index: Index): boolean {
     return isLeftOutBy(this.#state, index);
   }
-  /** Who must be reached: the members, those that are members until a change is committed, and those that are told that they left. */
+  /**
+   * The peers to stay connected to: current members, members whose removal is uncommitted, and removed members that are being
+   * notified.
+   */
   get reachable(): readonly MemberRecord[] {
     return reachable(this.#state);
   }
@@ -360,30 +407,30 @@ export class Raft {
   configurationAt(index: Index): ConfigurationAt {
     return configurationAt(this.#state, index);
   }
-  /** When the leader was last heard; null: none is known. On a leader: when a quorum last answered it. */
+  /** When this server last heard from the leader, or null if no leader is known. On the leader, when a quorum last responded. */
   get leaderHeardAt(): Micros | null {
     const { leaderId, leaderHeardAt } = this.#state;
     return quorumHeardAt(this.#state) ?? (leaderId === null ? null : leaderHeardAt);
   }
-  /** Until when reads may be answered from the lease, unless it ends before; null: there is none. */
+  /** When the current lease expires, or null if there is none. A lease can also end early. */
   get leaseUntil(): Micros | null {
     const state = this.#state;
     const end = usesLeases(state) ? leaseEnd(state) : Number.NEGATIVE_INFINITY;
     return end > state.now ? end : null;
   }
-  /** Nothing happens in this group, and no heartbeats are sent or expected. */
+  /** True while the group is idle, and no heartbeats are sent or expected. */
   get quiescent(): boolean {
     return this.#state.leadership?.quiescent ?? this.#state.quiescent;
   }
-  /** Leadership is being handed over. */
+  /** True during a leadership transfer. */
   get transferring(): boolean {
     return isTransferring(this.#state);
   }
-  /** … and to whom. */
+  /** The target of the leadership transfer in progress. */
   get transferTarget(): MemberId | null {
     return this.#state.leadership?.transfer?.target ?? null;
   }
-  /** What was lost and is not repaired yet; null: this server is whole. */
+  /** The status of the log repair in progress, or null if the log is intact. */
   get recovering(): RepairStatus | null {
     return repairStatus(this.#state);
   }
@@ -397,15 +444,15 @@ export class Raft {
     return this.#state.log.entryAt(index);
   }
 
-  /** Bytes of data of the entry at `index`; 0 where there is none. */
+  /** The data size of the entry at `index`, or 0 if there is no such entry. */
   bytesAt(index: Index): number {
     return this.#state.log.bytesAt(index);
   }
-  /** nextIndex, matchIndex and the rest, while leading; otherwise empty. */
+  /** Each follower's replication progress. Empty unless this server leads. */
   get progress(): ReadonlyMap<MemberId, Readonly<Progress>> {
     return this.#state.leadership?.progress ?? NO_PROGRESS;
   }
-  /** True when `take` would give something besides a deadline. */
+  /** True if `take` would return anything other than a deadline. */
   get hasOutput(): boolean {
     return hasOutput(this.#state);
   }
@@ -419,7 +466,7 @@ export class Raft {
     return sent ?? false;
   }
 
-  /** Runs one input. A broken invariant ends everything: one event, and nothing more, ever. */
+  /** Runs one input. An invariant violation emits one event and stops the core permanently. */
   #enter<T>(now: Micros, body: (state: RaftState) => T): T | null {
     const state = this.#state;
     if (state.failed) return null;

@@ -1,4 +1,4 @@
-/** The state of a server that starts, from what its disk gave back. */
+/** Builds a server's initial state from what was read from disk. */
 
 import { Repair } from "./damaged-log/repair.js";
 import { resetElectionTimer } from "./election/role.js";
@@ -8,22 +8,22 @@ import { mayHavePromised } from "./reads/lease.js";
 import { RaftState } from "./state.js";
 import type { Entry, HardState, LogItem, LogPosition, MemberId, Micros } from "./types.js";
 
-/** What a server starts from: everything a disk gave back. */
+/** The state read from disk, from which a server starts. */
 export interface RaftStart {
   readonly id: MemberId;
   readonly options?: Partial<RaftOptions>;
-  /** 32 random bits a call; draws election timeouts. */
+  /** Returns 32 random bits per call. Used to randomize election timeouts. */
   readonly random: () => number;
   readonly now: Micros;
   readonly hardState: HardState;
-  /** The newest snapshot; for a fresh server index 0 and the founding configuration. */
+  /** The latest snapshot. For a new server, index 0 with the initial configuration. */
   readonly snapshot: SnapshotMetadata;
-  /** The position before the first entry. At most the snapshot's. */
+  /** The position before the first entry. It must not be after the snapshot's position. */
   readonly logStart: LogPosition;
   readonly entries: readonly Entry[];
-  /** The snapshot is newer than the log on the disk: the first batch must restart the log there too. */
+  /** Set if the snapshot is newer than the log on disk, so that the first batch must reset that log. */
   readonly logReset?: boolean;
-  /** The disk lost something: what followed `entries`, if known, and the first of this life's numbers for questions. */
+  /** Set if the disk lost data. Holds what followed `entries`, if known, and the first request ID to use after this restart. */
   readonly recovering?: { readonly remaining: readonly LogItem[] | null; readonly firstRequestId: number };
 }
 
@@ -31,7 +31,7 @@ export function createState(start: RaftStart): RaftState {
   const state = new RaftState(start);
   const { recovering } = start;
   if (recovering !== undefined) state.repair = new Repair(state, recovering.remaining, recovering.firstRequestId);
-  // Restart forgets what was heard (rule: a lease outlives a restart): a lease may still run that was given before.
+  // A lease promised before the restart may still be active (rule: a lease outlives a restart).
   if (mayHavePromised(state)) state.silentUntil = start.now + state.options.electionTimeoutMicros;
   resetElectionTimer(state);
   return state;

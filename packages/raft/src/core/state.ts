@@ -1,4 +1,7 @@
-/** The state of one server, by the names of Raft's Figure 2. The other files are functions over it; raft.ts is the way in. */
+/**
+ * The state of one server, using the names in Raft's Figure 2. The other files are functions over this state, and raft.ts is the
+ * entry point.
+ */
 
 import type { Arrivals } from "./arrivals.js";
 import type { Repair } from "./damaged-log/repair.js";
@@ -17,7 +20,10 @@ import type { Progress } from "./replication/progress.js";
 import type { RaftStart } from "./start.js";
 import type { Entry, Index, MemberId, Micros, Role, Term } from "./types.js";
 
-/** A configuration and the log entry that made it (0: the founding one, or unknown before any). */
+/**
+ * A configuration and the index of its entry. The index is 0 for the initial configuration, and before any configuration is
+ * known.
+ */
 export interface ConfigurationAt {
   readonly index: Index;
   readonly configuration: Configuration;
@@ -25,12 +31,12 @@ export interface ConfigurationAt {
 
 /** A read that waits for its round of confirmation (dissertation section 6.4). */
 export interface PendingRead {
-  /** Who asked: this node's driver, or a follower. */
+  /** The follower that requested the read, or null for a local read. */
   readonly from: MemberId | null;
   readonly id: number;
   /** commitIndex when the read came in; null until an entry of this term is committed. */
   readIndex: Index | null;
-  /** The round that must be confirmed; null until one was started after the read came in. */
+  /** The round that must be confirmed. Null until a round starts after the read arrived. */
   round: number | null;
 }
 
@@ -38,34 +44,39 @@ export interface PendingRead {
 export class Leadership {
   /** nextIndex, matchIndex and the rest, for every other member; sorted by id. */
   progress: ReadonlyMap<MemberId, Progress>;
-  /** The index of this term's no-op: nothing of this term is before it. */
+  /** The index of this term's no-op, which is the term's first entry. */
   readonly firstIndexOfTerm: Index;
   readonly reads: PendingRead[] = [];
-  /** When it began; what sessions' entries are stamped with counts from here. */
+  /** When this server became leader. Session stamps are relative to this time. */
   readonly since: Micros;
   /** Command bytes of this term that are not committed. */
   uncommittedBytes = 0;
-  /** When to look whether a quorum still answers. */
+  /** When to run the next quorum check. */
   quorumCheckAt: Micros;
-  /** Leadership is being handed over. */
+  /** The leadership transfer in progress, if any. */
   transfer: Transfer | null = null;
-  /** It is no voter any more, and looks for somebody to hand over to. */
+  /** True if the leader is no longer a voter, and is looking for a successor. */
   leaving = false;
-  /** Rounds of heartbeats since something last happened, and where the log ended then; the followers were told to rest (quiescence.ts). */
+  /**
+   * Quiescence state (quiescence.ts): the heartbeat rounds since the last activity, the last index at that time, and whether the
+   * followers were told to quiesce.
+   */
   idleRounds = 0;
   idleSince: Index = 0;
   quiescent = false;
-  /** When the last rest ended, or the leadership began: since then the followers are to answer. */
+  /** When the group last woke up, or this server became leader. Followers are expected to respond from this time on. */
   awakeSince: Micros;
-  /** Before this time a silence of the quorum does not count, because this process stood still. It says nothing of a single follower. */
+  /**
+   * Check-quorum ignores silence before this time, because this process was paused. It does not imply that any follower is alive.
+   */
   excusedUntil: Micros;
-  /** Somebody was told to campaign: no read is answered from a lease for the rest of the term. */
+  /** Set once TimeoutNow was sent, which disables lease reads for the rest of the term. */
   leasesEnded = false;
   /** Rounds of heartbeats that were sent, the oldest first. */
   readonly leaseRounds: LeaseRound[] = [];
   /** The configuration changed: majorities must be counted again. */
   recount = false;
-  /** The next piece of a snapshot may go from then on, in microseconds and their fractions. */
+  /** The earliest time at which the rate limit allows the next snapshot chunk, in fractional microseconds. */
   snapshotsFrom = 0;
 
   constructor({ now, log, options }: RaftState, progress: ReadonlyMap<MemberId, Progress>) {
@@ -78,20 +89,20 @@ export class Leadership {
   }
 }
 
-/** A snapshot that a leader is sending us, or was, until another one goes on with it. */
+/** An incoming snapshot. It outlives the sender's term, so that the next leader can resume the transfer. */
 export interface Receiving {
   from: MemberId;
   term: Term;
   readonly lastIncludedIndex: Index;
   readonly lastIncludedTerm: Term;
   readonly content: SnapshotContent | null;
-  /** All before it was given to the driver. */
+  /** The number of bytes passed to the driver so far. */
   offset: number;
-  /** So many pieces were given to the driver and are not written yet. */
+  /** The number of chunks that the driver has yet to write. */
   writing: number;
-  /** The last piece was given to the driver. */
+  /** True once the last chunk has been passed to the driver. */
   finishing: boolean;
-  /** What there is came from an earlier leader. */
+  /** True if the data so far came from an earlier leader. */
   inherited: boolean;
 }
 
@@ -119,28 +130,33 @@ export class RaftState {
   role: Role = "follower";
   /** The leader that this server follows in the current term, once it has heard from it. A leader follows itself. */
   leaderId: MemberId | null = null;
-  /** Who was seen to lead currentTerm, kept until the term ends: a second one would be proof of a broken rule. */
+  /** The known leader of currentTerm. It is kept until the term ends, to detect a second leader. */
   leaderOfTerm: MemberId | null = null;
   /** What the voters have answered so far; only while this server is a candidate or pre-candidate. */
   votes: Map<MemberId, boolean> | null = null;
   leadership: Leadership | null = null;
 
-  /** Newest last; never empty. The first is the newest one that is compacted away or founding. */
+  /**
+   * The known configurations, oldest first, and never empty. The first is the latest compacted configuration, or the initial one.
+   */
   configurations: ConfigurationAt[];
   /** The newest configuration that was announced as committed. */
   committedConfigurationIndex: Index;
-  /** The newest committed configuration that listed this server, of those that the log forgot for a snapshot; null: there was none. */
+  /**
+   * The index of the latest committed configuration that listed this server and was replaced by a snapshot. Null if there was
+   * none.
+   */
   forgottenMemberAt: Index | null = null;
-  /** A committed configuration has left this member out, and the driver was not told yet. */
+  /** The index of the committed configuration that removed this member, until the driver has been notified. */
   removedAt: Index | null = null;
   /** The newest snapshot on this node's disk; index 0: none. */
   snapshot: SnapshotMetadata;
   receiving: Receiving | null = null;
-  /** Reads asked of the leader by this follower, by id. */
+  /** The IDs of reads that this follower has forwarded to the leader. */
   readonly forwardedReads = new Set<number>();
-  /** Which requests of other members have arrived; kept over terms. */
+  /** The request IDs received from each member, for deduplication. Kept across terms. */
   readonly arrivals = new Map<MemberId, Arrivals>();
-  /** What members said of their priority when they connected. */
+  /** The priority that each member announced when it connected. */
   readonly priorities = new Map<MemberId, number>();
 
   now: Micros;
@@ -148,32 +164,38 @@ export class RaftState {
   electionDeadline: Micros;
   /** When the next heartbeat is due; only while leading. */
   heartbeatDeadline: Micros;
-  /** When the current leader was last heard; null: not in this life of the process, or not since it stepped down. */
+  /** When this server last heard from the current leader. Null if it has not since startup, or since that leader stepped down. */
   leaderHeardAt: Micros | null = null;
-  /** A follower: its leader has nothing to say, and no heartbeat is expected (quiescence.ts). */
+  /** True on a follower that expects no heartbeats, because the group is idle (quiescence.ts). */
   quiescent = false;
-  /** Somebody knows that this member has left, and its own log may never say so: it waits to be taken in again, and asks for no vote. */
+  /**
+   * True if a peer reported this member's removal, which its own log may never show. It does not campaign until it is added
+   * again.
+   */
   dismissed = false;
-  /** The leader's process seems to have ended: from then on, until then, campaigns follow each other quickly (leader-gone.ts). */
+  /** The period of early campaigns after the leader's process appears to have exited (leader-gone.ts). */
   leaderGone: { readonly from: Micros; readonly until: Micros } | null = null;
   /** What this follower has promised to a leader that uses leases. */
   leasePromise: LeasePromise | null = null;
-  /** Until when no vote is given after a start, because a lease given before it may still run (rule: a lease outlives a restart). */
+  /**
+   * No votes are granted before this time, because a lease promised before the restart may still be active (rule: a lease
+   * outlives a restart).
+   */
   silentUntil: Micros;
-  /** Counts rounds of confirmation; never repeats in a life of the process. */
+  /** The read confirmation round. It only increases while the process runs. */
   readRound = 0;
 
-  /** Part of what this server acknowledged is lost; null: nothing is. */
+  /** The repair in progress if this server has lost acknowledged entries, otherwise null. */
   repair: Repair | null = null;
 
   readonly persistence: Persistence;
   /** Messages that wait for the disk, in the order in which they were made (outbox.ts). */
   held: HeldMessage[] = [];
-  /** What the next `take` gives. */
+  /** The output that the next `take` returns. */
   output: OutputDraft = newOutput();
-  /** Followers may have something to be sent: looked at once, at the end of the turn. */
+  /** Set when a follower may have something to receive. Checked once, at the end of the turn. */
   mustReplicate = false;
-  /** Set once an invariant was found broken; nothing happens any more. */
+  /** Set after an invariant violation. The core then ignores all inputs. */
   failed = false;
 
   constructor(start: RaftStart) {
@@ -184,7 +206,7 @@ export class RaftState {
     this.currentTerm = hardState.currentTerm;
     this.votedFor = hardState.votedFor;
     this.log = new RaftLog(start.logStart, start.entries);
-    // Everything in a snapshot is committed; the hint is only believed as far as the log reaches.
+    // Everything in a snapshot is committed. The stored commit index is trusted only up to the end of the log.
     this.commitIndex = Math.max(snapshot.lastIncludedIndex, Math.min(hardState.commitIndex, this.log.lastIndex));
     this.lastApplied = snapshot.lastIncludedIndex;
     this.deliveredIndex = snapshot.lastIncludedIndex;
@@ -200,13 +222,13 @@ export class RaftState {
   }
 }
 
-/** What must be written, and how far writing has come (rule: sync before you speak). */
+/** Tracks what must be written and what is already durable (rule: sync before you speak). */
 export class Persistence {
   /** The ticket that the next batch will get. */
   nextTicket = 1;
   /** Batches up to this ticket are durable. */
   completedTicket = 0;
-  /** term or vote changed since the last batch. */
+  /** True if the term or vote has changed since the last batch. */
   hardStateDirty = false;
   /** The ticket with which the present term and vote become durable. */
   hardStateTicket = 0;
@@ -216,7 +238,7 @@ export class Persistence {
   logStart: PersistBatch["logStart"] = null;
   /** The last batch that restarted the log. */
   logStartTicket = 0;
-  /** The next batch replaces the whole log on the disk, unless the log begins after this index by then. Null: it does not. */
+  /** If set, the next batch rewrites the whole log on disk, unless the log has been compacted past this index by then. */
   rewriteUpTo: Index | null = null;
 
   constructor(unsavedFrom: Index) {
@@ -224,7 +246,7 @@ export class Persistence {
   }
 }
 
-/** An output that a turn still adds to. */
+/** The mutable output of the current turn. */
 type OutputDraft = { -readonly [Part in keyof Output]: Output[Part] extends readonly (infer Each)[] ? Each[] : Output[Part] };
 
 export function newOutput(): OutputDraft {
@@ -261,7 +283,7 @@ export function configurationOf(state: RaftState): Configuration {
   return latestConfiguration(state).configuration;
 }
 
-/** The newest configuration that is known to be committed, and those after it: one of them is the cluster's. */
+/** The latest configuration known to be committed, and all later ones. The cluster's actual configuration is one of these. */
 export function possibleConfigurations({ configurations, commitIndex }: RaftState): readonly ConfigurationAt[] {
   const committed = configurations.findLastIndex(({ index }) => index <= commitIndex);
   return configurations.slice(Math.max(0, committed));
@@ -273,7 +295,7 @@ export function latestConfiguration(state: RaftState): ConfigurationAt {
   return newest;
 }
 
-/** Whether a configuration that this log still knows lists this server. */
+/** Whether any retained configuration lists this server. */
 export function isListed({ configurations, id }: RaftState): boolean {
   return configurations.some((each) => lists(each, id));
 }
@@ -286,7 +308,7 @@ export function emit(state: RaftState, event: RaftEvent): void {
   state.output.events.push(event);
 }
 
-/** A message that changes nothing. */
+/** Records that a message was ignored. */
 export function ignore(state: RaftState, from: MemberId, message: Message, reason: IgnoreReason): void {
   emit(state, { type: "messageIgnored", from, message: message.type, reason });
 }

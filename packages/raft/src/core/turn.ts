@@ -1,4 +1,7 @@
-/** What time makes a server do, and the end of a turn: one round of heartbeats for all reads, one message to each follower, one batch for the disk. */
+/**
+ * Timers and end-of-turn processing. A turn produces one heartbeat round for all its reads, one message per follower, and one
+ * batch for the disk.
+ */
 import { onElectionTimeout } from "./election/campaign.js";
 import { checkQuorum } from "./election/check-quorum.js";
 import { endTransfer } from "./election/transfer.js";
@@ -15,7 +18,7 @@ import { dropPartial } from "./snapshot/snapshot.js";
 import type { RaftState } from "./state.js";
 import type { HardState, Micros } from "./types.js";
 
-/** Does what is due: elections, heartbeats, check-quorum, giving up a transfer of leadership, and pieces of snapshots. */
+/** Fires the timers that are due: elections, heartbeats, check-quorum, transfer timeouts and snapshot chunks. */
 export function fireTimers(state: RaftState, now: Micros): void {
   if (state.role !== "leader") {
     if (now >= state.electionDeadline) onElectionTimeout(state);
@@ -35,7 +38,7 @@ function deadlineOf(state: RaftState): Micros {
   return Math.min(heartbeat, quorumCheckAt, transfer?.endsAt ?? heartbeat, nextChunkAt(leadership) ?? heartbeat);
 }
 
-/** What the inputs of the turn have left to do, in the order of what follows from what; it adds to the output. */
+/** Performs the work deferred by this turn's inputs, in dependency order, and adds the results to the output. */
 export function finishTurn(state: RaftState): void {
   settleMembership(state);
   dropPartial(state);
@@ -55,10 +58,10 @@ export function finishTurn(state: RaftState): void {
   state.output.deadline = deadlineOf(state);
 }
 
-/** Whether a turn would give something besides a deadline. */
+/** Whether ending the turn would produce anything other than a deadline. */
 export function hasOutput(state: RaftState): boolean {
   const { output, persistence, log, failed } = state;
-  // What was to be written when it failed never is.
+  // After a failure, pending writes are abandoned and only events remain.
   if (failed) return output.events.length > 0;
   return (
     output.messages.length > 0 ||

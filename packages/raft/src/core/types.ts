@@ -13,12 +13,14 @@ export type Term = number;
 export type Index = number;
 
 /**
- * Who a member is: an opaque string, made of a name and 64 random bits that were drawn with the data directory. A node that lost its disk
- * is another member (dissertation section 3.8).
+ * An opaque member ID, made of a name and 64 random bits generated with the data directory. A node that loses its disk becomes a
+ * different member (dissertation section 3.8).
  */
 export type MemberId = string;
 
-/** What an entry is for. Only commands reach the state machine, also those in a session's entry, which the runtime opens. */
+/**
+ * The kind of a log entry. Only commands reach the state machine, including those that the runtime unwraps from session entries.
+ */
 export type EntryType = "noop" | "command" | "configuration" | "session";
 
 /** What callers may propose. */
@@ -30,36 +32,45 @@ export interface Entry {
   /** The term in which a leader created the entry. */
   readonly term: Term;
   readonly type: EntryType;
-  /** Empty for a no-op; the user's bytes for a command; an encoded `Configuration`; a stamp and a request of a session. */
+  /** Empty for a no-op. Otherwise the user's command, an encoded `Configuration`, or a stamp followed by a session request. */
   readonly data: Uint8Array;
-  /** Of `data`, kept by the runtime. Undefined: not computed yet. Null: never kept again, because a state machine has been given the data. */
+  /**
+   * The runtime's cached checksum of `data`, undefined until computed. Null disables the cache once a state machine has had
+   * access to the data.
+   */
   checksum?: number | null | undefined;
 }
 
-/** An entry of which the disk has lost everything but the name; see docs/internals/corruption-repair.md. */
+/** An entry whose content is lost, but whose index and term are known. See docs/internals/corruption-repair.md. */
 export interface LostEntry {
   readonly index: Index;
   readonly term: Term;
   readonly type: "lost";
 }
 
-/** What stands at a place of a damaged log. */
+/** An intact or lost entry in a damaged log. */
 export type LogItem = Entry | LostEntry;
 
-/** The name of an entry: where it stands and who made it. Two logs that agree on a pair agree on all before it. */
+/** The index and term that identify an entry. Two logs that share a position also share all earlier entries. */
 export interface LogPosition {
   readonly index: Index;
   readonly term: Term;
 }
 
-/** What a server must never forget besides its log (Raft, Figure 2, "persistent state"), and a hint. Always written as one. */
+/**
+ * The state that a server persists in addition to its log (Raft Figure 2, "persistent state"), plus a commit hint. It is written
+ * atomically.
+ */
 export interface HardState {
   readonly currentTerm: Term;
   /** The candidate that got this server's vote in `currentTerm`, or null. */
   readonly votedFor: MemberId | null;
-  /** A commit index that was true when this was written. Only a hint: it saves waiting after a restart. */
+  /** The commit index at the time of writing. It is only a hint, which lets a restarted server apply entries sooner. */
   readonly commitIndex: Index;
-  /** This server may have acknowledged entries that its log does not hold: it must not vote (damaged-log/repair.ts). Absent: false. */
+  /**
+   * True if this server may have acknowledged entries that its log lacks, and so must not vote (damaged-log/repair.ts). Defaults
+   * to false.
+   */
   readonly recovering?: boolean;
 }
 

@@ -1,6 +1,9 @@
-/** UTF-8 (RFC 3629), strictly, because the pure folders have no TextEncoder. Every batch holds a text, so it must be fast. */
+/**
+ * Strict UTF-8 (RFC 3629), implemented here because the pure modules cannot use TextEncoder. It must be fast, because every batch
+ * contains a text.
+ */
 
-/** Null when the text holds half a surrogate pair: it has no UTF-8. */
+/** Returns null if the text contains a lone surrogate, which UTF-8 cannot encode. */
 export function encodeUtf8(text: string): Uint8Array | null {
   const ascii = encodeAscii(text);
   if (ascii !== null) return ascii;

@@ -1,18 +1,19 @@
 /**
- * Repair of a log that has lost entries which this server had acknowledged (docs/internals/corruption-repair.md; Alagappan and others, "Protocol-Aware
- * Recovery for Consensus-Based Storage", FAST 2018). The disk has shown that this is damage and not a torn write, and term and vote are
- * known. Until the log is repaired, the server neither votes nor campaigns: a candidate that wins with its vote might lack a committed entry
- * that only this server and a dead one have held. What it acknowledges in the meantime counts as always, because it has it. Older
- * acknowledgements do no harm: a server that never votes elects nobody without the entry. A log that only conflicts with the leader's is not
- * damaged: replication/append-entries.ts corrects it.
+ * Repairs a log that has lost entries which this server had acknowledged (docs/internals/corruption-repair.md; Alagappan et al.,
+ * "Protocol-Aware Recovery for Consensus-Based Storage", FAST 2018). The storage layer has ruled out a torn write, and the term
+ * and vote are intact. A log that merely conflicts with the leader's is handled by replication/append-entries.ts instead.
  *
- * There are three ways to a whole log:
- * - *copied*: the names of the lost entries are known, and each entry was found on another server. A name (index and term) stands for one entry
- *   and all before it (Log Matching), so the result is the log as it was, whichever server gave the copies.
- * - *discarded*: so many servers say that they do not have the first lost entry that the others are no majority, and they say it in terms in which no
- *   earlier leader can reach them. Then neither this entry nor any after it was or can be committed. A server that has lost entries itself never
- *   says this.
- * - *led*: the durable log agrees with the log of the present leader, up to where that log ended when the leader was asked.
+ * Until the log is repaired, the server neither votes nor campaigns. Otherwise its vote could elect a candidate that lacks a
+ * committed entry held only by this server and a dead one. New acknowledgements count as usual, because the server has those
+ * entries. Earlier acknowledgements are harmless, because a server that does not vote cannot elect anyone who lacks the entry.
+ *
+ * Recovery ends in one of three ways:
+ * - *copied*: the index and term of every lost entry are known, and other servers supplied the entries. By Log Matching, an index
+ *   and term identify an entry and all its predecessors, so the original log is restored whichever server supplied them.
+ * - *discarded*: so many servers report lacking the first lost entry that the rest are not a majority, and they report it in
+ *   terms that no earlier leader can write to. Neither that entry nor any later one was, or can be, committed. A server that may
+ *   have lost the entry itself never makes this report.
+ * - *led*: the durable log matches the current leader's log, up to the leader's last index at the time it was asked.
  */
 
 import { becomeFollower, markHardStateDirty, resetElectionTimer } from "../election/role.js";
@@ -32,20 +33,22 @@ import { NO_POSITION } from "../types.js";
 type Status = EntryStatusResponse["status"];
 
 export class Repair {
-  /** What followed the log before: whole entries and lost ones. Null: not known, or a leader's entries took their place. */
+  /**
+   * The intact and lost entries that follow the usable log. Null if they are unknown, or a leader's entries have replaced them.
+   */
   remaining: LogItem[] | null;
-  /** The disk still has lost entries, and what followed them, after the log's end. */
+  /** True while the lost entries and their successors are still on disk, beyond the end of the usable log. */
   onDisk: boolean;
   readonly startedAt: Micros;
-  /** No acknowledgement of an earlier life was given in a later term than this. */
+  /** The highest term in which this server can have acknowledged entries before it restarted. */
   readonly promisedTerm: Term;
   readonly firstRequestId: number;
   nextRequestId: number;
-  /** What the others last said of the first lost entry, and in which term they were then. */
+  /** Each peer's latest response about the first lost entry, with the term of that response. */
   readonly answers = new Map<MemberId, { readonly status: Status; readonly term: Term }>();
-  /** Where the log of the leader of a term ended when it was asked, in this life. */
+  /** The leader's term and last log index, from a response to a request made since the restart. */
   goal: LogPosition | null = null;
-  /** How far this log agrees with the log of the leader of a term. */
+  /** The index up to which this log matches the leader's, and that leader's term. */
   agreed = NO_POSITION;
   askedAt: Micros | null = null;
 
@@ -63,32 +66,32 @@ function isLost(item: LogItem): item is LostEntry {
   return item.type === "lost";
 }
 
-/** The first entry that is still lost, of those whose names are known. */
+/** The first entry that is still lost, if its index and term are known. */
 function firstLost({ remaining }: Repair): LostEntry | null {
   return remaining?.find(isLost) ?? null;
 }
 
 /**
- * The leader knows of acknowledged entries that this log does not have, and the disk shows no damage: it is an older copy of itself. Votes
- * may be forgotten too, so that only the leader's log makes this server whole.
+ * Handles a disk rollback: the leader knows of acknowledged entries that this log lacks, although the disk shows no corruption.
+ * Votes may have been forgotten too, so recovery can end only by matching the leader's log.
  */
 export function wentBack(state: RaftState, leader: MemberId, acknowledged: Index): void {
   if (state.repair !== null) return;
   emit(state, { type: "diskWentBack", leader, acknowledged, lastIndex: state.log.lastIndex });
-  // Numbers that no start has given to its questions: those begin above 2^32.
+  // These request IDs cannot collide with those assigned at startup, which begin above 2^32.
   state.repair = new Repair(state, null, 1 + state.random());
-  // It may have voted in this term. The leader has won it, so a vote for the leader elects nobody else.
+  // This server may have forgotten a vote in this term. Recording a vote for the leader is safe, because it has already won.
   state.votedFor ??= leader;
   markHardStateDirty(state);
 }
 
 // ---- Asking ----
 
-/** No leader was heard for an election timeout: instead of a campaign. */
+/** Runs instead of a campaign when no leader has been heard for an election timeout. */
 export function onRepairTimeout(state: RaftState, repair: Repair): void {
   resetElectionTimer(state);
   const lost = firstLost(repair);
-  // Worth a new term: in it the others can say for good that they do not have the entry.
+  // Start a new term, in which the peers' reports of lacking the entry are conclusive.
   if (lost !== null && state.currentTerm <= repair.promisedTerm && isAbsent(state, repair, lost, 0))
     becomeFollower(state, state.currentTerm + 1, null, "a lost entry may be discarded in a new term");
   if (lost !== null) emit(state, { type: "recoveryWaits", ...positionOf(lost), answers: answersOf(repair) });
@@ -102,7 +105,7 @@ function askEverybody(state: RaftState, repair: Repair): void {
   for (const id of [...asked].sort()) if (id !== state.id) ask(state, repair, id);
 }
 
-/** A leader was heard: it is asked, once a heartbeat, until its log is this one's. */
+/** Queries the leader, once per heartbeat, until this log matches the leader's. */
 export function askLeader(state: RaftState, leader: MemberId): void {
   const { repair } = state;
   if (repair === null) return;
@@ -133,7 +136,7 @@ export function handleEntryStatusRequest(state: RaftState, from: MemberId, messa
   const entry = entryOf(state, { index, term: entryTerm });
   const status = entry !== null ? "have" : canTell(state, index) ? "dontHave" : "haveFaulty";
   if (status === "dontHave" && state.leadership === null) {
-    // While a leader is alive it may still replicate the entry, so that its absence here proves nothing.
+    // A live leader may still replicate the entry, so its absence here proves nothing.
     const reason = leaderStickiness(state, from);
     if (reason === "leaderAlive" || reason === "leasePromised") return ignore(state, from, message, "leaderAlive");
   }
@@ -150,27 +153,34 @@ export function handleEntryStatusRequest(state: RaftState, from: MemberId, messa
   });
 }
 
-/** The entry of this name: from the log, or from the whole part of a damaged one. A name stands for the same entry on every server. */
+/**
+ * Looks up an entry by index and term, in the log or among the intact entries of a damaged log. The pair identifies the same
+ * entry on every server.
+ */
 function entryOf({ log, repair }: RaftState, { index, term }: LogPosition): Entry | null {
   const entry = log.entryAt(index) ?? repair?.remaining?.find((item) => item.index === index) ?? null;
   return entry === null || isLost(entry) || entry.term !== term ? null : entry;
 }
 
-/** Who may have had it and can't give it, because it is lost here too or compacted, must not say that it is not there. */
+/** A server that may have had the entry, but has lost or compacted it, must not report that it does not have it. */
 function canTell({ log, repair }: RaftState, index: Index): boolean {
   return repair === null && index > log.start.index;
 }
 
-/** A follower that knows of it holds less than it has acknowledged. `agreed`: how far its log is this leader's. */
+/**
+ * Handles a recovering follower that holds less than it acknowledged. `agreed` is the index up to which its log matches the
+ * leader's.
+ */
 function followerLost(state: RaftState, progress: Progress, durableIndex: Index, agreed = durableIndex): void {
   emit(state, { type: "followerRecovering", peer: progress.id, matchIndex: progress.matchIndex, durableIndex });
   lowerMatch(state, progress, durableIndex, agreed);
 }
 
 /**
- * Compares what a follower has acknowledged with the log that it has, of which `lastTerm` is the last term, if known. An older copy of its
- * disk may be as long, and end with entries that this leader has replaced: who acknowledged an entry of this term can't end with an earlier
- * one.
+ * Compares a follower's reported log with what it has acknowledged. `lastTerm` is the term of its last entry, if known.
+ *
+ * A rolled-back log may be long enough but end with entries that this leader has replaced. The term reveals this: a follower that
+ * acknowledged an entry of the current term cannot end with an entry of an earlier term.
  */
 export function compareLogs(
   state: RaftState,
@@ -180,23 +190,23 @@ export function compareLogs(
   recovering: boolean,
 ): void {
   const { log, currentTerm, leadership } = state;
-  // A later leader has written there, and may have removed what this one never committed.
+  // A later leader has written to that log, and may have truncated entries that this leader never committed.
   if (leadership === null || (lastTerm !== null && lastTerm > currentTerm)) return;
   const isOfEarlierTerm = lastTerm !== null && lastTerm < currentTerm && progress.matchIndex >= leadership.firstIndexOfTerm;
   if (durableIndex < progress.matchIndex || isOfEarlierTerm) {
-    // If this leader has its last entry too, it has all before it (Log Matching). Otherwise nothing is known.
+    // If this leader has the follower's last entry, the logs match up to it (Log Matching). Otherwise nothing is known.
     const agreed = lastTerm === null || log.matches(durableIndex, lastTerm) ? durableIndex : 0;
     if (recovering) followerLost(state, progress, durableIndex, agreed);
     else followerWentBack(state, progress, durableIndex, agreed);
   }
-  // Whose log reaches there would take its own entries for the committed ones.
+  // A follower whose log reaches that index would mistake its own entries for the committed ones.
   if (progress.forgotten <= durableIndex) progress.forgotten = 0;
   if (!recovering) remindOfForgotten(state, progress);
 }
 
 /**
- * The follower takes its log for whole: its disk went back to an older copy. It must not vote by that copy, so it is told which committed
- * entries it has forgotten (heartbeat.ts). Others will be committed by what it acknowledges from now on, or without it.
+ * Handles a follower whose disk was rolled back without its knowledge. It must not vote with that log, so heartbeats tell it
+ * which committed entries it has forgotten (heartbeat.ts). Its acknowledgements of uncommitted entries simply stop counting.
  */
 function followerWentBack(state: RaftState, progress: Progress, durableIndex: Index, agreed: Index): void {
   const { matchIndex } = progress;
@@ -206,14 +216,14 @@ function followerWentBack(state: RaftState, progress: Progress, durableIndex: In
   lowerMatch(state, progress, durableIndex, agreed);
 }
 
-/** At once, not with the next heartbeat: the entries that it lacks wait for its answer. */
+/** Notifies the follower without waiting for the next heartbeat, because replication to it is paused until it responds. */
 export function remindOfForgotten(state: RaftState, { id, forgotten, matchIndex }: Progress): void {
   if (matchIndex >= forgotten) return;
   const { currentTerm: term, readRound } = state;
   send(state, id, { type: "Heartbeat", term, leaderCommit: forgotten, readRound, leases: usesLeases(state) });
 }
 
-/** What it held does not count any more, but for what is `agreed`. The commitIndex stays, it never falls. */
+/** Discards the follower's acknowledgements above `agreed`. commitIndex is unaffected, because it never decreases. */
 function lowerMatch(state: RaftState, progress: Progress, durableIndex: Index, agreed: Index): void {
   progress.matchIndex = agreed;
   progress.sentCommit = 0;
@@ -222,11 +232,11 @@ function lowerMatch(state: RaftState, progress: Progress, durableIndex: Index, a
   state.mustReplicate = true;
 }
 
-// ---- What the answers are worth ----
+// ---- Evaluating responses ----
 
 export function handleEntryStatusResponse(state: RaftState, from: MemberId, message: EntryStatusResponse): void {
   const { repair } = state;
-  // An answer to an earlier life tells where a leader was then, and entries were acknowledged since.
+  // A response to a request from before the restart is stale, because more entries may have been acknowledged since.
   if (repair === null || message.requestId < repair.firstRequestId || message.requestId >= repair.nextRequestId)
     return ignore(state, from, message, "staleResponse");
   if (message.leading && message.term === state.currentTerm && repair.goal?.term !== message.term)
@@ -234,7 +244,7 @@ export function handleEntryStatusResponse(state: RaftState, from: MemberId, mess
   const lost = firstLost(repair);
   if (lost !== null && message.index === lost.index && message.entryTerm === lost.term) {
     const { entry, status, term } = message;
-    // An answer from an earlier term proves nothing: that server may have got the entry since.
+    // A response from an earlier term proves nothing, because its sender may have received the entry since.
     if (status !== "have" && term === state.currentTerm) repair.answers.set(from, { status, term });
     else if (entry !== null && fill(repair, entry)) goOn(state, repair);
     considerDiscarding(state);
@@ -242,7 +252,7 @@ export function handleEntryStatusResponse(state: RaftState, from: MemberId, mess
   considerLed(state);
 }
 
-/** Puts an entry in the place of the lost one of its name. */
+/** Replaces the lost entry that has the same index and term. */
 function fill(repair: Repair, entry: Entry): boolean {
   const { remaining } = repair;
   const place = remaining?.findIndex((item) => isLost(item) && item.index === entry.index && item.term === entry.term) ?? -1;
@@ -253,13 +263,13 @@ function fill(repair: Repair, entry: Entry): boolean {
   return true;
 }
 
-/** All found: the log is what it was. Otherwise the next one is asked for. */
+/** Restores the log if every lost entry has been found. Otherwise requests the next one. */
 function goOn(state: RaftState, repair: Repair): void {
   if (firstLost(repair) === null) restore(state, repair.remaining ?? [], "copied");
   else askEverybody(state, repair);
 }
 
-/** So many say, in terms above `aboveTerm`, that they do not have the entry that no majority is left which could have committed it. */
+/** True if so many voters report lacking the entry, in terms above `aboveTerm`, that no majority can have committed it. */
 function isAbsent(state: RaftState, repair: Repair, lost: LostEntry, aboveTerm: Term): boolean {
   const configuration = configurationBelow(state, repair, lost.index);
   const { voters, votersOutgoing } = configuration;
@@ -289,7 +299,10 @@ function considerDiscarding(state: RaftState): void {
   restore(state, repair.remaining?.filter(({ index }) => index < lost.index) ?? [], "discarded");
 }
 
-/** In one batch with the word that this server is whole: both are durable, or neither is and the damage is found again. */
+/**
+ * Restores the entries in the batch that clears the recovering flag. After a crash, either both are durable or the corruption is
+ * found again.
+ */
 function restore(state: RaftState, items: readonly LogItem[], how: "copied" | "discarded"): void {
   const entries = items.filter((item): item is Entry => !isLost(item));
   extendLog(state, entries, "entriesRestored");
@@ -298,31 +311,35 @@ function restore(state: RaftState, items: readonly LogItem[], how: "copied" | "d
 
 function end(state: RaftState, how: "copied" | "discarded" | "led"): void {
   const { repair } = state;
-  // A lease that was given before the start may still run, and that leases are on may only be known now (rule: a lease outlives a restart).
+  // A lease promised before the restart may still be active, and the restored entries may be the first sign that leases are
+  // enabled (rule: a lease outlives a restart).
   if (repair !== null && mayHavePromised(state)) {
     state.silentUntil = Math.max(state.silentUntil, repair.startedAt + state.options.electionTimeoutMicros);
-    // That holds also against the hint that the leader is gone, by which it would campaign at once.
+    // Also drop the hint that the leader has failed, which would trigger an immediate campaign.
     state.leaderGone = null;
     state.electionDeadline = Math.max(state.electionDeadline, state.silentUntil);
   }
-  // Entries that were written in the place of the first lost one, or below, have removed what followed it from the disk too.
+  // No rewrite is needed if entries were written at or below the first lost index, because that truncated the log on disk too.
   if (how !== "copied" && repair?.onDisk === true) state.persistence.rewriteUpTo = Number.MAX_SAFE_INTEGER;
   state.repair = null;
-  // Votes wait until it is durable.
+  // Votes are held until the cleared recovering flag is durable.
   markHardStateDirty(state);
   emit(state, { type: "recovered", how, lastIndex: state.log.lastIndex });
 }
 
 // ---- Under a leader ----
 
-/** Before a follower takes the leader's entries: they may hold what is lost. */
+/** Searches the leader's entries for lost ones, before the follower appends them. */
 export function takeCopies(state: RaftState, repair: Repair, leader: MemberId, entries: readonly Entry[]): void {
   askLeader(state, leader);
   const found = entries.filter((entry) => fill(repair, entry));
   if (found.length > 0 && firstLost(repair) === null) restore(state, repair.remaining ?? [], "copied");
 }
 
-/** The leader has replaced what followed the lost entries: only its log ends the repair now. `onDisk`: the disk still has them. */
+/**
+ * The leader has overwritten the entries after the usable log, so recovery can end only by matching the leader's log. `onDisk` is
+ * true if the old entries are still on disk.
+ */
 export function leaderReplaces(state: RaftState, onDisk = false): void {
   const { repair } = state;
   if (repair === null) return;
@@ -331,7 +348,7 @@ export function leaderReplaces(state: RaftState, onDisk = false): void {
   repair.answers.clear();
 }
 
-/** The log up to `index` is the leader's of this term. */
+/** Records that the log matches the current leader's up to `index`. */
 export function agreesWithLeader(state: RaftState, index: Index): void {
   const { repair, currentTerm } = state;
   if (repair === null) return;
@@ -339,7 +356,9 @@ export function agreesWithLeader(state: RaftState, index: Index): void {
   considerLed(state);
 }
 
-/** When the leader was asked, its log held all that was committed (Leader Completeness) or acknowledged in its term. */
+/**
+ * When the leader responded, its log held every committed entry (Leader Completeness) and every entry acknowledged in its term.
+ */
 export function considerLed(state: RaftState): void {
   const { repair, currentTerm, log } = state;
   const goal = repair?.goal ?? null;
@@ -349,9 +368,9 @@ export function considerLed(state: RaftState): void {
 
 // ---- Looking ----
 
-/** For people: what is still missing, and who said what. */
+/** The progress of a repair, for operators: the missing entry and each peer's response. */
 export interface RepairStatus {
-  /** The first entry that is lost, if its name is known. */
+  /** The first lost entry, if its index and term are known. */
   readonly lost: LogPosition | null;
   readonly answers: readonly { readonly member: MemberId; readonly status: Status }[];
 }

@@ -1,8 +1,10 @@
 /**
- * How a server asks for votes and becomes leader (Raft section 5.2; dissertation section 9.6). Whether it gets them is decided in vote.ts.
+ * How a server requests votes and becomes leader (Raft section 5.2; dissertation section 9.6). vote.ts decides whether to grant a
+ * vote.
  *
- * At most one server leads in a term (Figure 3, Election Safety). That rests on three things: a server votes once in a term (vote.ts), its
- * vote is durable before the answer leaves (outbox.ts), and only voters of the configuration in force are counted (quorum.ts).
+ * At most one server leads in a term (Figure 3, Election Safety). Three things ensure this: a server votes once per term
+ * (vote.ts), its vote is durable before the response is sent (outbox.ts), and only voters in the current configuration are
+ * counted (quorum.ts).
  */
 
 import { onRepairTimeout } from "../damaged-log/repair.js";
@@ -24,14 +26,18 @@ export function onElectionTimeout(state: RaftState): void {
   if (state.repair !== null) return onRepairTimeout(state, state.repair);
   if (!mayCampaign(state)) {
     resetElectionTimer(state);
-    // There is nothing to wait for but a leader's word: where idle groups cost nothing, neither do those of which it is no voter.
+    // A non-voter can only wait for a leader. With quiescence enabled, it backs off to the idle interval so that it costs no CPU
+    // time.
     state.electionDeadline += state.options.idleHeartbeatMicros;
     return;
   }
   startPreVote(state, "election timeout");
 }
 
-/** A voter may; also one that an uncommitted configuration leaves out, for the others may need its log (dissertation 4.2.2). */
+/**
+ * Voters may campaign. So may a server removed by an uncommitted configuration, because the others may need its log (dissertation
+ * 4.2.2).
+ */
 export function mayCampaign(state: RaftState): boolean {
   return !state.dismissed && possibleConfigurations(state).some(({ configuration }) => isVoter(configuration, state.id));
 }
@@ -53,12 +59,12 @@ function startPreVote(state: RaftState, reason: string): void {
   countVotes(state);
 }
 
-/** Starts an election (section 5.2). The requests and one's own vote wait until term and vote are durable. */
+/** Starts an election (section 5.2). The requests and the candidate's own vote are held until the term and vote are durable. */
 export function startElection(state: RaftState, reason: string, leadershipTransfer: boolean): void {
   invariant(state.role !== "leader", "a leader never campaigns", `term ${state.currentTerm}`);
-  // Whatever it was asked by: its log may lack what is committed.
+  // A recovering server never campaigns, whatever the trigger, because its log may lack committed entries.
   if (state.repair !== null) return;
-  // To campaign is to back oneself.
+  // Campaigning is a vote for oneself, which a promised lease forbids.
   invariant(
     leadershipTransfer || boundByLease(state, state.id) === null,
     "a promised lease is kept",
@@ -81,10 +87,13 @@ export function startElection(state: RaftState, reason: string, leadershipTransf
   }
 }
 
-/** The leader hands over to this server (dissertation section 3.10), which campaigns without a pre-vote: the others still hear the leader. */
+/**
+ * Handles a leadership transfer to this server (dissertation section 3.10). It skips the pre-vote, which would fail because the
+ * other voters still hear from the leader.
+ */
 export function handleTimeoutNow(state: RaftState, from: MemberId, message: TimeoutNow): void {
   if (state.leaderId !== from) return ignore(state, from, message, "notExpected");
-  // By the newest configuration here, which may be newer than the one by which it was chosen.
+  // The local configuration may be newer than the one that the leader used to choose this server.
   if (!isVoter(configurationOf(state), state.id)) return ignore(state, from, message, "notVoter");
   startElection(state, "the leader hands over to it", true);
 }
@@ -102,7 +111,7 @@ function otherVoters(state: RaftState): readonly MemberId[] {
   return replicationTargets(configuration).filter((id) => id !== state.id && isVoter(configuration, id));
 }
 
-/** Of an election, or of the pre-vote before it. */
+/** Tallies the votes of an election or a pre-vote. */
 function countVotes(state: RaftState): void {
   if (state.votes === null) return;
   const outcome = voteOutcome(configurationOf(state), state.votes);
@@ -113,7 +122,10 @@ function countVotes(state: RaftState): void {
     becomeFollower(state, state.currentTerm, null, isElection ? "a quorum refused" : "a quorum would not vote for it");
 }
 
-/** Won (section 5.2). The no-op makes everything before it committable, and tells reads what is committed (section 8). */
+/**
+ * Takes office after winning an election (section 5.2). Committing the no-op commits all earlier entries, and establishes the
+ * commit index that reads need (section 8).
+ */
 function becomeLeader(state: RaftState): void {
   invariant(state.role === "candidate", "only a candidate becomes leader", state.role);
   noteLeaderOfTerm(state, state.id);
@@ -121,7 +133,7 @@ function becomeLeader(state: RaftState): void {
   setLeader(state, state.id);
   state.leadership = new Leadership(state, newTargets(state));
   state.leaderGone = null;
-  // The no-op goes to everyone at once, and says who leads; heartbeats follow at their interval.
+  // The no-op is sent immediately and announces the new leader, so the first heartbeat can wait a full interval.
   state.heartbeatDeadline = state.now + state.options.heartbeatIntervalMicros;
   appendAsLeader(state, "noop", [EMPTY_BYTES]);
 }
@@ -137,7 +149,7 @@ export function handleRequestPreVoteResponse(state: RaftState, from: MemberId, m
 /** A response of the current term: counted once for each voter. */
 export function handleRequestVoteResponse(state: RaftState, from: MemberId, { term, voteGranted }: RequestVoteResponse): void {
   emit(state, { type: "voteReceived", voter: from, granted: voteGranted, term, preVote: false });
-  // A grant stands: a repeated or later refusal of the same voter does not take it back.
+  // A granted vote is final. A duplicated or later refusal from the same voter does not revoke it.
   if (state.votes?.get(from) !== true) state.votes?.set(from, voteGranted);
   countVotes(state);
 }

@@ -1,10 +1,13 @@
-/** Check-quorum (dissertation section 6.2): a leader that no quorum answers steps down, so that its clients look for another one. */
+/**
+ * Check-quorum (dissertation section 6.2): a leader steps down if no quorum responds, so that its clients look for another
+ * leader.
+ */
 import { quorumValue } from "../membership/quorum.js";
 import { configurationOf, emit, type Leadership, type RaftState } from "../state.js";
 import type { Micros } from "../types.js";
 import { becomeFollower } from "./role.js";
 
-/** When a quorum last answered this leader; null: it does not lead. */
+/** When a quorum last responded to this leader. Null if this server is not the leader. */
 export function quorumHeardAt(state: RaftState): Micros | null {
   const { leadership } = state;
   if (leadership === null) return null;
@@ -13,7 +16,7 @@ export function quorumHeardAt(state: RaftState): Micros | null {
   );
 }
 
-/** Until when a quorum has answered this leader, or had no reason to. */
+/** The latest time at which a quorum had responded to this leader, or was not expected to. */
 function quorumAnsweredUntil(state: RaftState, { awakeSince, excusedUntil }: Leadership): Micros {
   return Math.max(quorumHeardAt(state) ?? 0, awakeSince, excusedUntil);
 }
@@ -30,7 +33,10 @@ export function checkQuorum(state: RaftState): void {
   leadership.quorumCheckAt = heard + state.options.electionTimeoutMicros;
 }
 
-/** This process stood still and asked nobody, so that nobody answered says nothing. On a busy machine a leader would give up in vain. */
+/**
+ * Discounts a pause of this process, during which it sent nothing and so could expect no responses. Otherwise a leader on a busy
+ * machine would step down needlessly.
+ */
 export function excuseSilence(state: RaftState, stoodStill: Micros): void {
   const { leadership } = state;
   if (leadership === null || leadership.quiescent) return;

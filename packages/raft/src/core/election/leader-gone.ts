@@ -1,9 +1,10 @@
 /**
- * Signs from outside of the protocol that the leader's process has ended. A refused connection is a hint, for which a firewall may be the
- * reason. It only shortens the wait before a *pre-vote*, and lets this follower grant pre-votes; without a quorum that took the hint
- * nothing comes of it. Promises to a lease hold.
+ * Detects from transport events that the leader's process has exited.
  *
- * A handshake of the same member in a later life is proof: the old life has ended, and its lease too.
+ * A refused connection is only a hint, because a firewall can cause it too. It shortens the wait before a *pre-vote* and lets
+ * this follower grant pre-votes, so it has no effect unless a quorum sees the same hint. Promised leases still hold.
+ *
+ * A handshake with a higher boot counter is proof that the old process has exited, which also ends its lease.
  */
 
 import { isVoter } from "../membership/quorum.js";
@@ -11,7 +12,7 @@ import { boundByLease, campaignsFrom } from "../reads/lease.js";
 import { configurationOf, emit, type RaftState } from "../state.js";
 import type { MemberId, Micros } from "../types.js";
 
-/** The connection to this member was lost, and the system says that nobody listens there any more. */
+/** The connection to this member was lost, and reconnecting was refused. */
 export function peerRefused(state: RaftState, id: MemberId): void {
   if (state.role !== "follower" || state.leaderId !== id) return;
   const held = boundByLease(state, state.id) !== null;
@@ -19,35 +20,36 @@ export function peerRefused(state: RaftState, id: MemberId): void {
   expectNoMore(state, held ? campaignsFrom(state) : state.now);
 }
 
-/** This member has shaken hands in a later life than before. */
+/** This member's handshake shows that it has restarted. */
 export function peerRestarted(state: RaftState, id: MemberId): void {
   const hadPromise = state.leasePromise?.to === id && state.now < state.leasePromise.until;
   if (state.leasePromise?.to === id) state.leasePromise = null;
   if (state.role !== "follower" || state.leaderId !== id) return;
   emit(state, { type: "leaderRestarted", leader: id, term: state.currentTerm, hadPromise });
-  // What was promised to the leader before it, or in a life of this node before, still holds.
+  // Leases promised to an earlier leader, or before this node's own restart, still hold.
   expectNoMore(state, Math.max(state.now, campaignsFrom(state)));
 }
 
 /**
- * A voter is connected again, so a pre-vote request was probably lost. After a cut all servers are in the same place: one asks again soon.
+ * A voter has reconnected, so a pre-vote request to it was probably lost. Retry soon, because after a partition every server may
+ * be waiting for its election timer.
  */
 export function voterReachable(state: RaftState, id: MemberId): void {
   const { leaderGone, role } = state;
   if (role !== "preCandidate" || !isVoter(configurationOf(state), id)) return;
-  // One quick campaign for all connections that open together.
+  // Connections that open together trigger only one early campaign.
   if (leaderGone !== null && state.now < leaderGone.until) return;
   const earliest = Math.max(state.now, campaignsFrom(state));
   expectNoMore(state, earliest);
 }
 
-/** Ends when a leader is heard, or after an election timeout of quick campaigns: then it was something else. */
+/** Campaigns early, until a leader is heard or an election timeout has passed. After that, the hint is assumed to be wrong. */
 function expectNoMore(state: RaftState, from: Micros): void {
   state.leaderHeardAt = null;
   state.leaderGone = { from, until: from + state.options.electionTimeoutMicros };
-  // Priority 0 leaves it to the others, and a learner has no say.
+  // Learners cannot campaign, and a voter with priority 0 defers to the others.
   if (state.options.priority === 0 || !isVoter(configurationOf(state), state.id)) return;
-  // Staggered, so that the first has most often won before the second asks.
+  // The delay is random, so that one candidate usually wins before the next one starts.
   const wait = Math.floor((state.random() / 2 ** 32) * state.options.heartbeatIntervalMicros);
   state.electionDeadline = Math.min(state.electionDeadline, from + wait);
 }

@@ -5,30 +5,33 @@ import { emit, type RaftState } from "../state.js";
 import type { MemberId, Role, Term } from "../types.js";
 import { endTransfer } from "./transfer.js";
 
-/** A server of priority 0 waits for so many election timeouts longer, but not for ever: its log may be the only one that can win. */
+/**
+ * A server with priority 0 waits this many extra election timeouts. It must campaign eventually, because its log may be the only
+ * one that can win.
+ */
 const LAST_RESORT_TIMEOUTS = 4;
 
-/** A new wait of [1, 2) election timeouts, so that servers seldom campaign together (section 5.2). */
+/** Draws a random wait of [1, 2) election timeouts, so that servers rarely campaign at the same time (section 5.2). */
 export function resetElectionTimer(state: RaftState): void {
   const { electionTimeoutMicros: base, heartbeatIntervalMicros: short, priority } = state.options;
   const chance = state.random() / 2 ** 32;
   const { leaderGone } = state;
   state.quiescent = false;
-  // The leader is known to be gone, so a split vote is followed by another try soon.
+  // The leader is known to have failed, so retry quickly after a split vote.
   if (leaderGone !== null && state.now < leaderGone.until && priority > 0)
     state.electionDeadline = Math.max(state.now, leaderGone.from) + short + Math.floor(chance * 2 * short);
   else state.electionDeadline = state.now + base + Math.floor(chance * base);
   if (priority === 0) state.electionDeadline += LAST_RESORT_TIMEOUTS * base;
 }
 
-/** A follower at rest (quiescence.ts) waits for a leader again, as one does that heard it just now. */
+/** Wakes a quiescent follower (quiescence.ts), and restarts its election timer as if it had just heard from the leader. */
 export function endQuiescence(state: RaftState): void {
   if (!state.quiescent) return;
   resetElectionTimer(state);
   emit(state, { type: "awake", term: state.currentTerm });
 }
 
-/** Takes a new term, with its vote, in one change. The only place where currentTerm changes. */
+/** Sets the term and vote together. This is the only place where currentTerm changes. */
 export function enterTerm(state: RaftState, term: Term, votedFor: MemberId | null): void {
   invariant(term > state.currentTerm, "currentTerm never falls", `${state.currentTerm} to ${term}`);
   emit(state, { type: "termChanged", term, previous: state.currentTerm });
@@ -62,14 +65,17 @@ export function setLeader(state: RaftState, leader: MemberId | null): void {
   emit(state, { type: "leaderChanged", leader, term: state.currentTerm });
 }
 
-/** Follower of `term`, which is not below the current one. A vote of the current term stands. `leader` null: only the term was heard of. */
+/**
+ * Becomes a follower in `term`, which must not be below currentTerm. A vote cast in that term is kept. `leader` is null if the
+ * term's leader is unknown.
+ */
 export function becomeFollower(state: RaftState, term: Term, leader: MemberId | null, reason: string): void {
   const wasFollower = state.role === "follower";
   if (term > state.currentTerm) {
     enterTerm(state, term, null);
     state.leaderHeardAt = null;
     setLeader(state, null);
-    // There is nobody to rest under in the new term, and nobody whose end would be told.
+    // Quiescence needs a known leader whose failure the driver can report, and the new term has none yet.
     endQuiescence(state);
   }
   setRole(state, "follower", reason);
@@ -80,7 +86,7 @@ export function becomeFollower(state: RaftState, term: Term, leader: MemberId | 
   }
 }
 
-/** Election Safety (Figure 3): at most one leader a term. Remembered for the whole term, also while none is followed. */
+/** Checks Election Safety (Figure 3). The leader is remembered for the whole term, even after this server stops following it. */
 export function noteLeaderOfTerm(state: RaftState, leader: MemberId): void {
   const known = state.leaderOfTerm;
   invariant(

@@ -1,14 +1,13 @@
 /**
- * Handing leadership over (dissertation section 3.10), the leader's side. The target's side is in campaign.ts: it campaigns
- * at once, without asking first, and says that the old leader wants it so.
+ * The leader's side of leadership transfer (dissertation section 3.10). The target's side is in campaign.ts: it campaigns
+ * immediately, without a pre-vote, and marks its vote requests as part of a transfer.
  *
- *  1. From the start on no command is appended (log-append.ts), so that the target can catch up.
- *  2. When the target's durable log is as long as the leader's it is told, once: TimeoutNow.
- *  3. The leader steps down when the target's campaign reaches it. If that takes longer than an election timeout, or the
- *     target is lost meanwhile, the leader carries on.
+ * 1. The leader stops appending commands (log-append.ts), so that the target can catch up.
+ * 2. Once the target has the leader's whole log on disk, the leader sends it one TimeoutNow.
+ * 3. The leader steps down on the target's vote request. It aborts after an election timeout, or if it loses the target.
  *
- * Reads go on all the time (ReadIndex asks a quorum, which knows better); reads from a lease end with TimeoutNow, for the
- * rest of the term, because from then on somebody else may be elected at any moment (rule: a lease outlives a restart).
+ * ReadIndex reads continue throughout, because a quorum confirms each of them. Lease reads stop at TimeoutNow for the rest of the
+ * term, because another leader may then be elected at any moment (rule: a lease outlives a restart).
  */
 
 import { isJoint, isVoter, replicationTargets } from "../membership/quorum.js";
@@ -18,18 +17,18 @@ import { isAnswering, type Progress } from "../replication/progress.js";
 import { configurationOf, emit, type RaftState } from "../state.js";
 import type { MemberId, Micros } from "../types.js";
 
-/** A handing over that is under way. */
+/** A leadership transfer in progress. */
 export interface Transfer {
   readonly target: MemberId;
-  /** When it is given up. */
+  /** When the transfer times out. */
   readonly endsAt: Micros;
   /** TimeoutNow was sent. */
   told: boolean;
-  /** The follower that asked for it, which is told if it comes to nothing. */
+  /** The follower that requested the transfer, which is notified if it fails. */
   readonly askedBy: { readonly from: MemberId; readonly requestId: number } | null;
 }
 
-/** Why no handing over was begun. */
+/** Why a leadership transfer was refused. */
 export type TransferRefusal =
   | "notLeader"
   | "transferInProgress"
@@ -37,22 +36,22 @@ export type TransferRefusal =
   | "configurationChanging"
   /** No such member. */
   | "unknownTarget"
-  /** A member, but it has no vote. */
+  /** The target is a member, but not a voter. */
   | "notVoter"
-  /** The target leads already. */
+  /** The target is already the leader. */
   | "self"
-  /** None was named, and there is no other voter with a priority above 0 that was heard of lately. */
+  /** No target was given, and no other voter with a priority above 0 has responded recently. */
   | "noTarget";
 
-/** Why a handing over ended. `steppedDown`: the leader does not lead any more, most often because the target was elected. */
+/** Why a leadership transfer ended. `steppedDown` usually means that the target was elected. */
 export type TransferEnd = "steppedDown" | "timedOut" | "targetLost";
 
-/** Leadership is moving: no command and no configuration may be appended now. */
+/** True during a leadership transfer, when no commands or configurations may be appended. */
 export function isTransferring(state: RaftState): boolean {
   return state.leadership !== null && state.leadership.transfer !== null;
 }
 
-/** Begins to hand over to `target`, or to the best voter when it is null. */
+/** Starts a leadership transfer to `target`, or to the best voter if `target` is null. */
 export function transferLeadership(
   state: RaftState,
   target: MemberId | null,
@@ -74,16 +73,16 @@ export function transferLeadership(
   return { target: chosen };
 }
 
-/** The voter with the highest priority, then the one that is furthest, among those that answer. */
+/** The responsive voter with the highest priority. Ties go to the most up-to-date log. */
 function bestTarget(state: RaftState, followers: ReadonlyMap<MemberId, Progress>): MemberId | null {
   const priorityOf = (id: MemberId): number => state.priorities.get(id) ?? 1;
   let best: Progress | null = null;
   for (const progress of followers.values()) {
     const { id, matchIndex, recoveringAt } = progress;
     if (!isVoter(configurationOf(state), id) || priorityOf(id) === 0) continue;
-    // It has lost entries, and will not campaign.
+    // A recovering voter will not campaign.
     if (state.now - recoveringAt < state.options.electionTimeoutMicros) continue;
-    // Nothing acknowledged in this term: it may not be there at all.
+    // A voter that has acknowledged nothing in this term may be down.
     if (matchIndex === 0 || !isAnswering(state, progress)) continue;
     const ahead = best === null ? 1 : priorityOf(id) - priorityOf(best.id) || matchIndex - best.matchIndex;
     if (ahead > 0) best = progress;
@@ -91,7 +90,7 @@ function bestTarget(state: RaftState, followers: ReadonlyMap<MemberId, Progress>
   return best?.id ?? null;
 }
 
-/** Tells the target to campaign once all of the leader's log is durable there. Called whenever that may have become true. */
+/** Sends TimeoutNow once the target has the leader's whole log on disk. Called whenever that may have become true. */
 export function tellTarget(state: RaftState): void {
   const { leadership } = state;
   if (leadership?.transfer?.told !== false) return;
@@ -103,18 +102,18 @@ export function tellTarget(state: RaftState): void {
   send(state, transfer.target, { type: "TimeoutNow", term: state.currentTerm });
 }
 
-/** Gives the handing over up, if there is one: commands are appended again. */
+/** Ends the transfer in progress, if any, so that commands can be appended again. */
 export function endTransfer(state: RaftState, reason: TransferEnd): void {
   const { leadership } = state;
   if (leadership === null || leadership.transfer === null) return;
   const { target, askedBy } = leadership.transfer;
   leadership.transfer = null;
   emit(state, { type: "transferEnded", target, term: state.currentTerm, reason });
-  // The follower that asked sees the new leader by itself.
+  // On success, the requesting follower needs no response, because it will see the new leader.
   if (askedBy !== null && reason !== "steppedDown") answerTransfer(state, askedBy.from, askedBy.requestId, "failed");
 }
 
-// ---- Asked by a follower ----
+// ---- Transfers requested by a follower ----
 
 export function handleTransferRequest(state: RaftState, from: MemberId, message: TransferRequest): void {
   const { requestId, target } = message;

@@ -9,35 +9,35 @@ import { configurationOf, emit, type RaftState } from "../state.js";
 import type { MemberId } from "../types.js";
 import { becomeFollower, endQuiescence, markHardStateDirty, resetElectionTimer } from "./role.js";
 
-/** A request for a vote, or for a pre-vote: then `term` is the one that the candidate would lead. */
+/** A vote or pre-vote request. For a pre-vote, `term` is the term in which the candidate would campaign. */
 interface Ballot extends Omit<RequestVote, "type"> {
   readonly kind: "vote" | "preVote";
   readonly candidate: MemberId;
 }
 
-/** Why this server does not vote for the candidate; null: it does. Changes nothing. */
+/** The reason to refuse the candidate, or null to grant the vote. Has no side effects. */
 function refusalOfVote(state: RaftState, ballot: Ballot): VoteRefusal | null {
   const { kind, candidate, term, lastLogIndex, lastLogTerm, leadershipTransfer } = ballot;
   // A pre-vote is about a term that has not begun.
   if (kind === "vote" ? term < state.currentTerm : term <= state.currentTerm) return "staleTerm";
-  // For a vote, `ignoresRequestVote` has checked whether the leader is alive, before this server took the higher term. The lease is checked
-  // again, because a promise holds in every term, and the term may have come with another message.
+  // For a vote, `ignoresRequestVote` already checked for a live leader before this server adopted the higher term. The lease is
+  // checked again, because a promise holds across terms and another message may have raised the term.
   const bound =
     kind === "preVote" ? leaderStickiness(state, candidate) : leadershipTransfer ? null : boundByLease(state, candidate);
   if (bound !== null) return bound;
-  // Its own log can't tell whether the candidate has every entry that this server helped to commit.
+  // A damaged log cannot show whether the candidate has every entry that this server helped to commit.
   if (state.repair !== null) return "recovering";
   // A server without a configuration votes for nobody. Any other may vote for a candidate outside its configuration (dissertation section 4.1).
   if (configurationOf(state).voters.length === 0) return "noConfiguration";
-  // The candidate it voted for may ask again, because the first answer was lost.
+  // A repeated request from the same candidate is granted again, because the first response may have been lost.
   if (kind === "vote" && state.votedFor !== null && state.votedFor !== candidate) return "votedForOther";
   return state.log.isUpToDate(lastLogIndex, lastLogTerm) ? null : "logNotUpToDate";
 }
 
 /**
- * Leader stickiness (dissertation section 4.2.3): a server that leads, or has heard its leader within the minimum election timeout, neither
- * votes nor takes the new term. So a server that was cut off or removed can't depose a working leader. It does not
- * apply to the leader itself: a server that asks for votes no longer leads.
+ * Leader stickiness (dissertation section 4.2.3). A server that leads, or has heard from its leader within the minimum election
+ * timeout, neither votes nor adopts the new term. A partitioned or removed server therefore cannot depose a healthy leader.
+ * Requests from the leader itself are exempt, because a server that asks for votes no longer leads.
  */
 export function leaderStickiness(state: RaftState, candidate: MemberId): "leaderAlive" | "justStarted" | "leasePromised" | null {
   if (state.role === "leader") return "leaderAlive";
@@ -51,7 +51,7 @@ export function leaderStickiness(state: RaftState, candidate: MemberId): "leader
 /** Changes neither the term nor the vote, and normally not the election timer. */
 export function handleRequestPreVote(state: RaftState, from: MemberId, message: RequestPreVote): void {
   const { proposedTerm } = message;
-  // The leader of an idle group asks for votes, so it no longer leads. It may be unable to win, so this server's own timer must run again.
+  // The leader of a quiescent group is asking for votes, so it no longer leads. It may not win, so restart the election timer.
   if (isQuiescentUnder(state, from)) endQuiescence(state);
   if (proposedTerm > state.currentTerm) probeLeader(state);
   const refusal = refusalOfVote(state, {
@@ -62,18 +62,19 @@ export function handleRequestPreVote(state: RaftState, from: MemberId, message: 
     leadershipTransfer: false,
   });
   if (refusal !== null) emit(state, { type: "voteRefused", candidate: from, term: proposedTerm, reason: refusal, preVote: true });
-  // A candidate in a lower term is answered too: it must learn of the higher one, or two servers can wait for each other for ever.
+  // Respond even to a candidate in a lower term. Unless it learns the higher term, two servers can wait for each other forever.
   send(state, from, {
     type: "RequestPreVoteResponse",
     term: state.currentTerm,
     proposedTerm,
     voteGranted: refusal === null,
   });
-  // Once the leader is known to be gone, the first candidate gets time to win; but only for a while, because it may be unable to.
+  // After a leader failure, give the first candidate time to win. The delay is bounded, because that candidate may be unable to
+  // win.
   if (refusal === null && state.leaderGone !== null && state.now < state.leaderGone.until) resetElectionTimer(state);
 }
 
-/** True when a request of a higher term must be left unanswered because a leader is alive; the reason is an event. */
+/** True if a request with a higher term must be ignored because a leader is alive. The reason is emitted as an event. */
 export function ignoresRequestVote(state: RaftState, from: MemberId, message: RequestVote): boolean {
   if (message.leadershipTransfer || message.term <= state.currentTerm) return false;
   const reason = leaderStickiness(state, from);
@@ -82,7 +83,7 @@ export function ignoresRequestVote(state: RaftState, from: MemberId, message: Re
   return true;
 }
 
-/** A higher term has already been taken (handlers.ts). */
+/** handlers.ts has already adopted the request's term if it was higher. */
 export function handleRequestVote(state: RaftState, from: MemberId, message: RequestVote): void {
   const refusal = refusalOfVote(state, { ...message, kind: "vote", candidate: from });
   if (refusal === null) grantVote(state, from);
@@ -91,7 +92,7 @@ export function handleRequestVote(state: RaftState, from: MemberId, message: Req
 }
 
 function grantVote(state: RaftState, candidate: MemberId): void {
-  // A pre-candidate has not voted yet, and gives up its own plan. A candidate or leader has voted for itself.
+  // A pre-candidate has not voted yet, so it abandons its campaign. A candidate or leader has already voted for itself.
   if (state.role === "preCandidate") becomeFollower(state, state.currentTerm, null, "voted for another");
   invariant(state.role === "follower", "only a follower votes", state.role);
   if (state.votedFor === null) {

@@ -1,10 +1,12 @@
 /**
- * A configuration as bytes: the data of its log entry, and a part of every snapshot. One configuration has exactly one
- * encoding, and a decoder refuses all others, so that equal configurations are equal bytes on every node.
+ * The binary encoding of a configuration, used in log entries and snapshots. The encoding is canonical and the decoder rejects
+ * any other form, so equal configurations have equal bytes on every node.
  *
- * Layout: version u8 = 1, flags u8 (bit 0: leases), count u8, then for each member, sorted by id: id text, name text,
- * address text, part u8 (bit 0: voter, bit 1: outgoing voter, bit 2: learner; and of a staged change bit 3: a learner that will
- * vote, bit 4: a voter that will leave, bit 5: a voter that will be a learner). Texts have a two-byte length before them.
+ * Layout: version u8 = 1, flags u8 (bit 0: leases), count u8, then for each member, sorted by id: id text, name text, address
+ * text, part u8. Texts have a two-byte length prefix.
+ *
+ * In `part`, bit 0 marks a voter, bit 1 an outgoing voter, and bit 2 a learner. For a staged change, bit 3 marks a learner to
+ * promote, bit 4 a voter to remove, and bit 5 a voter to demote.
  */
 import { ByteReader, ByteWriter, DecodeError, decoding } from "../bytes.js";
 import type { MemberId } from "../types.js";
@@ -24,7 +26,10 @@ const LEARNER = 4;
 const TO_PROMOTE = 8;
 const TO_REMOVE = 16;
 const TO_DEMOTE = 32;
-/** A member votes in the new set, the old set or both, or learns; a voter on its way out may become a learner. */
+/**
+ * The valid roles. A member is a voter in the new set, the old set or both, or is a learner. An outgoing voter may also be a
+ * learner.
+ */
 const PARTS: ReadonlySet<number> = new Set([
   VOTER,
   OUTGOING,
@@ -45,7 +50,7 @@ export function isPossibleMember({ id, name, address }: MemberRecord): boolean {
   return fits(id, 1, MAX_ID_BYTES) && fits(name, 1, MAX_NAME_BYTES) && fits(address, 0, MAX_ADDRESS_BYTES);
 }
 
-/** The bytes of a configuration, as they stand in the log and in snapshots. */
+/** Encodes a configuration as it is stored in the log and in snapshots. */
 export function encodeConfiguration(configuration: Configuration): Uint8Array {
   const writer = new ByteWriter();
   const { staged } = configuration;
@@ -68,7 +73,7 @@ export function encodeConfiguration(configuration: Configuration): Uint8Array {
   return writer.finish();
 }
 
-/** Null when the bytes are not the one encoding of a possible configuration. */
+/** Returns null unless the bytes are the canonical encoding of a valid configuration. */
 export function decodeConfiguration(bytes: Uint8Array): Configuration | null {
   const decoded = decoding(() => read(new ByteReader(bytes)));
   return decoded.ok ? decoded.value : null;

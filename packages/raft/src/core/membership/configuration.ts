@@ -1,29 +1,30 @@
 /**
- * Who the members are. A server uses the newest configuration in its own log, committed or not, and returns to the one before when that is
- * truncated away (dissertation chapter 4). While `votersOutgoing` is not empty it is joint (C_old,new), and needs a majority of both sets.
+ * Cluster membership. A server uses the latest configuration in its log, committed or not, and falls back to the previous one if
+ * that entry is truncated (dissertation chapter 4). A configuration with `votersOutgoing` is joint (C_old,new), and needs a
+ * majority of both sets.
  */
 import type { MemberId } from "../types.js";
 
-/** What is known of one member besides its part in quorums. */
+/** A member's ID, name and address. */
 export interface MemberRecord {
   readonly id: MemberId;
-  /** The name a person gave it; unique within a configuration. 1 to 64 bytes of UTF-8. */
+  /** The name chosen by the operator: 1 to 64 bytes of UTF-8, unique within a configuration. */
   readonly name: string;
-  /** Where its peers reach it: host:port. */
+  /** The peer address, as host:port. */
   readonly address: string;
 }
 
-/** A change that waits for its new voters to catch up, and then takes effect at once. The next leader continues it. */
+/** A change that takes effect atomically once its new voters have caught up. It survives leader changes. */
 export interface StagedChange {
   /** Learners that become voters. Sorted, never empty. */
   readonly promote: readonly MemberId[];
-  /** Voters that leave then. Sorted. */
+  /** Voters to remove. Sorted. */
   readonly remove: readonly MemberId[];
-  /** Voters that become learners then. Sorted. */
+  /** Voters to demote to learners. Sorted. */
   readonly demote: readonly MemberId[];
 }
 
-/** The end of an id under which a member stands that nobody has heard yet; a real one ends in what was drawn with its directory. */
+/** The ID suffix of a member that has not connected yet. A real ID ends in the member's incarnation. */
 export const UNHEARD = "#0000000000000000";
 
 /** Whether the id stands for a member that has not started yet and is known by its address alone. */
@@ -33,21 +34,21 @@ export function isPlaceholder(id: MemberId): boolean {
 
 /** Who the members are, and which of them vote. */
 export interface Configuration {
-  /** The voters; in joint form those of C_new. Sorted, without repetition. */
+  /** The voters, or those of C_new in a joint configuration. Sorted, without duplicates. */
   readonly voters: readonly MemberId[];
   /** The voters of C_old while the configuration is joint, otherwise empty. Sorted. */
   readonly votersOutgoing: readonly MemberId[];
-  /** Receive entries, vote only if asked, count nowhere. Sorted. */
+  /** Members that receive entries but count toward no quorum. They vote only if asked. Sorted. */
   readonly learners: readonly MemberId[];
   /** One record for each id above, sorted by id. */
   readonly members: readonly MemberRecord[];
   /** Whether leaders may answer reads from a lease. Off by default; see the rule "a lease outlives a restart" (docs/internals/rules.md). */
   readonly leases: boolean;
-  /** Null when no change waits; always null while the configuration is joint. */
+  /** The staged change, or null. Always null in a joint configuration. */
   readonly staged: StagedChange | null;
 }
 
-/** What a member knows before anybody has told it who the members are: it votes for nobody and campaigns never. */
+/** The configuration of a node that has not learned the membership yet. Such a node neither votes nor campaigns. */
 export const NO_CONFIGURATION: Configuration = {
   voters: [],
   votersOutgoing: [],

@@ -1,51 +1,58 @@
-/** Changes of the members, as pure functions from one configuration to the next; membership.ts says when. */
+/** Membership changes, as pure functions from one configuration to the next. membership.ts decides when to apply them. */
 
 import type { MemberId } from "../types.js";
 import type { Configuration, MemberRecord, StagedChange } from "./configuration.js";
 import { isPossibleMember, MAX_MEMBERS } from "./configuration-codec.js";
 
-/** A change that was staged goes on until it is done, or cancelled. */
+/** A requested membership change. Once staged, it proceeds until it completes or is cancelled. */
 export type MembershipChange =
   | {
       readonly kind: "members";
-      /** New voters: learners until they have caught up. */
+      /** New voters. They join as learners until they have caught up. */
       readonly add: readonly MemberRecord[];
       /** New learners that stay learners. */
       readonly addLearners: readonly MemberRecord[];
-      /** Learners that are to vote. */
+      /** Learners to promote to voters. */
       readonly promote: readonly MemberId[];
-      /** Voters that are to be learners. */
+      /** Voters to demote to learners. */
       readonly demote: readonly MemberId[];
       readonly remove: readonly MemberId[];
     }
-  /** Takes back what is staged. Members that were added for it stay, as learners. */
+  /** Cancels the staged change. Members that were added for it remain as learners. */
   | { readonly kind: "cancel" }
-  /** A learner that was listed before anybody had heard it is known by its id and its name from now on. */
+  /** Replaces a placeholder learner's ID and name with the real ones, once it has connected. */
   | { readonly kind: "identify"; readonly from: MemberId; readonly to: MemberId; readonly name: string }
   | { readonly kind: "readdress"; readonly id: MemberId; readonly address: string }
   /** Whether leaders may answer reads from a lease. */
   | { readonly kind: "leases"; readonly on: boolean };
 
-/** Why a change of the members was not begun. */
+/** Why a membership change was refused. */
 export type MembershipRefusal =
   | "notLeader"
-  /** No entry of this term is committed yet: the leader can't know which configuration is (dissertation, the 2015 bug). */
+  /**
+   * The leader has not committed an entry in its term yet, so it cannot know which configuration is committed (the 2015 bug in
+   * the dissertation).
+   */
   | "termNotCommitted"
-  /** The last change is not committed, or joint, or waits for its new voters. */
+  /** The previous change is uncommitted, joint, or still waiting for its new voters. */
   | "changePending"
-  /** Leadership is on its way to another member. */
+  /** A leadership transfer is in progress. */
   | "transferring"
-  /** The configuration is not the one at `expectedIndex` any more. */
+  /** The latest configuration is no longer at `expectedIndex`. */
   | "configurationMoved"
   | "unknownMember"
-  /** A member has that name or id. */
+  /** A member with that name or ID already exists. */
   | "alreadyMember"
-  /** A member with this id has left. To return it needs an empty directory, and so another id (dissertation section 3.8). */
+  /**
+   * A member with this ID was removed. To rejoin, it needs an empty data directory, which gives it a new ID (dissertation section
+   * 3.8).
+   */
   | "formerMember"
-  /** Another member, which does not leave in the same change, is reached at that address. */
+  /** Another member uses that address, and is not removed by the same change. */
   | "addressTaken"
   /**
-   * Not enough of the new or the present voters are reachable and caught up: nothing could be committed, and the change not be taken back.
+   * Too few of the current or new voters are reachable and caught up. After the change, nothing could commit, not even a
+   * rollback.
    */
   | "votersNotReady"
   /** A member is named twice in one change. */
@@ -54,7 +61,7 @@ export type MembershipRefusal =
   | "tooManyMembers"
   | "nothingToDo";
 
-/** Whether a configuration can hold the members that the change names. What it can't hold must never get into the log. */
+/** Whether every member in the change is valid. A configuration that cannot be encoded must never reach the log. */
 export function isPossibleChange(change: MembershipChange): boolean {
   switch (change.kind) {
     case "members":
@@ -68,7 +75,7 @@ export function isPossibleChange(change: MembershipChange): boolean {
   }
 }
 
-/** The configuration that a change asks for first: staged, joint, or (where no voter changes) the thing itself. */
+/** The first configuration of a change: staged, joint, or already final if the voters do not change. */
 export function changed(now: Configuration, change: MembershipChange): Configuration | MembershipRefusal {
   switch (change.kind) {
     case "members":
@@ -139,7 +146,7 @@ function identified(now: Configuration, from: MemberId, to: MemberId, name: stri
   };
 }
 
-/** C_old,new: the new voters beside all of the old ones (Raft section 6). Who leaves is a member until C_new. */
+/** Builds C_old,new from the new voters and all the old ones (Raft section 6). Removed voters remain members until C_new. */
 export function joint(now: Configuration, { promote, remove, demote }: StagedChange): Configuration {
   return {
     ...now,
@@ -150,7 +157,7 @@ export function joint(now: Configuration, { promote, remove, demote }: StagedCha
   };
 }
 
-/** C_new: the old voters no longer count, and a server that is neither voter nor learner is no member. */
+/** Builds C_new. The old voters no longer count, and servers that are neither voters nor learners are removed. */
 export function leftJoint(now: Configuration): Configuration {
   const stay = new Set([...now.voters, ...now.learners]);
   return { ...now, votersOutgoing: [], members: now.members.filter(({ id }) => stay.has(id)) };

@@ -1,9 +1,9 @@
 /**
- * Changes of the members (Raft section 6; dissertation chapter 4). Voters change only through joint consensus: C_old,new, in which every
- * decision needs both majorities, then C_new.
+ * Membership changes (Raft section 6; dissertation chapter 4). Voters change only through joint consensus: first C_old,new, in
+ * which every decision needs both majorities, and then C_new.
  *
- * New voters begin as learners. The change is *staged* in the configuration until they have caught up (dissertation section 4.2.1), and
- * then becomes joint at once. All of that is in the log, so the next leader takes the next step.
+ * New voters start as learners. The change is *staged* in the configuration until they have caught up (dissertation section
+ * 4.2.1), and then becomes joint in one step. Every step is in the log, so a new leader can continue the change.
  */
 
 import { becomeFollower } from "../election/role.js";
@@ -41,10 +41,10 @@ import { isJoint, isVoter, quorumValue } from "./quorum.js";
 /** Where the first configuration of a change was appended, or why it was not. */
 export type MembershipOutcome = { readonly index: Index; readonly term: Term } | { readonly refusal: MembershipRefusal };
 
-/** How many election timeouts a leader goes on telling a removed member that it was removed. */
+/** How many election timeouts a leader keeps trying to notify a removed member. */
 const FAREWELL_TIMEOUTS = 10;
 
-/** Appends a change, which is in force at once (dissertation section 4.1), or says why not. */
+/** Appends a change, which takes effect immediately (dissertation section 4.1), or returns the reason for refusing it. */
 export function changeMembership(state: RaftState, change: MembershipChange, expectedIndex: Index | null): MembershipOutcome {
   const { leadership } = state;
   if (state.role !== "leader" || leadership === null) return { refusal: "notLeader" };
@@ -60,15 +60,13 @@ export function changeMembership(state: RaftState, change: MembershipChange, exp
   return { index: appendConfiguration(state, next), term: state.currentTerm };
 }
 
-/**
- * Whether a member that has left comes back with its old directory (rule: a removed member returns as a new one), as far as the log tells.
- */
+/** Whether the retained log shows that this ID was removed earlier (rule: a removed member returns as a new one). */
 function hasLeftBefore(state: RaftState, id: MemberId): boolean {
   if (state.options.formerMembersReturn === 1 || isPlaceholder(id) || lists(latestConfiguration(state), id)) return false;
   return state.configurations.some((each) => lists(each, id));
 }
 
-/** Another member handed a change on. */
+/** Handles a change forwarded by another member. */
 export function handleChangeRequest(state: RaftState, from: MemberId, message: ChangeRequest): void {
   const { change, expectedIndex, requestId } = message;
   if (state.leadership !== null && !isPossibleChange(change)) return ignore(state, from, message, "malformed");
@@ -81,9 +79,9 @@ function appendConfiguration(state: RaftState, configuration: Configuration): In
   return appendAsLeader(state, "configuration", [encodeConfiguration(configuration)]);
 }
 
-// ---- The leader's part: carrying a change on ----
+// ---- Driving a change on the leader ----
 
-/** Called once a turn: whatever step of a change is due is taken. */
+/** Takes the next step of a membership change, if one is due. Called once per turn. */
 export function settleMembership(state: RaftState): void {
   const { leadership } = state;
   if (leadership === null) return;
@@ -94,10 +92,10 @@ export function settleMembership(state: RaftState): void {
   }
   dropDeparted(state);
   if (leadership.leaving) return giveWay(state);
-  // The target has, or will have, all of this leader's log: nothing is added to it, the next leader goes on.
+  // Append nothing during a transfer, so that the target can catch up. The next leader continues the change.
   if (isTransferring(state)) return;
   const { index, configuration } = latestConfiguration(state);
-  // Nothing follows from a configuration that is not committed, or may not be.
+  // Wait until the configuration is known to be committed.
   if (index > state.commitIndex || state.commitIndex < leadership.firstIndexOfTerm) return;
   if (isJoint(configuration)) {
     appendConfiguration(state, leftJoint(configuration));
@@ -110,8 +108,8 @@ export function settleMembership(state: RaftState): void {
 }
 
 /**
- * Whether quorums of the old and new voters answer and are close to the log. Otherwise nothing could be committed after the change, and the
- * change not be taken back. A voter that is down can always leave: the majority without it is enough.
+ * Whether a quorum of both the old and the new voters is responsive and nearly caught up. Otherwise nothing could commit after
+ * the change, not even a rollback. A voter that is down can always be removed, because the majority without it suffices.
  */
 function isReady(state: RaftState, configuration: Configuration): boolean {
   const ready = (id: MemberId): boolean => {
@@ -122,14 +120,17 @@ function isReady(state: RaftState, configuration: Configuration): boolean {
   return quorumValue(configuration, (id) => (ready(id) ? 1 : 0)) === 1;
 }
 
-/** What is committed and not there yet is on its way, within the window; a learner has proved it by its rounds. */
+/**
+ * A follower is close if the committed entries that it lacks are already in flight. A learner shows this through its catch-up
+ * rounds.
+ */
 function isClose({ commitIndex }: RaftState, { state, matchIndex, nextIndex, catchUp }: Progress): boolean {
   return matchIndex >= commitIndex || (state === "replicate" && nextIndex > commitIndex) || catchUp?.done === true;
 }
 
 /**
- * It led until the configuration without it was committed (dissertation section 4.2.2). It leads on until a voter has all of its log, and
- * tells that one to campaign, so that nobody waits for a timeout. It tries this once.
+ * Handles a leader whose removal has been committed (dissertation section 4.2.2). It keeps leading until a voter has its whole
+ * log, and then transfers leadership, so that the cluster need not wait for an election timeout. It makes one attempt.
  */
 function giveWay(state: RaftState): void {
   const { leadership } = state;
@@ -143,7 +144,10 @@ function giveWay(state: RaftState): void {
   becomeFollower(state, state.currentTerm, null, "it is no voter any more");
 }
 
-/** Who left was told so (it answered after it was sent the commit of its leaving), or could not be told for long enough. */
+/**
+ * Stops replicating to removed members that have responded since being told of their removal, or have been unreachable for too
+ * long.
+ */
 function dropDeparted(state: RaftState): void {
   const { leadership, options } = state;
   if (leadership === null) return;
@@ -159,8 +163,9 @@ function dropDeparted(state: RaftState): void {
 }
 
 /**
- * Catch-up in rounds, each as long as the log was when it began. A learner is close enough while a round takes it less than an election
- * timeout: it then holds up a commit no longer than a change of the leader would. Rounds go on while a change waits for another learner.
+ * Tracks catch-up in rounds. Each round ends when the learner reaches the last index as of the round's start. A learner is close
+ * enough if a round takes less than an election timeout, because it then delays a commit no longer than a leader change would.
+ * Rounds continue while the change waits for other learners.
  */
 function haveCaughtUp(state: RaftState, { promote }: StagedChange): boolean {
   let all = true;
@@ -187,15 +192,18 @@ function hasCaughtUp(state: RaftState, progress: Progress): boolean {
     if (!inTime) progress.catchUp = { ...catchUp, done: false };
     return catchUp.done && inTime;
   }
-  // One that stays close goes through a round with every answer; that is no news.
+  // A caught-up learner completes a round with every response, which is not worth an event.
   if (!catchUp.done || !inTime) emit(state, { type: "catchUpRound", peer: progress.id, round, target, tookMicros, done: inTime });
   progress.catchUp = { round: inTime ? round : round + 1, target: lastIndex, since: state.now, done: inTime };
   return inTime;
 }
 
-// ---- Every member's part ----
+// ---- On every member ----
 
-/** Says which configuration is committed, and whether it leaves this member out. A leader is told after it has given way. */
+/**
+ * Emits the committed configuration, and whether it removes this member. A removed leader reports its removal only after stepping
+ * down.
+ */
 export function announceCommitted(state: RaftState): void {
   noteCommitted(state);
   if (state.removedAt === null || state.role === "leader") return;
@@ -215,8 +223,10 @@ function noteCommitted(state: RaftState): void {
 }
 
 /**
- * Whether this server has left, if the committed configuration at `index` does not list it. A newer configuration in this log overrules
- * that, unless this log has another one at `index` that lists the server: then what follows is a deposed leader's, and will never count.
+ * Whether this server has been removed, given that the committed configuration at `index` does not list it.
+ *
+ * A newer configuration in the local log takes precedence, unless the local log has a different configuration at `index` that
+ * lists the server. In that case, the later entries came from a deposed leader and will never commit.
  */
 export function isLeftOutBy(state: RaftState, index: Index): boolean {
   const { configurations, commitIndex, id } = state;
@@ -226,12 +236,15 @@ export function isLeftOutBy(state: RaftState, index: Index): boolean {
   return there !== undefined && lists(there, id) && memberAt(state) !== null;
 }
 
-/** Where the newest configuration is that lists this server, and is committed as far as it knows; null: this log has none. */
+/** The index of the latest configuration that lists this server and is known to be committed. Null if the log has none. */
 export function memberAt({ configurations, commitIndex, id }: RaftState): Index | null {
   return configurations.findLast((each) => each.index <= commitIndex && lists(each, id))?.index ?? null;
 }
 
-/** The servers to connect to: members, also by an uncommitted change, and those that are told that they left. The newest of a name counts. */
+/**
+ * The servers to connect to: members of any possible configuration, and removed members that are being notified. The latest
+ * record for each name wins.
+ */
 export function reachable(state: RaftState): readonly MemberRecord[] {
   const found = new Map<string, MemberRecord>();
   for (const { configuration } of possibleConfigurations(state))

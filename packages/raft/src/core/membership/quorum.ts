@@ -1,6 +1,6 @@
 /**
- * Counting. A decision needs a majority of the voters, and in a joint configuration one of the old and one of the new voters (Raft section
- * 6). Learners and strangers are never counted, whatever they answer.
+ * Quorum arithmetic. A decision needs a majority of the voters, or of both the old and the new voters in a joint configuration
+ * (Raft section 6). Responses from learners and non-members never count.
  */
 
 import type { MemberId } from "../types.js";
@@ -21,7 +21,7 @@ export function isLearner(configuration: Configuration, id: MemberId): boolean {
   return configuration.learners.includes(id);
 }
 
-/** A joint configuration still has voters to leave behind. */
+/** Whether the configuration has outgoing voters. */
 export function isJoint(configuration: Configuration): boolean {
   return configuration.votersOutgoing.length > 0;
 }
@@ -32,8 +32,8 @@ export function replicationTargets(configuration: Configuration): readonly Membe
 }
 
 /**
- * The highest value that a quorum has reached: the matchIndex that may be committed, the round that is confirmed, the time at which a
- * quorum was last heard. 0 without voters.
+ * The highest value that a quorum has reached, such as a matchIndex, a read round or a time of last contact. 0 if there are no
+ * voters.
  */
 export function quorumValue(configuration: Configuration, valueAt: (id: MemberId) => number): number {
   const incoming = majorityValue(configuration.voters, valueAt);
@@ -41,14 +41,14 @@ export function quorumValue(configuration: Configuration, valueAt: (id: MemberId
   return Math.min(incoming, majorityValue(configuration.votersOutgoing, valueAt));
 }
 
-/** The value that a majority of `voters` has reached: with the values in descending order, the one at place majority. */
+/** The highest value that a majority of `voters` has reached. For a majority of n, this is the nth largest value. */
 function majorityValue(voters: readonly MemberId[], valueAt: (id: MemberId) => number): number {
   if (voters.length === 0) return 0;
   const values = voters.map(valueAt).sort((a, b) => b - a);
   return values[majority(voters.length) - 1] ?? 0;
 }
 
-/** What the votes that have arrived decide. */
+/** The outcome of an election, given the votes so far. */
 export type VoteOutcome = "won" | "lost" | "pending";
 
 /** The state of an election, given the answers so far (true: granted). */

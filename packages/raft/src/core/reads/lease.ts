@@ -1,11 +1,12 @@
 /**
- * Leases (dissertation section 6.4.1): reads without a message, which rest on a bound on the drift of clocks.
+ * Leader leases (dissertation section 6.4.1), which serve reads without a round trip by assuming bounded clock drift.
  *
- * A follower that acknowledges a leader with leases votes for nobody else for an election timeout. So a leader that heard from a quorum is
- * alone for that long from when it *sent* what they answered, less the bound on the drift (`clockDriftPerMille`).
+ * A follower that acknowledges a leader using leases promises not to vote for anyone else for an election timeout. Once a quorum
+ * has acknowledged a message, no other leader can be elected for an election timeout from when that message was *sent*. The lease
+ * is shortened by the drift bound, `clockDriftPerMille`.
  *
- * A promise ends early only if the leader hands over, or its process is known to be another one; a follower that restarts keeps still for
- * as long. TimeoutNow ends the lease for the rest of the term (rule: a lease outlives a restart).
+ * A promise ends early only if the leader transfers leadership or is known to have restarted. TimeoutNow disables the lease for
+ * the rest of the term. A restarted follower withholds its vote for an election timeout (rule: a lease outlives a restart).
  */
 
 import { isSoleVoter, quorumValue, replicationTargets } from "../membership/quorum.js";
@@ -19,18 +20,20 @@ export interface LeaseRound {
   readonly sentAt: Micros;
 }
 
-/** What a follower has promised: it backs nobody but this leader. */
+/** A follower's promise to vote for no one but this leader. */
 export interface LeasePromise {
   readonly to: MemberId;
   readonly until: Micros;
 }
 
-/** Why a read that may use a lease is answered by a round of heartbeats instead. */
+/** Why a lease read fell back to a heartbeat round. */
 export type LeaseRefusal = "notLeader" | "off" | "handedOver" | "nothingCommitted" | "expired";
 
-/** A leader notes so many rounds in a heartbeat interval, at most; the others count as the one noted before. */
+/**
+ * The maximum number of rounds whose send time is recorded per heartbeat interval. Other rounds use the previous recorded time.
+ */
 const ROUNDS_AN_INTERVAL = 8;
-/** Answers to older rounds prove nothing. */
+/** How many rounds are remembered. Responses to older rounds do not extend the lease. */
 const MAX_ROUNDS = 256;
 
 // ---- The leader ----
@@ -40,7 +43,7 @@ export function usesLeases(state: RaftState): boolean {
   return state.leadership !== null && !state.leadership.leasesEnded && configurationOf(state).leases;
 }
 
-/** A round of heartbeats is about to be sent: gives it a number of its own and notes the time. */
+/** Numbers the heartbeat round that is about to be sent, and records its send time. */
 export function noteLeaseRound(state: RaftState): void {
   const { leadership, options } = state;
   if (leadership === null || !usesLeases(state)) return;
@@ -52,7 +55,9 @@ export function noteLeaseRound(state: RaftState): void {
   if (leaseRounds.length > MAX_ROUNDS) leaseRounds.shift();
 }
 
-/** A follower answered a round. It counts if its durable log tells it after a restart that leases are on. */
+/**
+ * Counts a follower's response toward the lease, but only if its durable log would show after a restart that leases are enabled.
+ */
 export function countLeaseAnswer(state: RaftState, progress: Progress, round: number): void {
   const { leadership } = state;
   if (leadership === null || !usesLeases(state) || progress.matchIndex < leasesSince(state, progress.id)) return;
@@ -60,13 +65,19 @@ export function countLeaseAnswer(state: RaftState, progress: Progress, round: nu
   if (answered !== undefined && answered.sentAt > progress.leaseFrom) progress.leaseFrom = answered.sentAt;
 }
 
-/** Leases are switched off. A follower with that entry votes at once after a restart, so earlier promises never count again. */
+/**
+ * Called when leases are disabled. A follower with that entry may vote immediately after a restart, so earlier promises must
+ * never count again.
+ */
 export function forgetPromises({ leaseRounds, progress }: Leadership): void {
   leaseRounds.length = 0;
   for (const each of progress.values()) each.leaseFrom = Number.NEGATIVE_INFINITY;
 }
 
-/** The entry by which this member knows of leases: the oldest configuration from which on they are on and it is a member. */
+/**
+ * The index of the entry that tells this member about leases: the first of the latest run of configurations that enable leases
+ * and list the member.
+ */
 function leasesSince(state: RaftState, id: MemberId): Index {
   let since = Number.MAX_SAFE_INTEGER;
   for (const { index, configuration } of [...state.configurations].reverse()) {
@@ -76,7 +87,7 @@ function leasesSince(state: RaftState, id: MemberId): Index {
   return since;
 }
 
-/** Until when no other leader can be elected, as far as this one knows; before any time when it knows nothing. */
+/** The time before which no other leader can be elected. Lies in the past if no quorum has promised a lease. */
 export function leaseEnd(state: RaftState): Micros {
   const { leadership, options } = state;
   if (leadership === null) return Number.NEGATIVE_INFINITY;
@@ -84,22 +95,22 @@ export function leaseEnd(state: RaftState): Micros {
   const from = quorumValue(configurationOf(state), (id) =>
     id === state.id ? state.now : (leadership.progress.get(id)?.leaseFrom ?? Number.NEGATIVE_INFINITY),
   );
-  // Its own clock may be slow by the bound, and that of a follower fast.
+  // Allow for the leader's clock running slow and a follower's running fast, each by the drift bound.
   return from + Math.floor((electionTimeoutMicros * (1000 - clockDriftPerMille)) / (1000 + clockDriftPerMille));
 }
 
-/** Null: a read may be answered now from what is committed here. */
+/** The reason not to use the lease, or null if a read may be served at the local commit index. */
 function refusalOfLease(state: RaftState): LeaseRefusal | null {
   const { leadership } = state;
   if (leadership === null) return "notLeader";
   if (!configurationOf(state).leases) return "off";
   if (leadership.leasesEnded) return "handedOver";
-  // Until then this leader does not know what is committed (section 6.4, as for every read).
+  // Like every read, a lease read needs a committed entry from this term to establish the commit index (section 6.4).
   if (state.commitIndex < leadership.firstIndexOfTerm) return "nothingCommitted";
   return state.now < leaseEnd(state) ? null : "expired";
 }
 
-/** The index from which a read may be answered without asking anybody; null: it must be asked for in the usual way. */
+/** The read index under the lease, or null if the read needs a heartbeat round. */
 export function readByLease(state: RaftState, id: number): Index | null {
   const refusal = refusalOfLease(state);
   if (refusal === null) {
@@ -110,7 +121,7 @@ export function readByLease(state: RaftState, id: number): Index | null {
   return null;
 }
 
-/** Asked again when the state machine was looked at: the process may have stood still in between. */
+/** Checked again after the state machine has been queried, because the process may have been paused in between. */
 export function leaseHolds(state: RaftState): boolean {
   const refusal = refusalOfLease(state);
   if (refusal !== null) emit(state, { type: "leaseRefused", reason: refusal });
@@ -119,19 +130,24 @@ export function leaseHolds(state: RaftState): boolean {
 
 // ---- The follower ----
 
-/** A message of the current leader came, and is about to be acknowledged. */
+/** Records a promise to the current leader, just before its message is acknowledged. */
 export function promiseLease(state: RaftState, leader: MemberId, leases: boolean): void {
   if (leases) state.leasePromise = { to: leader, until: state.now + state.options.electionTimeoutMicros };
 }
 
-/** Whether a promise forbids to back this candidate, whatever term it is: one of this life, or perhaps of an earlier one. */
+/**
+ * Whether a lease promise forbids voting for this candidate, in any term. This includes promises possibly made before a restart.
+ */
 export function boundByLease(state: RaftState, candidate: MemberId): "leasePromised" | "justStarted" | null {
   if (state.now < state.silentUntil) return "justStarted";
   const promise = state.leasePromise;
   return promise !== null && state.now < promise.until && promise.to !== candidate ? "leasePromised" : null;
 }
 
-/** Whether an earlier life may have promised something. Only a committed entry that switches leases off proves that it did not. */
+/**
+ * Whether this server may have promised a lease before it restarted. Only a committed configuration with leases disabled rules
+ * that out.
+ */
 export function mayHavePromised(state: RaftState): boolean {
   // A server that has been the sole voter since bootstrap has never followed a leader. Being the sole voter now is not enough: a
   // leader that removes itself keeps leading, and relying on its lease, until it has handed over.
@@ -140,7 +156,10 @@ export function mayHavePromised(state: RaftState): boolean {
   return state.currentTerm > 0 && possibleConfigurations(state).some(({ configuration }) => configuration.leases);
 }
 
-/** From when on this server may campaign itself: to do so is to back somebody else than the leader that it promised. */
+/**
+ * The earliest time at which this server may campaign. Campaigning is a vote for itself, so it must wait for its promises to
+ * expire.
+ */
 export function campaignsFrom({ leasePromise, silentUntil }: RaftState): Micros {
   return Math.max(leasePromise?.until ?? 0, silentUntil);
 }

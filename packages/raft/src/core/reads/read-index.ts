@@ -1,12 +1,13 @@
 /**
  * Linearizable reads without a log entry (ReadIndex, dissertation section 6.4):
- *  1. the leader has committed an entry of its own term, so its commitIndex is the cluster's;
- *  2. commitIndex is noted as the read's index;
- *  3. a round of heartbeats *started after the read came in* is answered by a quorum: no later leader had been elected
- *     by then;
- *  4. the driver waits until the state machine has applied that index.
- * Rounds are numbered by a counter of the leader that never repeats, not by anything a client chose (etcd #20418), and the
- * reads of one turn share a round. Reads die with the term.
+ *
+ * 1. The leader waits until it has committed an entry in its own term, so that its commitIndex is current.
+ * 2. It records commitIndex as the read index.
+ * 3. A quorum responds to a heartbeat round *started after the read arrived*, which proves that no later leader existed then.
+ * 4. The driver waits until the state machine has applied the read index.
+ *
+ * Rounds are numbered by the leader, never by a client, and numbers are not reused (etcd #20418). All reads of one turn share a
+ * round. Pending reads fail when the term ends.
  */
 
 import { quorumValue } from "../membership/quorum.js";
@@ -15,7 +16,7 @@ import { send } from "../outbox.js";
 import { configurationOf, emit, ignore, type PendingRead, type RaftState } from "../state.js";
 import type { MemberId } from "../types.js";
 
-/** Takes in a read of this node's (`from` null) or a follower's. The answer comes through `confirmReads`. */
+/** Queues a local read (`from` is null) or a follower's read. `confirmReads` completes it. */
 export function addRead(state: RaftState, from: MemberId | null, id: number): "accepted" | "notLeader" | "overloaded" {
   const { leadership } = state;
   if (leadership === null) return "notLeader";
@@ -32,7 +33,7 @@ export function nameReadIndexes(state: RaftState): void {
   for (const read of leadership.reads) read.readIndex ??= state.commitIndex;
 }
 
-/** Gives a new round to all reads that have an index and no round. True if one was started: heartbeats must go out. */
+/** Assigns a new round to all reads that have an index but no round. Returns true if heartbeats must be sent. */
 export function startReadRound(state: RaftState): boolean {
   const { leadership } = state;
   if (leadership === null) return false;
@@ -49,7 +50,7 @@ export function startReadRound(state: RaftState): boolean {
   return started;
 }
 
-/** Answers every read whose round a quorum has confirmed. A learner's answer, or a stranger's, counts nothing. */
+/** Completes every read whose round a quorum has confirmed. Responses from learners and non-members do not count. */
 export function confirmReads(state: RaftState): void {
   const { leadership } = state;
   if (leadership === null || leadership.reads.length === 0) return;
@@ -75,7 +76,7 @@ function answerRead(state: RaftState, read: PendingRead): void {
   }
 }
 
-/** The leader or the leadership is gone: readers that still wait must ask again. */
+/** Fails all pending reads after a leader change, so that their callers retry. */
 export function failReads(state: RaftState): void {
   for (const read of state.leadership?.reads ?? []) {
     if (read.from === null) state.output.readsFailed.push(read.id);
@@ -85,7 +86,7 @@ export function failReads(state: RaftState): void {
   state.forwardedReads.clear();
 }
 
-/** A follower asks its leader. */
+/** Forwards a follower's read to the leader. */
 export function forwardRead(state: RaftState, id: number): "accepted" | "notLeader" | "overloaded" {
   if (state.leaderId === null || state.leaderId === state.id) return "notLeader";
   if (state.forwardedReads.size >= state.options.maxPendingReads) return "overloaded";
@@ -99,7 +100,7 @@ export function handleReadIndexRequest(state: RaftState, from: MemberId, { reque
     send(state, from, { type: "ReadIndexResponse", term: state.currentTerm, requestId, readIndex: null });
 }
 
-/** Counts only from the leader of the current term that was asked (etcd #21375); anything else was given up already. */
+/** Accepts a response only from the current term's leader (etcd #21375). Reads sent to any other leader have already failed. */
 export function handleReadIndexResponse(state: RaftState, from: MemberId, message: ReadIndexResponse): void {
   if (from !== state.leaderId || !state.forwardedReads.delete(message.requestId))
     return ignore(state, from, message, "unknownRequest");

@@ -1,6 +1,6 @@
 /**
- * AppendEntries, from both sides (Raft section 5.3). A follower whose log conflicts refuses and says where the logs may agree (`refuse`). The
- * leader then moves nextIndex back by whole terms, not entry by entry (`refused`).
+ * Both sides of AppendEntries (Raft section 5.3). A follower with a conflicting log rejects the request and hints where the logs
+ * may match (`refuse`). The leader then moves nextIndex back by whole terms instead of single entries (`refused`).
  */
 
 import { agreesWithLeader, leaderReplaces, takeCopies } from "../damaged-log/repair.js";
@@ -18,7 +18,7 @@ import { advanceCommit, followCommit } from "./commit.js";
 import { extendLog, truncateLog } from "./log-append.js";
 import { enterProgress, type Progress, recordAcknowledged, recordSent } from "./progress.js";
 
-/** Sends every follower what it may have. Called once a turn, so that a turn's proposals travel together. */
+/** Sends each follower as much as its window allows. Called once per turn, so that the turn's proposals are batched. */
 export function replicate(state: RaftState): void {
   for (const progress of state.leadership?.progress.values() ?? []) replicateTo(state, progress);
 }
@@ -28,7 +28,7 @@ export function replicateTo(state: RaftState, progress: Progress): void {
   if (progress.state === "probe") {
     const isUpToDate = progress.matchIndex >= state.log.lastIndex && progress.sentCommit >= state.commitIndex;
     if (progress.probeSentAt !== null || isUpToDate) return;
-    // One message, with entries, because most often the first guess is right.
+    // Send a single probe. It includes entries, because the first guess is usually right.
     progress.probeSentAt = state.now;
     sendAppend(state, progress);
     return;
@@ -47,7 +47,10 @@ function hasRoom(state: RaftState, progress: Progress): boolean {
   return progress.inflight.length < state.options.maxInflightMessages && progress.inflightBytes < state.options.maxInflightBytes;
 }
 
-/** One AppendEntries, with as many entries as it may carry. Null: the follower needs entries that are gone, and is sent a snapshot. */
+/**
+ * Sends one AppendEntries with as many entries as fit. Returns null, and starts a snapshot transfer, if the entries have been
+ * compacted.
+ */
 function sendAppend(
   state: RaftState,
   progress: Progress,
@@ -74,12 +77,12 @@ function sendAppend(
   return entries;
 }
 
-/** The follower has answered a heartbeat, so it can be reached: what waits for an answer is sent again. */
+/** Retries unacknowledged work after a heartbeat response has shown that the follower is reachable. */
 export function probeAgain(state: RaftState, progress: Progress): void {
   if (progress.state === "snapshot") {
     resumeTransfer(state, progress);
   } else if (progress.state === "probe") {
-    // A probe as old as this was answered or lost.
+    // A probe this old must have been lost.
     if (progress.probeSentAt !== null && state.now - progress.probeSentAt >= state.options.heartbeatIntervalMicros)
       progress.probeSentAt = null;
     replicateTo(state, progress);
@@ -90,7 +93,10 @@ export function probeAgain(state: RaftState, progress: Progress): void {
   progress.ackedSinceHeartbeat = false;
 }
 
-/** Entries that a leader could have sent: contiguous, terms not falling and not above its own, configurations readable. */
+/**
+ * Whether a correct leader could have sent these entries: contiguous indexes, non-decreasing terms no higher than its own, and
+ * valid configurations.
+ */
 function isWellFormed(message: AppendEntries): boolean {
   if (message.prevLogTerm > message.term) return false;
   let index = message.prevLogIndex;
@@ -104,7 +110,7 @@ function isWellFormed(message: AppendEntries): boolean {
   return true;
 }
 
-/** Raft Figure 2, AppendEntries, steps 2 to 5; from the leader of the current term (handlers.ts has seen to step 1). */
+/** Steps 2 to 5 of AppendEntries in Raft Figure 2. handlers.ts has performed step 1, so the sender is the current leader. */
 export function handleAppendEntries(state: RaftState, from: MemberId, message: AppendEntries): void {
   heardLeader(state, from);
   promiseLease(state, from, message.leases);
@@ -112,7 +118,7 @@ export function handleAppendEntries(state: RaftState, from: MemberId, message: A
   if (state.repair !== null) takeCopies(state, state.repair, from, message.entries);
   const { log } = state;
   const { prevLogIndex, prevLogTerm } = message;
-  // Below the start of our log everything is committed, so it is the same in every log that a leader can have.
+  // Entries before the start of this log are committed, so they match every leader's log.
   if (prevLogIndex >= log.start.index && !log.matches(prevLogIndex, prevLogTerm)) {
     invariant(
       prevLogIndex > state.commitIndex,
@@ -139,12 +145,12 @@ export function handleAppendEntries(state: RaftState, from: MemberId, message: A
       hintIndex: 0,
       hintTerm: 0,
     },
-    // Acknowledged when durable: the highest of these entries, which may have been written by an earlier batch.
+    // Hold the acknowledgement until the last of these entries is durable. An earlier batch may already contain it.
     log.ticketOf(Math.min(matchIndex, log.lastIndex)),
   );
 }
 
-/** Steps 3 and 4: cut only where an entry really conflicts, append only what is not there yet. Whether the log has changed. */
+/** Steps 3 and 4: truncate only at a real conflict, and append only missing entries. Returns true if the log changed. */
 function takeEntries(state: RaftState, message: AppendEntries): boolean {
   const { log } = state;
   const place = message.entries.findIndex(({ index, term }) => index > log.start.index && !log.matches(index, term));
@@ -162,7 +168,7 @@ function takeEntries(state: RaftState, message: AppendEntries): boolean {
   return true;
 }
 
-/** This log has no entry with that index and term: says where the logs may agree, skipping whole terms (section 5.3, end). */
+/** Rejects a request whose previous entry is missing, with a hint that skips whole terms (end of section 5.3). */
 function refuse(state: RaftState, from: MemberId, { prevLogIndex, prevLogTerm }: AppendEntries): void {
   const { log } = state;
   const hintIndex = log.lastIndexWithTermAtMost(prevLogIndex - 1, prevLogTerm);
@@ -176,7 +182,7 @@ export function refuseEntries(state: RaftState, to: MemberId, prevLogIndex: Inde
   send(state, to, { type: "AppendEntriesResponse", term, success: false, prevLogIndex, matchIndex: 0, hintIndex, hintTerm });
 }
 
-/** A leader hears from a follower, in the current term. */
+/** Handles a follower's response in the current term. */
 export function handleAppendEntriesResponse(state: RaftState, progress: Progress, message: AppendEntriesResponse): void {
   if (message.success) accepted(state, progress, message);
   else refused(state, progress, message);
@@ -196,7 +202,7 @@ function accepted(state: RaftState, progress: Progress, message: AppendEntriesRe
   }
   if (advanced) advanceCommit(state);
   tellTarget(state);
-  // Most often there is nothing: the other follower's acknowledgement came first.
+  // There is usually nothing to send, because another follower's acknowledgement already triggered it.
   if (progress.nextIndex <= state.log.lastIndex || progress.sentCommit < state.commitIndex) state.mustReplicate = true;
 }
 
@@ -210,13 +216,13 @@ function refused(state: RaftState, progress: Progress, message: AppendEntriesRes
     (progress.state === "probe" && message.prevLogIndex !== progress.nextIndex - 1);
   if (stale) return ignore(state, progress.id, message, "staleResponse");
   const agreed = log.lastIndexWithTermAtMost(message.hintIndex, message.hintTerm);
-  // The hint lies before our log: only a snapshot helps. nextIndex at the start makes the next send find that out.
+  // If the hint is before the start of the log, the follower needs a snapshot. The next send detects that from nextIndex.
   const nextIndex = message.hintIndex < log.start.index ? message.hintIndex + 1 : agreed + 1;
   enterProgress(state, progress, "probe", Math.min(nextIndex, message.prevLogIndex));
   replicateTo(state, progress);
 }
 
-/** The transport lost what was under way to this member. */
+/** The transport lost the messages in flight to this member. */
 export function peerLost(state: RaftState, id: MemberId): void {
   const progress = state.leadership?.progress.get(id);
   if (progress === undefined) return;

@@ -1,6 +1,7 @@
 /**
- * Commitment (Raft sections 5.3 and 5.4.2). A leader counts replicas only for entries of its own term, and older entries are committed with
- * them: a majority may have an older entry, and a later leader can still replace it (Figure 8). The leader counts itself once its entry is durable.
+ * Committing entries (Raft sections 5.3 and 5.4.2). A leader counts replicas only for entries from its own term, which commit
+ * older entries indirectly. An older entry can be on a majority and still be overwritten by a later leader (Figure 8). The leader
+ * counts itself only once its own copy is durable.
  */
 import { invariant } from "../invariants.js";
 import { quorumValue } from "../membership/quorum.js";
@@ -38,7 +39,10 @@ function setCommitIndex(state: RaftState, commitIndex: Index): void {
   emit(state, { type: "commitAdvanced", commitIndex, term: state.currentTerm });
 }
 
-/** The next entries for the state machine: committed, and durable here, so that no snapshot holds what this disk lacks. */
+/**
+ * The next entries to apply. They must be locally durable as well as committed, so that a snapshot never covers entries missing
+ * from this disk.
+ */
 export function takeCommitted(state: RaftState): Entry[] {
   const { options, log, deliveredIndex } = state;
   const upTo = deliverableIndex(state);
@@ -49,13 +53,13 @@ export function takeCommitted(state: RaftState): Entry[] {
   return entries;
 }
 
-/** Up to where the state machine may be given entries now. */
+/** The highest index that may be delivered to the state machine now. */
 function deliverableIndex({ options, log, commitIndex, deliveredIndex, lastApplied, unappliedBytes }: RaftState): Index {
   if (unappliedBytes >= options.maxUnappliedBytes) return deliveredIndex;
   return Math.min(commitIndex, log.durableIndex, lastApplied + options.maxUnappliedEntries);
 }
 
-/** Whether `takeCommitted` would give something. */
+/** Whether `takeCommitted` would return any entries. */
 export function hasCommitted(state: RaftState): boolean {
   return deliverableIndex(state) > state.deliveredIndex;
 }
@@ -63,7 +67,7 @@ export function hasCommitted(state: RaftState): boolean {
 /** The state machine applied everything up to `index`. */
 export function recordApplied(state: RaftState, index: Index): void {
   invariant(index <= state.deliveredIndex, "applied <= delivered", `${index} > ${state.deliveredIndex}`);
-  // Most often it is all that was delivered.
+  // Fast path: usually everything delivered has been applied.
   if (index === state.deliveredIndex) state.unappliedBytes = 0;
   else
     for (let applied = state.lastApplied + 1; applied <= index; applied += 1) state.unappliedBytes -= state.log.bytesAt(applied);

@@ -1,4 +1,7 @@
-/** Heartbeats (Raft section 5.2), at an interval and when reads want a confirmation. Without entries, they never wait for replication. */
+/**
+ * Heartbeats (Raft section 5.2), sent periodically and whenever reads need confirmation. They carry no entries, so they never
+ * queue behind replication.
+ */
 
 import { askLeader, wentBack } from "../damaged-log/repair.js";
 import { heardLeader } from "../election/role.js";
@@ -21,8 +24,8 @@ export function broadcastHeartbeat(state: RaftState): void {
   noteLeaseRound(state);
   const leases = usesLeases(state);
   for (const progress of leadership.progress.values()) {
-    // Never more than the follower is known to hold: one of an earlier version commits it without a look at its log. Or than it held before its
-    // disk went back, which it then notices.
+    // Never exceed what the follower is known to hold, because older versions commit this index without checking their log. After
+    // a disk rollback, send what the follower used to hold, so that it detects the loss.
     const leaderCommit = Math.min(Math.max(progress.matchIndex, progress.forgotten), state.commitIndex);
     progress.sentCommit = Math.max(progress.sentCommit, leaderCommit);
     send(state, progress.id, { type: "Heartbeat", term: state.currentTerm, leaderCommit, readRound: state.readRound, leases });
@@ -30,22 +33,23 @@ export function broadcastHeartbeat(state: RaftState): void {
   considerQuiescence(state, leadership);
 }
 
-/** Where many groups share a process their heartbeats fall into the same moments, and leave together. */
+/** Aligns the heartbeats of groups that share a process, so that they are sent together. */
 function nextHeartbeat({ now, options }: RaftState): Micros {
   const { heartbeatIntervalMicros: interval, idleHeartbeatMicros } = options;
   return idleHeartbeatMicros === 0 ? now + interval : now - (now % interval) + interval;
 }
 
-/** From the leader of the current term (handlers.ts has seen to the term). */
+/** Handles a heartbeat from the current leader. handlers.ts has checked the term. */
 export function handleHeartbeat(state: RaftState, from: MemberId, message: Heartbeat): void {
   heardLeader(state, from);
   promiseLease(state, from, message.leases);
   if (message.leaderCommit > state.log.lastIndex) {
     ignore(state, from, message, "beyondLog");
-    // The leader has this server's word that it holds more.
+    // This server once acknowledged more entries than it now has.
     wentBack(state, from, message.leaderCommit);
   } else if (state.log.lastTerm === state.currentTerm) {
-    // A log that ends with an entry of this leader is a part of its log (Log Matching). Any other one may be from an older copy of the disk.
+    // A log that ends with an entry from this leader is a prefix of the leader's log (Log Matching). Any other log may have been
+    // rolled back.
     followCommit(state, message.leaderCommit, message.leaderCommit);
   }
   askLeader(state, from);

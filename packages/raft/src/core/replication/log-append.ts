@@ -21,7 +21,10 @@ export function appendAsLeader(state: RaftState, type: EntryType, payloads: read
   return first;
 }
 
-/** Adds entries at the end of the log, and what follows from their being there. Restored: they were there before (damaged-log/repair.ts). */
+/**
+ * Appends entries and applies their side effects, such as configuration changes. Restored entries come from
+ * damaged-log/repair.ts.
+ */
 export function extendLog(
   state: RaftState,
   entries: readonly Entry[],
@@ -59,8 +62,8 @@ export function truncateLog(state: RaftState, from: Index): void {
 }
 
 /**
- * Another configuration is in force. The leader sends to all its members, and for a while to those that have left, so that they learn of it.
- * Majorities are counted again, because a quorum may have become smaller.
+ * Reacts to a new configuration. The leader replicates to all its members, and briefly to removed members so that they learn of
+ * their removal. It also recounts majorities, because the quorum may have shrunk.
  */
 export function announceConfiguration(state: RaftState): void {
   const { index, configuration } = latestConfiguration(state);
@@ -78,16 +81,16 @@ export function announceConfiguration(state: RaftState): void {
     } else if (progress.removalNotice === null) {
       targets.set(id, progress);
     }
-    // A member that comes back after it left starts from nothing: what was known of it must not count.
+    // A removed member that rejoins starts with fresh progress, because its old acknowledgements must not count.
   }
   leadership.progress = new Map([...targets].sort(([a], [b]) => (a < b ? -1 : 1)));
   if (!configuration.leases) forgetPromises(leadership);
 }
 
-/** `transferring`: leadership is being handed over; wait until it has been, or until that is given up. */
+/** Why a proposal was refused. After `transferring`, retry once the leadership transfer has completed or failed. */
 export type ProposeRefusal = "notLeader" | "overloaded" | "tooLarge" | "transferring";
 
-/** Appends commands if this server leads and has room for all of them; otherwise nothing is appended. */
+/** Appends the commands if this server leads and has capacity for all of them. Otherwise appends nothing. */
 export function proposeCommands(
   state: RaftState,
   commands: readonly Uint8Array[],
@@ -103,7 +106,7 @@ export function proposeCommands(
     bytes += command.length;
   }
   if (state.commitIndex - state.lastApplied > options.maxApplyLag) return { refusal: "overloaded" };
-  // A single command larger than the whole allowance still gets in when nothing else waits.
+  // A command larger than the whole limit is still accepted if nothing else is pending.
   if (leadership.uncommittedBytes > 0 && leadership.uncommittedBytes + bytes > options.maxUncommittedBytes)
     return { refusal: "overloaded" };
   const payloads = type === "session" ? commands.map((request) => stamped(state, leadership, request)) : commands;
@@ -111,7 +114,7 @@ export function proposeCommands(
   return { firstIndex, term: state.currentTerm };
 }
 
-/** Another member hands on what its clients proposed. */
+/** Handles commands forwarded by another member. */
 export function handleProposeRequest(state: RaftState, from: MemberId, { commands, entryType, requestId }: ProposeRequest): void {
   const outcome = proposeCommands(state, commands, entryType);
   const { firstIndex, term: entryTerm, refusal } = { firstIndex: 0, term: 0, refusal: null, ...outcome };

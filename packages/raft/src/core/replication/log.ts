@@ -1,35 +1,36 @@
 /**
- * The log (Raft section 5.3), the part of it that is in memory: every entry after `start`, the position at which it was
- * last compacted. The write-ahead log keeps the same on disk.
+ * The in-memory log (Raft section 5.3): every entry after `start`, the position of the last compaction. The write-ahead log holds
+ * the same entries on disk.
  *
- * Log Matching (Figure 3): if two logs hold an entry with the same index and term, they are equal up to it. What this file
- * contributes: entries are contiguous, their terms never decrease, and an entry is replaced only together with all above.
+ * Log Matching (Figure 3) states that two logs with an entry of the same index and term are equal up to that entry. To support
+ * it, this class keeps entries contiguous and their terms non-decreasing, and replaces an entry only together with all later
+ * ones.
  *
- * The log also knows what is durable. Each entry remembers the ticket of the batch that last wrote it, kept as runs; an
- * entry appended again after a truncation gets the new ticket, so a late completion for the old one confirms nothing.
+ * The log also tracks durability, by recording which batch's ticket last wrote each run of entries. An entry that is truncated
+ * and appended again gets a new ticket, so a late completion of the old write does not mark it durable.
  */
 import { invariant } from "../invariants.js";
 import type { Entry, Index, LogPosition, Term } from "../types.js";
 import { PackedEntries } from "./packed-entries.js";
 
-/** Entries up to `last` (and above the run before) were written by batch `ticket`. */
+/** The entries after the previous run, up to `last`, were written by batch `ticket`. */
 interface TicketRun {
   last: Index;
   readonly ticket: number;
 }
 
-/** So many entries are packed together. */
+/** The number of entries packed at a time. */
 const PACKED_TOGETHER = 256;
 
-/** The log in memory, and which of it is durable. */
+/** The in-memory log, which also tracks which entries are durable. */
 export class RaftLog {
   #start: LogPosition;
   /** The oldest entries, which have been applied. */
   #packed = new PackedEntries();
-  /** Those after them, from `#firstWhole` on. */
+  /** The unpacked entries, starting at `#firstWhole`. */
   #entries: Entry[];
   #firstWhole: Index;
-  /** Runs of what is not durable yet; tickets rise with the index. */
+  /** Runs of entries that are not durable yet. Tickets increase with the index. */
   #runs: TicketRun[] = [];
   #durableIndex: Index;
   #bytes = 0;
@@ -71,7 +72,7 @@ export class RaftLog {
     return this.termAt(this.lastIndex) ?? this.#start.term;
   }
 
-  /** Of the entries' data. */
+  /** The total data size of the entries. */
   get bytes(): number {
     return this.#bytes;
   }
@@ -81,7 +82,7 @@ export class RaftLog {
     return this.#durableIndex;
   }
 
-  /** The term of the entry at `index`; null when the log does not reach there, or not any more. */
+  /** The term of the entry at `index`, or null if the index is beyond the log or has been compacted. */
   termAt(index: Index): Term | null {
     if (index === this.#start.index) return this.#start.term;
     if (index >= this.#firstWhole) return this.#entries[index - this.#firstWhole]?.term ?? null;
@@ -121,7 +122,10 @@ export class RaftLog {
     return low;
   }
 
-  /** Entries from `from` on, at least one if there is one, then as many as fit into `maxBytes` of data and `maxEntries`. */
+  /**
+   * Entries starting at `from`, limited by `maxBytes` of data and by `maxEntries`. The first entry is included even if it exceeds
+   * `maxBytes`.
+   */
   slice(from: Index, maxBytes: number, maxEntries: number, upTo: Index = this.lastIndex): Entry[] {
     const limit = Math.min(upTo + 1, from + maxEntries);
     let end = from;
@@ -137,7 +141,7 @@ export class RaftLog {
     return entries;
   }
 
-  /** Everything up to `index` was applied: it is kept for others only. */
+  /** Packs the entries up to `index`, which have been applied and are retained only for lagging followers. */
   pack(index: Index): void {
     const count = Math.min(index + 1, this.lastIndex) - this.#firstWhole;
     if (count < PACKED_TOGETHER) return;
@@ -149,7 +153,7 @@ export class RaftLog {
   append(entries: readonly Entry[], ticket: number): void {
     let { lastIndex, lastTerm } = this;
     for (const entry of entries) {
-      // The words are made for a failure alone: this runs for every entry.
+      // This runs for every entry, so the message is built only on failure.
       if (entry.index !== lastIndex + 1) invariant(false, "log is contiguous", `entry ${entry.index} after ${lastIndex}`);
       if (entry.term < lastTerm) invariant(false, "terms never decrease", `term ${entry.term} after ${lastTerm}`);
       lastIndex = entry.index;
@@ -206,7 +210,7 @@ export class RaftLog {
     this.#start = { index, term: term ?? 0 };
   }
 
-  /** Starts again after an installed snapshot. The snapshot is durable, so everything up to `position` counts as such. */
+  /** Resets the log after a snapshot is installed. The snapshot is durable, so everything up to `position` counts as durable. */
   restart(position: LogPosition, keepSuffix: boolean): void {
     if (keepSuffix) {
       this.#forgetTo(position.index);

@@ -1,6 +1,6 @@
 /**
- * Entries that are seldom looked at again, as numbers in arrays. A log keeps a hundred thousand and more for followers that are late; as
- * objects, two each, they would be most of what the engine's garbage collection has to copy and to look through.
+ * Stores rarely accessed entries in typed arrays. A log retains a hundred thousand entries or more for lagging followers. At two
+ * objects per entry, they would dominate garbage collection time.
  */
 import type { Entry, EntryType, Index, Term } from "../types.js";
 
@@ -8,7 +8,7 @@ const CHUNK_ENTRIES = 512;
 const TYPES: readonly EntryType[] = ["noop", "command", "configuration", "session"];
 
 interface Chunk {
-  /** Where the data lies: in which of the buffers, from where on, and how long it is. */
+  /** The location of each entry's data: buffer, offset and length. */
   readonly buffers: ArrayBufferLike[];
   readonly bufferOf: Uint16Array;
   readonly starts: Uint32Array;
@@ -30,10 +30,10 @@ function newChunk(): Chunk {
   };
 }
 
-/** A queue: entries come at its end and leave at its beginning. Places count from 0, the first that is there. */
+/** A FIFO queue of entries. Position 0 is the oldest entry still in the queue. */
 export class PackedEntries {
   readonly #chunks: Chunk[] = [];
-  /** Places in the first chunk whose entries have left. */
+  /** The number of entries already removed from the first chunk. */
   #gone = 0;
   #length = 0;
 
@@ -55,7 +55,7 @@ export class PackedEntries {
     this.#length += 1;
   }
 
-  /** The entry as it was, with this index; its data is a new view of the same bytes. */
+  /** Rebuilds an entry with the given index. Its data is a new view of the original bytes. */
   at(place: number, index: Index): Entry {
     const chunk = this.#chunkOf(place);
     const at = (this.#gone + place) % CHUNK_ENTRIES;

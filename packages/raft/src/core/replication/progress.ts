@@ -1,10 +1,11 @@
 /**
- * What a leader knows of one follower (Raft Figure 2: nextIndex and matchIndex), and how fast it may send.
+ * The leader's replication state for one follower (nextIndex and matchIndex in Raft Figure 2), and its flow control.
  *
- * - `probe`: where the logs agree is not known; one AppendEntries at a time, until one succeeds.
- * - `replicate`: it is known; entries are sent ahead of the acknowledgements, within a window of messages and bytes.
- * - `snapshot`: the entries it needs are compacted away; pieces of a snapshot are sent, one at a time.
- * (The three states are etcd's; the window is dissertation section 10.2.2.)
+ * - `probe`: the match point is unknown. The leader sends one AppendEntries at a time until one succeeds.
+ * - `replicate`: the match point is known. The leader pipelines entries, within a window of messages and bytes.
+ * - `snapshot`: the follower needs compacted entries. The leader sends snapshot chunks one at a time.
+ *
+ * The three states come from etcd, and the window from dissertation section 10.2.2.
  */
 
 import { replicationTargets } from "../membership/quorum.js";
@@ -12,78 +13,92 @@ import type { SnapshotContent } from "../message.js";
 import { configurationOf, emit, type RaftState } from "../state.js";
 import type { Entry, Index, MemberId, Micros, Term } from "../types.js";
 
-/** One AppendEntries under way: acknowledged when matchIndex reaches `last`. */
+/** An AppendEntries in flight. It is acknowledged when matchIndex reaches `last`. */
 interface Inflight {
   readonly last: Index;
   readonly bytes: number;
 }
 
-/** A snapshot on its way. Bound to one snapshot and to the leader's term (the whole progress dies with the term). */
+/** An outgoing snapshot transfer. Like all progress, it is discarded when the leader's term ends. */
 export interface SnapshotTransfer {
   readonly lastIncludedIndex: Index;
   readonly lastIncludedTerm: Term;
-  /** The file that the last piece was read from; null before the first. */
+  /** Identifies the file that the last chunk was read from. Null before the first chunk. */
   content: SnapshotContent | null;
-  /** Where the next piece begins. */
+  /** The offset of the next chunk. */
   offset: number;
-  /** What it waits for: its turn, the driver's reading, the answer, or a connection. `refused`: begins again after an election timeout. */
+  /**
+   * What the transfer is waiting for: the rate limit, the driver's read, the follower's response, or a connection. After
+   * `refused`, it restarts once an election timeout has passed.
+   */
   waiting: "turn" | "read" | "answer" | "connection" | "refused";
-  /** When that began; a transfer that stands still is taken up again, after so long. */
+  /** When the wait began, and how long to wait before retrying a stalled transfer. */
   since: Micros;
   patience: Micros;
-  /** Where it stood when the connection was lost; null once the follower has answered since. */
+  /** The offset at which the connection was lost. Null once the follower has responded again. */
   interruptedAt: number | null;
 }
 
-/** A learner on its way to a vote: a round is over when its log reaches `target` (dissertation section 4.2.1). */
+/**
+ * The catch-up state of a learner awaiting promotion. A round ends when its log reaches `target` (dissertation section 4.2.1).
+ */
 export interface CatchUp {
   readonly round: number;
   readonly target: Index;
   readonly since: Micros;
-  /** It was close enough at the end of the last round. */
+  /** True if the learner was close enough at the end of the last round. */
   readonly done: boolean;
 }
 
-/** A member that has left: it is sent the log up to the configuration without it, so that it knows. */
+/** Tracks a removed member, which still receives the log up to its removal so that it learns of it. */
 export interface Farewell {
   readonly index: Index;
   readonly since: Micros;
-  /** When it was first sent that this is committed. */
+  /** When the member was first sent the commit of its removal. */
   toldAt: Micros | null;
 }
 
-/** What a leader knows of one other member. At first everything is unknown, and it counts as just heard (etcd a3afec7). */
+/** The leader's state for one other member. A new follower counts as recently heard from (etcd a3afec7). */
 export class Progress {
   readonly id: MemberId;
   nextIndex: Index;
   matchIndex: Index = 0;
   state: "probe" | "replicate" | "snapshot" = "probe";
-  /** In probe: when the one probe under way was sent; null when none is. */
+  /** When the outstanding probe was sent, or null if there is none. */
   probeSentAt: Micros | null = null;
   readonly inflight: Inflight[] = [];
   inflightBytes = 0;
   /** The highest leaderCommit this follower was told. */
   sentCommit: Index = 0;
-  /** When it last answered in this term. */
+  /** When the follower last responded in this term. */
   lastContact: Micros;
-  /** What was sent is lost, or a connection to it broke, and it has not answered since. */
+  /** True if messages to the follower were lost or its connection broke, and it has not responded since. */
   unreachable = false;
-  /** When it last asked for entries that it has lost (damaged-log/repair.ts); before any time: never. It asks with each heartbeat until it is whole. */
+  /**
+   * When the follower last asked about lost entries (damaged-log/repair.ts), or -Infinity. A recovering follower asks on every
+   * heartbeat.
+   */
   recoveringAt: Micros = Number.NEGATIVE_INFINITY;
-  /** When the newest round was sent that it answered in a way that counts for a lease; before any time: none. */
+  /** The send time of the latest round for which the follower promised a lease, or -Infinity. */
   leaseFrom: Micros = Number.NEGATIVE_INFINITY;
-  /** The newest round of confirmation it answered. */
+  /** The latest read round that the follower has acknowledged. */
   ackedRound = 0;
-  /** Something was acknowledged since the last heartbeat was answered; otherwise an append may have been lost. */
+  /** Whether entries were acknowledged since the last heartbeat response. If not, an append may have been lost. */
   ackedSinceHeartbeat = false;
   snapshot: SnapshotTransfer | null = null;
-  /** Null while nobody waits for it to catch up. */
+  /** Null unless the member is awaiting promotion. */
   catchUp: CatchUp | null = null;
-  /** Its disk went back to an older copy. It is told that it had committed entries up to here, until it has them again. 0: it lacks none. */
+  /**
+   * After a disk rollback, the highest committed index that the follower had acknowledged. Heartbeats report it until the
+   * follower has those entries again. Otherwise 0.
+   */
   forgotten: Index = 0;
-  /** It has answered since. Until then it is sent nothing: with all that it lacks it could not tell that it had lost it. */
+  /**
+   * False until the follower has responded to the report of its rollback. No entries are sent before then, because a refilled log
+   * would hide the loss from it.
+   */
   knowsForgotten = true;
-  /** Not null: no member any more. */
+  /** Set if the member has been removed. */
   removalNotice: Farewell | null = null;
 
   constructor(id: MemberId, lastIndex: Index, now: Micros) {
@@ -93,13 +108,13 @@ export class Progress {
   }
 }
 
-/** What a new leader knows of the other members: nothing. Sorted by id. */
+/** The initial progress of every other member, sorted by ID. */
 export function newTargets(state: RaftState): Map<MemberId, Progress> {
   const ids = replicationTargets(configurationOf(state)).filter((id) => id !== state.id);
   return new Map(ids.map((id) => [id, new Progress(id, state.log.lastIndex, state.now)]));
 }
 
-/** The leader sends in another way, or begins again: whatever was sent ahead may be lost. */
+/** Switches or resets the replication state. Anything in flight is assumed lost. */
 export function enterProgress(state: RaftState, progress: Progress, next: Progress["state"], nextIndex: Index): void {
   progress.state = next;
   progress.nextIndex = Math.max(nextIndex, progress.matchIndex + 1);
@@ -110,7 +125,7 @@ export function enterProgress(state: RaftState, progress: Progress, next: Progre
   emit(state, { type: "progressChanged", peer: progress.id, state: next, nextIndex: progress.nextIndex });
 }
 
-/** These entries were sent ahead of their acknowledgement. */
+/** Adds entries to the in-flight window. */
 export function recordSent(progress: Progress, entries: readonly Entry[]): void {
   let bytes = 0;
   for (const entry of entries) bytes += entry.data.length;
@@ -119,7 +134,7 @@ export function recordSent(progress: Progress, entries: readonly Entry[]): void 
   progress.inflightBytes += bytes;
 }
 
-/** Frees what `matchIndex` covers. */
+/** Removes the entries up to `matchIndex` from the in-flight window. */
 export function recordAcknowledged(progress: Progress, matchIndex: Index): void {
   let done = 0;
   for (const sent of progress.inflight) {
@@ -130,7 +145,10 @@ export function recordAcknowledged(progress: Progress, matchIndex: Index): void 
   if (done > 0) progress.inflight.splice(0, done);
 }
 
-/** Whether it answered within an election timeout, and can be counted on. In an idle group nobody has to answer (quiescence.ts). */
+/**
+ * Whether the follower has responded within an election timeout. Followers in a quiescent group are not expected to respond
+ * (quiescence.ts).
+ */
 export function isAnswering({ now, options, leadership }: RaftState, { unreachable, lastContact }: Progress): boolean {
   if (unreachable || leadership === null) return false;
   return leadership.quiescent || now - Math.max(lastContact, leadership.awakeSince) < options.electionTimeoutMicros;

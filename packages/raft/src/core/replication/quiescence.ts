@@ -1,8 +1,10 @@
 /**
- * Quiescence: an idle group costs nothing. Its leader tells the followers to expect no heartbeats, and both sides stop their timers. What
- * heartbeats say, that the leader's process is alive, the driver finds out once for all groups: it calls `peerUnreachable` when a process
- * is silent. Since that may be lost, both sides also wake up by themselves after a long time. Votes, logs and terms do not depend on
- * heartbeats. The lease ends, so the first read afterwards asks the followers.
+ * Quiescence lets an idle group use no CPU. The leader tells its followers to expect no heartbeats, and both sides stop their
+ * timers.
+ *
+ * The driver monitors each peer process once for all groups, and calls `peerUnreachable` when one goes silent. In case that
+ * signal is missed, both sides also wake after a long interval. Safety does not depend on heartbeats. The lease expires, so the
+ * next read needs a heartbeat round.
  */
 
 import { heardLeader, resetElectionTimer } from "../election/role.js";
@@ -13,12 +15,12 @@ import { campaignsFrom } from "../reads/lease.js";
 import { configurationOf, emit, type Leadership, latestConfiguration, type RaftState } from "../state.js";
 import type { MemberId, Micros } from "../types.js";
 
-/** So many rounds of heartbeats must have found nothing to do. */
+/** The number of idle heartbeat rounds before a group quiesces. */
 const IDLE_ROUNDS = 10;
-/** A follower waits for so many of its leader's long intervals before it campaigns by itself. */
+/** The number of idle heartbeat intervals after which a quiescent follower campaigns. */
 const PATIENCE = 3;
 
-/** Everything is done: every member that can be reached has all of the log, and nobody waits for anything. */
+/** True if every reachable member has the whole log, and no work is pending. */
 function isIdle(state: RaftState, leadership: Leadership): boolean {
   const { log, commitIndex } = state;
   if (commitIndex !== log.lastIndex || log.durableIndex !== log.lastIndex) return false;
@@ -30,16 +32,18 @@ function isIdle(state: RaftState, leadership: Leadership): boolean {
   return true;
 }
 
-/** A quorum, and every member that can be reached, has answered a moment ago: none of them will miss that it is told to rest. */
+/**
+ * True if a quorum and every reachable member have responded recently, so that all of them should receive the Quiesce message.
+ */
 function isHeard(state: RaftState, leadership: Leadership): boolean {
   const since = state.now - 2 * state.options.heartbeatIntervalMicros;
   const contact = (id: MemberId): Micros => (id === state.id ? state.now : (leadership.progress.get(id)?.lastContact ?? 0));
   for (const { id, unreachable } of leadership.progress.values()) if (!unreachable && contact(id) < since) return false;
-  // Otherwise it is check-quorum that has a word to say, and that needs heartbeats.
+  // Without a quorum, heartbeats must continue so that check-quorum can depose the leader.
   return quorumValue(configurationOf(state), contact) >= since;
 }
 
-/** A round of heartbeats has gone out: was it the last for a while? */
+/** Decides after each heartbeat round whether to quiesce. */
 export function considerQuiescence(state: RaftState, leadership: Leadership): void {
   const { idleHeartbeatMicros } = state.options;
   if (idleHeartbeatMicros === 0) return;
@@ -56,7 +60,7 @@ export function considerQuiescence(state: RaftState, leadership: Leadership): vo
   emit(state, { type: "quiescent", term });
 }
 
-/** From now on the followers are to answer again, or the leader gives up (check-quorum). */
+/** Ends quiescence. Followers must respond again from now on, or check-quorum deposes the leader. */
 function wake(state: RaftState, leadership: Leadership): void {
   if (!leadership.quiescent) return;
   leadership.quiescent = false;
@@ -65,18 +69,21 @@ function wake(state: RaftState, leadership: Leadership): void {
   emit(state, { type: "awake", term: state.currentTerm });
 }
 
-/** Something was heard, or happened to a member, that has to do with this group: the leader speaks again. */
+/** Records activity in this group, which makes the leader resume heartbeats. */
 export function resetIdle({ leadership }: RaftState): void {
   if (leadership !== null) leadership.idleRounds = 0;
 }
 
-/** Looked at in every turn: whether a leader at rest has a reason to speak again. */
+/** Whether a quiescent leader must wake up. Checked on every turn. */
 export function mustResume(state: RaftState): boolean {
   const { leadership } = state;
   return leadership?.quiescent === true && (leadership.idleRounds === 0 || !isIdle(state, leadership));
 }
 
-/** From the leader of the current term. A follower whose log is another one goes on waiting as ever, and will ask. */
+/**
+ * Handles Quiesce from the current leader. A follower whose log differs stays awake, so its election timer will prompt the
+ * leader.
+ */
 export function handleQuiesce(state: RaftState, from: MemberId, message: Quiesce): void {
   heardLeader(state, from);
   const { log, options, repair, commitIndex } = state;
@@ -87,14 +94,14 @@ export function handleQuiesce(state: RaftState, from: MemberId, message: Quiesce
   emit(state, { type: "quiescent", term: state.currentTerm });
 }
 
-/** Whether a follower at rest takes its leader for alive: as long as nobody has said that the leader's process is silent. */
+/** Whether this server is quiescent under `leader`. It assumes that the leader is alive until the driver reports otherwise. */
 export function isQuiescentUnder(state: RaftState, leader: MemberId | null): boolean {
   return state.quiescent && leader !== null && state.leaderId === leader;
 }
 
 /**
- * Another member misses the leader, and the news may not have reached this one. An idle follower would refuse its vote for long, so it asks
- * for a sign of life, which wakes a leader that is alive, and waits an ordinary election timeout. No read has the number 0.
+ * Checks on the leader after another member has lost contact with it. A quiescent follower would otherwise refuse votes for a
+ * long time. It sends a ReadIndexRequest with the reserved ID 0, which wakes a live leader, and waits a normal election timeout.
  */
 export function probeLeader(state: RaftState): void {
   const { leaderId, currentTerm: term, electionDeadline } = state;
@@ -105,13 +112,13 @@ export function probeLeader(state: RaftState): void {
   send(state, leaderId, { type: "ReadIndexRequest", term, requestId: 0 });
 }
 
-/** Nothing comes from this member's process any more, or the connection to it broke. */
+/** Wakes the group because a member's process has gone silent, or its connection broke. */
 export function wakeBecauseOf(state: RaftState, id: MemberId): void {
   resetIdle(state);
   if (!isQuiescentUnder(state, id)) return;
   resetElectionTimer(state);
-  // A silence is told when it has lasted as long as anybody must wait; what is left is the chance that keeps groups and nodes apart.
-  // But the group may have gone to rest a moment ago, and a lease runs on when the connection ends.
+  // The driver reports silence only after a full election timeout, so only the random part of the wait remains. The campaign is
+  // still delayed if the group quiesced very recently, or if a promised lease outlasts the connection.
   state.electionDeadline = Math.max(state.electionDeadline - state.options.electionTimeoutMicros, campaignsFrom(state));
   emit(state, { type: "awake", term: state.currentTerm });
 }

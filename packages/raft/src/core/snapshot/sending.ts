@@ -1,7 +1,7 @@
 /**
- * How a leader sends its snapshot to a follower whose entries are gone (Raft section 7): one piece at a time. The follower's answer says
- * where the next one begins, so a transfer goes on after a lost connection, and under a new leader that has the same bytes. All followers
- * together are sent at most `snapshotBytesPerSecond`.
+ * Sends a snapshot, one chunk at a time, to a follower that needs compacted entries (Raft section 7). Each response gives the
+ * next offset, so a transfer can resume after a reconnect, or under a new leader with an identical snapshot.
+ * `snapshotBytesPerSecond` limits the combined rate to all followers.
  */
 
 import { invariant } from "../invariants.js";
@@ -14,12 +14,12 @@ import { enterProgress, type Progress, type SnapshotTransfer } from "../replicat
 import { emit, ignore, type Leadership, type RaftState } from "../state.js";
 import type { Index, MemberId, Micros } from "../types.js";
 
-/** A piece is sent again after an election timeout without an answer, and then after twice as long, up to so many times as long. */
+/** An unacknowledged chunk is resent after one election timeout. The delay then doubles, up to this many election timeouts. */
 const MOST_PATIENCE = 4;
-/** With a limit on the rate a piece is no more than this share of what may go in a second. */
+/** Under a rate limit, chunks are sized so that at least this many fit into one second. */
 const PIECES_PER_SECOND = 10;
 
-/** The follower needs entries that are gone. */
+/** Starts a transfer to a follower that needs compacted entries. */
 export function startTransfer(state: RaftState, progress: Progress): void {
   const { lastIncludedIndex, lastIncludedTerm } = state.snapshot;
   invariant(lastIncludedIndex >= state.log.start.index, "purged <= snapshot", `${state.log.start.index} > ${lastIncludedIndex}`);
@@ -45,7 +45,7 @@ function requestPiece(state: RaftState, transfer: SnapshotTransfer): void {
   scheduleChunks(state);
 }
 
-/** Asks the driver for the pieces that may go now. The follower that has waited longest is first. */
+/** Asks the driver to read the chunks that the rate limit allows. The follower that has waited longest goes first. */
 export function scheduleChunks(state: RaftState): void {
   const { leadership, options } = state;
   if (leadership === null) return;
@@ -71,12 +71,12 @@ function nextInTurn({ progress }: Leadership): { readonly id: MemberId; readonly
   return next;
 }
 
-/** When a piece may go that can't yet; null: none waits. */
+/** When the rate limit will allow the next waiting chunk. Null if none is waiting. */
 export function nextChunkAt(leadership: Leadership): Micros | null {
   return nextInTurn(leadership) === null ? null : Math.floor(leadership.snapshotsFrom);
 }
 
-/** The driver read a piece, or could not (null: the file is gone or damaged; the transfer begins again, later). */
+/** Handles a chunk read by the driver. Null means that the file is missing or corrupt, and the transfer restarts later. */
 export function pieceRead(
   state: RaftState,
   to: MemberId,
@@ -94,7 +94,7 @@ export function pieceRead(
   }
   const { data, done, content } = piece;
   if (offset > 0 && !isSameContent(transfer.content, content)) {
-    // The file was damaged and replaced, so the follower has pieces of another file.
+    // The file was corrupt and has been replaced, so the follower's chunks belong to a different file.
     transfer.offset = 0;
     requestPiece(state, transfer);
     return;
@@ -107,26 +107,29 @@ export function pieceRead(
   send(state, to, { type: "InstallSnapshot", term, lastIncludedIndex, lastIncludedTerm, content, offset, data, done });
 }
 
-/** The connection to the follower is lost, or took no more: the piece on its way will not arrive. */
+/** The chunk in flight will not arrive, because the connection was lost or its send queue was full. */
 export function interruptTransfer({ snapshot: transfer }: Progress): void {
   if (transfer?.waiting !== "answer") return;
   transfer.waiting = "connection";
   transfer.interruptedAt ??= transfer.offset;
 }
 
-/** There is a connection again: the transfer goes on at once, from where the follower was last known to stand. */
+/** Resumes the transfer immediately after a reconnect, at the follower's last known offset. */
 export function reconnectTransfer(state: RaftState, progress: Progress): void {
   if (progress.snapshot?.waiting === "connection") takeUp(state, progress, progress.snapshot);
 }
 
-/** A follower that has nothing yet is sent the newest snapshot; no other, for there is always a newer one (ClickHouse/NuRaft #118). */
+/**
+ * Switches to the latest snapshot only if the follower has received nothing yet. Always switching could keep a transfer from ever
+ * finishing (ClickHouse/NuRaft #118).
+ */
 function takeUp(state: RaftState, progress: Progress, transfer: SnapshotTransfer): void {
   const hasNewer = state.snapshot.lastIncludedIndex > transfer.lastIncludedIndex;
   if (transfer.offset === 0 && hasNewer) startTransfer(state, progress);
   else requestPiece(state, transfer);
 }
 
-/** The follower is alive: a transfer that was given up starts again, one that stands still repeats its piece. */
+/** Called when the follower is known to be alive. Restarts a refused transfer, or resends the chunk of a stalled one. */
 export function resumeTransfer(state: RaftState, progress: Progress): void {
   const { snapshot: transfer } = progress;
   if (transfer === null) startTransfer(state, progress);
@@ -134,7 +137,7 @@ export function resumeTransfer(state: RaftState, progress: Progress): void {
     if (state.now - transfer.since >= state.options.electionTimeoutMicros) startTransfer(state, progress);
   } else if (transfer.waiting === "connection") takeUp(state, progress, transfer);
   else if (transfer.waiting !== "turn" && state.now - transfer.since >= transfer.patience) {
-    // On a slow line it is late, not lost: if each were sent again and again, they would only be in each other's way.
+    // Back off, because on a slow link the chunk may only be late, and duplicates would slow the link further.
     transfer.patience = Math.min(transfer.patience * 2, MOST_PATIENCE * state.options.electionTimeoutMicros);
     requestPiece(state, transfer);
   }
@@ -147,12 +150,12 @@ export function handleInstallSnapshotResponse(state: RaftState, progress: Progre
   if (transfer?.lastIncludedIndex !== lastIncludedIndex || transfer.lastIncludedTerm !== lastIncludedTerm)
     return ignore(state, progress.id, message, "staleResponse");
   if (status === "rejected") {
-    // Its disk may be full. Asked again at every heartbeat it would be sent the same piece all day.
+    // The follower's disk may be full. Wait, instead of resending the same chunk on every heartbeat.
     transfer.waiting = "refused";
     transfer.since = state.now;
     return;
   }
-  // The answer to the piece before this one, once more; or one to a piece that is not on its way.
+  // Detect a duplicate response to the previous chunk, or a response to a chunk that is not in flight.
   const isUnderWay = transfer.waiting === "answer" || transfer.waiting === "connection";
   if (!isUnderWay || offset === transfer.offset) return ignore(state, progress.id, message, "staleResponse");
   const { interruptedAt } = transfer;
@@ -160,11 +163,11 @@ export function handleInstallSnapshotResponse(state: RaftState, progress: Progre
     emit(state, { type: "snapshotResumed", peer: progress.id, lastIncludedIndex, offset: interruptedAt, after: "reconnect" });
   transfer.interruptedAt = null;
   transfer.offset = offset;
-  // From 0 on: it lost what it had.
+  // Offset 0 means that the follower lost its partial file.
   takeUp(state, progress, transfer);
 }
 
-/** All up to the snapshot's end is durable at the follower; true also when it had it before the first piece came. */
+/** The follower's state is durable up to the snapshot's last index. This may have been true before the transfer began. */
 function followerHas(state: RaftState, progress: Progress, message: InstallSnapshotResponse): void {
   const { lastIncludedIndex } = message;
   if (lastIncludedIndex > state.log.lastIndex) return ignore(state, progress.id, message, "malformed");
@@ -175,7 +178,7 @@ function followerHas(state: RaftState, progress: Progress, message: InstallSnaps
     emit(state, { type: "snapshotSent", peer: progress.id, lastIncludedIndex });
     enterProgress(state, progress, "replicate", progress.matchIndex + 1);
   } else if (progress.state === "snapshot") {
-    // The log was compacted further meanwhile: the next heartbeat that is answered begins with the newer snapshot.
+    // If the log was compacted further in the meantime, the next heartbeat response starts a transfer of the newer snapshot.
     progress.snapshot = null;
   }
   if (advanced) advanceCommit(state);

@@ -1,7 +1,7 @@
 /**
- * Snapshots (Raft section 7; dissertation chapter 5): compaction, and how a follower installs one. The driver has the bytes. The core binds
- * every piece to leader, term, snapshot and offset. What was received stays when the term ends: the next leader goes on with it if it sends
- * the same bytes.
+ * Log compaction and snapshot installation (Raft section 7; dissertation chapter 5). The driver handles the bytes, and the core
+ * validates each chunk's leader, term, snapshot and offset. A partial snapshot outlives the term, so that a new leader with an
+ * identical snapshot can resume the transfer.
  */
 
 import { agreesWithLeader, askLeader, leaderReplaces } from "../damaged-log/repair.js";
@@ -50,7 +50,7 @@ export function compact(state: RaftState, index: Index): Index {
   return upTo;
 }
 
-/** Keeps the newest configuration at or below the start of the log, as the one to fall back to, and all above. */
+/** Drops compacted configurations, except for the latest one, which remains as the fallback after a truncation. */
 function forgetConfigurations(state: RaftState): void {
   const base = state.configurations.findLastIndex((each) => each.index <= state.log.start.index);
   if (base > 0) state.configurations.splice(0, base);
@@ -58,7 +58,7 @@ function forgetConfigurations(state: RaftState): void {
 
 // ---- The follower's side ----
 
-/** A piece from the leader of the current term. The follower is alive while it receives: the election timer starts again. */
+/** Handles a chunk from the current leader. Each chunk resets the election timer. */
 export function handleInstallSnapshot(state: RaftState, from: MemberId, message: InstallSnapshot): void {
   heardLeader(state, from);
   askLeader(state, from);
@@ -90,22 +90,24 @@ export function handleInstallSnapshot(state: RaftState, from: MemberId, message:
   if (!isBusy(receiving)) answerPiece(state, from, message, "continue", receiving.offset);
 }
 
-/** Pieces in the driver's hands: one is written while the next is on its way. */
+/** The maximum number of chunks held by the driver. One is written while the next is in flight. */
 const MOST_WRITING = 2;
 
-/** The next piece is asked for later. */
+/** True if the request for the next chunk must wait for the driver. */
 function isBusy({ writing, finishing }: Receiving): boolean {
   return finishing || writing >= MOST_WRITING;
 }
 
-/** The transfer this piece belongs to; a first piece begins a new one. Null: a later piece of a transfer we don't know. */
+/**
+ * The transfer that this chunk belongs to. A first chunk starts a new transfer. Null for a later chunk of an unknown transfer.
+ */
 function receivingFor(state: RaftState, from: MemberId, message: InstallSnapshot): Receiving | null {
   const { lastIncludedIndex, lastIncludedTerm, content, term } = message;
   const known = state.receiving;
   if (known !== null && isReceiving(known, lastIncludedIndex, lastIncludedTerm) && isSameContent(known.content, content)) {
     if (known.from === from && known.term === term) return known;
-    // Of another term: only where the hash says that these are the same bytes. The position alone does not: each server writes
-    // its own snapshot, and the same state may be written in more than one way.
+    // Resume a transfer from another term only if the hashes match. The position is not enough, because each server writes its
+    // own snapshot and the same state can be serialized in different ways.
     if (content !== null) {
       known.inherited = known.offset > 0;
       known.from = from;
@@ -132,7 +134,7 @@ function isReceiving(receiving: Receiving, lastIncludedIndex: Index, lastInclude
   return receiving.lastIncludedIndex === lastIncludedIndex && receiving.lastIncludedTerm === lastIncludedTerm;
 }
 
-/** Drops a part of a snapshot that is not needed any more, or that no later leader can go on with. */
+/** Drops a partial snapshot that is no longer needed, or that no later leader could resume. */
 export function dropPartial(state: RaftState): void {
   const { receiving } = state;
   if (receiving === null || receiving.finishing) return;
@@ -160,7 +162,7 @@ export function answerPiece(
   );
 }
 
-/** The driver wrote a piece. If the next one was not asked for because of it, it is now. */
+/** The driver has written a chunk. Requests the next chunk if that was deferred. */
 export function pieceWritten(state: RaftState, lastIncludedIndex: Index, lastIncludedTerm: Term): void {
   const { receiving } = state;
   if (receiving === null || !isReceiving(receiving, lastIncludedIndex, lastIncludedTerm) || receiving.writing === 0) return;
@@ -169,14 +171,17 @@ export function pieceWritten(state: RaftState, lastIncludedIndex: Index, lastInc
   if (owesAnswer && !isBusy(receiving)) answerSender(state, receiving, "continue", receiving.offset);
 }
 
-/** The sender can be reached again. If its own connection was there first, the next piece has arrived and the answer to it was lost. */
+/**
+ * Repeats the last response after reconnecting to the sender. If the sender reconnected first, its chunk arrived but the response
+ * was lost.
+ */
 export function repeatAnswer(state: RaftState, to: MemberId): void {
   const { receiving } = state;
   if (receiving?.from === to && receiving.offset > 0 && !isBusy(receiving))
     answerSender(state, receiving, "continue", receiving.offset);
 }
 
-/** The bytes were not a valid snapshot, or could not be written. Nothing has changed here. */
+/** The snapshot was invalid or could not be written. The server's state is unchanged. */
 export function snapshotRejected(state: RaftState, lastIncludedIndex: Index, lastIncludedTerm: Term): void {
   const { receiving } = state;
   if (receiving === null || !isReceiving(receiving, lastIncludedIndex, lastIncludedTerm)) return;
@@ -196,14 +201,14 @@ function answerSender(
 }
 
 /**
- * A received snapshot is valid and durable. True: it is in force, and the driver restores its state machine from it. False: this server has
- * come further. Entries that follow the snapshot's last one are kept (section 7).
+ * Installs a received snapshot that is valid and durable, keeping any entries that follow it (section 7). Returns true if the
+ * driver must restore the state machine from it, or false if this server is already further ahead.
  */
 export function snapshotInstalled(state: RaftState, metadata: SnapshotMetadata): boolean {
   const { lastIncludedIndex, lastIncludedTerm } = metadata;
   const { receiving, log } = state;
-  // Another one may have been begun while this one was finished. If that ends at the same entry its leader hears of this one, and
-  // `dropPartial` sees to what came of it.
+  // Another transfer may have started while this one was being finished. If it ends at the same entry, its leader is told of this
+  // installation, and `dropPartial` cleans it up.
   const received = receiving !== null && isReceiving(receiving, lastIncludedIndex, lastIncludedTerm) ? receiving : null;
   if (received?.finishing === true) state.receiving = null;
   if (lastIncludedIndex <= state.commitIndex || state.role === "leader") return false;
@@ -213,13 +218,14 @@ export function snapshotInstalled(state: RaftState, metadata: SnapshotMetadata):
   const keepSuffix = log.matches(lastIncludedIndex, lastIncludedTerm);
   leaderReplaces(state, keepSuffix);
   log.restart(position, keepSuffix);
-  // The disk has others there as long as no batch has carried these: then what follows them on the disk does not follow the snapshot.
+  // Until these entries are in a batch, the disk has different ones at those indexes, so the suffix on disk does not follow the
+  // snapshot.
   const isThereOnDisk = keepSuffix && state.persistence.unsavedFrom > lastIncludedIndex;
   state.persistence.logStart = { position, keepSuffix: isThereOnDisk };
   state.persistence.unsavedFrom = keepSuffix
     ? Math.max(state.persistence.unsavedFrom, lastIncludedIndex + 1)
     : lastIncludedIndex + 1;
-  // A log that agrees with the snapshot was committed up to there, whether or not anybody had said so.
+  // A log that matches the snapshot is committed up to that point, even if no leader has said so.
   const committedHere = keepSuffix ? lastIncludedIndex : state.commitIndex;
   state.snapshot = metadata;
   state.commitIndex = lastIncludedIndex;
@@ -229,13 +235,13 @@ export function snapshotInstalled(state: RaftState, metadata: SnapshotMetadata):
   emit(state, { type: "snapshotInstalled", lastIncludedIndex, lastIncludedTerm, keptSuffix: keepSuffix });
   adoptSnapshotConfiguration(state, metadata, keepSuffix, committedHere);
   emit(state, { type: "commitAdvanced", commitIndex: lastIncludedIndex, term: state.currentTerm });
-  // What is committed is in every log that leads, now or later.
+  // Committed entries are in the log of every current and future leader.
   agreesWithLeader(state, lastIncludedIndex);
   if (received !== null) answerSender(state, received, "installed", 0, state.persistence.nextTicket);
   return true;
 }
 
-/** The snapshot's configuration becomes the base; configurations in the kept suffix stay above it, all others go. */
+/** Makes the snapshot's configuration the base, and keeps only the configurations in the retained suffix. */
 function adoptSnapshotConfiguration(
   state: RaftState,
   metadata: SnapshotMetadata,
@@ -244,23 +250,23 @@ function adoptSnapshotConfiguration(
 ): void {
   const before = latestConfiguration(state);
   const wasListed = state.configurations.filter((each) => lists(each, state.id));
-  // That it was a member may have been committed in this very turn, and the driver is only told when the turn ends.
+  // This server's membership may have been committed in the current turn, and the driver is notified only at the end of the turn.
   state.forgottenMemberAt = wasListed.findLast(({ index }) => index <= committedHere)?.index ?? state.forgottenMemberAt;
   const above = keepSuffix ? state.configurations.filter((each) => each.index > metadata.lastIncludedIndex) : [];
   state.configurations = [{ index: metadata.configurationIndex, configuration: metadata.configuration }, ...above];
-  // The entry that left it out is in no log that it will see: the snapshot is all that says it (membership.ts).
+  // This server will never see the entry that removed it, so the snapshot is its only evidence (membership.ts).
   if (!isListed(state) && wasListed.some((each) => hasLeft(state, each, metadata))) state.removedAt = metadata.configurationIndex;
   if (latestConfiguration(state).index !== before.index || latestConfiguration(state).configuration !== before.configuration)
     announceConfiguration(state);
 }
 
 /**
- * Whether this member, which the snapshot does not list, has left. An uncommitted configuration that lists it proves nothing if its name is
- * still there, or its address as a name, by which it was added: it waits to be taken in.
+ * Whether this member has been removed, given that the snapshot does not list it. If it was listed only by an uncommitted
+ * configuration, and the snapshot still has its name or the address under which it was added, then it is waiting to be admitted.
  */
 function hasLeft(state: RaftState, { index, configuration }: ConfigurationAt, snapshot: SnapshotMetadata): boolean {
   if (index <= (state.forgottenMemberAt ?? 0)) return true;
-  // The configuration in force at the snapshot's end is an older one, or another at that place: this one was never committed.
+  // The snapshot's configuration is older, or is a different one at the same index, so this configuration was never committed.
   if (index >= snapshot.configurationIndex) return false;
   const own = configuration.members.find(({ id }) => id === state.id);
   return !snapshot.configuration.members.some(({ name }) => name === own?.name || name === own?.address);
