@@ -1,18 +1,20 @@
 /// <reference lib="esnext.disposable" preserve="true" />
 /**
- * quorate: leaders, locks and shared configuration for Node.js processes, over a replicated key-value store in these processes.
+ * Leader election, locks and shared configuration for Node.js processes, on a key-value store that those processes replicate.
  *
  * ```ts
  * const store = await openStore({ directory: "data" });
- * await store.lead("nightly-report", async ({ signal, token }) => { … });
+ * await store.lead("scheduler", async ({ signal, token }) => { … });
  * await store.lock("orders/42", async ({ signal, token }) => { … });
  * for await (const change of store.watch("config/")) { … }
  * ```
  *
- * `connect` gives the same over a cluster elsewhere, and `openServer` is a server for etcd's clients.
+ * `connect` provides the same API for a remote cluster, and `openServer` runs a server for etcd clients.
  */
 import type { RaftNode } from "@quorate/raft";
-import { openServer as open, type ServerOptions } from "./server/index.js";
+import type { Codec } from "./client/index.js";
+import type { EmbeddedStore, StoreOptions } from "./embedded/index.js";
+import type { ServerOptions } from "./server/index.js";
 
 export { type Founder, type NodeEvent, type NodeStatus, type PeerTlsOptions, RaftError } from "@quorate/raft";
 export {
@@ -43,33 +45,50 @@ export {
   type WatchOptions,
   type WriteOptions,
 } from "./client/index.js";
-export { type EmbeddedStore, openStore, type StoreOptions } from "./embedded/index.js";
+export type { EmbeddedStore, StoreOptions } from "./embedded/index.js";
 export type { ClientTlsOptions, ServerOptions } from "./server/index.js";
 
 /** A running server. */
 export interface QuorateServer extends AsyncDisposable {
-  /**
-   * The node behind the client port: its state, its events and its cluster's members. The data is reached through the client
-   * port.
-   */
+  /** The Raft node: its status, its events and the cluster's membership. Data is accessed through the client port. */
   readonly node: Pick<RaftNode, "status" | "events" | "membership" | "transferLeadership" | "stepDown" | "backup">;
-  /** host:port on which it listens for clients. */
+  /** The host:port on which the server listens for clients. */
   readonly clientAddress: string;
-  /** Resolves with the reason if the node fails or is removed from its cluster; otherwise never. Close the server then. */
+  /** Resolves with the reason if the node fails or is removed from its cluster, and otherwise never. Close the server then. */
   readonly failed: Promise<string>;
   /**
-   * Gives running calls a moment to finish, hands over leadership, and then releases the directory and the ports. May be called
-   * twice.
+   * Gives calls in flight a moment to finish, transfers leadership, and releases the directory and the ports. It is safe to call
+   * more than once.
    */
   close(): Promise<void>;
 }
 
+// The server is loaded on first use, so that a program that only calls `connect` does not pay for it.
+
 /**
- * Opens a server: one member of a cluster, with a port for clients. Resolves when both ports listen. The server may still wait
- * for its founders or a leader (see `node.status()`). Rejects with a RaftError: `invalidArgument` for an option, `dataDirectory`
- * for a directory that is locked, foreign, damaged or not writable, `address` for a port that can't be used. Then nothing stays
- * open.
+ * Opens this process's member of the cluster. Resolves when the cluster has a leader; the first start needs all initial members
+ * for that. Rejects with a StoreError: `invalidArgument` for an option, `dataDirectory` for an unusable directory, or `address`
+ * for an unusable port.
  */
-export function openServer(options: ServerOptions): Promise<QuorateServer> {
-  return open(options);
+export function openStore(options: StoreOptions): Promise<EmbeddedStore>;
+export function openStore<Value>(options: StoreOptions<Value> & { readonly codec: Codec<Value> }): Promise<EmbeddedStore<Value>>;
+export async function openStore(options: StoreOptions<unknown>): Promise<EmbeddedStore<unknown>> {
+  const given = snapshotOf(options);
+  return (await import("./embedded/index.js")).openStore(given);
+}
+
+/**
+ * Opens a server: one member of a cluster, with a port for clients. Resolves when both ports are listening. The server may still
+ * be waiting for the other initial members or for a leader; see `node.status()`. Rejects with a RaftError, and leaves nothing
+ * open: `invalidArgument` for an option, `dataDirectory` for a directory that is locked, foreign, damaged or read-only, or
+ * `address` for an unusable port.
+ */
+export async function openServer(options: ServerOptions): Promise<QuorateServer> {
+  const given = snapshotOf(options);
+  return (await import("./server/index.js")).openServer(given);
+}
+
+/** A caller may reuse its options object for the next member before the import has finished. */
+function snapshotOf<Options>(options: Options): Options {
+  return typeof options === "object" && options !== null && !Array.isArray(options) ? { ...options } : options;
 }

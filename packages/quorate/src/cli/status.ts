@@ -1,18 +1,12 @@
 /** `quorate status`: asks each endpoint for its state, with calls that every etcd client uses, so it works with etcd too. */
 
-import type { TlsCredentials } from "@quorate/raft/tls";
-import { clientCredentials } from "../client/index.js";
-import { ProtobufError } from "../protocol/wire-format.js";
+import { clientCredentials, MemberClient, type MemberSettings } from "../client/index.js";
+import { Cluster } from "../protocol/gen/cluster_pb.js";
+import { Maintenance } from "../protocol/gen/maintenance_pb.js";
+import { describeCallFailure } from "./call-failure.js";
 import type { Connection } from "./connection.js";
-import { decodeMembers, decodeStatus } from "./etcd-answers.js";
 import type { ExitCode } from "./failure.js";
-import { CallFailure, GrpcChannel } from "./grpc-call.js";
 import { type Answer, isUnreachable, renderStatus, statusJson } from "./status-view.js";
-
-const STATUS_PATH = "/etcdserverpb.Maintenance/Status";
-const MEMBER_LIST_PATH = "/etcdserverpb.Cluster/MemberList";
-/** StatusRequest, and MemberListRequest without `linearizable`: the node's own data, which needs no leader. */
-const EMPTY_REQUEST = new Uint8Array(0);
 
 export interface StatusSettings extends Connection {
   /** The limit for each endpoint. */
@@ -25,39 +19,34 @@ export async function status(
   print: (line: string) => void,
 ): Promise<ExitCode> {
   const credentials = clientCredentials(tls);
-  const answers = await Promise.all(endpoints.map((endpoint) => ask(endpoint, timeoutMs, credentials)));
+  const answers = await Promise.all(endpoints.map((endpoint) => ask(endpoint, { timeoutMs, credentials })));
   for (const line of json ? [statusJson(answers)] : renderStatus(answers)) print(line);
   return answers.some(isUnreachable) ? 1 : 0;
 }
 
-async function ask(endpoint: string, timeoutMs: number, credentials: TlsCredentials | null): Promise<Answer> {
-  let channel: GrpcChannel | null = null;
+async function ask(endpoint: string, settings: MemberSettings): Promise<Answer> {
   try {
-    channel = await GrpcChannel.open(endpoint, timeoutMs, credentials);
-    const [statusBytes, memberBytes] = await Promise.all([
-      channel.call(STATUS_PATH, EMPTY_REQUEST),
-      // A node that can't list the members may still report its state.
-      channel.call(MEMBER_LIST_PATH, EMPTY_REQUEST).catch(() => EMPTY_REQUEST),
+    using member = await MemberClient.open(endpoint, settings);
+    const [reported, listed] = await Promise.all([
+      member.rpc(Maintenance.method.status, {}),
+      // Without `linearizable`, the list needs no leader. A node that cannot list the members may still report its status.
+      member.rpc(Cluster.method.memberList, {}).catch(() => null),
     ]);
-    const answer = decodeStatus(statusBytes);
+    const memberId = reported.header?.memberId ?? 0n;
     return {
       endpoint,
-      name: decodeMembers(memberBytes).find(({ id }) => id === answer.memberId)?.name ?? null,
-      memberId: answer.memberId,
-      version: answer.version,
-      dbSizeBytes: answer.dbSize,
-      isLeader: answer.leader !== 0n && answer.leader === answer.memberId,
-      isLearner: answer.isLearner,
-      term: answer.raftTerm,
-      raftIndex: answer.raftIndex,
-      appliedIndex: answer.raftAppliedIndex,
-      errors: answer.errors,
+      name: listed?.members.find(({ ID }) => ID === memberId)?.name ?? null,
+      memberId,
+      version: reported.version,
+      dbSizeBytes: Number(reported.dbSize),
+      isLeader: reported.leader !== 0n && reported.leader === memberId,
+      isLearner: reported.isLearner,
+      term: Number(reported.raftTerm),
+      raftIndex: Number(reported.raftIndex),
+      appliedIndex: Number(reported.raftAppliedIndex),
+      errors: reported.errors,
     };
   } catch (error) {
-    if (error instanceof CallFailure) return { endpoint, why: error.message };
-    if (error instanceof ProtobufError) return { endpoint, why: `answers with something that can't be read: ${error.message}` };
-    throw error;
-  } finally {
-    channel?.close();
+    return { endpoint, why: describeCallFailure(error) };
   }
 }

@@ -3,7 +3,9 @@
  * first attempt was certainly not executed.
  */
 import { setTimeout as wait } from "node:timers/promises";
+import type { DescMessage, DescMethodUnary, MessageInitShape, MessageShape } from "@bufbuild/protobuf";
 import type { Outcome } from "@quorate/raft/runtime";
+import { decode, encode, pathOf } from "../protocol/rpc.js";
 import { CallCode, CallError, type Channel } from "./channel.js";
 import { fromCallError, StoreError } from "./errors.js";
 import { verdictOf } from "./outcomes.js";
@@ -98,16 +100,26 @@ export class Calls {
     path: string,
     request: Uint8Array,
     kind: CallKind,
-    decode: (bytes: Uint8Array) => Response,
+    decodeResponse: (bytes: Uint8Array) => Response,
     options?: InternalOptions,
   ): Promise<Response> {
     const response = await this.call(path, request, kind, options);
     try {
-      return decode(response);
+      return decodeResponse(response);
     } catch (error) {
       const malformed = new CallError(CallCode.INTERNAL, `the response is malformed: ${(error as Error).message}`);
       throw fromCallError(malformed, kind === "read" ? "not-executed" : "unknown");
     }
+  }
+
+  /** Calls a method with its generated messages. */
+  rpc<Input extends DescMessage, Output extends DescMessage>(
+    method: DescMethodUnary<Input, Output>,
+    request: MessageInitShape<Input>,
+    kind: CallKind,
+    options?: InternalOptions,
+  ): Promise<MessageShape<Output>> {
+    return this.request(pathOf(method), encode(method.input, request), kind, (bytes) => decode(method.output, bytes), options);
   }
 
   /** Throws if the store is closed or the signal is aborted. */

@@ -1,10 +1,14 @@
 /** Renews leases. All leases of a store share one stream. */
+
+import { Lease } from "../protocol/gen/lease_pb.js";
 import { LeaseRequest, type Validity } from "../protocol/index.js";
+import { decode, encode, pathOf } from "../protocol/rpc.js";
 import type { Calls } from "./calls.js";
 import { pauses } from "./calls.js";
 import type { ClientStream } from "./channel.js";
 import { type Moment, now } from "./expiry.js";
-import { decodeLeaseAnswer, encodeLeaseId } from "./messages/lease.js";
+
+const KEEP_ALIVE = Lease.method.leaseKeepAlive;
 
 export interface RenewedLease {
   readonly id: bigint;
@@ -65,12 +69,12 @@ export class KeepAlive {
     // Without a stream, the renewal is sent with the others when there is one.
     if (this.#again !== null) return;
     this.#stream ??= this.#open();
-    this.#stream.send(encodeLeaseId(renewal.lease.id));
+    this.#stream.send(encode(KEEP_ALIVE.input, { ID: renewal.lease.id }));
   }
 
   #open(): ClientStream {
     const stream: ClientStream = this.#calls.channel.stream(
-      "/etcdserverpb.Lease/LeaseKeepAlive",
+      pathOf(KEEP_ALIVE),
       {
         message: (bytes) => this.#answered(bytes),
         ended: () => {
@@ -83,7 +87,8 @@ export class KeepAlive {
   }
 
   #answered(bytes: Uint8Array): void {
-    const { id, ttl } = decodeLeaseAnswer(bytes);
+    const { ID: id, TTL } = decode(KEEP_ALIVE.output, bytes);
+    const ttl = Number(TTL);
     const renewal = this.#renewals.get(id);
     if (renewal === undefined || !renewal.request.isUnderWay) return;
     this.#pauses = pauses();

@@ -1,4 +1,6 @@
 /** The calls of etcdserverpb.KV. */
+
+import { KV } from "../protocol/gen/kv_pb.js";
 import {
   type Asking,
   type Decoded,
@@ -24,8 +26,14 @@ import {
   type TxnResponse,
   txnRequest,
 } from "../protocol/index.js";
+import { pathOf } from "../protocol/rpc.js";
 import type { CallKind, Calls, InternalOptions, RequestOptions } from "./calls.js";
 import type { CallError } from "./channel.js";
+
+const RANGE = pathOf(KV.method.range);
+const PUT = pathOf(KV.method.put);
+const DELETE_RANGE = pathOf(KV.method.deleteRange);
+const TXN = pathOf(KV.method.txn);
 
 /** Another member may have served the previous page of a stale read, and this member has not applied its revision yet. */
 const isLagging = ({ message }: CallError): boolean => message.endsWith("required revision is a future revision");
@@ -33,7 +41,7 @@ const isLagging = ({ message }: CallError): boolean => message.endsWith("require
 export function range(calls: Calls, request: Asking<RangeRequest>, options?: RequestOptions): Promise<Decoded<RangeResponse>> {
   const bytes = encodeRangeRequest(rangeRequest(request));
   const all = request.serializable === true ? { ...options, isStale: true, alsoRetry: isLagging } : options;
-  return calls.request("/etcdserverpb.KV/Range", bytes, "read", decodeRangeResponse, all);
+  return calls.request(RANGE, bytes, "read", decodeRangeResponse, all);
 }
 
 /** The header of a linearizable read, which has the cluster's current revision. */
@@ -42,7 +50,7 @@ export async function currentHeader(calls: Calls, options?: RequestOptions): Pro
 }
 
 export function put(calls: Calls, request: Asking<PutRequest>, options?: RequestOptions): Promise<Decoded<PutResponse>> {
-  return calls.request("/etcdserverpb.KV/Put", encodePutRequest(putRequest(request)), "write", decodePutResponse, options);
+  return calls.request(PUT, encodePutRequest(putRequest(request)), "write", decodePutResponse, options);
 }
 
 export function deleteRange(
@@ -51,7 +59,7 @@ export function deleteRange(
   options?: RequestOptions,
 ): Promise<Decoded<DeleteRangeResponse>> {
   const bytes = encodeDeleteRangeRequest(deleteRequest(request));
-  return calls.request("/etcdserverpb.KV/DeleteRange", bytes, "write", decodeDeleteRangeResponse, options);
+  return calls.request(DELETE_RANGE, bytes, "write", decodeDeleteRangeResponse, options);
 }
 
 export function txn(
@@ -60,5 +68,5 @@ export function txn(
   kind: CallKind,
   options?: InternalOptions,
 ): Promise<Decoded<TxnResponse>> {
-  return calls.request("/etcdserverpb.KV/Txn", encodeTxnRequest(txnRequest(request)), kind, decodeTxnResponse, options);
+  return calls.request(TXN, encodeTxnRequest(txnRequest(request)), kind, decodeTxnResponse, options);
 }

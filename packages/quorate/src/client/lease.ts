@@ -1,10 +1,11 @@
 /** A lease: keys written with it exist as long as this process runs and reaches the cluster. */
+
+import { Lease as LeaseService } from "../protocol/gen/lease_pb.js";
 import { LeaseRequest, type Validity } from "../protocol/index.js";
 import type { Calls, RequestOptions } from "./calls.js";
 import { invalid, StoreError } from "./errors.js";
 import { checkClockOnRead, Expiry, fireExpired, type Moment, now } from "./expiry.js";
 import { KeepAlive, type RenewedLease } from "./keep-alive.js";
-import { decodeLeaseAnswer, encodeLeaseGrant, encodeLeaseId } from "./messages/lease.js";
 import { createController } from "./signals.js";
 
 /** Options of `store.lease`. */
@@ -33,12 +34,13 @@ export class Leases {
     const { ttlMs = DEFAULT_TTL_MS } = options;
     if (!(ttlMs >= 1 && ttlMs <= LONGEST_TTL_MS)) throw invalid(`ttlMs is ${ttlMs}: it must be from 1 to ${LONGEST_TTL_MS}`);
     const request = new LeaseRequest(now);
-    const bytes = encodeLeaseGrant(0n, Math.ceil(ttlMs / 1000));
-    // If the answer is lost, the granted lease expires by itself.
-    const { id, ttl } = await this.#calls.request("/etcdserverpb.Lease/LeaseGrant", bytes, "repeatable", decodeLeaseAnswer, {
+    const wanted = { TTL: BigInt(Math.ceil(ttlMs / 1000)) };
+    // If the response is lost, the granted lease expires by itself.
+    const { ID: id, TTL } = await this.#calls.rpc(LeaseService.method.leaseGrant, wanted, "repeatable", {
       ...options,
       onSend: () => request.sent(),
     });
+    const ttl = Number(TTL);
     const lease = new Lease({
       id,
       validity: request.answered(ttl * 1000),
@@ -65,9 +67,7 @@ export class Leases {
     const isClosing = this.#calls.closing.aborted;
     const options = { timeoutMs: isClosing ? CLOSE_TIMEOUT_MS : lease.ttlMs, whileClosing: true };
     // A lease that could not be revoked expires by itself.
-    await this.#calls
-      .call("/etcdserverpb.Lease/LeaseRevoke", encodeLeaseId(lease.id), "repeatable", options)
-      .catch(() => undefined);
+    await this.#calls.rpc(LeaseService.method.leaseRevoke, { ID: lease.id }, "repeatable", options).catch(() => undefined);
     this.#open.delete(lease);
   }
 }

@@ -46,13 +46,7 @@ const NO_ADDRESS = "127.0.0.1:1";
 const SINGLE_MEMBER_TIMEOUTS = { electionTimeoutMs: 100, heartbeatIntervalMs: 50 };
 const WARN_AFTER_MS = 5000;
 
-/**
- * Opens this process's member. Resolves when the cluster has a leader; at the very first start, all founders must be up for that.
- * Rejects with a StoreError: `invalidArgument` for an option, `dataDirectory` for a directory that can't be used, `address` for a
- * port that can't be used.
- */
-export function openStore(options: StoreOptions): Promise<EmbeddedStore>;
-export function openStore<Value>(options: StoreOptions<Value> & { readonly codec: Codec<Value> }): Promise<EmbeddedStore<Value>>;
+/** Documented in ../index.ts, which loads this module on first use. */
 export async function openStore(options: StoreOptions<unknown>): Promise<EmbeddedStore<unknown>> {
   const server = await openMember(options);
   const { node, clientAddress, failed, routes } = server;

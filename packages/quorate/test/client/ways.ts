@@ -12,7 +12,7 @@ import { Calls } from "../../src/client/calls.js";
 import { clientCredentials, normalizeAddress, RemoteChannel } from "../../src/client/index.js";
 import { rangeOf } from "../../src/client/keys.js";
 import { range } from "../../src/client/kv.js";
-import { encodeLeaseId } from "../../src/client/messages/lease.js";
+import { Lease } from "../../src/protocol/gen/lease_pb.js";
 import { encodeCompactionRequest, leaseInName } from "../../src/protocol/index.js";
 import { openSingle } from "../server/single.js";
 
@@ -42,8 +42,7 @@ function withOperator(store: Store, other: Store, server: Server, tls?: Certific
     },
     async rob(name) {
       const { response } = await range(calls, rangeOf(`${name}/`));
-      for (const { key } of response.kvs)
-        await calls.call("/etcdserverpb.Lease/LeaseRevoke", encodeLeaseId(leaseInName(key) ?? 0n), "write");
+      for (const { key } of response.kvs) await calls.rpc(Lease.method.leaseRevoke, { ID: leaseInName(key) ?? 0n }, "write");
     },
     async close() {
       calls.channel.close();

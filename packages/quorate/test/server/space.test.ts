@@ -1,7 +1,7 @@
 /** A member whose data reaches its quota: what is refused, what goes on, and how it ends; etcd's words throughout. */
 import { afterEach, expect, test } from "vitest";
 import { readFields } from "../../src/api/cluster/messages.js";
-import { decodeStatus, type StatusAnswer } from "../../src/cli/etcd-answers.js";
+import { StatusResponseSchema } from "../../src/protocol/gen/maintenance_pb.js";
 import {
   encodeCompactionRequest,
   encodeDeleteRangeRequest,
@@ -11,6 +11,7 @@ import {
   type RequestOp,
   WireWriter,
 } from "../../src/protocol/index.js";
+import { decode } from "../../src/protocol/rpc.js";
 import { GrpcCode } from "../../src/server/index.js";
 import { AlarmType } from "../../src/store/index.js";
 import { deleteRequest, putRequest, rangeRequest } from "../store/harness.js";
@@ -62,7 +63,10 @@ async function alarms(action: number, memberId = 0n, type = 0): Promise<readonly
   });
   return found;
 }
-const status = async (): Promise<StatusAnswer> => decodeStatus((await ask("Maintenance/Status", new Uint8Array(0))).message);
+async function status(): Promise<{ memberId: bigint | undefined; dbSize: number; errors: readonly string[] }> {
+  const { header, dbSize, errors } = decode(StatusResponseSchema, (await ask("Maintenance/Status", new Uint8Array(0))).message);
+  return { memberId: header?.memberId, dbSize: Number(dbSize), errors };
+}
 const health = async (): Promise<string> => (await fetch(`http://127.0.0.1:${single?.port}/health`)).text();
 
 test("a full member refuses writes until room was made and the alarm disarmed", { timeout: 60_000 }, async () => {

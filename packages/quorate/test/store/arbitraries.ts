@@ -14,6 +14,8 @@ import type {
   ResponseOp,
   TxnRequest,
   TxnResponse,
+  WatchRequest,
+  WatchResponse,
 } from "../../src/protocol/index.js";
 
 const bytes = fc.uint8Array({ maxLength: 200 });
@@ -129,4 +131,34 @@ export const header = fc.record({
   memberId: fc.bigInt({ min: 0n, max: 2n ** 64n - 1n }),
   revision: natural,
   raftTerm: natural,
+});
+
+const watchId = fc.bigInt({ min: -(2n ** 63n), max: 2n ** 63n - 1n });
+export const watchRequest: fc.Arbitrary<WatchRequest> = fc.oneof(
+  fc.record({
+    kind: fc.constant("create" as const),
+    request: fc.record({
+      key: bytes,
+      rangeEnd: bytes,
+      startRevision: fc.maxSafeInteger(),
+      progressNotify: fc.boolean(),
+      filters: fc.array(fc.nat({ max: 1 }), { maxLength: 3 }),
+      prevKv: fc.boolean(),
+      watchId,
+      fragment: fc.boolean(),
+    }),
+  }),
+  fc.record({ kind: fc.constant("cancel" as const), watchId }),
+  fc.constant({ kind: "progress" as const }),
+  fc.constant({ kind: "empty" as const }),
+);
+export const watchResponse: fc.Arbitrary<WatchResponse> = fc.record({
+  header: header,
+  watchId,
+  created: fc.boolean(),
+  canceled: fc.boolean(),
+  compactRevision: fc.maxSafeNat(),
+  cancelReason: fc.string(),
+  fragment: fc.boolean(),
+  events: fc.array(fc.record({ type: fc.nat({ max: 1 }), kv: keyValue, prevKv: fc.option(keyValue) }), { maxLength: 3 }),
 });

@@ -1,4 +1,7 @@
 /** Reads and writes keys and values with the calls that every etcd client uses, so it works with etcd too. */
+
+import { KV } from "../../protocol/gen/kv_pb.js";
+import { AlarmRequest_AlarmAction, Maintenance } from "../../protocol/gen/maintenance_pb.js";
 import {
   decodeCompactionResponse,
   decodeDeleteRangeResponse,
@@ -14,8 +17,7 @@ import {
   ProtobufError,
 } from "../../protocol/index.js";
 import { CommandFailure, type ExitCode } from "../failure.js";
-import { AlarmAction, decodeAlarms, encodeAlarmRequest } from "./alarms.js";
-import { ClusterClient } from "./cluster-client.js";
+import { type Send, withFailover } from "./failover.js";
 import { readBytes, readTxnText } from "./input.js";
 import type { KvCommand, KvSettings } from "./settings.js";
 import { parseTxn } from "./txn-text.js";
@@ -46,15 +48,13 @@ export interface KvHost {
 
 type Command<Kind extends KvCommand["kind"]> = Extract<KvCommand, { readonly kind: Kind }>;
 
-const KV = "/etcdserverpb.KV";
-const ALARM = "/etcdserverpb.Maintenance/Alarm";
 /** How much is written at once. */
 const CHUNK_BYTES = 64 * 1024;
 
 export async function kvCommand({ timeoutMs, json, command, ...connection }: KvSettings, host: KvHost): Promise<ExitCode> {
-  const client = new ClusterClient(connection, timeoutMs);
+  const send = withFailover(connection, timeoutMs);
   try {
-    await writeAll(await perform(command, json, client, host), host);
+    await writeAll(await perform(command, json, send, host), host);
     return 0;
   } catch (error) {
     if (!(error instanceof ProtobufError)) throw error;
@@ -62,46 +62,51 @@ export async function kvCommand({ timeoutMs, json, command, ...connection }: KvS
   }
 }
 
-function perform(command: KvCommand, json: boolean, client: ClusterClient, host: KvHost): Promise<Printed> {
+function perform(command: KvCommand, json: boolean, send: Send, host: KvHost): Promise<Printed> {
   switch (command.kind) {
     case "range":
-      return get(command, json, client);
+      return get(command, json, send);
     case "put":
-      return put(command, json, client, host);
+      return put(command, json, send, host);
     case "deleteRange":
-      return del(command, json, client);
+      return del(command, json, send);
     case "txn":
-      return txn(command, json, client, host);
+      return txn(command, json, send, host);
     case "compact":
-      return compact(command, json, client);
+      return compact(command, json, send);
     case "alarm":
-      return alarm(command, json, client);
+      return alarm(command, json, send);
   }
 }
 
-async function get({ request, valuesOnly }: Command<"range">, json: boolean, client: ClusterClient): Promise<Printed> {
-  const { header, response } = decodeRangeResponse(await client.read(`${KV}/Range`, encodeRangeRequest(request)));
+async function get({ request, valuesOnly }: Command<"range">, json: boolean, send: Send): Promise<Printed> {
+  const { header, response } = decodeRangeResponse(
+    await send("read", (member) => member.call(KV.method.range, encodeRangeRequest(request))),
+  );
   const shown = shownOf(request, valuesOnly);
   return json ? jsonLine(header.revision, rangeFields(response, shown)) : rangeText(response, shown);
 }
 
-async function put({ request, value }: Command<"put">, json: boolean, client: ClusterClient, host: KvHost): Promise<Printed> {
+async function put({ request, value }: Command<"put">, json: boolean, send: Send, host: KvHost): Promise<Printed> {
   const whole = { ...request, value: value ?? (await readBytes(host.standardInput as AsyncIterable<Uint8Array>)) };
-  const { header, response } = decodePutResponse(await client.write(`${KV}/Put`, encodePutRequest(whole)));
+  const { header, response } = decodePutResponse(
+    await send("write", (member) => member.call(KV.method.put, encodePutRequest(whole))),
+  );
   return json ? jsonLine(header.revision, putFields(response)) : putText(response);
 }
 
-async function del({ request }: Command<"deleteRange">, json: boolean, client: ClusterClient): Promise<Printed> {
-  const answer = await client.write(`${KV}/DeleteRange`, encodeDeleteRangeRequest(request));
+async function del({ request }: Command<"deleteRange">, json: boolean, send: Send): Promise<Printed> {
+  const answer = await send("write", (member) => member.call(KV.method.deleteRange, encodeDeleteRangeRequest(request)));
   const { header, response } = decodeDeleteRangeResponse(answer);
   return json ? jsonLine(header.revision, deletedFields(response)) : deletedText(response);
 }
 
-async function txn({ interactive }: Command<"txn">, json: boolean, client: ClusterClient, host: KvHost): Promise<Printed> {
+async function txn({ interactive }: Command<"txn">, json: boolean, send: Send, host: KvHost): Promise<Printed> {
   const prompt = host.isTerminal || interactive ? host.prompt : () => {};
   const { request, valuesOnly } = await parseTxn(await readTxnText(host.standardInput, prompt));
-  const [path, bytes] = [`${KV}/Txn`, encodeTxnRequest(request)];
-  const answer = await (isReadOnly(request) ? client.read(path, bytes) : client.write(path, bytes));
+  const answer = await send(isReadOnly(request) ? "read" : "write", (member) =>
+    member.call(KV.method.txn, encodeTxnRequest(request)),
+  );
   const { header, response } = decodeTxnResponse(answer);
   const asked = response.succeeded ? request.success : request.failure;
   const shown = (place: number) => {
@@ -111,15 +116,20 @@ async function txn({ interactive }: Command<"txn">, json: boolean, client: Clust
   return json ? jsonLine(header.revision, txnFields(response, shown)) : txnText(response, shown);
 }
 
-async function compact({ request }: Command<"compact">, json: boolean, client: ClusterClient): Promise<Printed> {
-  const { header } = decodeCompactionResponse(await client.write(`${KV}/Compact`, encodeCompactionRequest(request)));
+async function compact({ request }: Command<"compact">, json: boolean, send: Send): Promise<Printed> {
+  const { header } = decodeCompactionResponse(
+    await send("write", (member) => member.call(KV.method.compact, encodeCompactionRequest(request))),
+  );
   const { revision } = request;
   return json ? jsonLine(header.revision, [`"compacted":${revision}`]) : [`compacted revision ${revision}\n`];
 }
 
-async function alarm({ action }: Command<"alarm">, json: boolean, client: ClusterClient): Promise<Printed> {
-  const alarms = decodeAlarms(await client.read(ALARM, encodeAlarmRequest(AlarmAction.GET, null)));
-  if (action === "disarm") for (const each of alarms) await client.write(ALARM, encodeAlarmRequest(AlarmAction.DEACTIVATE, each));
+async function alarm({ action }: Command<"alarm">, json: boolean, send: Send): Promise<Printed> {
+  const { GET, DEACTIVATE } = AlarmRequest_AlarmAction;
+  const { alarms } = await send("read", (member) => member.rpc(Maintenance.method.alarm, { action: GET }));
+  if (action === "disarm")
+    for (const { memberID, alarm: type } of alarms)
+      await send("write", (member) => member.rpc(Maintenance.method.alarm, { action: DEACTIVATE, memberID, alarm: type }));
   return json ? alarmsJson(alarms) : alarmsText(alarms);
 }
 

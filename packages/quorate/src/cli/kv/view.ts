@@ -1,4 +1,6 @@
 /** What the commands for keys and values print: raw bytes for people and pipes, or JSON for programs. */
+
+import { type AlarmMember, type AlarmType, AlarmTypeSchema } from "../../protocol/gen/maintenance_pb.js";
 import type {
   DeleteRangeResponse,
   KeyValue,
@@ -8,7 +10,6 @@ import type {
   ResponseOp,
   TxnResponse,
 } from "../../protocol/index.js";
-import { type Alarm, alarmName } from "./alarms.js";
 
 /** In parts, because an answer may be larger than a string can be. */
 export type Printed = Iterable<string | Uint8Array>;
@@ -51,8 +52,8 @@ export function* txnText({ succeeded, responses }: TxnResponse, shown: (place: n
   }
 }
 
-export function alarmsText(alarms: readonly Alarm[]): Printed {
-  return alarms.map(({ memberId, type }) => `memberID:${memberId} alarm:${alarmName(type)}\n`);
+export function alarmsText(alarms: readonly AlarmMember[]): Printed {
+  return alarms.map(({ memberID, alarm }) => `memberID:${memberID} alarm:${alarmName(alarm)}\n`);
 }
 
 // ---- As JSON ----
@@ -130,7 +131,11 @@ export function* jsonLine(revision: number, fields: Printed): Printed {
   yield "}\n";
 }
 
-export function alarmsJson(alarms: readonly Alarm[]): Printed {
-  const listed = alarms.map(({ memberId, type }) => ({ memberId: memberId.toString(16), alarm: alarmName(type) }));
+export function alarmsJson(alarms: readonly AlarmMember[]): Printed {
+  const listed = alarms.map(({ memberID, alarm }) => ({ memberId: memberID.toString(16), alarm: alarmName(alarm) }));
   return [`${JSON.stringify({ alarms: listed })}\n`];
+}
+
+function alarmName(type: AlarmType): string {
+  return AlarmTypeSchema.value[type]?.name ?? String(type);
 }

@@ -7,7 +7,7 @@ import type { TlsCredentials } from "@quorate/raft/tls";
 import { clientCredentials } from "../../client/index.js";
 import type { ChangeProgress, MembersView, WantedMemberChange } from "../../server/http/members/protocol.js";
 import { CommandFailure, type ExitCode } from "../failure.js";
-import { addressesIn, askForChange, type ChangeEnd, type Found, findMembers } from "./node-client.js";
+import { addressesIn, askForChange, type ChangeEnd, type Found, findMembers } from "./requests.js";
 import type { MemberSettings } from "./settings.js";
 import { isDone, renderDone, renderMembers, renderProgress, stageOf } from "./view.js";
 

@@ -16,10 +16,10 @@ import {
 } from "@quorate/raft";
 import { checkName, hexadecimal, incarnationText } from "@quorate/raft/runtime";
 import type { TlsCredentials } from "@quorate/raft/tls";
-import { clientCredentials, normalizeAddress } from "../../client/index.js";
-import { WireReader } from "../../protocol/index.js";
+import { CallError, clientCredentials, MemberClient, normalizeAddress } from "../../client/index.js";
+import { Maintenance } from "../../protocol/gen/maintenance_pb.js";
+import { describeCallFailure } from "../call-failure.js";
 import { CommandFailure, type ExitCode, withoutCodes } from "../failure.js";
-import { CallFailure, GrpcChannel } from "../grpc-call.js";
 import { isEndpoint, type NewClusterArgs, type OfflineCommand } from "./commands.js";
 import { backupFacts, clusterFacts, type Facts, type MadeCluster, verifyFacts } from "./facts.js";
 import { exitCodeOf, inspectJson, inspectLines, verifyLines } from "./log-view.js";
@@ -27,8 +27,6 @@ import { NO_BUMP_WARNING, RevisionBump } from "./revision-bump.js";
 
 /** How long a server may be silent: it may have to take a snapshot first. */
 const SILENCE_MS = 60_000;
-/** SnapshotResponse.blob, field 3. */
-const BLOB_TAG = 0x1a;
 
 export interface OfflineHost {
   readonly print: (line: string) => void;
@@ -115,18 +113,8 @@ function summaryLine(file: string, { head, last, snapshotBytes, entries, bytes }
 
 /** The parts of a backup that a running server sends. */
 async function* backupFrom(endpoint: string, credentials: TlsCredentials | null): AsyncGenerator<Uint8Array> {
-  const channel = await GrpcChannel.open(endpoint, SILENCE_MS, credentials);
-  try {
-    for await (const message of channel.stream("/etcdserverpb.Maintenance/Snapshot", new Uint8Array(0))) {
-      const reader = new WireReader(message);
-      for (let tag = reader.tag(); tag !== 0; tag = reader.tag()) {
-        if (tag === BLOB_TAG) yield Uint8Array.from(reader.view());
-        else reader.skip(tag);
-      }
-    }
-  } finally {
-    channel.close();
-  }
+  using member = await MemberClient.open(endpoint, { timeoutMs: SILENCE_MS, credentials });
+  for await (const { blob } of member.stream(Maintenance.method.snapshot, {})) if (blob.length > 0) yield Uint8Array.from(blob);
 }
 
 async function backUpServer(command: Command<"backup">, host: OfflineHost): Promise<ExitCode> {
@@ -137,7 +125,8 @@ async function backUpServer(command: Command<"backup">, host: OfflineHost): Prom
     tell(host, command, [summaryLine(file, backup)], backupFacts(file, backup));
     return 0;
   } catch (error) {
-    if (error instanceof CallFailure) throw new CommandFailure(`${endpoint}: ${error.message}; no backup was written`, 1, error);
+    if (error instanceof CallError)
+      throw new CommandFailure(`${endpoint}: ${describeCallFailure(error)}; no backup was written`, 1, error);
     throw error;
   }
 }

@@ -3,12 +3,13 @@
  * below the name, attached to its lease, and holds the lock when no older candidate is left. The revision at which its key was
  * created is its fencing token.
  */
+
+import { Lease as LeaseService } from "../../protocol/gen/lease_pb.js";
 import {
   candidacy,
   candidacyOf,
   candidateKey,
   type DetachedKey,
-  decodeLeaseList,
   type ResponseHeader,
   type SearchedTurn,
   searchingTurn,
@@ -18,7 +19,6 @@ import { hasCode, StoreError, withOutcome } from "../errors.js";
 import { keyBytes, keyText } from "../keys.js";
 import { range, txn } from "../kv.js";
 import type { Lease, Leases } from "../lease.js";
-import { decodeLeaseAnswer, encodeLeaseId } from "../messages/lease.js";
 import { link } from "../signals.js";
 import { warnOnce } from "../warnings.js";
 import type { Watches } from "../watch/watches.js";
@@ -137,11 +137,15 @@ class LockQueue {
     const { calls } = this.#context;
     const caughtUp = new Set<bigint>();
     for (;;) {
-      const { header, response: live } = await this.#request(signal, (options) =>
-        calls.request("/etcdserverpb.Lease/LeaseLeases", new Uint8Array(0), "read", decodeLeaseList, options),
+      const { header, leases } = await this.#request(signal, (options) =>
+        calls.rpc(LeaseService.method.leaseLeases, {}, "read", options),
       );
-      if (caughtUp.has(header.memberId)) return keys.find(({ lease }) => live.has(lease));
-      if (header.revision >= token) caughtUp.add(header.memberId);
+      const { memberId = 0n, revision = 0n } = header ?? {};
+      if (caughtUp.has(memberId)) {
+        const live = new Set(leases.map(({ ID }) => ID));
+        return keys.find(({ lease }) => live.has(lease));
+      }
+      if (revision >= token) caughtUp.add(memberId);
       else if (this.#remainingMs() < -MIN_REQUEST_MS) throw this.#outage("its members lag behind");
       else await calls.pause(100, signal);
     }
@@ -211,10 +215,8 @@ async function followOwnKey(
 }
 
 async function isRevoked(calls: Calls, { id, signal }: Lease): Promise<boolean> {
-  const response = await calls
-    .request("/etcdserverpb.Lease/LeaseTimeToLive", encodeLeaseId(id), "read", decodeLeaseAnswer, { signal })
-    .catch(() => null);
-  return response !== null && response.ttl < 0;
+  const response = await calls.rpc(LeaseService.method.leaseTimeToLive, { ID: id }, "read", { signal }).catch(() => null);
+  return response !== null && response.TTL < 0;
 }
 
 /**

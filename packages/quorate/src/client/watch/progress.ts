@@ -2,7 +2,7 @@
  * Progress requests keep an idle watch's position current. Without them, it would resume from its last event after a reconnect,
  * and fail if that revision has been compacted, although it missed nothing.
  */
-import { decodeHeader, WireReader } from "../../protocol/index.js";
+import { Maintenance } from "../../protocol/gen/maintenance_pb.js";
 import type { Calls } from "../calls.js";
 
 /** Calls are spread over all members, so it takes a few to reach the one that serves the stream. */
@@ -11,11 +11,9 @@ const MAX_STATUS_CALLS = 16;
 /** Whether this member's responses to progress requests can be trusted. Null: that could not be determined. */
 export async function reportsProgressSafely(calls: Calls, memberId: bigint): Promise<boolean | null> {
   for (let attempt = 0; attempt < MAX_STATUS_CALLS; attempt += 1) {
-    const status = await calls
-      .request("/etcdserverpb.Maintenance/Status", new Uint8Array(0), "read", decodeStatus, { timeoutMs: 1000 })
-      .catch(() => null);
+    const status = await calls.rpc(Maintenance.method.status, {}, "read", { timeoutMs: 1000 }).catch(() => null);
     if (status === null) return null;
-    if (status.memberId === memberId) return hasOrderedProgress(status.version);
+    if (status.header?.memberId === memberId) return hasOrderedProgress(status.version);
   }
   return null;
 }
@@ -28,16 +26,4 @@ export function hasOrderedProgress(version: string): boolean {
   const [major = 0, minor = 0, patch = 0] = version.split(".").map((part) => Number.parseInt(part, 10));
   if (major !== 3) return major > 3;
   return minor > 5 || (minor === 5 && patch >= 13) || (minor === 4 && patch >= 31);
-}
-
-function decodeStatus(bytes: Uint8Array): { readonly memberId: bigint; readonly version: string } {
-  const reader = new WireReader(bytes);
-  let memberId = 0n;
-  let version = "";
-  for (let tag = reader.tag(); tag !== 0; tag = reader.tag()) {
-    if (tag === 0x0a) memberId = decodeHeader(reader.view()).memberId;
-    else if (tag === 0x12) version = new TextDecoder().decode(reader.view());
-    else reader.skip(tag);
-  }
-  return { memberId, version };
 }

@@ -2,18 +2,9 @@
  * The client side of the members' JSON protocol (server/http/members/protocol.ts). Finds a node that answers, preferably the leader,
  * sends it a change, and reads its progress line by line.
  */
-import { type IncomingMessage, request } from "node:http";
-import { request as secureRequest } from "node:https";
+import { text } from "node:stream/consumers";
 import type { TlsCredentials } from "@quorate/raft/tls";
-import {
-  describeConnectionError,
-  normalizeAddress,
-  parseAddress,
-  secureOptions,
-  urlOf,
-  warnIfPlaintext,
-  withPortHint,
-} from "../../client/index.js";
+import { CallError, httpRequest, normalizeAddress, parseAddress, withPortHint } from "../../client/index.js";
 import { CHANGE_PATH, MEMBERS_PATH } from "../../server/http/members/paths.js";
 import {
   type ChangeLine,
@@ -76,49 +67,15 @@ export function addressesIn(clientUrls: readonly string[]): readonly string[] {
 /** The answer, or why there is none. */
 async function look(endpoint: string, timeoutMs: number, credentials: TlsCredentials | null): Promise<MembersView | string> {
   try {
-    const response = await exchange({ endpoint, credentials, method: "GET", path: MEMBERS_PATH, body: "", timeoutMs });
-    const text = await textOf(response);
-    if (response.statusCode === 404) return "is no quorate node that knows this command; for an etcd use etcdctl";
-    if (response.statusCode !== 200) return text.trim();
-    return parseMembersView(text) ?? "answers with something that can't be read";
+    const { status, body } = await httpRequest(endpoint, MEMBERS_PATH, null, { timeoutMs, credentials });
+    const content = await text(body);
+    if (status === 404) return "is no quorate node that knows this command; for an etcd use etcdctl";
+    if (status !== 200) return content.trim();
+    return parseMembersView(content) ?? "answers with something that can't be read";
   } catch (error) {
-    return withPortHint(whyNot(error, timeoutMs));
+    if (!(error instanceof CallError)) throw error;
+    return withPortHint(error.message);
   }
-}
-
-interface Exchange {
-  readonly endpoint: string;
-  readonly credentials: TlsCredentials | null;
-  readonly method: "GET" | "POST";
-  readonly path: string;
-  readonly body: string;
-  /** The limit for the whole answer. */
-  readonly timeoutMs: number;
-}
-
-/** Sends a request and returns the head of the answer. Not fetch, which refuses some ports that a node may use. */
-function exchange({ endpoint, credentials, method, path, body, timeoutMs }: Exchange): Promise<IncomingMessage> {
-  warnIfPlaintext(endpoint, credentials);
-  const target = parseAddress(endpoint);
-  const secure = target?.isSecure === true ? secureOptions(target.host, credentials) : null;
-  return new Promise((resolve, reject) => {
-    const asked = (secure === null ? request : secureRequest)(`${urlOf(endpoint)}${path}`, {
-      ...secure,
-      method,
-      headers: { "content-type": "application/json", "content-length": Buffer.byteLength(body) },
-      signal: AbortSignal.timeout(Math.ceil(timeoutMs)),
-      agent: false,
-    });
-    asked.once("response", resolve);
-    asked.on("error", reject);
-    asked.end(body);
-  });
-}
-
-async function textOf(response: IncomingMessage): Promise<string> {
-  const chunks: Buffer[] = [];
-  for await (const chunk of response as AsyncIterable<Buffer>) chunks.push(chunk);
-  return Buffer.concat(chunks).toString("utf8");
 }
 
 export type ChangeEnd =
@@ -136,30 +93,21 @@ export async function askForChange(
   timeoutMs: number,
   onProgress: (line: Extract<ChangeLine, { readonly progress: unknown }>["progress"]) => void,
 ): Promise<ChangeEnd> {
-  let arrived = false;
   try {
-    // The node applies the time limit. The limit here only ends a silent connection.
-    const body = JSON.stringify({ change, timeoutMs });
-    const response = await exchange({
-      endpoint,
-      credentials,
-      method: "POST",
-      path: CHANGE_PATH,
-      body,
-      timeoutMs: timeoutMs + LEADER_TIMEOUT_MS,
-    });
-    if (response.statusCode !== 200) return { refused: (await textOf(response)).trim() };
-    arrived = true;
-    for await (const line of lines(response)) {
+    // The node enforces the timeout. The limit here only ends a silent connection.
+    const settings = { timeoutMs: timeoutMs + LEADER_TIMEOUT_MS, credentials };
+    const { status, body } = await httpRequest(endpoint, CHANGE_PATH, JSON.stringify({ change, timeoutMs }), settings);
+    if (status !== 200) return { refused: (await text(body)).trim() };
+    for await (const line of lines(body)) {
       const said = parseChangeLine(line);
-      if (said === null) return { broken: "answers with something that can't be read", arrived };
+      if (said === null) return { broken: "answers with something that can't be read", arrived: true };
       if (!("progress" in said)) return said;
       onProgress(said.progress);
     }
-    return { broken: "the answer ended early", arrived };
+    return { broken: "the answer ended early", arrived: true };
   } catch (error) {
-    // Only if no connection was made is it certain that the request did not arrive.
-    return { broken: whyNot(error, timeoutMs), arrived: arrived || codeOf(error) !== "ECONNREFUSED" };
+    if (!(error instanceof CallError)) throw error;
+    return { broken: error.message, arrived: error.reachedServer };
   }
 }
 
@@ -171,13 +119,4 @@ async function* lines(body: AsyncIterable<Uint8Array>): AsyncGenerator<string> {
     rest = parts.pop() ?? "";
     yield* parts;
   }
-}
-
-function codeOf(error: unknown): string | null {
-  return error instanceof Error && "code" in error && typeof error.code === "string" ? error.code : null;
-}
-
-function whyNot(error: unknown, timeoutMs: number): string {
-  if (codeOf(error) === "ABORT_ERR") return `no answer within ${Math.round(timeoutMs)} ms`;
-  return error instanceof Error ? describeConnectionError(error) : String(error);
 }

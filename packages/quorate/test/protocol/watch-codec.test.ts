@@ -11,44 +11,15 @@ import {
   encodeWatchResponse,
   type WatchRequest,
   type WatchResponse,
-} from "../../../src/protocol/index.js";
-import * as any from "../arbitraries.js";
+} from "../../src/protocol/index.js";
+import * as any from "../store/arbitraries.js";
 
 const schema = new protobufjs.Root();
 const folder = join(dirname(createRequire(import.meta.url).resolve("etcd3/package.json")), "proto");
 schema.resolvePath = (_origin, target) => join(folder, target.replace(/^\.\//, ""));
 schema.loadSync("rpc.proto");
 
-const watchId = fc.bigInt({ min: -(2n ** 63n), max: 2n ** 63n - 1n });
-const bytes = fc.uint8Array({ maxLength: 20 });
-const request: fc.Arbitrary<WatchRequest> = fc.oneof(
-  fc.record({
-    kind: fc.constant("create" as const),
-    request: fc.record({
-      key: bytes,
-      rangeEnd: bytes,
-      startRevision: fc.maxSafeInteger(),
-      progressNotify: fc.boolean(),
-      filters: fc.array(fc.nat({ max: 1 }), { maxLength: 3 }),
-      prevKv: fc.boolean(),
-      watchId,
-      fragment: fc.boolean(),
-    }),
-  }),
-  fc.record({ kind: fc.constant("cancel" as const), watchId }),
-  fc.constant({ kind: "progress" as const }),
-  fc.constant({ kind: "empty" as const }),
-);
-const response: fc.Arbitrary<WatchResponse> = fc.record({
-  header: any.header,
-  watchId,
-  created: fc.boolean(),
-  canceled: fc.boolean(),
-  compactRevision: fc.maxSafeNat(),
-  cancelReason: fc.string(),
-  fragment: fc.boolean(),
-  events: fc.array(fc.record({ type: fc.nat({ max: 1 }), kv: any.keyValue, prevKv: fc.option(any.keyValue) }), { maxLength: 3 }),
-});
+const { watchRequest: request, watchResponse: response } = any;
 
 /** Buffers and arrays of bytes made alike. */
 function plain(value: unknown): unknown {

@@ -1,0 +1,11 @@
+/** Describes failed calls to a member, phrased to follow "host:port: ". */
+import { CallError, RefusedCall } from "../client/index.js";
+import { ProtobufError } from "../protocol/index.js";
+
+/** Rethrows any other error, which is a bug. */
+export function describeCallFailure(error: unknown): string {
+  if (error instanceof RefusedCall) return `refuses: ${error.message} (gRPC code ${error.code})`;
+  if (error instanceof CallError) return error.message;
+  if (error instanceof ProtobufError) return `answers with something that can't be read: ${error.message}`;
+  throw error;
+}

@@ -1,0 +1,32 @@
+/** Sends a command's call to the first endpoint that can handle it. Unlike a store, a command does not wait for the cluster. */
+import { CallError, clientCredentials, MemberClient, verdictOf } from "../../client/index.js";
+import { describeCallFailure } from "../call-failure.js";
+import type { Connection } from "../connection.js";
+import { CommandFailure } from "../failure.js";
+
+/** A write moves on to the next endpoint only if it was certainly not executed. */
+export type Send = <Result>(kind: "read" | "write", call: (member: MemberClient) => Promise<Result>) => Promise<Result>;
+
+export function withFailover({ endpoints, tls }: Connection, timeoutMs: number): Send {
+  const credentials = clientCredentials(tls);
+  return async (kind, call) => {
+    const reasons: string[] = [];
+    for (const endpoint of endpoints) {
+      try {
+        using member = await MemberClient.open(endpoint, { timeoutMs, credentials });
+        return await call(member);
+      } catch (error) {
+        if (!(error instanceof CallError)) throw error;
+        const { outcome, isTransient } = verdictOf(error);
+        const reason = describeCallFailure(error);
+        if (kind === "write" && outcome === "unknown")
+          throw new CommandFailure(
+            `${endpoint}: ${reason}; it may have been done or not, so look before you try again; quorate status says how the node is`,
+          );
+        if (!isTransient) throw new CommandFailure(`${endpoint} ${reason}`);
+        reasons.push(`${endpoint}: ${reason}`);
+      }
+    }
+    throw new CommandFailure(`no endpoint answers (--endpoints names others): ${reasons.join("; ")}`);
+  };
+}
