@@ -1,5 +1,5 @@
 /**
- * `npm run bench`: measures, round by round, three embedded nodes, etcd and Quorate's server, in turns and never two under load at
+ * `npm run bench -- throughput`: measures, round by round, three embedded nodes, etcd and Quorate's server, in turns and never two under load at
  * once, and shows medians and ratios.
  */
 import { execFileSync } from "node:child_process";
@@ -69,7 +69,7 @@ async function bench(options: BenchOptions): Promise<void> {
         }),
       )
     : [];
-  const command = ["npm run bench", ...(options.words.length === 0 ? [] : ["--", ...options.words])].join(" ");
+  const command = ["npm run bench -- throughput", ...options.words].join(" ");
   const results: Results = { command, facts, payloadBytes: PAYLOAD_BYTES, rounds, restarts, leftOut };
   const text = report(results);
   process.stdout.write(`\n${text}\n`);

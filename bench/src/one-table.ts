@@ -18,7 +18,7 @@ interface WholeNumber {
 }
 
 export interface Bench<Name extends string> {
-  /** The command is `npm run bench:<name>`. */
+  /** The command is `npm run bench -- <name>`. */
   readonly name: string;
   readonly about: string;
   readonly numbers: Readonly<Record<Name, WholeNumber>>;
@@ -41,7 +41,7 @@ export async function runBench<Name extends string>(bench: Bench<Name>): Promise
     await run(bench, process.argv.slice(2));
   } catch (error) {
     if (!(error instanceof BenchFailure)) throw error;
-    process.stderr.write(`bench:${bench.name}: ${error.message}\n`);
+    process.stderr.write(`bench ${bench.name}: ${error.message}\n`);
     process.exitCode = 1;
   }
 }
@@ -87,5 +87,5 @@ function help<Name extends string>({ name, about, numbers, hasProfiles }: Bench<
     ["--help", "this text"],
   );
   const lines = options.map(([option = "", meaning]) => `  ${option.padEnd(24)} ${meaning}`);
-  return `Usage: npm run bench:${name} -- [options]\n\n${about}\n\n${lines.join("\n")}\n`;
+  return `Usage: npm run bench -- ${name} [options]\n\n${about}\n\n${lines.join("\n")}\n`;
 }

@@ -1,4 +1,4 @@
-/** The options of `npm run bench`. */
+/** The options of `npm run bench -- throughput`. */
 import { parseArgs } from "node:util";
 import { BenchFailure } from "./failure.js";
 
@@ -37,7 +37,7 @@ export interface BenchOptions {
  */
 const NODE_OPTIONS = "--no-parallel-scavenge --heap-growing-percent=400 --max-semi-space-size=32";
 
-export const HELP = `Usage: npm run bench -- [options]
+export const HELP = `Usage: npm run bench -- throughput [options]
 
 Commits and reads of three embedded nodes, puts and reads through gRPC, and a restart with a long log; beside etcd where it
 is installed. With the defaults it takes about forty minutes.

@@ -1,0 +1,126 @@
+// The suites of `npm run suite`. docs/internals/test-suites.md describes them.
+
+/**
+ * A suite that runs test files with Vitest. Each option sets an environment variable that the tests read.
+ * @typedef {object} VitestSuite
+ * @property {string} about
+ * @property {readonly string[]} files
+ * @property {Readonly<Record<string, string>>} [numbers] options that take a positive integer, and their variables
+ * @property {Readonly<Record<string, string>>} [executables] options that take the name or path of a program, and their variables
+ * @property {Readonly<Record<string, string>>} [env] values of the variables unless an option overrides them
+ */
+
+/**
+ * A suite with a program of its own, which parses the options.
+ * @typedef {object} ProgramSuite
+ * @property {string} about
+ * @property {string} program
+ * @property {string} [synopsis] the options, for --help. Without it, the program handles --help itself.
+ */
+
+const RAFT = "packages/raft/test";
+const QUORATE = "packages/quorate/test";
+
+/** @type {Readonly<Record<string, VitestSuite | ProgramSuite>>} */
+export const SUITES = {
+  architecture: { about: "import rules, package manifests, links and generated pages", files: [`${RAFT}/architecture`] },
+  power: {
+    about: "simulated clusters lose power",
+    files: [`${RAFT}/sim/power.test.ts`, `${RAFT}/sim/power-more.test.ts`],
+    numbers: { seeds: "POWER_SEEDS", "first-seed": "POWER_FIRST_SEED" },
+    env: { POWER_SEEDS: "1000" },
+  },
+  crash: {
+    about: "a simulated crash after every disk operation",
+    files: [`${RAFT}/sim/crash-points`],
+    numbers: { seeds: "CRASH_SEEDS", "first-seed": "CRASH_FIRST_SEED" },
+    env: { CRASH_SEEDS: "1" },
+  },
+  groups: {
+    about: "many Raft groups per process, under simulated faults",
+    files: [`${RAFT}/sim/groups`],
+    numbers: { seeds: "GROUP_SEEDS", "first-seed": "GROUP_FIRST_SEED" },
+    env: { GROUP_SEEDS: "200" },
+  },
+  store: {
+    about: "the key-value store's watches and leases, under simulated faults",
+    files: [`${QUORATE}/sim/watches.test.ts`, `${QUORATE}/sim/leases.test.ts`],
+    numbers: { seeds: "WATCH_SEEDS", "first-seed": "WATCH_FIRST_SEED" },
+    env: { WATCH_SEEDS: "200" },
+  },
+  kill: {
+    about: "servers are killed under load, and the history is checked for linearizability",
+    files: [`${QUORATE}/proof/kill.test.ts`],
+    numbers: { kills: "KILLS" },
+    env: { KILLS: "200" },
+  },
+  watches: {
+    about: "leaders are killed and paused while clients watch and hold locks",
+    files: [`${QUORATE}/proof/watches.test.ts`],
+    numbers: { leaders: "LEADERS" },
+    env: { LEADERS: "100" },
+  },
+  members: {
+    about: "every server of a cluster is replaced under load",
+    files: [`${QUORATE}/proof/replace.test.ts`],
+    numbers: { rounds: "ROUNDS" },
+    env: { ROUNDS: "1", GAP: "1" },
+  },
+  growth: {
+    about: "one key is overwritten continuously on servers with little memory",
+    files: [`${QUORATE}/proof/growth.test.ts`, `${QUORATE}/server/overwriting.test.ts`],
+    numbers: { megabytes: "MEGABYTES" },
+    env: { MEGABYTES: "2000", SIMULATED_SECONDS: "3600" },
+  },
+  faults: {
+    about: "the client behind a proxy that injects faults",
+    files: [`${QUORATE}/faults/seeds.test.ts`],
+    numbers: { seeds: "FAULT_SEEDS", "first-seed": "FAULT_FIRST_SEED" },
+    executables: { etcd: "FAULT_ETCD" },
+    env: { FAULT_SEEDS: "500" },
+  },
+  partitions: {
+    about: "network partitions between servers in network namespaces",
+    program: "scripts/cuts.mjs",
+    synopsis: "[--short] [--shapes follower,all] [--seconds 3,13] [--kinds quorate,etcd] [--update-docs]",
+  },
+  upgrade: {
+    about: "a rolling upgrade from an older revision, and back",
+    program: "scripts/rolling-upgrade.mjs",
+    synopsis: "[--from <revision or built checkout>]",
+  },
+  differential: {
+    about: "random requests to etcd and to Quorate, whose responses must match",
+    files: [`${QUORATE}/server/beside-etcd.test.ts`],
+    numbers: { requests: "BESIDE_REQUESTS", seed: "BESIDE_SEED" },
+    executables: { etcd: "BESIDE_ETCD" },
+    env: { BESIDE_REQUESTS: "1000000" },
+  },
+  contract: {
+    about: "the client against Quorate, the installed etcd and etcd 3.7, with and without TLS",
+    program: "scripts/contract.mjs",
+    synopsis: "",
+  },
+  etcdctl: { about: "etcdctl 3.5 and 3.6, and etcd's Go client", program: "scripts/etcdctl.mjs", synopsis: "" },
+  grpc: {
+    about: "gRPC clients in several languages, curl and h2load",
+    program: "scripts/grpc-clients.mjs",
+    synopsis: "[--only python,java]",
+  },
+  clients: {
+    about: "the test suites of etcd's Python and Rust clients",
+    program: "scripts/client-suites.mjs",
+    synopsis: "[--only python,rust]",
+  },
+  h2spec: { about: "HTTP/2 conformance", program: "scripts/h2spec.mjs", synopsis: "" },
+  install: {
+    about: "the packages are installed from tarballs and from git, and used",
+    program: "scripts/install-test.mjs",
+    synopsis: "[--from tarballs|git] [--npm <version>] [--port-shift <n>]",
+  },
+  platform: {
+    about: "the tests that depend most on Node.js, for use with scripts/with-node.sh",
+    files: [`${RAFT}/platform`, `${QUORATE}/transport`, `${QUORATE}/server`, `${QUORATE}/cli`, "examples"],
+  },
+  mutants: { about: "seeded bugs, each of which a test must catch", program: `${RAFT}/mutants/program/dist/main.js` },
+};
