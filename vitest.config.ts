@@ -1,15 +1,10 @@
-import { defaultServerConditions } from "vite";
+import { readFileSync } from "node:fs";
+import { dirname, resolve } from "node:path";
+import { defaultServerConditions, type Plugin } from "vite";
 import { defineConfig } from "vitest/config";
 import { CountReporter } from "./scripts/count-reporter.ts";
 
-// `@quorate/raft` and `quorate` resolve to their TypeScript sources, by the condition that their `exports` name first,
-// so that a test never runs against a stale build.
-const conditions = ["quorate-source", ...defaultServerConditions];
-
-/**
- * Tests that take ten seconds and more: real processes that are killed and stopped, whole clusters in hostile worlds. `npm test` leaves
- * them out, so that it takes under three minutes; `TESTS=all npm test` runs them too, as `.ci/run` does. A file that is named always runs.
- */
+/** Slow files, which `npm test` leaves out. They run with `TESTS=all`, as in `.ci/run`, or when they are named on the command line. */
 const LONG = [
   "examples/test/{nightly-job,on-disk,payment,simulate}.test.ts",
   "packages/quorate/test/cli/{hold,offline,processes,simulate,supervisor}.test.ts",
@@ -27,13 +22,42 @@ const LONG = [
   "packages/raft/test/sim/{crash-points,groups,reference}/**",
   "packages/raft/test/sim/{determinism,leases,long-commands,power,power-more,request-numbers}.test.ts",
 ];
-/** They keep nothing between tests and touch no process: their files share workers, which saves half a minute of starting and loading. */
+/** These files leave no global state behind and start no processes, so they share workers and load each module only once. */
 const PURE = ["packages/raft/test/{check,core,runtime,sim}/**/*.test.ts", "packages/quorate/test/{protocol,store}/**/*.test.ts"];
 const ALL = ["packages/*/test/**/*.test.ts", "examples/**/*.test.ts", "bench/**/*.test.ts"];
 const isAll = process.env["TESTS"] === "all" || process.argv.some((word) => word.endsWith(".test.ts"));
-const EXCLUDED = ["**/node_modules/**", "**/dist/**", ...(isAll ? [] : LONG)];
+/** Space-separated patterns of further files to leave out. Vitest's own `--exclude` does not apply to projects. */
+const EXCEPT = process.env["TESTS_EXCEPT"]?.match(/\S+/g) ?? [];
+const EXCLUDED = ["**/node_modules/**", "**/dist/**", ...EXCEPT, ...(isAll ? [] : LONG)];
+
+/**
+ * By default tests load the TypeScript sources, so `npx vitest` never runs against a stale build. `npm test` and `npm run suite` have
+ * just built, and set TEST_TARGET=build so that Node.js loads the compiled modules itself. That is much faster: Vitest would transform
+ * hundreds of files, and its module runner turns every use of an import into a getter call.
+ */
+const usesBuild = process.env["TEST_TARGET"] === "build";
+/** The packages' `exports` map the condition `quorate-source` to their sources. */
+const conditions = [...(usesBuild ? [] : ["quorate-source"]), ...defaultServerConditions];
+const deps = usesBuild
+  ? { external: [/\/packages\/[^/]+\/dist\//] }
+  : { inline: [/^@quorate\//, /^quorate(\/|$)/, /\/packages\/(raft|quorate)\/src\//] };
+
+/** Redirects a test's relative imports from a package's src to its dist. */
+const redirectToBuild: Plugin = {
+  name: "quorate:redirect-to-build",
+  enforce: "pre",
+  resolveId(specifier, importer) {
+    if (importer === undefined || !specifier.startsWith(".")) return null;
+    const source = resolve(dirname(importer), specifier);
+    const built = source.replace(/(.*\/packages\/[^/]+)\/src\//, "$1/dist/");
+    if (built === source || /\/packages\/[^/]+\/src\//.test(importer)) return null;
+    // Module mocks only reach the modules that Vitest loads.
+    return /\bvi\.(mock|doMock|resetModules)\(/.test(readFileSync(importer, "utf8")) ? null : built;
+  },
+};
 
 export default defineConfig({
+  plugins: usesBuild ? [redirectToBuild] : [],
   resolve: { conditions },
   ssr: { resolve: { conditions } },
   test: {
@@ -41,11 +65,11 @@ export default defineConfig({
       { extends: true, test: { name: "pure", include: PURE, exclude: EXCLUDED, isolate: false } },
       { extends: true, test: { name: "real", include: ALL, exclude: [...EXCLUDED, ...PURE] } },
     ],
-    server: { deps: { inline: [/^@quorate\//, /^quorate(\/|$)/, /\/packages\/(raft|quorate)\/src\//] } },
+    server: { deps },
     pool: "forks",
     maxWorkers: 2,
     retry: 0,
-    // Not a wish but a guard: a test that hangs ends here.
+    // These limits only catch hangs.
     testTimeout: 120_000,
     hookTimeout: 120_000,
     teardownTimeout: 30_000,

@@ -1,15 +1,21 @@
 // Runs the client's contract tests against the embedded store, a Quorate server, the etcd on PATH (Debian has 3.4) and etcd 3.7,
 // each with and without TLS: `npm run test:contract`. etcd 3.7 is built with Go, once, in the user's cache folder.
 import { spawnSync } from "node:child_process";
-import { buildGoProgramOrSkip } from "./go-program.mjs";
+import { buildGoProgram } from "./go-program.mjs";
 
 const NEWEST_ETCD = "3.7.5";
 const SERVER = "go.etcd.io/etcd/server/v3";
 const FILES = ["store", "lock", "watch"].map((name) => `packages/quorate/test/client/${name}.test.ts`);
 
-const newest = buildGoProgramOrSkip({ name: "etcd", package: SERVER, module: SERVER, version: NEWEST_ETCD });
+const programs = ["etcd"];
+try {
+  programs.push(buildGoProgram({ name: "etcd", package: SERVER, module: SERVER, version: NEWEST_ETCD }));
+} catch (error) {
+  // The other servers are still tested: .ci/run runs these files only here.
+  console.log(`skipped: etcd ${NEWEST_ETCD}: ${error instanceof Error ? error.message : String(error)}`);
+}
 const { status } = spawnSync(process.execPath, ["node_modules/vitest/vitest.mjs", "run", ...FILES], {
   stdio: "inherit",
-  env: { ...process.env, ETCD_PROGRAMS: `etcd,${newest}`, CONTRACT_TLS: "1" },
+  env: { ...process.env, ETCD_PROGRAMS: programs.join(","), CONTRACT_TLS: "1" },
 });
 process.exitCode = status ?? 1;

@@ -25,7 +25,7 @@ function environmentOf({ numbers = {}, executables = {}, env = {} }, args) {
   const options = Object.fromEntries(Object.keys(variables).map((option) => [option, /** @type {const} */ ({ type: "string" })]));
   const { values } = parseArgs({ args, options });
   /** @type {Record<string, string>} */
-  const environment = { TESTS: "all", ...env };
+  const environment = { TESTS: "all", TEST_TARGET: "build", ...env };
   for (const [option, variable] of Object.entries(variables)) {
     const value = values[option];
     if (value === undefined) continue;
