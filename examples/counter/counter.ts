@@ -1,10 +1,12 @@
 /**
- * A counter of your own, replicated over three processes.
+ * A counter that is replicated across three processes.
  *
- *   node counter.js a        in three terminals: a, b and c
+ *   node counter.js a        run a, b and c in three terminals
  *
- * Type a number to add it, on any of the three, or just Enter to see the value. Kill one with -9: the others go on. Start it
- * again: it catches up. The data lives in ./data/<name>, or in the folder that DATA names; PORT is the first of three ports.
+ * In any terminal, type a number to add it, or press Enter to see the value. If you kill one process with `kill -9`, the others
+ * keep working, and it catches up when you restart it.
+ *
+ * Data is stored in ./data/<name>, or under DATA if that is set. PORT is the first of three consecutive ports.
  */
 import { join } from "node:path";
 import { createInterface } from "node:readline";

@@ -1,12 +1,14 @@
 /**
- * Feature flags over HTTP, the same in every process a moment after they were set in one.
+ * Feature flags served over HTTP. A flag that you set in one process reaches the others moments later.
  *
- *   node feature-flags.js a        in three terminals: a, b and c
+ *   node feature-flags.js a        run a, b and c in three terminals
  *   curl -X PUT -d '{"isOn":true}' http://127.0.0.1:7600/new-checkout
  *   curl http://127.0.0.1:7602/new-checkout
  *
- * Reading a flag asks nobody: each process keeps all of them. The data lives in ./data/<name>, or in the folder that DATA names; PORT is the
- * first of three ports for members, HTTP_PORT the first of three for HTTP.
+ * Each process uses a watch to keep all flags in memory, so reading a flag needs no network request.
+ *
+ * Data is stored in ./data/<name>, or under DATA if that is set. PORT and HTTP_PORT are the first of three consecutive peer ports
+ * and HTTP ports.
  */
 import { createServer, type IncomingMessage, type ServerResponse } from "node:http";
 import { join } from "node:path";

@@ -1,10 +1,12 @@
 /**
- * As many replicated counters as you like, each a Raft group of its own, in three processes.
+ * Any number of counters, each in its own Raft group, replicated across three processes.
  *
- *   node counters.js a       in three terminals: a, b and c
+ *   node counters.js a       run a, b and c in three terminals
  *
- * Type a name and a number ("apples 3") on any of the three: the counter is made if there is none, and the number is added. Just Enter
- * shows all of them, and who leads each. The data lives in ./data/<name>, or in the folder that DATA names; PORT is the first of three ports.
+ * In any terminal, type a name and a number, such as `apples 3`, to add to a counter. The counter is created if it does not
+ * exist. Press Enter to list all counters and their leaders.
+ *
+ * Data is stored in ./data/<name>, or under DATA if that is set. PORT is the first of three consecutive ports.
  */
 import { join } from "node:path";
 import { createInterface } from "node:readline";

@@ -1,18 +1,20 @@
 /**
- * A job of node-cron that one of three processes runs, whichever is first.
+ * A node-cron job that is scheduled in three processes, but runs in only one of them each time.
  *
- *   node nightly-job.js a        in three terminals: a, b and c
+ *   node nightly-job.js a        run a, b and c in three terminals
  *
- * All three have the same schedule (here every second), and each run happens once. Kill one with -9: the others go on. The data lives in
- * ./data/<name>, or in the folder that DATA names; PORT is the first of three ports.
+ * All processes have the same schedule (every second, for this demo), and the first to claim a run executes it. If you kill one
+ * process with `kill -9`, the others keep running the job.
+ *
+ * Data is stored in ./data/<name>, or under DATA if that is set. PORT is the first of three consecutive ports.
  */
 import { join } from "node:path";
 import { type RunCoordinator, schedule } from "node-cron";
 import { openStore, type Store } from "quorate";
 
 /**
- * Says to one process that it should run. The key is the job's name and the time for which the run was planned; the store keeps the last
- * time of each job. A process that dies while it works is not replaced: the next run is the next chance.
+ * Lets exactly one process claim each run. node-cron's key contains the job's name and scheduled time, and the store records the
+ * last claimed time for each job. If a process dies during a run, that run is not retried.
  */
 function runOnce(store: Store): RunCoordinator {
   return {

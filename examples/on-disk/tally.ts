@@ -1,11 +1,13 @@
 /**
- * A tally that keeps itself on disk, replicated over three processes.
+ * An on-disk state machine that counts items, replicated across three processes.
  *
- *   node tally.js a          in three terminals: a, b and c
+ *   node tally.js a          run a, b and c in three terminals
  *
- * Type `tea 2` to add two to "tea", just `tea` to see it, and `stats` to see how much of the log was applied since the start. Kill
- * one with -9 and start it again: it goes on from its own file, and nothing is counted twice. The data lives in ./data/<name>, or
- * in the folder that DATA names; PORT is the first of three ports, MEMBERS the names (a,b,c).
+ * Type `tea 2` to add two to "tea", `tea` to see its count, or `stats` to see how many commands were applied since startup. If
+ * you kill a process with `kill -9` and restart it, it resumes from its own file and counts nothing twice.
+ *
+ * Data is stored in ./data/<name>, or under DATA if that is set. PORT is the first of three consecutive ports, and MEMBERS lists
+ * the member names (default a,b,c).
  */
 import { mkdirSync } from "node:fs";
 import { join } from "node:path";
@@ -20,9 +22,9 @@ class Tally implements StateMachine {
   readonly durable: DurableStorage;
   applied = 0;
   readonly #file: TransactionFile;
-  /** What the transaction under way has changed. */
+  /** The changes of the current transaction. */
   #changes: Map<string, Uint8Array> | null = null;
-  /** Another state, piece by piece; in force when it is whole. */
+  /** The staged chunks of a snapshot, which replace the state when the last one arrives. */
   #incoming: Change[] = [];
   #replaces = false;
 
@@ -54,7 +56,7 @@ class Tally implements StateMachine {
     return Number(value === null ? 0 : new TextDecoder().decode(value));
   }
 
-  /** A command is a name and how much to add. */
+  /** Each command is a name and an amount to add. */
   apply(entries: readonly CommittedEntry[]): Uint8Array[] {
     return entries.map(({ data }) => {
       const [name = "", by = "0"] = new TextDecoder().decode(data).split(" ");

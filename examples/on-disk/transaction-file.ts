@@ -1,10 +1,11 @@
 /**
- * A map of keys to values in one file, with transactions: the smallest storage that a state machine can keep itself in. A
- * transaction is one record (length u32, crc32 u32, changes) at the end of the file; one that is cut short by a crash is left out
- * at the next start. Only keys and places are in memory, values are read from the file. When most of the file is
- * old, or another state takes the place of this one, a new file is written beside it, synced, and renamed over it.
+ * A minimal transactional key-value store in one file, for an on-disk state machine.
  *
- * For a real program take a real database; what it must be able to do is the same: data and the node's records in one transaction.
+ * Each transaction is appended as one record (length u32, crc32 u32, changes). A record that was torn by a crash is discarded at
+ * startup. Only the keys and their file offsets are kept in memory. To compact the file or replace its contents, a new file is
+ * written, synced and renamed over the old one.
+ *
+ * In production, use a real database. It only needs to store your data and the node's records in one transaction.
  */
 import { closeSync, fdatasync, fstatSync, fsyncSync, openSync, readSync, renameSync, writeSync } from "node:fs";
 import { dirname } from "node:path";
@@ -20,7 +21,7 @@ interface Place {
   readonly length: number;
 }
 
-/** A key and its new value, or null: it goes. */
+/** A key and its new value. A null value deletes the key. */
 export type Change = readonly [key: string, value: Uint8Array | null];
 
 function readAt(file: number, { at, length }: Place): Buffer {
@@ -63,7 +64,7 @@ export class TransactionFile {
       this.#index(record, this.#end + HEADER_BYTES);
       this.#end += HEADER_BYTES + length;
     }
-    // Whatever follows was never finished. It goes, so that nothing stands behind it.
+    // The rest of the file is a torn record. Remove it, so that new records are not appended after it.
     if (this.#end < size) this.#rewrite(this.frozen());
   }
 
@@ -84,10 +85,10 @@ export class TransactionFile {
     return place === undefined ? null : readAt(this.#file, place);
   }
 
-  /** All that is there when it is called, whatever comes later. */
+  /** Returns a point-in-time view of all entries, which later writes do not affect. */
   frozen(): Iterable<readonly [string, Buffer]> {
     const places = [...this.#places];
-    // The file may be replaced meanwhile; this keeps the old one.
+    // A separate descriptor keeps this version readable even if the file is replaced.
     const file = openSync(this.#path, "r");
     return (function* () {
       try {
@@ -98,7 +99,7 @@ export class TransactionFile {
     })();
   }
 
-  /** All of them or none. */
+  /** Applies the changes atomically. */
   write(changes: readonly Change[]): void {
     const record = encode(changes);
     if (writeSync(this.#file, record) !== record.length) throw new Error("the file took a part of a transaction only");
@@ -106,7 +107,7 @@ export class TransactionFile {
     this.#end += record.length;
   }
 
-  /** All that is there, replaced by this. */
+  /** Atomically replaces all entries. */
   replace(entries: Iterable<Change>): void {
     this.#rewrite(entries);
   }
@@ -114,7 +115,7 @@ export class TransactionFile {
   #rewrite(entries: Iterable<Change>): void {
     const aside = `${this.#path}.new`;
     const file = openSync(aside, "w+");
-    // One record for all: it is in force when it has the name, and not before.
+    // The new contents take effect atomically with the rename.
     const record = encode([...entries]);
     writeSync(file, record);
     fsyncSync(file);
@@ -130,7 +131,7 @@ export class TransactionFile {
     this.#end = record.length;
   }
 
-  /** Everything written before the call survives a loss of power. */
+  /** Makes all earlier writes durable, and compacts the file if most of it is obsolete. */
   sync(done: (error: Error | null) => void): void {
     const live = [...this.#places.values()].reduce((sum, { length }) => sum + length, 0);
     if (this.#end > REWRITE_BYTES && this.#end > 4 * live) {

@@ -1,8 +1,8 @@
 /**
- * What the lock of pay.ts protects: a bank that pays an order, also twice if it is asked twice. It refuses a token that is smaller than one it
- * has seen for the same order: whoever sends it has lost the lock to somebody else.
+ * The resource that the lock in pay.ts protects. This bank does not deduplicate payments, but it checks fencing tokens: it
+ * rejects a token that is lower than one it has seen for the same order, because the sender must have lost the lock.
  *
- *   node bank.js        listens at BANK, by default 127.0.0.1:7500
+ *   node bank.js        listens on BANK, by default 127.0.0.1:7500
  */
 import { createServer } from "node:http";
 
@@ -21,7 +21,7 @@ const server = createServer((request, response) => {
     response.writeHead(409).end(`token ${token} is older than ${account.greatestToken}`);
     return;
   }
-  // Reading counts too: from now on nobody pays by what he read earlier.
+  // Reads also advance the token, so that an earlier lock holder cannot pay based on an outdated read.
   account.greatestToken = token;
   if (request.method === "POST") account.paid += 1;
   accounts.set(pathname, account);

@@ -1,10 +1,10 @@
 /**
- * Pays an order once, however many processes try: a lock in front of the payment, and its token with it.
+ * Pays an order once, however many processes try, by using a lock and its fencing token.
  *
- *   node bank.js                in one terminal
- *   node pay.js 42              in others, at the same time
+ *   node bank.js                run in one terminal
+ *   node pay.js 42              run in several other terminals at once
  *
- * ENDPOINTS names the cluster, by default 127.0.0.1:2379 (`npm start` runs one); BANK is where the bank listens.
+ * ENDPOINTS is the address of the cluster, by default 127.0.0.1:2379, which `npm start` serves. BANK is the address of the bank.
  */
 import { connect } from "quorate";
 
@@ -12,10 +12,13 @@ const order = process.argv[2] ?? "42";
 const store = connect({ endpoints: process.env["ENDPOINTS"] ?? "127.0.0.1:2379" });
 const account = `http://${process.env["BANK"] ?? "127.0.0.1:7500"}/orders/${order}`;
 
-/** After a crash others may try that much later. */
+/** A short TTL, so that another process can take over soon after a crash. */
 const SOON = { ttlMs: 3000 };
 
-/** The lock keeps others out while this process lives; the token stops what it sent before a pause and what arrives after it. */
+/**
+ * Sends a request with the fencing token. The lock excludes other processes, and the token lets the bank reject a request that
+ * arrives after this process has lost the lock.
+ */
 async function ask(method: "GET" | "POST", token: number): Promise<number> {
   const response = await fetch(`${account}?token=${token}`, { method });
   const text = await response.text();
@@ -29,7 +32,7 @@ try {
     async ({ token }) => {
       if ((await ask("GET", token)) > 0) return console.log("was paid already");
       console.log(`pays with token ${token}`);
-      // Whatever takes long belongs here; a test stops the process at this place.
+      // Stands in for slow work. The test pauses the process here.
       await new Promise((resolve) => setTimeout(resolve, Number(process.env["THINK_MS"] ?? 0)));
       await ask("POST", token);
       console.log("paid");

@@ -1,8 +1,8 @@
 /**
- * A state machine of your own in the simulator: clusters of it crash, lose their power and are cut apart, in one thread.
+ * Tests a state machine in the simulator, which injects crashes, power failures and partitions into clusters in one thread.
  *
- *   node simulate.js               the machine as it should be: nothing is found
- *   node simulate.js forgetful     one that forgets something in its snapshots: caught, and told in a few lines
+ *   node simulate.js               simulates the correct state machine, and finds no failure
+ *   node simulate.js forgetful     simulates one with incomplete snapshots, and prints a timeline of the failure
  */
 import { simulate } from "@quorate/raft/sim";
 import { tickets } from "./tickets.js";

@@ -1,6 +1,6 @@
 /**
- * A state machine under test: a shop that hands out numbered tickets, one to each customer. It is right, unless it is told to
- * forget, as a program may whose author did not think of snapshots: then a restored copy no longer knows who has a ticket.
+ * The state machine under test: a shop that issues one numbered ticket to each customer. With `forgetful`, it has a typical bug:
+ * its snapshots omit the ticket holders, so a restored instance no longer knows who has a ticket.
  */
 import type { CommittedEntry, StateMachine } from "@quorate/raft/runtime";
 import type { Workload } from "@quorate/raft/sim";
@@ -14,7 +14,7 @@ export class Tickets implements StateMachine {
     this.#forgetful = forgetful;
   }
 
-  /** A command is one byte, the customer; the answer is the number of the ticket. */
+  /** Each command is a one-byte customer ID, and its result is the ticket number. */
   apply(entries: readonly CommittedEntry[]): Uint8Array[] {
     return entries.map(({ data: [customer = 0] }) => {
       const ticket = this.holders.get(customer) ?? this.next++;

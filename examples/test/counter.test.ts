@@ -1,4 +1,4 @@
-/** The counter example, as a newcomer runs it: three processes of the built file, one of them killed. */
+/** Runs the built counter example in three processes, as a user would, and kills one of them. */
 import { fileURLToPath } from "node:url";
 import { type Child, freePorts, Processes, until } from "@quorate/test-support";
 import { afterEach, expect, test } from "vitest";
@@ -17,7 +17,7 @@ interface Answer {
   readonly leader: string;
 }
 
-/** Types a line and waits for its answer; an answer that says "failed" is thrown. */
+/** Types a line and waits for the response. Throws if the response starts with "failed". */
 async function type(member: Child, line: string): Promise<Answer> {
   member.send(line);
   const answer = await member.waitForLine(
@@ -46,13 +46,13 @@ test("three processes count together, lose their leader to kill -9, and agree ag
     leader = answer.leader;
   }
   expect(NAMES).toContain(leader);
-  // It had been added as NaN, for good.
+  // Regression test: non-numeric input must not turn the counter into NaN.
   await expect(type(member("a"), "x")).rejects.toThrow('"x" is no number');
 
   member(leader).kill("SIGKILL");
   expect(await member(leader).ended).toEqual({ code: null, signal: "SIGKILL" });
   const rest = NAMES.filter((name) => name !== leader);
-  // A read changes nothing, so it may be asked again until the two have elected one of them.
+  // Reads are safe to retry until the two remaining processes have elected a leader.
   await until(
     async () => {
       const answer = await type(member(rest[0] ?? ""), "").catch(() => null);

@@ -1,4 +1,4 @@
-/** The feature flags, as a newcomer runs them. */
+/** Runs the feature flags example as a user would. */
 import { fileURLToPath } from "node:url";
 import { freePorts, Processes, until } from "@quorate/test-support";
 import { afterAll, expect, test } from "vitest";

@@ -1,4 +1,4 @@
-/** The example with many groups, as a newcomer runs it. */
+/** Runs the many-groups example as a user would. */
 import { fileURLToPath } from "node:url";
 import { type Child, freePorts, Processes, until } from "@quorate/test-support";
 import { afterEach, expect, test } from "vitest";
@@ -25,11 +25,11 @@ test("three processes keep several counters apart, also over kill -9 of one of t
   expect(await type(a, "apples 3")).toBe("apples 3");
   expect(await type(b, "pears 10")).toBe("pears 10");
   expect(await type(c, "apples 4")).toBe("apples 7");
-  // It had been added as NaN, for good.
+  // Regression test: non-numeric input must not turn the counter into NaN.
   expect(await type(c, "apples x")).toBe('failed: "x" is no number');
   a.kill("SIGKILL");
   await a.ended;
-  // What is on its way to a leader that is killed may be executed or not; so somebody else leads first.
+  // A command in flight to a killed leader has an unknown outcome, so wait for a new leader first.
   await until(
     async () => {
       b.send("");

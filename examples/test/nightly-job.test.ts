@@ -1,4 +1,4 @@
-/** The scheduled job, as a newcomer runs it: three processes, one of them killed. */
+/** Runs the scheduled job example in three processes, as a user would, and kills one of them. */
 import { fileURLToPath } from "node:url";
 import { freePorts, Processes, until } from "@quorate/test-support";
 import { afterAll, expect, test } from "vitest";

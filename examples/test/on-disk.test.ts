@@ -1,4 +1,4 @@
-/** The tally that keeps itself on disk: real processes and files, killed with -9 in the middle of writing. */
+/** Runs the on-disk example with real processes and files, and kills a process with SIGKILL while it is writing. */
 import { appendFileSync, readFileSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
@@ -26,7 +26,7 @@ async function open(member: Child): Promise<Child> {
   return member;
 }
 
-/** What a name's count is, once the node has a leader. */
+/** Returns the count for a name, once the node has a leader. */
 async function count(member: Child, name: string): Promise<number> {
   let found = -1;
   await until(
@@ -48,7 +48,7 @@ test("killed again and again while it writes, it counts nothing twice, forgets n
   for (const answered of [40, 75, 3, 61, 120]) {
     const member = await open(processes.node("a", TALLY, ["a"], env));
     const before = await count(member, "tea");
-    // What was on its way when it was killed may have been counted.
+    // Commands that were in flight when the process was killed may have been counted.
     expect(before).toBeGreaterThanOrEqual(total);
     expect(before).toBeLessThanOrEqual(total + 10);
     const stats = /^applied (\d+) commands since the start, up to index (\d+), log from \d+$/.exec(await ask(member, "stats"));

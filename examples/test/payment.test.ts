@@ -1,4 +1,4 @@
-/** The payment behind a lock: many pay at once, and one is stopped between looking and paying. */
+/** Runs the payment example with concurrent payers, and with a payer that is paused between its check and its payment. */
 import { spawnSync } from "node:child_process";
 import { fileURLToPath } from "node:url";
 import { type Child, freePorts, Processes, until } from "@quorate/test-support";
@@ -32,8 +32,8 @@ test("three that pay the same order pay it once", async () => {
 });
 
 /**
- * Loaded before pay.js, which then stops itself just before it pays: a signal from the test could come too late. It keeps no connection
- * to the bank, which would close it during a long stop.
+ * Preloaded into pay.js, so that the process pauses itself just before it pays. A signal from the test could arrive too late. It
+ * also keeps no connection to the bank open, because the bank would close it during a long pause.
  */
 const STOP_BEFORE_PAYING = `
 const send = fetch;

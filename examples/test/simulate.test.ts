@@ -1,4 +1,4 @@
-/** The simulate example: a state machine that is right passes; one that forgets is caught, told in a few lines, and played again. */
+/** Checks that the correct state machine passes, and that the forgetful one fails with a short, replayable timeline. */
 import { Finding, runPlan, simulate } from "@quorate/raft/sim";
 import { expect, test } from "vitest";
 import { tickets } from "../simulate/tickets.js";
@@ -21,6 +21,6 @@ test("one that forgets something in its snapshots is caught, shrunk, described i
   const again = runPlan(failure.plan, workload);
   expect(again).toBeInstanceOf(Finding);
   expect(again).toMatchObject({ at: failure.at });
-  // The plan is plain data: it survives being written down.
+  // The plan must survive a round trip through JSON.
   expect(runPlan(JSON.parse(JSON.stringify(failure.plan)) as typeof failure.plan, workload)).toMatchObject({ at: failure.at });
 });

@@ -78,17 +78,22 @@ export {
   type StateMachine,
 } from "./runtime/index.js";
 
-/** For tests and tools: what a program does not need to open a node. */
+/** Hooks for tests and tools. Applications do not need them. */
 export interface OpenExtras {
-  /** Puts something between the node and its ports: to watch what it does, or to make a port fail. */
+  /** Wraps the node's I/O ports (clock, disk, transport and random), for example to record metrics or inject faults. */
   readonly wrapPorts?: (ports: Ports) => Ports;
 }
 
 /**
- * Opens a node: takes the data directory, recovers what it holds, listens, and joins its cluster in the background. The
- * promise resolves when the node listens; it may still wait for its founders or a leader (`status()` tells). Rejects with a
- * RaftError: `invalidArgument` for an option, `dataDirectory` for a directory that is locked, foreign, damaged or not
- * writable, `address` for an address that can't be listened on; then nothing stays open.
+ * Opens a node: locks and recovers its data directory, starts listening, and joins the cluster in the background. Resolves once
+ * the node is listening. At that point it may still be waiting for the other initial members or for a leader, which `status()`
+ * reports.
+ *
+ * On failure, it releases all resources and rejects with a `RaftError` that has one of these codes:
+ *
+ * - `invalidArgument`: an option is invalid.
+ * - `dataDirectory`: the directory is locked, damaged, not writable, or belongs to another node.
+ * - `address`: the node cannot listen on its address.
  */
 export function openRaftNode<Machine extends StateMachine>(
   options: RaftNodeOptions<Machine>,
@@ -107,8 +112,8 @@ export function openRaftNode<Machine extends StateMachine>(
 }
 
 /**
- * Opens one process of a cluster that keeps many groups (docs/guides/many-groups.md). Resolves when it listens and has opened the groups that its
- * directory holds. Rejects as `openRaftNode` does.
+ * Opens a host, which runs many Raft groups in one process (see docs/guides/many-groups.md). Resolves once the host is listening
+ * and has opened the groups in its data directory. Rejects with the same errors as `openRaftNode`.
  */
 export function openRaftHost<Machine extends StateMachine>(
   options: RaftHostOptions<Machine>,

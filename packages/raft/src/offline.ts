@@ -1,4 +1,7 @@
-/** The tools of runtime/offline for directories of this machine that no node uses: those that write take the directory's lock to make sure. */
+/**
+ * Promise-based wrappers that run the tools in runtime/offline on the local file system. The tools lock the data directory, so
+ * they cannot run while a node is using it.
+ */
 import { createClock, createDisk, createRandom, locateFile } from "./platform/index.js";
 import {
   type BackupSummary,
@@ -35,7 +38,7 @@ export {
   type StateRewrite,
 } from "./runtime/index.js";
 
-/** The directory that `restoreDirectory` made. */
+/** The result of `restoreDirectory`. */
 export type RestoreMade = NewClusterMade & { readonly backup: BackupSummary };
 
 function promised<T>(body: () => Task<T>): Promise<T> {
@@ -47,7 +50,10 @@ function promised<T>(body: () => Task<T>): Promise<T> {
   });
 }
 
-/** What a data directory holds, and everything that is wrong with it. `entries`: whose content is wanted. Changes nothing. */
+/**
+ * Reports the contents of a stopped node's data directory and any damage, without modifying it. `entries` selects the range of
+ * log entries whose data is included.
+ */
 export function inspectDirectory(
   directory: string,
   entries: { readonly from: number; readonly to: number } | null = null,
@@ -57,7 +63,7 @@ export function inspectDirectory(
   return promised(() => lookingAt(disk, () => scanDirectory(disk, keeps)));
 }
 
-/** Writes a backup of a directory that no node uses into a new file. */
+/** Backs up a stopped node's data directory to a new file. */
 export function backUpDirectory(
   directory: string,
   file: string,
@@ -68,7 +74,7 @@ export function backUpDirectory(
   return promised(() => backUpOnDisk(createDisk(directory), disk, name, { uncommitted, takenAt }));
 }
 
-/** Writes what comes from elsewhere, a running server's answer, into a new file, and checks it. */
+/** Writes a backup stream, such as the one from `node.backup()`, to a new file and verifies it. */
 export function writeBackupFile(file: string, parts: AsyncIterable<Uint8Array>): Promise<BackupSummary> {
   const { disk, name } = locateFile(file);
   const iterator = parts[Symbol.asyncIterator]();
@@ -89,13 +95,16 @@ export function writeBackupFile(file: string, parts: AsyncIterable<Uint8Array>):
   );
 }
 
-/** Reads a backup as a whole. Throws a Refusal when it is not one, or not whole. */
+/** Reads and verifies a backup. Rejects with a `Refusal` if the file is not a backup, or is damaged or incomplete. */
 export function checkBackup(file: string): Promise<BackupSummary> {
   const { disk, name } = locateFile(file);
   return promised(() => readBackup(disk, name));
 }
 
-/** Makes a data directory, the only member of a new cluster, out of a backup. `rewrite` changes the state first. */
+/**
+ * Restores a backup into a new data directory, as the only member of a new cluster. If `rewrite` is given, it modifies the state
+ * first.
+ */
 export function restoreDirectory<Machine extends StateMachine>(
   file: string,
   directory: string,
@@ -107,14 +116,14 @@ export function restoreDirectory<Machine extends StateMachine>(
   return promised(() => restoreBackup(disk, name, createDisk(directory), ports, cluster, rewrite));
 }
 
-/** What `recoverDirectory` would keep and lose. Changes nothing. */
+/** Reports what `recoverDirectory` would keep and lose, without modifying anything. */
 export function planRecovery(directory: string, request: RecoveryRequest): Promise<RecoveryPlan> {
   return promised(() => lookForRecovery(createDisk(directory), request));
 }
 
 /**
- * Makes a new directory, the only member of a new cluster, out of one member of a cluster whose majority is lost. `rewrite` changes
- * the state first.
+ * Recovers from the permanent loss of a majority. Copies a surviving member's data into the directory `into`, as the only member
+ * of a new cluster. If `rewrite` is given, it modifies the state first.
  */
 export function recoverDirectory<Machine extends StateMachine>(
   directory: string,

@@ -1,7 +1,7 @@
-/** The real clock: CLOCK_MONOTONIC, which runs on while the process is stopped, and Node's timers. */
+/** The real clock, based on Node's timers and CLOCK_MONOTONIC, which keeps advancing while the process is paused. */
 import type { Clock, TimerHandle } from "../runtime/ports.js";
 
-/** Node's timers take at most 2^31 - 1 milliseconds. A longer timer wakes up in between and is set again. */
+/** Node's timers are limited to 2^31 - 1 milliseconds, so a longer timer is rearmed at this interval. */
 const LONGEST_MS = 2_000_000_000;
 
 interface RealTimer extends TimerHandle {
@@ -14,7 +14,7 @@ export function createClock(): Clock {
     now,
     setTimer(at, callback) {
       const wait = (): number => Math.min(LONGEST_MS, Math.max(0, Math.ceil((at - now()) / 1000)));
-      // Node's timers may fire a fraction of a millisecond early, which the port does not allow.
+      // Node's timers can fire a fraction of a millisecond early, which the Clock interface does not allow.
       const fire = (): void => {
         if (now() >= at) callback();
         else handle.timer = setTimeout(fire, wait());

@@ -1,14 +1,14 @@
 /**
- * Locks a data directory for one process (rule: one process for each directory). Node has no flock, and a file with a process id
- * becomes stale. A listening Unix socket does not: the system closes it when its process ends, for whatever reason.
+ * Gives one process exclusive use of a data directory. Node has no flock, and a PID file can go stale. The lock is therefore a
+ * listening Unix socket, which the kernel closes when the process exits for any reason.
  *
- * The sockets are numbered: `lock.1`, `lock.2`, and so on. A starting process connects to them; if one answers, its owner is
- * alive. If none does, the process gives its own socket the next number with a hard link, which only one process can do. Then it
- * looks again. It gives way if a higher number appeared meanwhile, or if the owner of a lower one is alive: a slow process may
- * have counted on from an owner that has left. Only the owner removes lower, dead sockets.
+ * The sockets are numbered: `lock.1`, `lock.2` and so on. A starting process connects to each, and a successful connection means
+ * that the owner is alive. If all are dead, the process hard-links its own socket to the next number, which only one process can
+ * do. It then checks again, and backs off if a higher number has appeared or a lower one is alive, because a slow process may
+ * have derived its number from an owner that has since exited. Only the lock's owner removes lower, dead sockets.
  *
- * A socket is known to one kernel. On a network file system, a process on another machine finds no listener and takes the
- * directory too.
+ * A socket is visible to only one kernel. On a network file system, a process on another machine finds no listener and acquires
+ * the lock too.
  */
 import { randomBytes } from "node:crypto";
 import { once } from "node:events";
@@ -25,7 +25,7 @@ export interface DirectoryLock {
 const MAX_SOCKET_PATH_BYTES = 103;
 const ATTEMPTS = 200;
 
-/** Null: another process has the lock. Throws the system's error if that can't be determined. */
+/** Returns null if another process holds the lock. Throws the system error if that cannot be determined. */
 export async function lockDirectory(directory: string): Promise<DirectoryLock | null> {
   const { path: sockets, dispose } = shortPathTo(directory);
   try {
@@ -78,7 +78,7 @@ async function isHeld(directory: string, sockets: string, own = 0): Promise<bool
   return false;
 }
 
-/** Any answer except "nobody listens" and "no such file" may come from a living owner. */
+/** Only a refused connection or a missing file proves that the owner is dead. Any other result counts as alive. */
 function isAlive(path: string): Promise<boolean> {
   return new Promise((resolve) => {
     const socket = connect(path);
@@ -92,12 +92,12 @@ function isAlive(path: string): Promise<boolean> {
 
 const TEMPORARY = "lock.tmp-";
 
-/** Random, because processes in two containers can have the same id. */
+/** The name is random, because processes in different containers can have the same PID. */
 function temporaryName(): string {
   return `${TEMPORARY}${randomBytes(12).toString("hex")}`;
 }
 
-/** Null: another process was faster, so look again. */
+/** Returns null if another process won the race, in which case the caller must check again. */
 async function claim(directory: string, sockets: string, number: number): Promise<DirectoryLock | null> {
   const temporary = temporaryName();
   const server = createServer((socket) => socket.destroy()).listen(join(sockets, temporary));
@@ -109,7 +109,7 @@ async function claim(directory: string, sockets: string, number: number): Promis
     linkSync(join(directory, temporary), own);
     linked = true;
   } catch (error) {
-    // The socket is gone: another process has taken the directory since, and has removed it.
+    // ENOENT means that another process has since locked the directory and removed this socket.
     if (!["EEXIST", "ENOENT"].includes((error as NodeJS.ErrnoException).code ?? "")) {
       await close(server);
       throw error;
@@ -142,6 +142,6 @@ function removeQuietly(path: string): void {
   try {
     unlinkSync(path);
   } catch {
-    // Already removed, or never there.
+    // The file is already gone.
   }
 }

@@ -1,8 +1,10 @@
 /**
- * The real disk: a data directory on Node's file system. Small writes go to the page cache on the calling thread, which seldom costs
- * more than a copy in memory. It costs ten times as much where the system has to find pages for them first, so what nobody waits for
- * goes through the thread pool. So do syncs, because a slow disk must not delay heartbeats, except for small ones on a quick disk
- * (quick-syncs.ts). A file is always synced with the descriptor that wrote it.
+ * The Disk port on Node's file system.
+ *
+ * Small writes go to the page cache on the calling thread, which usually costs no more than a memory copy. They cost about ten
+ * times as much when the kernel has to allocate pages first, so background writes use the thread pool. Syncs also use the thread
+ * pool, so that a slow disk cannot delay heartbeats. The exception is a small sync on a fast disk (quick-syncs.ts). A file is
+ * always synced through the descriptor that wrote it.
  */
 import * as fs from "node:fs";
 import { basename, dirname, join, resolve } from "node:path";
@@ -23,7 +25,7 @@ const WORDS: Readonly<Record<Exclude<DiskErrorCode, "OTHER">, string>> = {
 /** Up to this size, a write to the page cache takes less time than a trip through the thread pool. */
 const SYNCHRONOUS_WRITE_BYTES = 1024 * 1024;
 
-/** Node's calls take signed 32-bit lengths. */
+/** Node's read and write calls take signed 32-bit lengths. */
 const MOST_BYTES_A_CALL = 2 ** 30;
 
 type SystemError = NodeJS.ErrnoException;
@@ -35,7 +37,7 @@ function diskError(error: SystemError, operation: string, path: string): DiskErr
   return new DiskError("OTHER", operation, path, error.message);
 }
 
-/** Tells the port's caller how an operation has ended. */
+/** Adapts a DiskCallback to a Node callback, converting the system error to a DiskError. */
 function ended(operation: string, path: string, callback: DiskCallback): (error?: SystemError | null) => void {
   return (error) => callback(error == null ? null : diskError(error, operation, path));
 }
@@ -180,7 +182,7 @@ export function createDisk(directory: string): Disk {
   };
 }
 
-/** A Disk for the folder of a file, and the name in it, so that functions for a Disk work on single files. */
+/** Splits a file path into a Disk for its directory and a file name, so that Disk-based functions can work on a single file. */
 export function locateFile(file: string): { readonly disk: Disk; readonly name: string } {
   const path = resolve(file);
   return { disk: createDisk(dirname(path)), name: basename(path) };
@@ -193,7 +195,7 @@ function syncFolder(path: string, done: (error: SystemError | null) => void): vo
   });
 }
 
-/** Makes a folder with all its parents, and makes each durable in its parent. */
+/** Creates a directory and any missing parents, and syncs the parent of each so that the new names are durable. */
 function makeDurably(path: string, done: (error: SystemError | null) => void, parentIsThere = false): void {
   fs.mkdir(path, { mode: 0o700 }, (error) => {
     if (error === null) return syncFolder(dirname(path), done);
@@ -201,12 +203,12 @@ function makeDurably(path: string, done: (error: SystemError | null) => void, pa
       return fs.stat(path, (failure, stats) => {
         if (failure !== null) return done(failure);
         if (!stats.isDirectory()) return done(Object.assign(new Error("not a directory"), { code: "ENOTDIR" }));
-        // Another process may have made the folder and been killed before its name was durable. If the parent can't be synced at
-        // all (not readable, or a read-only file system), the name is an old one.
+        // Another process may have created the directory and been killed before syncing its parent. If the parent cannot be
+        // synced at all, because it is unreadable or on a read-only file system, the directory must have existed for some time.
         syncFolder(dirname(path), (unsynced) => done(unsynced?.code === "EIO" ? unsynced : null));
       });
     }
-    // Some folders (/proc) report that a file is missing although the parent exists. Trying again changes nothing.
+    // Some file systems, such as /proc, return ENOENT although the parent exists. Retrying would loop forever.
     if (error.code !== "ENOENT" || parentIsThere || dirname(path) === path) return done(error);
     makeDurably(dirname(path), (parentError) => (parentError === null ? makeDurably(path, done, true) : done(parentError)));
   });

@@ -1,27 +1,26 @@
 /**
- * Decides which syncs run on the calling thread. That saves waking a thread of the pool and then this one again, which takes
- * about as long as a sync on a quick disk. But nothing else runs meanwhile. So it is only for little data, and only while the
- * disk is quick.
+ * Decides which syncs run on the calling thread. Doing so avoids a round trip through the thread pool, which takes about as long
+ * as the sync itself on a fast disk. It also blocks the event loop, so it is allowed only for small syncs while the disk is fast.
  */
 
-/** Larger batches come from many callers, whose next commands can be read while the disk works. */
+/** A larger batch implies many callers, whose next commands can be read while the thread pool syncs. */
 const MOST_BYTES = 16 * 1024;
 const QUICK_MS = 2;
 /**
- * After a slow sync, none runs here for this long. On a busy machine, a thread that has used its share of the processor waits
- * after each sync; the threads of the pool have used almost none, and continue at once.
+ * After a slow sync, all syncs use the thread pool for this long. On a busy machine, a thread that has used up its CPU share is
+ * descheduled after each sync, whereas the mostly idle pool threads resume immediately.
  */
 const REST_MS = 10_000;
 
 export class QuickSyncs {
-  /** At first, nothing is known about the disk. */
+  /** The time from which syncs may block. It is infinite until a fast sync has been observed. */
   #from = Number.POSITIVE_INFINITY;
 
   allows(bytes: number, now: number): boolean {
     return bytes <= MOST_BYTES && now >= this.#from;
   }
 
-  /** Records how long a sync took, on whichever thread. */
+  /** Records the duration of a sync on any thread. */
   took(milliseconds: number, now: number): void {
     if (milliseconds >= QUICK_MS) this.#from = now + REST_MS;
     else if (this.#from === Number.POSITIVE_INFINITY) this.#from = now;

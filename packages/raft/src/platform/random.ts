@@ -1,7 +1,7 @@
 import { randomInt } from "node:crypto";
 import type { Random } from "../runtime/ports.js";
 
-/** Random numbers from the system's generator. */
+/** Creates a Random port backed by the system's random number generator. */
 export function createRandom(): Random {
   return { nextUint32: () => randomInt(2 ** 32) };
 }

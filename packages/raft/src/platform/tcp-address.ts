@@ -1,11 +1,11 @@
-/** Parses addresses, and explains the system's errors about them. */
+/** Parses addresses, and turns socket errors into readable messages. */
 
 export interface HostAndPort {
   readonly host: string;
   readonly port: number;
 }
 
-/** `host:port`, with the host in brackets if it contains colons. Null if it is invalid. */
+/** Parses `host:port`, where an IPv6 host is in brackets. Returns null if the address is invalid. */
 export function parseAddress(address: string): HostAndPort | null {
   const match = /^(?:\[([0-9a-fA-F:.]+)\]|([^:[\]\s]+)):(\d{1,5})$/.exec(address);
   const host = match?.[1] ?? match?.[2];
@@ -17,20 +17,20 @@ export function formatAddress({ host, port }: HostAndPort): string {
   return host.includes(":") ? `[${host}]:${port}` : `${host}:${port}`;
 }
 
-/** The code of a system error. If a connection was tried at several addresses, the code of each attempt. */
+/** The codes of a system error: one per attempt if the connection was tried at several addresses. */
 function codes(error: Error): readonly string[] {
   const code = (error as { readonly code?: unknown }).code;
   const inner = error instanceof AggregateError ? error.errors.flatMap((each) => (each instanceof Error ? codes(each) : [])) : [];
   return inner.length > 0 ? inner : typeof code === "string" ? [code] : [];
 }
 
-/** Nobody listens there: every address of the host refused the connection. */
+/** Whether every address of the host refused the connection, which means that nothing is listening. */
 export function isRefusal(error: Error): boolean {
   const all = codes(error);
   return all.length > 0 && all.every((code) => code === "ECONNREFUSED");
 }
 
-/** Why there is no connection, in plain words for the usual error codes. */
+/** Describes why a connection failed. */
 export function connectionErrorText(error: Error): string {
   const [code] = codes(error);
   const words: Readonly<Record<string, string>> = {
@@ -47,7 +47,7 @@ export function connectionErrorText(error: Error): string {
   return text === undefined ? error.message || String(code) : `${text} (${code})`;
 }
 
-/** Why an address can't be listened on, and what to do about it, in one sentence. */
+/** Describes why listening on an address failed, and the remedy. */
 export function listenErrorText(error: Error, listen: HostAndPort): string {
   const place = formatAddress(listen);
   switch (codes(error)[0]) {

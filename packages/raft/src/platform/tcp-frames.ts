@@ -1,10 +1,10 @@
 /**
- * Prepares payloads for a socket. Small frames are joined into one buffer, to make fewer system calls. Large payloads are written
- * as they are, because copying would cost more.
+ * Frames payloads for a socket. Small frames are coalesced into one buffer to save system calls. Large payloads are written
+ * directly, because copying them would cost more than it saves.
  */
 import { FRAME_HEADER_BYTES, writeFrameHeader } from "../runtime/wire/frame.js";
 
-/** Payloads from this size on are not copied. */
+/** Payloads of at least this size are not copied. */
 const LARGE_BYTES = 16 * 1024;
 
 /** The frames of `payloads`, in order. */

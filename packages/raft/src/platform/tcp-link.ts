@@ -1,7 +1,8 @@
 /**
- * The connection that this node dials to one peer for one channel, again and again. Messages are only sent on such links.
+ * An outbound connection to one peer for one channel, which reconnects until `stop` is called. A node sends messages only on its
+ * outbound connections.
  *
- * waiting (for the next attempt) -> dialling (connecting, then the handshake) -> open -> waiting … until `stop`.
+ * The states cycle: waiting (backoff) -> dialling (connect and handshake) -> open -> waiting.
  */
 import { connect, isIP, type Socket } from "node:net";
 import { DecodeError, decoding } from "../core/bytes.js";
@@ -15,7 +16,7 @@ import { RECEIPTS_SINCE_VERSION, ReceiptWatch } from "./tcp-receipts.js";
 import { NO_TLS, tlsErrorText } from "./tls/error-texts.js";
 import type { PeerTls } from "./tls/peer-tls.js";
 
-/** If a connection takes longer than this, a packet was lost, or the peer is far away. */
+/** A connection attempt that takes longer than this suggests a lost packet or a distant peer. */
 const QUICK_CONNECT_MS = 20;
 const NO_WORD = "it ended the TLS handshake without a word: does it run without TLS?";
 
@@ -25,7 +26,7 @@ export class TcpLink {
   readonly #channel: Channel;
   #state: "waiting" | "dialling" | "open" | "stopped" = "waiting";
   #socket: Socket | null = null;
-  /** The next attempt while waiting; the timeout while dialling. */
+  /** The retry timer while waiting, or the timeout while dialing. */
   #timer: NodeJS.Timeout | null = null;
   /** Null while there is no connection. */
   hello: PeerHello | null = null;
@@ -33,11 +34,11 @@ export class TcpLink {
   #receipts: ReceiptWatch | null = null;
   #dialledAt = 0;
   #openedAt = 0;
-  /** The last attempt failed to speak TLS, so this one does without. Only if TLS is optional. */
+  /** Whether this attempt uses plaintext because the previous one failed to negotiate TLS. Only possible if TLS is optional. */
   #goesPlain = false;
-  /** Attempts since a connection last stayed open. */
+  /** The number of attempts since the last stable connection. */
   #tries = 0;
-  /** Payloads that wait for `flush`, and their size including frames. */
+  /** The payloads that are waiting for `flush`, and their size including frame headers. */
   #queue: Uint8Array[] = [];
   #queuedBytes = 0;
 
@@ -63,8 +64,7 @@ export class TcpLink {
     const allow = (milliseconds: number, what: string): void => {
       this.#clearTimer();
       const timer = setTimeout(() => {
-        // After a pause of this process, the answer may have arrived without being read, because timers fire before sockets are
-        // read.
+        // Timers fire before sockets are polled, so after a process pause the response may have arrived without being read yet.
         setImmediate(() => {
           if (this.#timer === timer) this.#end(`it did not ${what} within ${milliseconds} ms`);
         });
@@ -84,7 +84,7 @@ export class TcpLink {
     socket.on("close", () => {
       if (isCurrent()) this.#end("it closed the connection");
     });
-    // The system repeats its first packet after 1, 3, 7 … seconds. A new attempt comes sooner once the path is back.
+    // The kernel retransmits a SYN after 1, 3, 7 … seconds. Starting a new attempt reconnects sooner after a partition heals.
     if (isIP(target.host) !== 0) return allow(connectTimeoutMs, "answer");
     allow(handshakeTimeoutMs, "have its name resolved");
     socket.once("lookup", () => {
@@ -93,8 +93,8 @@ export class TcpLink {
   }
 
   /**
-   * Called when the peer has dialled this node, so it listens and the path works. Dials at once, even if a slow attempt is under
-   * way.
+   * Dials immediately, even if a slow attempt is in progress. Called when the peer has connected to this node, which shows that
+   * it is up and reachable.
    */
   dialNow(): void {
     const isStuck =
@@ -125,7 +125,7 @@ export class TcpLink {
     inner.on("close", () => ended(isSecure ? "it closed the connection" : NO_WORD));
   }
 
-  /** Begins the handshake on a connection, after TLS if that is required. */
+  /** Starts the peer handshake, after the TLS handshake if there is one. */
   #begin(socket: Socket): void {
     const reader = new HandshakeReader();
     socket.on("data", (chunk) => {
@@ -136,7 +136,7 @@ export class TcpLink {
     socket.write(encodeOpening(this.#channel, this.#context.handler.hello()));
   }
 
-  /** Reads the answer to the handshake. Returns what is wrong with it, or null. */
+  /** Reads the handshake response. Returns an error message, or null if there is no error. */
   #heard(reader: HandshakeReader, chunk: Uint8Array): string | null {
     this.#context.noteRead();
     if (this.#state === "open") return "it sent something on a connection that only carries messages to it";
@@ -170,7 +170,8 @@ export class TcpLink {
   // ---- Sending ----
 
   /**
-   * False: the payload was dropped. Beyond the limit, a payload may wait only if it is alone, so that none is too large for ever.
+   * Queues a payload, or drops it and returns false if the queue is full. An empty queue accepts a payload of any size, so that
+   * an oversized payload is not dropped forever.
    */
   send(payload: Uint8Array): boolean {
     const { settings } = this.#context;
@@ -194,7 +195,7 @@ export class TcpLink {
     return this.#queue.length > 0;
   }
 
-  /** Writes the queue with one call, or through the socket if the system has not taken all of the previous one. */
+  /** Writes all queued payloads to the socket in one batch. */
   flush(): void {
     if (this.#queue.length === 0 || this.#socket === null) return;
     this.#receipts?.wrote(this.#queuedBytes);
@@ -208,14 +209,14 @@ export class TcpLink {
     this.#socket.uncork();
   }
 
-  // ---- Ending ----
+  // ---- Closing ----
 
-  /** Gives up a connection that seems dead, and dials again. Reported later, like any other end. */
+  /** Drops a connection that appears dead, and reconnects. The close is reported asynchronously, like any other. */
   reset(reason: string): void {
     if (this.#state === "open") this.#socket?.destroy(new Error(reason));
   }
 
-  /** Stops for good. Calls `closed` if the connection was open and `report` is true. */
+  /** Stops the link permanently. Calls `closed` if the connection was open and `report` is true. */
   stop(report: boolean): void {
     const wasOpen = this.#state === "open";
     this.#drop();
@@ -224,7 +225,7 @@ export class TcpLink {
       this.#context.handler.closed(this.#peer.name, this.#channel, "it is no longer a peer at that address", false);
   }
 
-  /** Ends the connection with a warning for the operator. */
+  /** Closes the connection and warns the operator. */
   #fault(reason: string): void {
     const { name, address } = this.#peer;
     this.#context.warn(`peer ${name} ${reason}`, `the connection to ${name} at ${address} was given up: ${reason}`);
@@ -239,9 +240,9 @@ export class TcpLink {
     if (lasted) this.#tries = 0;
     this.#drop();
     this.#state = "waiting";
-    // Half of the pause is random, so that nodes that lost each other at the same moment don't all try again together. After a
-    // connection that stayed open for a while, the first attempt follows at once: if it is refused, the peer's process has ended,
-    // which is worth knowing soon. The pause counts from the last attempt, which may have taken longer.
+    // Exponential backoff with jitter, so that nodes that were disconnected together do not all retry together. After a stable
+    // connection, the first retry is immediate, because a refusal reveals early that the peer's process has exited. The delay is
+    // measured from the start of the previous attempt, which may already have taken longer.
     const interval = Math.min(maxRetryMs, minRetryMs * 2 ** Math.min(this.#tries, 30)) * (0.5 + Math.random() / 2);
     const pause = lasted ? 0 : Math.max(0, interval - (performance.now() - this.#dialledAt));
     this.#tries += 1;

@@ -1,7 +1,7 @@
 /**
- * Accepts the connections that peers dial. After the handshake they only carry messages to this node; it writes only the answer
- * to the handshake and receipts (tcp-receipts.ts). A caller is a stranger until the handshake is complete, and costs little until
- * then.
+ * Accepts inbound connections from peers. They carry messages only toward this node, which writes nothing to them except the
+ * handshake response and receipts (tcp-receipts.ts). A connection is untrusted until its handshake completes, so it is allowed
+ * few resources until then.
  */
 import { createServer, type Server, type Socket } from "node:net";
 import { decoding } from "../core/bytes.js";
@@ -14,10 +14,10 @@ import { RECEIPTS_SINCE_VERSION, ReceiptWriter } from "./tcp-receipts.js";
 import { TLS_FIRST_BYTE } from "./tls/acceptor.js";
 import type { PeerTls } from "./tls/peer-tls.js";
 
-/** How long a refused caller may take to read the reason. */
+/** How long a rejected connection stays open, so that the caller can read the reason. */
 const REFUSAL_LINGER_MS = 1000;
 
-/** Listens for a moment, to find out whether the address can be used. */
+/** Checks that an address is available by listening on it briefly. */
 export function checkListening(listen: HostAndPort, done: (error: Error | null) => void): void {
   const server = createServer((socket) => socket.destroy());
   server.once("error", (error) => done(new Error(listenErrorText(error, listen), { cause: error })));
@@ -41,7 +41,7 @@ interface Connection {
   timer: NodeJS.Timeout | undefined;
   state: "handshake" | "refused" | "greeted" | "closed";
   greeted: Greeted | null;
-  /** Why the caller is refused, whatever its hello says. Null: no reason so far. */
+  /** A reason to reject the caller regardless of its handshake, such as an invalid certificate. Null if there is none. */
   objection: string | null;
 }
 
@@ -51,7 +51,7 @@ export class TcpListener {
   readonly #server: Server;
   #isStarting = true;
   #closing: (() => void) | null = null;
-  /** Callers that have not completed the handshake, the oldest first. Includes refused ones until they are gone. */
+  /** Connections that have not completed the handshake, oldest first. Rejected connections stay here until they close. */
   readonly #pending = new Set<Connection>();
   /** One connection for each channel and name. */
   readonly #greeted = new Map<string, Connection>();
@@ -76,7 +76,7 @@ export class TcpListener {
         if (this.#closing !== null) return this.#closing();
         this.#context.handler.failed(new Error(listenErrorText(error, this.#listen), { cause: error }));
       } else if (this.#closing === null) {
-        // A single connection could not be accepted (too many open files …). Existing ones continue.
+        // Accepting one connection failed, for example with EMFILE. Existing connections are unaffected.
         this.#context.warn("accept", `a connection to ${formatAddress(this.#listen)} could not be accepted: ${error.message}`);
       }
     });
@@ -87,11 +87,11 @@ export class TcpListener {
     });
   }
 
-  /** Ends all connections, and calls back when the address is free. */
+  /** Closes all connections, and calls `done` when the address has been released. */
   close(done: () => void): void {
     this.#closing = done;
     for (const connection of [...this.#pending, ...this.#greeted.values()]) this.#drop(connection);
-    // If it is still starting, closing continues with the first event, because a name lookup can't be cancelled.
+    // A DNS lookup cannot be canceled, so if the server is still starting, its first event completes the close.
     if (!this.#isStarting) this.#server.close(() => done());
   }
 
@@ -118,7 +118,7 @@ export class TcpListener {
     );
     if (this.#context.tls === null) this.#hear(connection, socket, null);
     else this.#secure(connection, socket, this.#context.tls);
-    // Only the end that follows matters.
+    // Errors are handled by the close event that follows them.
     socket.on("error", () => undefined);
     socket.on("close", () => {
       if (connection.state === "handshake" && connection.reader.length > 0)
@@ -135,7 +135,10 @@ export class TcpListener {
     socket.resume();
   }
 
-  /** Reads from a caller without TLS, or with a wrong certificate, until it can be told the reason. */
+  /**
+   * Negotiates TLS. The handshake of a caller without TLS or with an invalid certificate is still read, so that the caller can be
+   * told why it is rejected.
+   */
   #secure(connection: Connection, socket: Socket, tls: PeerTls): void {
     tls.acceptor.accept(socket, {
       secured: (inner, objection) => this.#hear(connection, inner, objection),
@@ -153,7 +156,7 @@ export class TcpListener {
 
   #shakeHands(connection: Connection, chunk: Uint8Array): void {
     const { reader, socket, objection } = connection;
-    // The answer is not valid TLS, which tells the caller that this node does not speak it.
+    // The rejection is not valid TLS, which tells the caller that this node does not use TLS.
     if (reader.length === 0 && chunk[0] === TLS_FIRST_BYTE) return this.#refuse(connection, SPEAKS_TLS);
     const read = decoding(() => reader.push(chunk));
     if (!read.ok) return this.#turnAway(connection, read.reason);
@@ -177,7 +180,7 @@ export class TcpListener {
     this.#context.accepted(hello);
   }
 
-  /** Why a caller is refused that the node itself would accept. */
+  /** Returns a transport-level reason to reject a peer that the node has accepted, or null. */
   #reasonAgainst(hello: PeerHello, channel: Channel): string | null {
     const before = this.#greeted.get(key(channel, hello.name));
     const earlier = before?.greeted?.hello;
@@ -223,16 +226,16 @@ export class TcpListener {
     this.#drop(connection);
   }
 
-  // ---- Ending ----
+  // ---- Closing ----
 
-  /** Closes the connection of a caller that is not a node, without an answer. Warns once a minute for each address. */
+  /** Closes a connection that is not from a node, without responding. Warns at most once a minute per address. */
   #turnAway(connection: Connection, reason: string): void {
     if (connection.state === "handshake")
       this.#context.warn(`stranger ${connection.remote}`, `a connection from ${connection.remote} was closed: ${reason}`);
     this.#drop(connection);
   }
 
-  /** Refuses another node and tells it why. `name`: what it calls itself, if that is known. */
+  /** Rejects another node and sends it the reason. `name` is the name that it claims, if known. */
   #refuse(connection: Connection, objection: string, name?: string): void {
     const reason = name === undefined ? objection : `${name} is refused: ${objection}`;
     this.#context.warn(`refused ${connection.remote} ${reason}`, `a connection from ${connection.remote} was refused: ${reason}`);
@@ -258,12 +261,12 @@ const SPEAKS_PLAIN =
 const SPEAKS_TLS =
   "it speaks TLS, and this node does not: start all members with certificates, or all without (docs/guides/operating.md)";
 
-/** Turns a reason about "it" into one that addresses the caller. */
+/** Rewrites a reason that starts with "it" or "its" to refer to "the caller". */
 function toCaller(objection: string): string {
   return objection.replace(/^it /, "the caller ").replace(/^its /, "the caller's ");
 }
 
-/** A callback may have closed it meanwhile. */
+/** Checks the state afresh, because a callback may have closed the connection. */
 function isClosed(connection: Connection): boolean {
   return connection.state === "closed";
 }
@@ -272,7 +275,7 @@ function key(channel: Channel, name: string): string {
   return `${channel} ${name}`;
 }
 
-/** Shows an IPv4 address that came through an IPv6 socket as IPv4. */
+/** Returns the remote host, with an IPv4-mapped IPv6 address shown as IPv4. */
 function remoteHost(socket: Socket): string {
   return (socket.remoteAddress ?? "an unknown address").replace(/^::ffff:/, "");
 }

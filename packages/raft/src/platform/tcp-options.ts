@@ -1,4 +1,4 @@
-/** The settings of the TCP transport, and what its parts share. */
+/** The settings of the TCP transport, and the context that its components share. */
 import type { PeerTlsOptions } from "../runtime/api/node.js";
 import type { PeerHello, TransportHandler } from "../runtime/ports.js";
 import { DEFAULT_MAX_FRAME_BYTES } from "../runtime/wire/frame.js";
@@ -10,58 +10,64 @@ const MEBIBYTE = 1024 * 1024;
 export const DEFAULT_SETTINGS = {
   /** The largest payload that is sent or received. Must be the same on all nodes. */
   maxFrameBytes: DEFAULT_MAX_FRAME_BYTES,
-  /** How many bytes may wait for a peer, including what the system has not taken yet. A larger payload waits only if nothing else does. */
+  /**
+   * The maximum number of bytes queued for a peer, including the socket's write buffer. A larger payload is accepted only if the
+   * queue is empty.
+   */
   maxQueueBytes: { main: 64 * MEBIBYTE, bulk: 16 * MEBIBYTE },
-  /** How long the handshake of a connection may take, and the lookup of the peer's name before it. */
+  /** The timeout for a connection's handshake, and for the DNS lookup before it. */
   handshakeTimeoutMs: 5000,
-  /** How long a peer may take to accept a connection before it is dialled again. */
+  /** How long to wait for a peer to accept a connection before dialing again. */
   connectTimeoutMs: 500,
-  /** The first pause before a new attempt. The pause doubles up to `maxRetryMs`, and up to half of it is left out at random. */
+  /** The initial reconnect delay. It doubles up to `maxRetryMs`, and random jitter shortens it by up to half. */
   minRetryMs: 50,
-  /** A connection that stayed open this long starts again at `minRetryMs`. */
+  /** The maximum reconnect delay. A connection that stays open this long resets the delay to `minRetryMs`. */
   maxRetryMs: 1000,
-  /** How long sent data may stay unconfirmed before the connection is replaced: the path may be cut without the system noticing. */
+  /** How long sent data may remain unacknowledged before the connection is replaced. TCP itself is slow to detect a partition. */
   receiptTimeoutMs: 2000,
   /**
-   * For peers of protocol version 5, which confirm nothing: a peer that was sent at least eight messages over this time, without
-   * long pauses, and sent nothing at all is dialled again.
+   * Replaces `receiptTimeoutMs` for peers of protocol version 5, which send no receipts. The node reconnects if it has sent at
+   * least eight messages over this time, without long pauses, and has received nothing from the peer.
    */
   silenceTimeoutMs: 15_000,
-  /** How many connections may be in their handshake. Beyond this, the oldest is closed. */
+  /** The maximum number of connections with an incomplete handshake. Beyond it, the oldest is closed. */
   maxUnauthenticated: 64,
-  /** How many connections peers may have, two each. */
+  /** The maximum number of inbound peer connections. Each peer uses two. */
   maxAccepted: 256,
 };
 export type TcpSettings = Readonly<typeof DEFAULT_SETTINGS>;
 
 export interface TcpTransportOptions extends Partial<TcpSettings> {
-  /** The address to listen on. Port 0: any free port, see `TcpTransport.port`. */
+  /** The address to listen on. Port 0 selects a free port, which `TcpTransport.port` reports. */
   readonly listen: HostAndPort;
-  /** Encrypts everything between members. Default: no TLS. */
+  /** Enables TLS between members. Disabled by default. */
   readonly tls?: PeerTlsOptions;
-  /** The host at which peers dial this node, to check its certificate. Default: unknown. */
+  /** The host that peers use to reach this node. If it is set, the node checks that its own certificate lists it. */
   readonly dialledHost?: string;
 }
 
-/** Shared by the parts of a transport. */
+/** The context that the components of a transport share. */
 export interface TcpContext {
   readonly settings: TcpSettings;
   readonly handler: TransportHandler;
-  /** Null: no TLS between members. */
+  /** Null if TLS is disabled. */
   readonly tls: PeerTls | null;
-  /** Bytes were read from some connection. */
+  /** Records that data was read from a connection. */
   noteRead(): void;
   /** Emits a warning, unless there was one with the same key within the last minute. */
   warn(key: string, message: string): void;
-  /** A peer has dialled this node. Called before any of its messages is delivered. */
+  /** Called when a peer has connected to this node, before any of its messages is delivered. */
   accepted(hello: PeerHello): void;
-  /** A payload came from this peer, which sends no receipts. */
+  /** Records that a payload arrived from a peer that sends no receipts. */
   heard(name: string): void;
   /** Whether this node dials a peer with this name. */
   isPeer(name: string): boolean;
 }
 
-/** Timeouts for the transport of a node. A dead connection should cause few elections, and a slow one none. */
+/**
+ * Derives the transport's timeouts from the election timeout. They are short enough that a dead connection causes few elections,
+ * and long enough that a slow connection causes none.
+ */
 export function timeoutsFor(electionTimeoutMs = 1000): Partial<TcpSettings> {
   const within = (value: number, low: number, high: number): number => Math.round(Math.min(high, Math.max(low, value)));
   return {
@@ -70,5 +76,5 @@ export function timeoutsFor(electionTimeoutMs = 1000): Partial<TcpSettings> {
   };
 }
 
-/** The system probes a connection that was idle for this long. */
+/** The idle time after which TCP keep-alive probes start. */
 export const KEEP_ALIVE_DELAY_MS = 10_000;

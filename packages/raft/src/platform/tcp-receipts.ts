@@ -1,11 +1,11 @@
 /**
- * Detects dead connections. TCP accepts writes for many minutes on a path that is cut, and after a cut it can wait as long again before it
- * retransmits. So the accepting side confirms how many bytes it has received since the handshake, as a u64 (docs/internals/wire-format.md), and the
- * dialling side notices when the confirmations stop.
+ * Detects dead connections. During a partition, TCP accepts writes for many minutes, and after the partition heals, it can wait
+ * just as long before it retransmits. The accepting side therefore sends receipts, each a u64 count of the bytes received since
+ * the handshake (docs/internals/wire-format.md). The dialing side reconnects when the receipts stop.
  */
 import type { Socket } from "node:net";
 
-/** To a peer of an earlier version nothing is written: it would close the connection. */
+/** Peers with an earlier protocol version are sent no receipts, because they would close the connection. */
 export const RECEIPTS_SINCE_VERSION = 6;
 const RECEIPT_BYTES = 8;
 
@@ -18,7 +18,7 @@ export function encodeReceipt(received: number): Uint8Array {
 /** One receipt covers everything that arrives within this time, so that a busy connection costs no more than a quiet one. */
 const RECEIPT_DELAY_MS = 200;
 
-/** Confirms what has arrived on an accepted connection. Writes nothing if nothing arrives. */
+/** Sends receipts for the data that arrives on an inbound connection. It sends nothing while the connection is idle. */
 export class ReceiptWriter {
   readonly #socket: Socket;
   #received = 0;
@@ -35,7 +35,7 @@ export class ReceiptWriter {
 
   #write(): void {
     this.#timer = undefined;
-    // If a peer does not read its receipts, this node must not collect them.
+    // Skip the receipt if the previous one is still buffered, so that a peer that does not read cannot make the buffer grow.
     if (this.#socket.writable && this.#socket.writableLength === 0) this.#socket.write(encodeReceipt(this.#received));
   }
 
@@ -46,22 +46,22 @@ export class ReceiptWriter {
 }
 
 /**
- * Calls back once if written data stays unconfirmed for `timeoutMs` and no other receipt arrives. A slow connection that makes
- * progress is left alone, and idle time does not count.
+ * Calls back once if sent data remains unacknowledged and no receipt arrives for `timeoutMs`. A slow connection that makes
+ * progress does not time out, and neither does an idle one.
  */
 export class ReceiptWatch {
   readonly #timeoutMs: number;
   readonly #silent: (silenceMs: number) => void;
-  /** The beginning of a receipt. */
+  /** The bytes of a partially received receipt. */
   #unread = Buffer.alloc(0);
   #written = 0;
   #confirmed = 0;
   /**
-   * The time of the last receipt, or of the first write after everything was confirmed. Moved later by the time that this process
-   * was paused.
+   * The time of the last receipt, or of the first write after all data was acknowledged. It is moved forward by any time that
+   * this process spent paused.
    */
   #waitingSince = 0;
-  /** The longest delay of this process since then. The peer gets as much extra time, once. */
+  /** The longest event loop delay since `#waitingSince`. The timeout is extended once by this amount. */
   #longestLate = 0;
   #timer: NodeJS.Timeout | undefined;
   #isStopped = false;
@@ -77,7 +77,7 @@ export class ReceiptWatch {
     if (this.#timer === undefined) this.#wait(this.#timeoutMs);
   }
 
-  /** Reads what arrived on the connection. Returns what is wrong with it, or null. */
+  /** Processes incoming receipts. Returns an error message, or null if they are valid. */
   take(chunk: Uint8Array): string | null {
     this.#unread = Buffer.concat([this.#unread, chunk]);
     for (; this.#unread.length >= RECEIPT_BYTES; this.#unread = this.#unread.subarray(RECEIPT_BYTES)) {
@@ -100,7 +100,7 @@ export class ReceiptWatch {
     clearTimeout(this.#timer);
   }
 
-  /** One timer serves many writes. It checks the time when it fires. */
+  /** Uses one timer for many writes. When it fires, it checks how long the wait has actually been. */
   #wait(milliseconds: number): void {
     const due = performance.now() + milliseconds;
     this.#timer = setTimeout(() => {
@@ -108,7 +108,7 @@ export class ReceiptWatch {
       const late = Math.max(0, performance.now() - due);
       this.#waitingSince += late;
       this.#longestLate = Math.max(this.#longestLate, late);
-      // After a pause, the receipts may have arrived without being read, because timers fire before sockets are read.
+      // Timers fire before sockets are polled, so after a process pause receipts may have arrived without being read yet.
       setImmediate(() => this.#judge());
     }, milliseconds);
   }

@@ -1,12 +1,13 @@
 /**
- * The network of a real node: the Transport port over TCP.
+ * The Transport port over TCP.
  *
- * Every node dials every peer twice, once per channel, and sends only on connections that it dialled (tcp-link.ts). Accepted
- * connections only receive (tcp-listener.ts). Frames and handshake are in runtime/wire, and described in docs/internals/wire-format.md.
+ * Every node opens two connections to every peer, one per channel, and sends only on these outbound connections (tcp-link.ts).
+ * Inbound connections only receive (tcp-listener.ts). The framing and handshake are implemented in runtime/wire and described in
+ * docs/internals/wire-format.md.
  *
- * Each connection is checked by the receipts that come back on it (tcp-receipts.ts). Peers of protocol version 5 send none, so
- * the traffic in both directions is watched instead: see `silenceTimeoutMs`. An accepted connection shows when a peer has
- * restarted.
+ * Receipts show whether an outbound connection is alive (tcp-receipts.ts). Peers of protocol version 5 send no receipts, so the
+ * transport watches for inbound traffic from them instead (see `silenceTimeoutMs`). An inbound handshake also reveals when a peer
+ * has restarted.
  */
 import type { Channel, PeerAddress, PeerHello, Transport, TransportHandler } from "../runtime/ports.js";
 import { TcpLink } from "./tcp-link.js";
@@ -21,9 +22,9 @@ export type { TcpTransportOptions } from "./tcp-options.js";
 const OPTIONAL_TLS =
   "members without TLS are accepted too, so nothing is protected yet: once all members have certificates, restart each without this option (tls.optional)";
 
-/** Silence means nothing before this many flushes are unanswered. */
+/** A peer counts as silent only after this many unanswered flushes. */
 const SILENT_FLUSHES = 8;
-/** A pause between two flushes that is longer than this part of `silenceTimeoutMs` is idle time, and the count starts again. */
+/** A gap between flushes that exceeds this fraction of `silenceTimeoutMs` counts as idle time, and resets the count. */
 const IDLE_PART = 1 / 4;
 
 interface Peer {
@@ -42,25 +43,25 @@ export class TcpTransport implements Transport {
   readonly #tls: PeerTls | null;
   #stopWatchingTls: () => void = () => undefined;
   readonly #limiter = new WarningLimiter(() => performance.now());
-  /** The peers to dial once the node listens. */
+  /** The peers to dial once the node is listening. */
   #wanted: readonly PeerAddress[] = [];
   readonly #peers = new Map<string, Peer>();
-  /** Null unless it listens: a node that others can't reach must not take part. */
+  /** Null until the node is listening, because a node that peers cannot reach must not participate. */
   #dialling: TcpContext | null = null;
   #listener: TcpListener | null = null;
   #readActivity = false;
-  /** Something was queued since the last flush. */
+  /** Whether anything was queued since the last flush. */
   #hasQueued = false;
   #isClosed = false;
 
-  /** Throws a RaftError for `tls` files that can't be used. Does nothing else before `start`. */
+  /** Throws a RaftError if the `tls` files are invalid. No sockets are opened until `start`. */
   constructor(options: TcpTransportOptions) {
     this.#settings = { ...DEFAULT_SETTINGS, ...options };
     this.#listen = options.listen;
     this.#tls = options.tls === undefined ? null : new PeerTls(options.tls, options.dialledHost);
   }
 
-  /** The port on which it listens. Null before `listening` and after `close`. */
+  /** The listening port, or null before `listening` and after `close`. */
   get port(): number | null {
     return this.#listener?.port ?? null;
   }
@@ -129,14 +130,16 @@ export class TcpTransport implements Transport {
     }
   }
 
-  /** Peers with this name, or those dialled by address that said it is theirs. */
+  /** Returns the peers with this name, including peers that were dialed by address and reported this name. */
   #peersCalled(name: string): readonly Peer[] {
     return [...this.#peers.values()].filter(
       ({ address, main, bulk }) => address.name === name || main.hello?.name === name || bulk.hello?.name === name,
     );
   }
 
-  /** A peer has dialled this node, so it listens. It may have restarted, and then the old connections lead nowhere. */
+  /**
+   * Handles an inbound connection, which shows that the peer is up. If the peer has restarted, the outbound connections are dead.
+   */
   #accepted(hello: PeerHello): void {
     for (const link of this.#peersCalled(hello.name).flatMap(({ main, bulk }) => [main, bulk])) {
       const known = link.hello;
@@ -172,7 +175,7 @@ export class TcpTransport implements Transport {
 
   // ---- Silence of peers that send no receipts ----
 
-  /** Called for each message to a peer, and not by a timer, because peers without messages may be silent. */
+  /** Checks for silence on each send rather than on a timer, because a peer that is sent nothing has no reason to respond. */
   #watch(peer: Peer): void {
     const hello = peer.main.hello ?? peer.bulk.hello;
     if (hello !== null && hello.version >= RECEIPTS_SINCE_VERSION) return;

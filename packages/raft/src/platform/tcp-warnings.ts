@@ -1,8 +1,10 @@
-/** Limits warnings, because strangers can cause them: one per key and minute, and at most 256 keys in a minute. */
+/**
+ * Rate-limits warnings, because untrusted callers can trigger them. Each minute allows one warning per key, for up to 256 keys.
+ */
 const WINDOW_MS = 60_000;
 const MAX_KEYS = 256;
 
-/** Lets a warning through once a minute for each key. */
+/** Allows one warning per key per minute. */
 export class WarningLimiter {
   readonly #now: () => number;
   /** When each key was last allowed, the oldest first. */

@@ -1,6 +1,6 @@
 /**
- * Adds TLS to sockets that others have accepted. The first byte shows whether a caller speaks TLS, so that one without it can be
- * told what to do. A caller with a wrong certificate is not disconnected here either, but reported.
+ * Negotiates TLS on sockets that were already accepted. The first byte reveals whether the caller uses TLS. Callers that use
+ * plaintext or an invalid certificate are reported rather than disconnected, so that they can be sent a helpful error.
  */
 import type { X509Certificate } from "node:crypto";
 import type { Socket } from "node:net";
@@ -10,22 +10,25 @@ import { tlsErrorText } from "./error-texts.js";
 
 export interface AcceptorOptions {
   readonly credentials: TlsCredentials;
-  /** Whether callers must show a certificate. */
+  /** Whether callers must present a certificate. */
   readonly asksForCertificate: boolean;
-  /** Checks a certificate that is valid. Returns why it is not acceptable, in words that follow its owner's name, or null. */
+  /**
+   * An additional check for a verified certificate. Returns null to accept it, or a reason such as "its certificate names no
+   * host".
+   */
   readonly judge?: (certificate: X509Certificate) => string | null;
-  /** The protocols inside TLS (ALPN), the preferred one first. */
+  /** The ALPN protocols, in order of preference. */
   readonly protocols?: readonly string[];
 }
 
-/** Called with what an accepted connection turned out to speak. */
+/** Callbacks for the possible results of accepting a connection. */
 export interface Accepted {
   /**
-   * The connection speaks TLS, and `inner` is the socket inside it. `objection`: what is wrong with the caller's certificate, in
-   * words that follow its name; the caller must not be served. Null: nothing, or no certificate was requested.
+   * The TLS handshake completed, and `inner` is the TLS socket. If `objection` is not null, it explains why the caller's
+   * certificate is unacceptable, and the caller must not be served.
    */
   secured(inner: TLSSocket, objection: string | null): void;
-  /** The connection does not speak TLS. No data is lost. */
+  /** The connection is plaintext. The bytes that were inspected can still be read from the socket. */
   plain(): void;
   /** The handshake failed. The socket is closed or about to be. */
   failed(reason: string): void;
@@ -44,14 +47,14 @@ interface Handshake {
   readonly accepted: Accepted;
 }
 
-/** Begins TLS on connections that were accepted elsewhere. */
+/** Negotiates TLS on connections that were accepted elsewhere. */
 export class TlsAcceptor {
   readonly #credentials: TlsCredentials;
   readonly #asksForCertificate: boolean;
   readonly #judge: NonNullable<AcceptorOptions["judge"]>;
   readonly #server: Server;
   #applied: TlsCredentials["options"];
-  /** By the caller's address and port, because a TLS server does not say which of the given sockets an event is about. */
+  /** Keyed by remote address and port, because a TLS server's events do not identify the underlying socket. */
   readonly #handshakes = new Map<string, Handshake>();
 
   constructor({ credentials, asksForCertificate, judge = () => null, protocols }: AcceptorOptions) {
@@ -62,7 +65,7 @@ export class TlsAcceptor {
     this.#server = createServer({
       ...this.#applied,
       requestCert: asksForCertificate,
-      // Otherwise the caller would not learn the reason.
+      // The certificate is checked in #objection instead, so that the caller can be told why it is rejected.
       rejectUnauthorized: false,
       ...(protocols !== undefined && { ALPNProtocols: [...protocols] }),
     });
@@ -71,7 +74,7 @@ export class TlsAcceptor {
     this.#server.on("tlsClientError", (error, inner) => this.#failed(error, inner));
   }
 
-  /** Has no time limits. The caller may destroy the socket at any time. */
+  /** Detects and negotiates TLS. There is no timeout, but the socket may be destroyed at any time. */
   accept(socket: Socket, accepted: Accepted): void {
     socket.once("data", (first) => {
       socket.pause();
@@ -115,7 +118,7 @@ export class TlsAcceptor {
 
   #failed(error: Error, inner: TLSSocket): void {
     const all = [...this.#handshakes];
-    // A socket that is gone has no address any more. Then the event is about the handshake whose end was not reported yet.
+    // A destroyed socket has no address, so fall back to a pending handshake whose socket was destroyed.
     const found = all.find(([caller]) => caller === callerOf(inner)) ?? all.find(([, { socket }]) => socket.destroyed);
     if (found === undefined) return;
     const [caller, { socket, accepted }] = found;
@@ -130,8 +133,8 @@ export class TlsAcceptor {
 }
 
 /**
- * A server of Node.js has no option to trust intermediate authorities (`allowPartialTrustChain`), but its context does. If
- * Node.js ever stores the context elsewhere, callers with such an authority are refused.
+ * Node's TLS server has no option to trust intermediate CAs (`allowPartialTrustChain`), but a secure context does, so this
+ * replaces the server's internal context. If Node.js ever renames that field, callers that depend on such a CA are rejected.
  */
 function useContext(server: Server, options: TlsCredentials["options"]): void {
   server.setSecureContext(options);

@@ -1,6 +1,6 @@
 /**
- * Certificate, key and authorities, which may be replaced on disk at any time, one file after the other. A set is always
- * consistent: new files are used once they fit together.
+ * Reloads a certificate, its key and the trusted CAs, whose files can be replaced at any time and in any order. New files take
+ * effect only once they form a consistent set.
  */
 import { readFileSync } from "node:fs";
 import { readFile } from "node:fs/promises";
@@ -18,23 +18,23 @@ import { textOf } from "./pem.js";
 import { expiringSoon, type Fault, faultsOf, type Remark } from "./validity.js";
 
 export interface CredentialsOptions {
-  /** The name of these options in the program, for messages. Default "tls". */
+  /** The name of the option that holds the files, for error messages. Default "tls". */
   readonly field?: string;
   /** Files that are required. */
   readonly needed?: readonly FileOption[];
-  /** The certificate is used both for accepted and for dialled connections. */
+  /** Whether the certificate belongs to a member, and so must be valid for both server and client authentication. */
   readonly isMember?: boolean;
-  /** Where others reach this side: a name or an IP address that the certificate should contain. */
+  /** The host name or IP address that others use to reach this side, which the certificate should list. */
   readonly host?: string;
-  /** How long files may not fit together before there is a warning. Default 10,000. */
+  /** How long the files may be inconsistent before a warning is emitted. Default 10,000. */
   readonly patienceMs?: number;
 }
 
 const LOOK_EVERY_MS = 1000;
-/** A warning that nobody acted on is repeated, because a certificate may end in weeks, and logs are kept for days. */
+/** Warnings are repeated daily, because a certificate may expire weeks later, while logs are often kept only for days. */
 const REPEAT_AFTER_MS = 86_400_000;
 
-/** A certificate and the authorities that are trusted, read again when their files change. */
+/** A certificate, its key and the trusted certificate authorities (CAs), reloaded when their files change. */
 export class TlsCredentials {
   readonly #files: TlsFiles;
   readonly #options: CredentialsOptions & { readonly field: string; readonly isMember: boolean; readonly patienceMs: number };
@@ -47,7 +47,7 @@ export class TlsCredentials {
   #told: string | null = null;
   #toldAt = 0;
 
-  /** Reads the files. Throws a RaftError (`invalidArgument`) that names the file and the error. */
+  /** Reads the files. If one is invalid, throws a RaftError (`invalidArgument`) that names the file and the problem. */
   constructor(files: TlsFiles, options: CredentialsOptions = {}) {
     this.#options = { field: "tls", isMember: false, patienceMs: 10_000, ...options };
     const { field, isMember, needed = [] } = this.#options;
@@ -67,12 +67,12 @@ export class TlsCredentials {
     this.#used = JSON.stringify(texts);
   }
 
-  /** The newest consistent set. A new set is a new object. */
+  /** The TLS options for the latest consistent set of files. Each reload produces a new object. */
   get options(): TlsMaterial["options"] {
     return this.#material.options;
   }
 
-  /** Reads files that were replaced. Resolves with what the operator should do about them, or null. */
+  /** Reloads the files if they have changed. Resolves with a warning for the operator, or null. */
   look(): Promise<string | null> {
     this.#looking ??= this.#look().finally(() => {
       this.#looking = null;
@@ -110,7 +110,10 @@ export class TlsCredentials {
     }
   }
 
-  /** Throws if peers would refuse the new set for an error that the current set does not have: an old file, or another node's. */
+  /**
+   * Throws if the new files have a fault that the current ones do not, such as an expired certificate or another node's
+   * certificate.
+   */
   #better(next: TlsMaterial): TlsMaterial {
     const before = faultsOf(this.#material, this.#options.host);
     const isNew = ({ kind }: Fault): boolean => !before.some((fault) => fault.kind === kind);

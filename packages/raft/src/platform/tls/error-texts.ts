@@ -1,14 +1,14 @@
-/** What the other side of a TLS connection did wrong, in words that follow its name: "its certificate has expired". */
+/** Describes TLS errors as clauses about the remote side, such as "its certificate has expired". */
 import { X509Certificate } from "node:crypto";
 import { isIP } from "node:net";
 import type { PeerCertificate } from "node:tls";
 
-/** Exported, because what to do about it depends on the reader. */
+/** The message for a certificate from an untrusted CA. It is exported so that each caller can append its own remedy. */
 export const UNTRUSTED = "its certificate does not come from an authority that this side trusts";
 const REFUSED = "it refuses this side's certificate, or misses one: give one from an authority that it trusts";
 
 const WORDS: Readonly<Record<string, string>> = {
-  // Errors found by this side.
+  // Errors detected locally.
   CERT_HAS_EXPIRED: "its certificate has expired, and must be replaced",
   CERT_NOT_YET_VALID: "its certificate is not valid yet: compare the clocks of both machines",
   UNABLE_TO_VERIFY_LEAF_SIGNATURE: UNTRUSTED,
@@ -20,7 +20,7 @@ const WORDS: Readonly<Record<string, string>> = {
   UNABLE_TO_GET_ISSUER_CERT: "it showed no certificate from an authority that this side trusts",
   INVALID_PURPOSE:
     "its certificate is not for this use: its extendedKeyUsage must hold serverAuth for servers and clientAuth for clients",
-  // Errors found by the other side, as its TLS reports them.
+  // Errors detected by the remote side and reported in TLS alerts.
   ERR_SSL_TLSV13_ALERT_CERTIFICATE_REQUIRED:
     "it asks for a certificate, and this side has none: give one from an authority that it trusts",
   ERR_SSL_TLSV1_ALERT_UNKNOWN_CA: REFUSED,
@@ -33,13 +33,13 @@ const WORDS: Readonly<Record<string, string>> = {
   ERR_SSL_UNSUPPORTED_PROTOCOL: "it speaks no TLS version from 1.2 on",
 };
 
-/** Why a connection without TLS was refused. */
+/** The message for a remote side that does not use TLS. */
 export const NO_TLS = "it does not speak TLS";
-/** OpenSSL reads the answer of a server without TLS as a TLS header, and reports these errors. */
+/** OpenSSL reports these errors when it parses a plaintext server's response as a TLS record. */
 const NOT_TLS =
   /WRONG_VERSION_NUMBER|PACKET_LENGTH_TOO_LONG|HTTP_REQUEST|RECORD_LAYER_FAILURE|wrong version number|packet length too long/;
 
-/** Null: the error is not about TLS. */
+/** Describes a TLS error. Returns null if the error is unrelated to TLS. */
 export function tlsErrorText(error: Error): string | null {
   const code = "code" in error && typeof error.code === "string" ? error.code : "";
   // The message already names the host and the certificate.
@@ -53,15 +53,15 @@ export function tlsErrorText(error: Error): string | null {
 const WRONG_NAME = "ERR_TLS_CERT_ALTNAME_INVALID";
 
 /**
- * A server's certificate must name the dialled host or IP address among its alternative names, as in etcd and other Go programs.
- * The common name does not count.
+ * Checks that a server's certificate lists the dialed host name or IP address as a subject alternative name. As in etcd and other
+ * Go programs, the common name is ignored.
  */
 export function checkServerName(host: string, { raw }: PeerCertificate): Error | undefined {
   const wrong = otherNames(host, new X509Certificate(raw));
   return wrong === null ? undefined : Object.assign(new Error(`its certificate ${wrong}`), { code: WRONG_NAME });
 }
 
-/** Null: the certificate names the host. Otherwise words that follow "its certificate". */
+/** Returns null if the certificate lists the host, and otherwise a description that completes "its certificate …". */
 export function otherNames(host: string, certificate: X509Certificate): string | null {
   const name =
     isIP(host) === 0 ? certificate.checkHost(host, { subject: "never", partialWildcards: false }) : certificate.checkIP(host);

@@ -1,20 +1,19 @@
 /**
- * Reads certificate, key and authorities from PEM files. Errors are reported before any TLS handshake, and name the option.
- *
- * `field` is the name of the TLS options in the program, such as "tls".
+ * Loads a certificate, its key and the trusted CAs from PEM files. Errors are reported before any TLS handshake, and name the
+ * option at fault. In this file, `field` is the name of the option that holds the files, such as "tls".
  */
 import { constants, type KeyObject, type X509Certificate } from "node:crypto";
 import { createSecureContext, type SecureContextOptions } from "node:tls";
 import { invalid, shown } from "../../runtime/api/given-options.js";
 import { certificatesIn, privateKeyIn } from "./pem.js";
 
-/** The files that TLS needs. */
+/** The paths of the PEM files for TLS. */
 export interface TlsFiles {
-  /** PEM file with the certificate of this side, and those of intermediate authorities. */
+  /** A PEM file with this side's certificate and any intermediate certificates. */
   readonly certFile?: string;
-  /** PEM file with the certificate's private key. */
+  /** A PEM file with the certificate's private key. */
   readonly keyFile?: string;
-  /** PEM file with the authorities that the other side's certificate may come from. */
+  /** A PEM file with the CA certificates that are trusted to sign the other side's certificate. */
   readonly trustedCaFile?: string;
 }
 
@@ -22,13 +21,13 @@ export const FILE_OPTIONS = ["certFile", "keyFile", "trustedCaFile"] as const;
 /** The options that name a file. */
 export type FileOption = (typeof FILE_OPTIONS)[number];
 
-/** The content of the files. Null: not given. */
+/** The contents of the files, with null for a file that was not specified. */
 export type TlsTexts = Readonly<Record<FileOption, string | null>>;
 
-/** Files that fit together. */
+/** A validated, consistent set of TLS files. */
 export interface TlsMaterial {
   readonly options: SecureContextOptions;
-  /** The certificate of this side, followed by the intermediate ones. Empty: none. */
+  /** This side's certificate followed by any intermediate certificates. Empty if there is no certificate. */
   readonly chain: readonly X509Certificate[];
   readonly authorities: readonly X509Certificate[];
 }
@@ -36,7 +35,7 @@ export interface TlsMaterial {
 const SERVER_USE = "1.3.6.1.5.5.7.3.1";
 const CLIENT_USE = "1.3.6.1.5.5.7.3.2";
 
-/** Throws a RaftError for options that are wrong whatever the files contain. */
+/** Validates the options without reading the files. Throws a RaftError if they are invalid. */
 export function checkTlsFiles(field: string, files: TlsFiles, needed: readonly FileOption[]): void {
   for (const option of FILE_OPTIONS) {
     const file: unknown = files[option];
@@ -56,7 +55,7 @@ const WANTED: Readonly<Record<FileOption, string>> = {
   trustedCaFile: "name the PEM file with the authority that all certificates come from",
 };
 
-/** Throws a RaftError that names the file and the error. */
+/** Parses and validates the files' contents. Throws a RaftError that names the file and the problem. */
 export function materialOf(field: string, files: TlsFiles, texts: TlsTexts, isMember: boolean): TlsMaterial {
   const wrong = (option: FileOption, clause: string): Error =>
     invalid(`${field}.${option} is ${shown(files[option])}, ${clause}`);
@@ -87,9 +86,9 @@ export function materialOf(field: string, files: TlsFiles, texts: TlsTexts, isMe
   }
   const options: SecureContextOptions = {
     minVersion: "TLSv1.2",
-    // A resumed session would skip the check of the certificate.
+    // Disable session tickets, because a resumed session skips certificate verification.
     secureOptions: constants.SSL_OP_NO_TICKET,
-    // Every certificate in the file of authorities is trusted, even an intermediate one, as in etcd and other Go programs.
+    // Trust every certificate in the CA file, even an intermediate one, as etcd and other Go programs do.
     allowPartialTrustChain: true,
     ...(key !== null && {
       cert: [...chain, ...certificates.filter((each) => !chain.includes(each))].join(""),
@@ -105,7 +104,7 @@ export function materialOf(field: string, files: TlsFiles, texts: TlsTexts, isMe
   return { options, chain, authorities: authorities ?? [] };
 }
 
-/** The certificate of the key must come first, but files with another order are common. */
+/** Moves the certificate that matches the key to the front. TLS requires that order, but files often use another. */
 function chainOf(certificates: readonly X509Certificate[], key: KeyObject): readonly X509Certificate[] {
   const own = certificates.find((certificate) => certificate.checkPrivateKey(key));
   if (own === undefined) return [];
@@ -129,11 +128,12 @@ function isIssuedBy(certificate: X509Certificate, issuer: X509Certificate): bool
 }
 
 /**
- * What is wrong with the certificate of a member, in words that follow "its certificate", or null. Members are servers and
- * clients to each other. A client's certificate may come from the same authority, but is only for clients, or names no host.
+ * Returns null if a member can use the certificate, and otherwise a description that completes "its certificate …". Members act
+ * as both servers and clients. This check keeps out client certificates from the same CA, which typically allow only client
+ * authentication or list no host.
  */
 export function objectionToMember({ keyUsage, subjectAltName }: X509Certificate): string | null {
-  // Without this extension, a certificate may be used for everything.
+  // A certificate without the extended key usage extension is valid for every purpose.
   const uses = (keyUsage ?? []) as readonly string[];
   if (uses.length > 0 && !(uses.includes(SERVER_USE) && uses.includes(CLIENT_USE)))
     return "is not for servers and clients both, and members dial each other: make one with extendedKeyUsage = serverAuth, clientAuth";

@@ -1,6 +1,6 @@
 /**
- * @quorate/raft/tls: certificates from files that may be replaced while in use, and TLS on sockets that were accepted elsewhere.
- * The server and the client of `quorate` use it. Programs that open a node pass their files as options.
+ * @quorate/raft/tls: reloadable certificates, and TLS negotiation on sockets that were already accepted. The `quorate` server and
+ * client use this module. To enable TLS on a node, you only need the `tls` option of `openRaftNode`.
  */
 
 export { WarningLimiter } from "../tcp-warnings.js";

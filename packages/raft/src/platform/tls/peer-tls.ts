@@ -1,4 +1,4 @@
-/** TLS between members. Both sides show a certificate from the authority that all members trust. */
+/** Mutual TLS between members. Both sides present a certificate from a CA that all members trust. */
 import type { Socket } from "node:net";
 import { connect, type TLSSocket } from "node:tls";
 import type { PeerTlsOptions } from "../../runtime/api/node.js";
@@ -12,7 +12,7 @@ export class PeerTls {
   readonly credentials: TlsCredentials;
   readonly acceptor: TlsAcceptor;
 
-  /** `host`: where the other members reach this one. Throws a RaftError for files that can't be used. */
+  /** `host` is the host that peers use to reach this member. Throws a RaftError if the files are invalid. */
   constructor({ optional = false, ...files }: PeerTlsOptions, host?: string) {
     this.isOptional = optional;
     this.credentials = new TlsCredentials(files, {
@@ -30,7 +30,9 @@ export class PeerTls {
     });
   }
 
-  /** `socket` is connected to `host`. The result emits `secureConnect` once the peer has proved that it is `host`. */
+  /**
+   * Starts TLS on a socket that is connected to `host`. The result emits `secureConnect` once the peer's certificate is verified.
+   */
   dial(socket: Socket, host: string): TLSSocket {
     return connect({
       ...this.credentials.options,

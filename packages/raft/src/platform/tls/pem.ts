@@ -1,7 +1,6 @@
 /**
- * Reads PEM as people and tools save it: with a byte order mark or in UTF-16, with any line ends or none, and with other text
- * around the blocks. OpenSSL skips a block whose first line is not exact, and would use the next one instead. So it gets clean
- * blocks from here.
+ * Parses PEM leniently: it accepts a byte order mark, UTF-16, any line endings or none, and text around the blocks. OpenSSL
+ * silently skips a block whose first line is not exact and uses the next one instead, so it is given only normalized blocks.
  */
 import { createPrivateKey, type KeyObject, X509Certificate } from "node:crypto";
 
@@ -12,7 +11,7 @@ interface Block {
 
 const BLOCK = /-----BEGIN ([A-Z0-9 ]+)-----(.*?)-----END \1-----/gs;
 const CERTIFICATE_LABELS = new Set(["CERTIFICATE", "X509 CERTIFICATE"]);
-/** Binary data that begins with a tag of ASN.1. */
+/** Matches binary (DER) data, which starts with an ASN.1 SEQUENCE tag. */
 const BINARY = /^0.*[\0\uFFFD]/s;
 
 export function textOf(bytes: Uint8Array): string {
@@ -21,7 +20,7 @@ export function textOf(bytes: Uint8Array): string {
   return new TextDecoder(encoding).decode(bytes);
 }
 
-/** Throws an error whose message continues "the file …, which ". */
+/** Parses the certificates in a PEM file. An error's message completes the sentence "the file …, which ". */
 export function certificatesIn(text: string): readonly X509Certificate[] {
   const blocks = blocksIn(text);
   const found = blocks.filter(({ label }) => CERTIFICATE_LABELS.has(label));
@@ -36,7 +35,7 @@ export function certificatesIn(text: string): readonly X509Certificate[] {
   }
 }
 
-/** Throws an error whose message continues "the file …, which ". */
+/** Parses the private key in a PEM file. An error's message completes the sentence "the file …, which ". */
 export function privateKeyIn(text: string): KeyObject {
   const blocks = blocksIn(text);
   const found = blocks.find(({ label }) => label.endsWith("PRIVATE KEY"));
@@ -58,7 +57,7 @@ function blocksIn(text: string): readonly Block[] {
   return blocks;
 }
 
-/** An environment variable may have turned line ends into the two characters `\n`. */
+/** Normalizes a PEM block. Passing it through an environment variable may have turned its line breaks into a literal `\n`. */
 function clean(label: string, body: string): string {
   const lines = body.replaceAll(/\\[nr]|\s/g, "").match(/.{1,64}/g) ?? [];
   return [`-----BEGIN ${label}-----`, ...lines, `-----END ${label}-----`, ""].join("\n");

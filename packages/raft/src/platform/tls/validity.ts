@@ -1,27 +1,27 @@
-/** Checks the dates and names of a certificate: whether others will accept it, and when it should be replaced. */
+/** Checks a certificate's dates and names, to predict whether peers will accept it and to warn before it expires. */
 import type { X509Certificate } from "node:crypto";
 import { otherNames } from "./error-texts.js";
 import type { FileOption, TlsMaterial } from "./files.js";
 
-/** Something that the operator should know about a file. `clause` continues "the file …, ". */
+/** A warning about a file. `clause` completes the sentence "the file …, ". */
 export interface Remark {
   readonly option: FileOption;
   readonly clause: string;
 }
 
-/** Why others refuse this certificate. Two certificates with the same fault have the same kind. */
+/** A reason why peers would reject a certificate. `kind` is used to compare the faults of two certificates. */
 export interface Fault extends Remark {
   readonly kind: "early" | "ended" | "name";
 }
 
 const DAY_MS = 86_400_000;
-/** The last part of a certificate's validity. A working renewal has replaced the certificate by then. */
+/** The final fraction of a certificate's lifetime, in which warnings start. Automatic renewal should have happened by then. */
 const LAST_PART = 1 / 10;
-/** Authorities last for many years, and nobody prepares for their end a year before. */
+/** Caps the warning period, because a tenth of a CA's lifetime can be a year or more. */
 const LONGEST_NOTICE_MS = 60 * DAY_MS;
 const REPLACE = "replace the file and its key, and they are taken up without a restart";
 
-/** `host`: where others reach this side. Undefined: nobody dials it, or it is unknown. */
+/** `host` is the host that others use to reach this side, or undefined if it is unknown or this side is only a client. */
 export function faultsOf({ chain }: TlsMaterial, host: string | undefined): readonly Fault[] {
   const [own] = chain;
   if (own === undefined) return [];
@@ -39,12 +39,12 @@ export function faultsOf({ chain }: TlsMaterial, host: string | undefined): read
   return faults;
 }
 
-/** What will expire soon, or null. */
+/** Returns a warning about a certificate or CA that expires soon, or null. */
 export function expiringSoon({ chain, authorities }: TlsMaterial): Remark | null {
   const own = byEnd(chain)[0];
   if (own !== undefined && isNearItsEnd(own))
     return { option: "certFile", clause: `whose certificate ends on ${dateOf(own.validTo)}: ${REPLACE}` };
-  // An authority may expire while its successor is already in the file.
+  // Check only the CA that expires last, because the file may contain both an expiring CA and its successor.
   const last = byEnd(authorities).at(-1);
   if (last === undefined || !isNearItsEnd(last)) return null;
   const remedy = "add its successor to the file, and renew the certificates that come from it";

@@ -1,74 +1,78 @@
 /**
- * Every way in which a call to a node can fail, as one closed union told apart by `code`.
+ * The errors of calls to a node. `code` identifies the cause, and two more properties tell the caller how to proceed:
  *
- * What a caller must know is not what went wrong but what has become of the request:
- * - `outcome`: "not-executed" (it is certain that it never will be), "executed" (committed, but the result can't be had
- *   here) or "unknown" (it may have been, or may yet be: reading is the only way to know).
- * - `retry`: "now" (after a short pause, here), "elsewhere" (at `leader`, where it is known) or "never" (the same request
- *   will fail again).
+ * - `outcome` is "not-executed" (the request will never take effect), "executed" (it was committed, but its result is not
+ *   available here) or "unknown" (it may have taken effect or may still do so, and only a read can tell).
+ * - `retry` is "now" (retry on this node after a short delay), "elsewhere" (retry on `leader`, if it is known) or "never" (the
+ *   same request would fail again).
  */
 import type { MembershipRefusal } from "../../core/membership/membership-change.js";
 
-/** The kinds of errors. */
+/** The cause of a `RaftError`. */
 export type RaftErrorCode =
-  /** This node does not lead and could not hand the request on. */
+  /** This node is not the leader and could not forward the request. */
   | "notLeader"
-  /** The leader was lost after the command was appended: another leader may commit it or not. */
+  /** The leader was lost after it appended the command. The next leader may or may not commit it. */
   | "leadershipLost"
-  /** The member that should lead is a learner. */
+  /** The target of the leadership transfer is a learner. */
   | "notVoter"
-  /** No target was named, and no member is fit to lead. */
+  /** The leadership transfer named no target, and no member is eligible. */
   | "noTarget"
   /** Leadership did not move to the target. */
   | "transferFailed"
-  /** A limit was reached: `maxPendingBytes`, `maxPendingProposals`, `maxPendingReads`, `maxApplyLag`, `maxSessionRequests` or `maxSessions`. */
+  /**
+   * A limit was reached: `maxPendingBytes`, `maxPendingProposals`, `maxPendingReads`, `maxApplyLag`, `maxSessionRequests` or
+   * `maxSessions`.
+   */
   | "overloaded"
   /** The command is larger than `maxEntryBytes`. */
   | "tooLarge"
-  /** `timeoutMs` went by. */
+  /** `timeoutMs` has passed. */
   | "timeout"
   /** The caller's signal was aborted. */
   | "aborted"
   /** The node is closing or closed. */
   | "closed"
-  /** The node can't continue, for example after a failed sync or an error of the state machine. See `status().failure`. */
+  /** The node has stopped, for example after a failed sync or an error in the state machine. See `status().failure`. */
   | "failed"
   /**
-   * A snapshot from the leader covered the index before this node applied it: something was committed there, but whether it was
-   * this command, or this change of the members, can't be told here (the outcome is unknown). Or: in a session, the command was
-   * executed before, and its result was too large to be kept (the outcome is executed).
+   * The result is not available, for one of two reasons:
+   *
+   * - A snapshot from the leader covered the request's index before this node applied it, so the node cannot tell which entry was
+   *   committed there. The outcome is "unknown".
+   * - In a session, the command was already executed, and its result was too large to store. The outcome is "executed".
    */
   | "resultUnavailable"
-  /** Refusals of a change of the members; each says what to do (core/membership-change.ts). */
+  /** A membership change was rejected, and the message gives the remedy. See core/membership/membership-change.ts. */
   | Exclude<MembershipRefusal, "notLeader">
-  /** The change of the members was cancelled. */
+  /** The membership change was canceled. */
   | "changeCancelled"
   /** This member was removed from its cluster. */
   | "removed"
   /**
-   * The session is over: it has expired, was closed, or never existed. Open a new one. That does not happen by itself, because the results of the old
-   * one are gone.
+   * The session has expired, was closed or never existed. Open a new session. The node does not do so automatically, because the
+   * stored results are gone and a retry could execute a command twice.
    */
   | "sessionExpired"
-  /** An option or an argument is not valid; the message names it, its range and the remedy. */
+  /** An option or argument is invalid. The message gives its name, the valid range and the remedy. */
   | "invalidArgument"
-  /** The data directory can't be used: of another cluster or node, of a newer format, damaged, locked, not writable. */
+  /** The data directory is locked, damaged or not writable, has a newer format, or belongs to another cluster or node. */
   | "dataDirectory"
-  /** The address to listen on can't be had. */
+  /** The node cannot listen on its address. */
   | "address";
 
-/** What has become of a request that failed. */
+/** Whether a failed request took effect. */
 export type Outcome = "not-executed" | "executed" | "unknown";
-/** Whether to ask again, and where. */
+/** Whether and where to retry a failed request. */
 export type Retry = "now" | "elsewhere" | "never";
 
-/** Who leads, as far as this node knows. */
+/** The current leader, as far as this node knows. */
 export interface LeaderHint {
   readonly name: string;
   readonly address: string;
 }
 
-/** Why a call to a node failed, and in `outcome` what has become of the request. */
+/** The error of a failed call to a node. `code` gives the cause, and `outcome` tells you whether the request took effect. */
 export class RaftError extends Error {
   override readonly name = "RaftError";
   readonly code: RaftErrorCode;

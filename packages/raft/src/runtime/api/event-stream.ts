@@ -1,6 +1,6 @@
 /**
- * Events for those who listen. A listener that is too slow loses events and is told how many; it never blocks the node,
- * and never makes it hold more than `LIMIT` events.
+ * Delivers node events to listeners. A slow listener never blocks the node: once `LIMIT` events are buffered for it, further
+ * events are dropped, and the listener is told how many.
  */
 import type { NodeEvent } from "./node.js";
 
@@ -8,9 +8,9 @@ const LIMIT = 1024;
 
 interface Listener {
   readonly waiting: NodeEvent[];
-  /** How many came after the last one that waits. */
+  /** The number of events dropped after the last buffered one. */
   dropped: number;
-  /** Resolve the calls of `next()` that wait, the first one first. */
+  /** The resolvers of pending `next()` calls, oldest first. */
   readonly calls: ((result: IteratorResult<NodeEvent>) => void)[];
 }
 
@@ -22,13 +22,13 @@ export class EventStream {
     for (const listener of this.#listeners) {
       const call = listener.calls.shift();
       if (call !== undefined) call({ done: false, value: event });
-      // Once one is lost, so are those after it, until the listener has been told: it learns where the gap is, and always learns of it.
+      // After one drop, keep dropping until the listener has been told, so that `dropped` marks the exact position of the gap.
       else if (listener.dropped === 0 && listener.waiting.length < LIMIT) listener.waiting.push(event);
       else listener.dropped += 1;
     }
   }
 
-  /** A new listener, from now on. Ends when the stream is closed, after what it still holds. */
+  /** Subscribes to future events. When the stream closes, the iterator yields its buffered events and then ends. */
   listen(): AsyncIterableIterator<NodeEvent> {
     const listener: Listener = { waiting: [], dropped: 0, calls: [] };
     if (!this.#closed) this.#listeners.add(listener);

@@ -1,12 +1,12 @@
-/** What a program gave as options, before anything is known of it: programs in JavaScript have no compiler that looks at them first. */
+/** Helpers for validating raw options. JavaScript callers have no type checker, so any value can arrive here. */
 import { RaftError } from "./errors.js";
 
-/** Makes an error for an option or an argument that is not valid. */
+/** Creates the error for an invalid option or argument. */
 export function invalid(message: string): RaftError {
   return new RaftError("invalidArgument", message, { outcome: "not-executed", retry: "never" });
 }
 
-/** A value of any kind, short enough for a sentence. */
+/** Describes any value briefly, for use in an error message. */
 export function shown(value: unknown): string {
   if (typeof value === "string") return `"${value.length > 80 ? `${value.slice(0, 80)}…` : value}"`;
   if (typeof value === "function") return value.name === "" ? "a function" : `the function ${value.name}`;
@@ -16,16 +16,16 @@ export function shown(value: unknown): string {
   return name === null ? "an object" : `an instance of ${name}`;
 }
 
-/** Null for a plain object, and for a class without a name. */
+/** Returns the name of an object's class, or null for a plain object or an anonymous class. */
 export function classOf(value: object): string | null {
   const { constructor: made } = value;
   return typeof made === "function" && made !== Object && made.name !== "" ? made.name : null;
 }
 
 /**
- * Refuses what is no object, and names that are most likely misspelled: those close to an option that is not given. Other unknown names
- * pass, because programs spread whole configurations into the options; a misspelled one would leave its default in force, and nobody
- * would notice before it matters.
+ * Throws if `given` is not an object, or has a key that looks like a misspelling of an option that was not set. A misspelled
+ * option would silently keep its default. Other unknown keys are allowed, because programs often spread a whole configuration
+ * object into the options.
  */
 export function checkOptionNames(call: string, given: unknown, known: readonly string[], needed: string): void {
   if (typeof given !== "object" || given === null || Array.isArray(given))
@@ -41,13 +41,14 @@ export function checkOptionNames(call: string, given: unknown, known: readonly s
 }
 
 /**
- * `electionTimeout` for `electionTimeoutMs`, `snapshotEntries` for `snapshotLogEntries`, `clientListen` for `listenClient`, `clustertoken`,
- * `prioritiy`.
+ * Whether `name` is a likely misspelling of `option`. It catches typos (`prioritiy`), wrong case (`clustertoken`), reordered
+ * words (`clientListen`) and omitted words (`electionTimeout` for `electionTimeoutMs`, `snapshotEntries` for
+ * `snapshotLogEntries`).
  */
 function isNear(name: string, option: string): boolean {
   const words = wordsOf(option);
   if (wordsOf(name).toSorted().join() === words.toSorted().join()) return true;
-  // The first word is always said: `timeoutMs` may be anything.
+  // Never omit the first word: a name such as `timeoutMs` is too generic to be a misspelling.
   const shorter = words.slice(1).map((_, left) => words.filter((_word, place) => place !== left + 1).join(""));
   const wanted = name.toLowerCase();
   if (words.length > 2 && shorter.includes(wanted)) return true;
@@ -59,7 +60,7 @@ function wordsOf(name: string): readonly string[] {
   return name.split(/(?=[A-Z])/).map((word) => word.toLowerCase());
 }
 
-/** How many letters must be put in, taken out or changed to make one of the other (Levenshtein). */
+/** The Levenshtein distance between two strings. */
 function distance(one: string, other: string): number {
   let row = Array.from({ length: other.length + 1 }, (_, place) => place);
   for (const [line, letter] of Array.from(one).entries()) {

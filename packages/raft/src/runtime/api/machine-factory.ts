@@ -1,6 +1,6 @@
 /**
- * The option `stateMachine`: a function that makes an empty machine. Both the function and what it makes are looked at when the node
- * opens: a missing `snapshot` or `restore` would otherwise be found after many thousand entries, on all nodes at about the same time.
+ * Validates the `stateMachine` factory and its result when the node opens. Otherwise, a missing `snapshot` or `restore` method
+ * would surface only after thousands of entries, and on all nodes at about the same time.
  */
 import { RaftError } from "./errors.js";
 import { classOf, invalid, shown } from "./given-options.js";
@@ -19,13 +19,13 @@ export function checkFactory(given: unknown): void {
   throw invalid(`stateMachine is ${given === undefined ? "missing" : shown(given)}: ${remedy}`);
 }
 
-/** A class that a compiler has made a plain function of has its methods all the same. */
+/** Also detects a class that was transpiled to a plain function, by the `apply` method on its prototype. */
 function isClass(given: { readonly prototype?: unknown }): boolean {
   const prototype = given.prototype as { readonly apply?: unknown } | undefined;
   return /^class\b/.test(Function.prototype.toString.call(given)) || typeof prototype?.apply === "function";
 }
 
-/** Makes a machine and makes sure that it is one. */
+/** Calls the factory and checks that the result is a state machine. */
 export function makeMachine<Machine>(make: () => Machine): Machine {
   let machine: Machine;
   try {

@@ -1,7 +1,6 @@
 /**
- * The API of a node: turns calls into proposals and reads for the driver, and their settling into promises. It
- * holds no state of the protocol. Every promise made here settles: by the driver, by `timeoutMs`, by the caller's signal,
- * or by `close`.
+ * The promise-based API of a node. It submits proposals and reads to the driver, and holds no protocol state. Every promise is
+ * eventually settled by the driver, by `timeoutMs`, by the caller's signal or by `close`.
  */
 import type { Group } from "../group/group.js";
 import type { WantedChange } from "../group/membership.js";
@@ -41,7 +40,7 @@ import type { StateMachine } from "./state-machine.js";
 
 const NO_OPTIONS: ProposeOptions = {};
 
-/** Gives a node its interface with promises. */
+/** Wraps a `Group` in the promise-based `RaftNode` interface. */
 export function createNodeApi<Machine extends StateMachine>(node: Group<Machine>): RaftNode<Machine> {
   let closing: Promise<void> | null = null;
 
@@ -74,7 +73,7 @@ export function createNodeApi<Machine extends StateMachine>(node: Group<Machine>
       submitQuery(node, consistency, timeoutMs, caught(query), (error, answer) => {
         if (answer === null) settle(error, null);
         else if ("thrown" in answer.value) settle(null, Promise.reject(answer.value.thrown));
-        // What the query gives may be null, which is a result here.
+        // `settle` treats null as "no result", so wrap a nullish query result in a promise.
         else settle(null, answer.value.result ?? Promise.resolve(answer.value.result));
       }),
     );
@@ -127,7 +126,7 @@ export function createNodeApi<Machine extends StateMachine>(node: Group<Machine>
   };
 }
 
-/** What a caller's query throws is the caller's to hear. */
+/** Catches errors from the caller's query, so that they reject the read instead of failing the node. */
 function caught<Machine, T>(
   query: (machine: Machine) => T,
 ): (machine: Machine) => { readonly result: T } | { readonly thrown: unknown } {
@@ -140,8 +139,8 @@ function caught<Machine, T>(
   };
 }
 
-// Thousands of proposals wait at a time, and collecting garbage is a third of what they cost. So the functions that make and settle their
-// promises are made once, and a proposal holds on to the promise's `resolve` alone.
+// Thousands of proposals can be pending, and garbage collection accounts for a third of their cost. To avoid a closure per
+// proposal, the promise executor and the settle callback are shared, and a proposal retains only its promise's `resolve`.
 
 type Resolve = (result: ProposeResult | Promise<never>) => void;
 
@@ -156,8 +155,8 @@ const settlePromise: SettleProposal = (error, result, _reply, waiter) => {
 };
 
 /**
- * A promise around what settles by a callback, and can be given up when the signal says so. The stack of its error shows where the
- * caller asked, or awaits the answer.
+ * Wraps a callback-based request in a promise, and abandons the request when the signal is aborted. The stack trace of a
+ * rejection shows where the caller made or awaits the call.
  */
 export function promised<T>(
   signal: AbortSignalLike | undefined,
@@ -186,8 +185,9 @@ export function promised<T>(
 }
 
 /**
- * An engine adds to a stack who awaits a promise only while it runs a reaction of that promise. So the error is made in one, after the
- * caller's promise was told to follow this one, which takes a turn. Nothing of this is needed where there is no error.
+ * Rejects with an error whose async stack trace includes the caller. The engine records the awaiting functions only while it runs
+ * a reaction of the promise, so the error must be created in a reaction, after the caller's promise has adopted this one. The two
+ * awaits wait for that adoption. Successful calls do not pay this cost.
  */
 async function rejectedLater(error: RaftError): Promise<never> {
   await Promise.resolve();
@@ -195,7 +195,9 @@ async function rejectedLater(error: RaftError): Promise<never> {
   throw madeHere(error);
 }
 
-/** The same error with the stack of this moment. Several callers may be told the same one; each gets its own. */
+/**
+ * Copies an error to capture the current stack. Several callers can fail with the same error, and each needs its own stack trace.
+ */
 function madeHere(error: RaftError): RaftError {
   return new RaftError(error.code, error.message, error);
 }

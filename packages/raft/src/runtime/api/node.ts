@@ -1,13 +1,11 @@
 /// <reference lib="esnext.disposable" preserve="true" />
-/**
- * RaftNode, what a program imports: its types and what they promise. group/group.ts builds one, group/driver.ts makes it go.
- */
+/** The public types of RaftNode and their guarantees. ../group/group.ts assembles a node, and ../group/driver.ts runs it. */
 import type { RaftEvent } from "../../core/event.js";
 import type { Index, Role, Term } from "../../core/types.js";
 import type { LeaderHint } from "./errors.js";
 import type { StateMachine } from "./state-machine.js";
 
-/** The part of AbortSignal that the library uses, so that its types need no platform. */
+/** The subset of `AbortSignal` that the library uses, so that its types do not depend on Node.js or the DOM. */
 export interface AbortSignalLike {
   readonly aborted: boolean;
   readonly reason?: unknown;
@@ -15,214 +13,248 @@ export interface AbortSignalLike {
   removeEventListener(type: "abort", listener: () => void): void;
 }
 
-/** One founding member. */
+/** An initial member of the cluster. */
 export interface Founder {
-  /** 1 to 64 bytes; unique in the cluster. */
+  /** A name of 1 to 64 bytes that is unique in the cluster. */
   readonly name: string;
-  /** host:port on which its peers reach it. */
+  /** The `host:port` at which peers reach this member. */
   readonly address: string;
 }
 
-/** TLS between members. Each shows its certificate, whether it dials or is dialled, and all come from one authority. */
+/** Mutual TLS between members. Both sides of a connection present a certificate from a trusted certificate authority (CA). */
 export interface PeerTlsOptions {
   /** PEM file with this node's certificate, followed by those of intermediate authorities. It must name the host at which peers dial this node. */
   readonly certFile: string;
-  /** PEM file with the certificate's private key. */
+  /** A PEM file with the certificate's private key. */
   readonly keyFile: string;
-  /** PEM file with the authority of the members' certificates, and of nobody else's. */
+  /** A PEM file with the CA certificate for members. Use a CA that issues certificates only to members. */
   readonly trustedCaFile: string;
   /** Also accepts members without TLS, and dials without it if needed: while a cluster switches to TLS. Default false. */
   readonly optional?: boolean;
 }
 
-/** Options of `openRaftNode`. */
+/** Options for `openRaftNode`. */
 export interface RaftNodeOptions<Machine extends StateMachine = StateMachine> {
-  /** This node's name: one of the founders', or that of a member that joins later. */
+  /** The name of this node. It is either listed in `cluster`, or is the name of a member that joins later. */
   readonly id: string;
   /** host:port on which peers reach this node. Default: the one in `cluster`; needed where this node is none of the founders. */
   readonly address?: string;
   /**
-   * True: this node is no founder, and waits until a leader adds it (`membership.add`). Default: whether `id` is missing in `cluster`. Needed for a
-   * founder that lost its disk, was removed, and returns under its old name.
+   * If true, the node does not bootstrap a cluster, and waits to be added with `membership.add`. Defaults to true if `id` is not
+   * listed in `cluster`. Set it explicitly when an initial member that lost its disk and was removed rejoins under its old name.
    */
   readonly join?: boolean;
   /**
-   * The founding members, the same on every node. They must all be up once at the same time before the cluster can
-   * elect its first leader; afterwards a majority is enough. Between 1 and 15.
+   * The 1 to 15 initial members, which must be the same on every node. To bootstrap the cluster, all of them must be running at
+   * the same time. After that, a majority is enough.
    */
   readonly cluster: readonly Founder[];
   /** Part of the cluster's id, so that two clusters with the same names never talk to each other. Default "". At most 256 bytes. */
   readonly clusterToken?: string;
   /** Where the log, the snapshots and the identity live. Made if missing. One process at a time. */
   readonly directory: string;
-  /** Makes an empty state machine; called at start and once for each snapshot that is received. */
+  /** Creates an empty state machine. Called at startup and for each snapshot that the node receives. */
   readonly stateMachine: () => Machine;
-  /** host:port to listen on, if it differs from this node's address in `cluster`. */
+  /** The `host:port` to listen on, if it differs from the address at which peers reach this node. */
   readonly listenAddress?: string;
-  /** TLS between members. New connections use replaced files within seconds. Default: without TLS. */
+  /** Enables TLS between members. If you replace the files, new connections use them within seconds. Disabled by default. */
   readonly tls?: PeerTlsOptions;
 
-  /** How often a leader sends heartbeats. 5 to 60,000, default 100; at most half of electionTimeoutMs. */
+  /** The interval between a leader's heartbeats, at most half of `electionTimeoutMs`. 5 to 60,000, default 100. */
   readonly heartbeatIntervalMs?: number;
   /** A follower campaigns when it has heard no leader for a random time from one to two of these. 10 to 600,000, default 1,000. */
   readonly electionTimeoutMs?: number;
-  /** Largest command, in bytes. 1 byte to 64 MiB, default 2 MiB. */
+  /** The maximum size of a command. 1 byte to 64 MiB, default 2 MiB. */
   readonly maxEntryBytes?: number;
   /**
-   * Bytes of commands that were proposed here and have no answer yet; beyond it `propose` fails with `overloaded`. 1 byte to 4 GiB, default 64 MiB.
+   * The maximum total size of this node's pending proposals. Beyond it, `propose` fails with `overloaded`. 1 byte to 4 GiB,
+   * default 64 MiB.
    */
   readonly maxPendingBytes?: number;
-  /** … and their number. 1 to 1,000,000, default 65,536. */
+  /**
+   * The maximum number of this node's pending proposals. Beyond it, `propose` fails with `overloaded`. 1 to 1,000,000, default
+   * 65,536.
+   */
   readonly maxPendingProposals?: number;
   /** Reads waiting here; beyond it read fails with `overloaded`. 1 to 1,000,000, default 65,536. */
   readonly maxPendingReads?: number;
   /**
-   * How many committed entries may wait for the state machine, here or at the leader; beyond it `propose` fails with `overloaded`. 1 to
-   * 1,000,000,000, default 100,000.
+   * The maximum number of committed but unapplied entries, on this node or on the leader. Beyond it, `propose` fails with
+   * `overloaded`. 1 to 1,000,000,000, default 100,000.
    */
   readonly maxApplyLag?: number;
-  /** Sessions that may be open; counts for those opened through this node. See docs/guides/sessions.md. 1 to 1,000,000, default 1,000. */
+  /**
+   * The maximum number of open sessions, enforced when a session is opened through this node. See docs/guides/sessions.md. 1 to
+   * 1,000,000, default 1,000.
+   */
   readonly maxSessions?: number;
-  /** Commands of one session that may wait at once, as far as their numbers go; counts for sessions opened through this node. 1 to 4,096, default 64. */
+  /**
+   * The maximum range of sequence numbers that one session can have in flight. Applies to sessions opened through this node. 1 to
+   * 4,096, default 64.
+   */
   readonly maxSessionRequests?: number;
   /** Bytes of results kept for one session; counts for sessions opened through this node. 0 to 8 MiB, default 64 KiB. */
   readonly maxSessionResultBytes?: number;
-  /** A snapshot is taken when this many bytes of log were applied since the last one (and at least as many as it held). 1 KiB to 64 GiB, default 64 MiB. */
+  /**
+   * The node takes a snapshot when the log applied since the previous snapshot reaches both this size and the size of that
+   * snapshot. 1 KiB to 64 GiB, default 64 MiB.
+   */
   readonly snapshotLogBytes?: number;
-  /** … and after this many in any case, however much the last one held: the log stays in memory until then. 1 KiB to 1 TiB, default 1 TiB. */
+  /**
+   * The node takes a snapshot when the log applied since the previous snapshot reaches this size, however large that snapshot
+   * was. This bounds memory use, because the log stays in memory until then. 1 KiB to 1 TiB, default 1 TiB.
+   */
   readonly maxSnapshotLogBytes?: number;
-  /** … or this many entries; up to ten times as many while they are smaller than a large state. 1 to 1,000,000,000, default 100,000. */
+  /**
+   * The node takes a snapshot after applying this many entries. If the state is large, it waits for up to ten times as many
+   * entries, as long as they are smaller in total than the previous snapshot. 1 to 1,000,000,000, default 100,000.
+   */
   readonly snapshotLogEntries?: number;
   /** Entries kept behind a snapshot for followers that are a little late. 0 to 1,000,000,000, default 10,000. */
   readonly trailingEntries?: number;
-  /** … and their bytes. A follower that needs more gets a snapshot, however long it was away. 0 to 64 GiB, default 64 MiB. */
+  /**
+   * The maximum total size of the `trailingEntries`. A follower that needs older entries receives a snapshot, regardless of how
+   * long it was away. 0 to 64 GiB, default 64 MiB.
+   */
   readonly maxTrailingBytes?: number;
-  /** A snapshot is sent to a follower in pieces of so many bytes, one after the other. 1 byte to 16 MiB, default 1 MiB. */
+  /** The size of the chunks in which a snapshot is sent to a follower, one at a time. 1 byte to 16 MiB, default 1 MiB. */
   readonly snapshotChunkBytes?: number;
   /**
-   * How many bytes of snapshots this node sends in a second at most, to all followers together, when it leads. Entries and heartbeats do not count,
-   * and wait for nothing. 64 KiB to 1 TiB, default 1 TiB, which is no limit.
+   * Limits the total rate at which this node, as leader, sends snapshots to its followers. Entries and heartbeats are not counted
+   * or delayed. 64 KiB to 1 TiB, default 1 TiB (effectively unlimited).
    */
   readonly snapshotBytesPerSecond?: number;
   /**
-   * Whether leaders may answer reads from a lease. All founders must have the same value, and with leases also the same `electionTimeoutMs`; a node
-   * with other values belongs to another cluster. With leases, followers vote for nobody else for an election timeout after they heard the leader,
-   * even if its process has ended. Default false.
+   * Enables leader leases for reads. All initial members must use the same value and, if leases are enabled, the same
+   * `electionTimeoutMs`. A node with different values is treated as belonging to another cluster.
+   *
+   * Leases slow down failover: after hearing from the leader, a follower votes for no other candidate for one election timeout,
+   * even if the leader has crashed. Default false.
    */
   readonly leases?: boolean;
   /**
-   * By how many thousandths the clock of a node may run faster or slower than true time; leases are shortened by it. 0 to 500,
-   * default 100. Clocks that drift further apart make reads from leases unsafe, and nothing else.
+   * The maximum rate, in thousandths, at which a node's clock may run faster or slower than real time. Leases are shortened
+   * accordingly. Greater drift can make lease reads stale, but affects no other guarantee. 0 to 500, default 100.
    */
   readonly clockDriftPerMille?: number;
   /**
-   * A leader that hands over without a named target chooses the voter with the highest priority. 0 to 100, default 1. A node with 0 is chosen only by
-   * name, and campaigns by itself only after five election timeouts without a leader, because its log may be the only one that can win.
+   * A leadership transfer without a named target chooses the voter with the highest priority. 0 to 100, default 1.
+   *
+   * A node with priority 0 is chosen only by name. It still starts an election after five election timeouts without a leader,
+   * because it may be the only node whose log is recent enough to win.
    */
   readonly priority?: number;
-  /** Size of a segment of the log, in bytes; the first ones after a start are smaller. 64 KiB to 1 GiB, default 64 MiB. */
+  /** The size of a log segment file. The first few segments after startup are smaller. 64 KiB to 1 GiB, default 64 MiB. */
   readonly segmentBytes?: number;
 }
 
-/** Options of `propose`. */
+/** Options for `propose`. */
 export interface ProposeOptions {
   /**
-   * Who proposes, at most 256 characters. Waiting commands are taken in turn, one from each caller, and a named caller may have as much waiting here
-   * as is still free, so that it can't delay others by flooding the node. Calls without a name count as one caller, and so does each session.
+   * Identifies the caller for fair queuing, in at most 256 characters. The node takes pending commands from its callers in
+   * round-robin order. A named caller can use only as much of the queue as remains free, so it cannot starve the others. All
+   * unnamed calls count as one caller, and each session counts as its own caller.
    */
   readonly caller?: string;
   /**
-   * Appends the command only if this node still leads this term; otherwise it is refused with `notLeader`, and not executed. For commands that rely
-   * on having led until now, such as the end of a lease. Default: commands wait for the next leader.
+   * Appends the command only if this node is still the leader in the given term, and otherwise fails with `notLeader` without
+   * executing it. Use this for commands that depend on uninterrupted leadership, such as expiring a lease. By default, a command
+   * waits for the next leader.
    */
   readonly onlyInTerm?: Term;
-  /** At most 86,400,000 (a day), default 5,000. The promise settles by then, whatever happens. */
+  /** The promise always settles within this time. At most 86,400,000 (one day), default 5,000. */
   readonly timeoutMs?: number;
   readonly signal?: AbortSignalLike;
 }
 
-/** What `propose` resolves with: the result, and where the command stands in the log. */
+/** The result of a command and its position in the log. */
 export interface ProposeResult {
-  /** What `apply` returned for this command on this node. */
+  /** The value that `apply` returned for this command on this node. */
   readonly result: Uint8Array;
   readonly index: Index;
   readonly term: Term;
 }
 
-/** Options of `openSession`. */
+/** Options for `openSession`. */
 export interface OpenSessionOptions {
   /**
-   * The session expires when it was not used for so long by cluster time, which passes only while there is a leader.
-   * 1 to 604,800,000 (a week), default 60,000.
+   * The session expires after being unused for this long. It is measured in cluster time, which advances only while there is a
+   * leader. 1 to 604,800,000 (one week), default 60,000.
    */
   readonly expireAfterMs?: number;
   /**
-   * Goes on with a session, after its client has started again: its id, and the number of the first command whose outcome the
-   * client may still ask for. Proposing the same commands again in the same order then gives them the same numbers.
+   * Resumes a session after its client has restarted. Pass the session's ID and the sequence number of the first command whose
+   * outcome the client does not know. If the client then proposes the same commands in the same order, they get the same sequence
+   * numbers.
    */
   readonly resume?: { readonly id: Index; readonly nextSequence: number };
-  /** Keeps it from expiring while this node and this object live. Default true. */
+  /** Keeps the session alive automatically for as long as this node and the session object exist. Default true. */
   readonly keepAlive?: boolean;
-  /** How long to try. At most 86,400,000 (a day), default 5,000. */
+  /** How long to keep trying to open the session. At most 86,400,000 (one day), default 5,000. */
   readonly timeoutMs?: number;
   readonly signal?: AbortSignalLike;
 }
 
-/** A session (dissertation section 6.3): whatever is repeated, by whomever, each of its commands is executed at most once. */
+/**
+ * A client session (section 6.3 of the Raft dissertation). Each of its commands is executed at most once, however often it is
+ * retried.
+ */
 export interface Session {
   readonly id: Index;
   readonly expireAfterMs: number;
-  /** The number that the next command gets. For `resume`: write it down, with the command, before you propose. */
+  /** The sequence number of the next command. To support `resume`, persist it together with the command before you propose. */
   readonly nextSequence: number;
   /**
-   * Replicates a command, and repeats it until it is known what became of it or `timeoutMs` went by. Several may wait at once;
-   * they are executed in any order. Fails with `sessionExpired` when the session is over.
+   * Replicates a command, retrying until its outcome is known or `timeoutMs` has passed. Concurrent commands can execute in any
+   * order. Fails with `sessionExpired` if the session has ended.
    */
   propose(command: Uint8Array, options?: ProposeOptions): Promise<ProposeResult>;
-  /** Counts as use; for a session that was opened with `keepAlive: false`. */
+  /** Resets the session's expiry time. Needed only for a session that was opened with `keepAlive: false`. */
   keepAlive(options?: ProposeOptions): Promise<void>;
-  /** Lets go of it without ending it: it is not kept alive from here any more, and another client may `resume` it. */
+  /** Stops using the session and keeping it alive, but leaves it open so that another client can `resume` it. */
   detach(): void;
-  /** Ends the session, and frees what is kept for it. */
+  /** Ends the session and discards its stored results. */
   close(options?: ProposeOptions): Promise<void>;
 }
 
 /**
- * - `linearizable` (default): sees every write that was acknowledged before the read began, anywhere (ReadIndex,
- *   dissertation section 6.4). Works on every node; costs a round of heartbeats, shared by all reads of a turn.
- * - `lease`: the same promise without a message, on a leader that holds a lease: it rests on clocks that drift apart no more than
- *   `clockDriftPerMille` says (dissertation 6.4.1). Wherever there is no lease (on a follower, while leadership moves, in a
- *   cluster that was founded without `leases`) it is `linearizable`.
- * - `{ atLeast: index }`: waits until this node has applied that index. Reads your own writes; no message.
- * - `stale`: what this node has now; `status().leaderHeardMs` says how old that may be. After a restart it waits until the node has
- *   applied the entries that it knows to be committed, which on a sole voter is the whole log.
+ * The consistency level of a read.
+ *
+ * - `linearizable` (default): sees every write that any node acknowledged before the read started (ReadIndex, section 6.4 of the
+ *   Raft dissertation). It works on any node and costs one round of heartbeats, which concurrent reads share.
+ * - `lease`: gives the same guarantee without any messages on a leader that holds a lease, provided that clock drift stays within
+ *   `clockDriftPerMille` (section 6.4.1). It falls back to `linearizable` on a follower, during a leadership transfer, and in a
+ *   cluster that was bootstrapped without `leases`.
+ * - `{ atLeast: index }`: waits until this node has applied the index, and sends no messages. Use it to read your own writes.
+ * - `stale`: reads this node's current state. `status().leaderHeardMs` indicates how stale that may be. After a restart, the read
+ *   waits until the node has applied the entries that it knows to be committed, which on a sole voter is the whole log.
  */
 export type Consistency = "linearizable" | "lease" | "stale" | { readonly atLeast: Index };
 
-/** Options of `read`. */
+/** Options for `read`. */
 export interface ReadOptions {
   readonly consistency?: Consistency;
-  /** At most 86,400,000 (a day), default 5,000. */
+  /** At most 86,400,000 (one day), default 5,000. */
   readonly timeoutMs?: number;
   readonly signal?: AbortSignalLike;
 }
 
-/** Options of `transferLeadership`. */
+/** Options for `transferLeadership`. */
 export interface TransferOptions {
-  /** The name of the voter that should lead. Default: the best, by priority and then by how far its log goes. */
+  /** The name of the voter that should lead. Defaults to the voter with the highest priority, and then the longest log. */
   readonly to?: string;
-  /** At most 86,400,000 (a day), default 5,000. The promise settles by then, whatever happens. */
+  /** The promise always settles within this time. At most 86,400,000 (one day), default 5,000. */
   readonly timeoutMs?: number;
   readonly signal?: AbortSignalLike;
 }
 
-/** Options of `close`. */
+/** Options for `close`. */
 export interface CloseOptions {
-  /** Whether a leader hands over before it goes, which takes at most an election timeout. Default true. */
+  /** Whether a leader transfers leadership before it closes, which takes at most one election timeout. Default true. */
   readonly handOver?: boolean;
 }
 
-/** Another member, as this node sees it. */
+/** This node's view of another member. */
 export interface PeerStatus {
   readonly name: string;
   readonly address: string;
@@ -233,103 +265,110 @@ export interface PeerStatus {
   readonly state: "probe" | "replicate" | "snapshot" | null;
 }
 
-/** A member of the newest configuration in the log. */
+/** A member of the latest configuration in the log. */
 export interface MemberStatus {
   readonly name: string;
   readonly address: string;
-  /** As sixteen hexadecimal digits; drawn with the member's data directory. */
+  /** A random ID that is generated with the member's data directory, as 16 hexadecimal digits. */
   readonly incarnation: string;
   readonly voter: boolean;
-  /** Receives the log and counts in no quorum. */
+  /** A learner receives the log but does not count toward the quorum. */
   readonly learner: boolean;
 }
 
-/** A member to be added. It need not run yet: it is taken in when it does. */
+/** A member to add. It does not have to be running yet, and joins when it starts. */
 export interface NewMember {
-  /** 1 to 64 bytes, of no other member. Left out: the one that it says itself. */
+  /** A unique name of 1 to 64 bytes. Defaults to the name that the node reports. */
   readonly name?: string;
-  /** host:port on which its peers reach it. */
+  /** The `host:port` at which peers reach the member. */
   readonly address: string;
   /** Sixteen hexadecimal digits: only the node with this data directory. Default: whichever answers at the address. */
   readonly incarnation?: string;
 }
 
-/** Options of calls that change the members. */
+/** Options for membership changes. */
 export interface ChangeOptions {
-  /** Only if the newest configuration is the one at this index (`status().configuration.index`); otherwise `configurationMoved`. */
+  /** Fails with `configurationMoved` unless the latest configuration has this index (`status().configuration.index`). */
   readonly expectedIndex?: Index;
-  /** How long to wait for the whole change, catching up included. The change goes on without the waiting. At most 86,400,000 (a day), default 60,000. */
+  /**
+   * How long to wait for the change, including the time for new members to catch up. A timeout does not cancel the change. At
+   * most 86,400,000 (one day), default 60,000.
+   */
   readonly timeoutMs?: number;
   /**
-   * `done` (default): waits until the change is complete. `committed`: until its first configuration is committed. Then the change can't be lost any
-   * more, but new voters may still have to start and to catch up.
+   * With `done` (the default), the call waits until the change is complete. With `committed`, it waits only until the first
+   * configuration of the change is committed. The change is then durable, but new voters may still have to start and catch up.
    */
   readonly waitFor?: "done" | "committed";
-  /** Ends the waiting, not the change. */
+  /** Aborts the wait, but does not cancel the change. */
   readonly signal?: AbortSignalLike;
   readonly onProgress?: (progress: MembershipProgress) => void;
 }
 
-/** What a change of the members resolves with. */
+/** The result of a membership change. */
 export interface MembershipResult {
-  /** Of the configuration that was waited for; committed. */
+  /** The log index of the committed configuration that the call waited for. */
   readonly configurationIndex: Index;
 }
 
-/** How far a change of the members has come. */
+/** The progress of a membership change. */
 export interface MembershipProgress {
   readonly configurationIndex: Index;
   readonly committed: boolean;
-  /** Old and new voters decide together. */
+  /** Whether the cluster is in joint consensus, which requires a majority of both the old and the new voters. */
   readonly joint: boolean;
-  /** New voters that have not started yet. */
+  /** The new voters that have not started yet. */
   readonly waitingFor: readonly string[];
-  /** On the leader: why a new voter that answers can't be added, and what to do. */
+  /** Why a reachable new voter cannot be added, and the remedy. Reported only on the leader. */
   readonly obstacles: readonly string[];
-  /** New voters that are catching up; `matchIndex` only on the leader. */
+  /** The new voters that are catching up. `matchIndex` is null unless this node is the leader. */
   readonly catchingUp: readonly { readonly name: string; readonly matchIndex: Index | null; readonly lastLogIndex: Index }[];
 }
 
 /**
- * Changing the members (dissertation chapter 4). Each call makes one change, of as many members as it names, and resolves when
- * that is committed as a whole; asked of any node. New voters first catch up as learners. One change at a time.
+ * Changes the cluster's membership (chapter 4 of the Raft dissertation). The methods work on any node. Each call makes one atomic
+ * change, which can affect several members, and resolves when the whole change is committed. New voters first catch up as
+ * learners. Only one change can be in progress at a time.
  *
- * Rejects with a RaftError: `changePending`, `termNotCommitted`, `transferring`, `configurationMoved`, `unknownMember`,
- * `alreadyMember`, `formerMember`, `addressTaken`, `memberTwice`, `noVoterLeft`, `votersNotReady`, `tooManyMembers`, `nothingToDo`:
- * not executed. `timeout`, `aborted`, `leadershipLost`, `resultUnavailable`: it may go on; `wait` waits for it, `cancel` takes it back.
- * `changeCancelled`: somebody has.
+ * Calls reject with a `RaftError`:
+ *
+ * - The change was not made: `changePending`, `termNotCommitted`, `transferring`, `configurationMoved`, `unknownMember`,
+ *   `alreadyMember`, `formerMember`, `addressTaken`, `memberTwice`, `noVoterLeft`, `votersNotReady`, `tooManyMembers`,
+ *   `nothingToDo`.
+ * - The change may still be in progress, so use `wait` or `cancel`: `timeout`, `aborted`, `leadershipLost`, `resultUnavailable`.
+ * - Another call canceled the change: `changeCancelled`.
  */
 export interface Membership {
-  /** Adds voters, or with `learner` members that receive the log and do not vote. */
+  /** Adds voters. With `learner: true`, adds members that receive the log but do not vote. */
   add(
     members: NewMember | readonly NewMember[],
     options?: ChangeOptions & { readonly learner?: boolean },
   ): Promise<MembershipResult>;
   remove(names: string | readonly string[], options?: ChangeOptions): Promise<MembershipResult>;
-  /** Removes and adds members in one change: the old ones leave at the moment in which the new ones vote. */
+  /** Removes and adds members atomically: the old members leave when the new ones become voters. */
   replace(
     change: { readonly remove: readonly string[]; readonly add: readonly NewMember[] },
     options?: ChangeOptions,
   ): Promise<MembershipResult>;
-  /** Makes voters of learners, once they have caught up. */
+  /** Promotes learners to voters once they have caught up. */
   promote(names: string | readonly string[], options?: ChangeOptions): Promise<MembershipResult>;
-  /** Makes learners of voters. */
+  /** Demotes voters to learners. */
   demote(names: string | readonly string[], options?: ChangeOptions): Promise<MembershipResult>;
-  /** Says at which address a member is reached from now on. */
+  /** Changes the address at which peers reach a member. */
   readdress(name: string, address: string, options?: ChangeOptions): Promise<MembershipResult>;
   /** Cancels a change that still waits for its new voters; they stay, as learners. `nothingToDo` if there is none. */
   cancel(options?: ChangeOptions): Promise<MembershipResult>;
-  /** Waits until no change is under way; resolves at once if none is. */
+  /** Waits until no change is in progress. */
   wait(options?: ChangeOptions): Promise<MembershipResult>;
 }
 
-/** Where the newest configuration stands. */
+/** The state of the latest configuration in this node's log. */
 export interface ConfigurationStatus {
-  /** Of the entry that made the newest configuration in this node's log; 0: the founding one, or none. */
+  /** The log index of the configuration. It is 0 for the initial configuration, or if the node has none. */
   readonly index: Index;
   readonly committed: boolean;
   readonly joint: boolean;
-  /** Names, of a change that waits until its new voters have caught up. */
+  /** The members affected by a change that is waiting for its new voters to catch up, or null if there is no such change. */
   readonly staged: {
     readonly promote: readonly string[];
     readonly remove: readonly string[];
@@ -337,25 +376,25 @@ export interface ConfigurationStatus {
   } | null;
 }
 
-/** Counts of sessions on this node. */
+/** Session statistics for this node. */
 export interface SessionStatus {
-  /** Sessions in this node's table. */
+  /** The number of sessions in this node's session table. */
   readonly open: number;
-  /** Since this node started: repeated requests that got their stored result … */
+  /** The number of retries that received a stored result since this node started. */
   readonly answeredAgain: number;
-  /** … and those of them that another leader had appended. */
+  /** How many of the retries in `answeredAgain` were appended by a different leader than the original request. */
   readonly answeredAcrossTerms: number;
   readonly expired: number;
-  /** Sessions that were not opened because of `maxSessions`. */
+  /** The number of sessions that were rejected because of `maxSessions`. */
   readonly refused: number;
 }
 
-/** What a node knows of itself and of its cluster at this moment. */
+/** A node's current view of itself and its cluster. */
 export interface NodeStatus {
   readonly id: string;
-  /** As sixteen hexadecimal digits. */
+  /** The ID of the data directory, as 16 hexadecimal digits. */
   readonly incarnation: string;
-  /** As thirty-two hexadecimal digits. */
+  /** The cluster ID, as 32 hexadecimal digits. */
   readonly clusterId: string;
   readonly boot: number;
   /** `founding`: waits for the other founders. `joining`: waits until a leader adds it. `removed`: no member any more. `failed`: see `failure`. */
@@ -364,7 +403,7 @@ export interface NodeStatus {
   readonly role: Role;
   readonly currentTerm: Term;
   readonly leader: LeaderHint | null;
-  /** This leader hands over: commands wait until another one leads, or until it gives up. */
+  /** Whether this leader is transferring leadership. Commands wait until the transfer completes or is aborted. */
   readonly transferring: boolean;
   readonly commitIndex: Index;
   readonly lastApplied: Index;
@@ -373,38 +412,41 @@ export interface NodeStatus {
   readonly snapshotIndex: Index;
   readonly firstLogIndex: Index;
   /**
-   * Milliseconds since this node heard the leader; on the leader, since a quorum answered it. Null: no leader is known. A `stale` read may be older
-   * than that, by what the leader has not sent yet.
+   * Milliseconds since this node last heard from the leader or, on the leader, from a quorum. Null if no leader is known. A
+   * `stale` read can be older than this if the node's replication is lagging.
    */
   readonly leaderHeardMs: number | null;
-  /** For how many milliseconds more this leader may answer reads from its lease. Null: it has none. */
+  /** The remaining duration of this leader's lease, or null if it holds none. */
   readonly leaseMs: number | null;
   readonly pendingProposals: number;
   readonly pendingReads: number;
   readonly sessions: SessionStatus;
-  /** Voters in the newest configuration of the log, by name, sorted. Empty while founding. */
+  /** The sorted names of the voters in the latest configuration. Empty during bootstrap. */
   readonly voters: readonly string[];
   readonly learners: readonly string[];
   readonly peers: readonly PeerStatus[];
-  /** All members, this node too, sorted by name. Empty while founding. */
+  /** All members, including this node, sorted by name. Empty during bootstrap. */
   readonly members: readonly MemberStatus[];
   readonly configuration: ConfigurationStatus;
   /** What this node waits for because part of its log is lost; null: the log is whole. Until it is repaired, the node neither votes nor leads. */
   readonly recovering: string | null;
   /**
-   * What a person should know: what was found at the start (a torn write that was left out, a snapshot that was put aside), and all
-   * `obstacles`.
+   * Messages for the operator: all `obstacles`, and any problems found at startup, such as a discarded torn write or a damaged
+   * snapshot.
    */
   readonly warnings: readonly string[];
-  /** Why this node can't serve now, and what to do, as its warnings said since it last knew a leader. The newest is last; at most nine. */
+  /**
+   * The reasons why this node cannot serve requests, with remedies. Contains up to nine warnings issued since the node last knew
+   * a leader, oldest first.
+   */
   readonly obstacles: readonly string[];
-  /** What was written since this node started. */
+  /** Write-ahead log activity since this node started. */
   readonly log: { readonly syncs: number; readonly batches: number; readonly entries: number; readonly bytes: number };
-  /** Bytes of commands in memory; docs/reference/limits.md says how many that may be. */
+  /** The total size of the commands held in memory. See docs/reference/limits.md for its bounds. */
   readonly logBytesInMemory: number;
 }
 
-/** What `events()` yields: the core's events, the node's own, and `dropped` where the listener was too slow. */
+/** An event from `events()`: a Raft protocol event, a node event, or `dropped` if the listener fell behind. */
 export type NodeEvent =
   | RaftEvent
   | { readonly type: "dropped"; readonly count: number }
@@ -415,8 +457,8 @@ export type NodeEvent =
   | { readonly type: "peerDisconnected"; readonly name: string; readonly reason: string }
   | { readonly type: "removed"; readonly reason: string }
   /**
-   * On the leader: a follower has applied other entries than this node, beginning somewhere from `first` to `last`. One of the two is wrong.
-   * Published once for each follower.
+   * Emitted on the leader when a follower has applied different entries than the leader, starting at an index between `first` and
+   * `last`. The event does not say which of the two nodes is wrong. It is emitted once per follower.
    */
   | { readonly type: "appliedDiffers"; readonly name: string; readonly first: Index; readonly last: Index }
   | { readonly type: "loopLate"; readonly byMs: number }
@@ -427,23 +469,24 @@ export type NodeEvent =
 export interface RaftNode<Machine extends StateMachine = StateMachine> extends AsyncDisposable {
   /** Replicates a command, which is copied; resolves when it is committed and applied here. Any node will do. */
   propose(command: Uint8Array, options?: ProposeOptions): Promise<ProposeResult>;
-  /** Opens a session, or goes on with one (`resume`). Fails with `overloaded` when there are `maxSessions`. */
+  /** Opens a session, or resumes one with `resume`. Fails with `overloaded` if `maxSessions` sessions are already open. */
   openSession(options?: OpenSessionOptions): Promise<Session>;
   /** Calls `query` with the state machine at a moment that satisfies the consistency asked for. `query` must not change it. */
   read<T>(query: (machine: Machine) => T, options?: ReadOptions): Promise<T>;
   readonly membership: Membership;
   /**
-   * Moves leadership; any node may be asked. Resolves with the name of the new leader, at once if that is who leads already.
-   * Commands that are proposed meanwhile wait for the new leader, they do not fail. Rejects with `transferring`
-   * (already), `changePending`, `unknownMember`, `notVoter`, `noTarget`, `transferFailed`, `notLeader` (none is known) and with
-   * what every call may reject with.
+   * Transfers leadership, and resolves with the name of the new leader. It works on any node, and resolves immediately if the
+   * target already leads. Commands that are proposed during the transfer wait for the new leader.
+   *
+   * In addition to the errors of any call, it can reject with `transferring` (another transfer is in progress), `changePending`,
+   * `unknownMember`, `notVoter`, `noTarget`, `transferFailed` or `notLeader` (no leader is known).
    */
   transferLeadership(options?: TransferOptions): Promise<string>;
   /** Gives up leadership at once, without a successor, so the cluster waits for an election. Does nothing on a node that does not lead. */
   stepDown(): void;
   /**
-   * A backup of everything that was acknowledged before it was asked for, as the bytes of a file that `restoreDirectory` takes.
-   * `takenAt`: a text for people, at most 64 bytes. Leave the loop early and nothing stays open.
+   * Streams a backup that contains every write acknowledged before the call, in the file format that `restoreDirectory` reads.
+   * `takenAt` is a human-readable label of at most 64 bytes. Leaving the loop early releases all resources.
    */
   backup(takenAt?: string): AsyncIterableIterator<Uint8Array>;
   status(): NodeStatus;

@@ -1,6 +1,6 @@
 /**
- * The options of a node, checked and completed. Each error names the field, what was given, the range and the remedy, and
- * is thrown before anything is touched.
+ * Validates a node's options and fills in defaults, before any I/O. Each error gives the option, its value, the valid range and
+ * the remedy.
  */
 import { encodeUtf8 } from "../../core/utf8.js";
 import { checkOptionNames, invalid, shown } from "./given-options.js";
@@ -9,7 +9,7 @@ import type { Founder, PeerTlsOptions, RaftNodeOptions } from "./node.js";
 
 const MEBIBYTE = 1024 * 1024;
 
-/** Defaults, lowest and highest value of every number. */
+/** The default, minimum and maximum of each numeric option. */
 const NUMBERS = {
   heartbeatIntervalMs: [100, 5, 60_000],
   electionTimeoutMs: [1000, 10, 600_000],
@@ -35,19 +35,19 @@ const NUMBERS = {
 
 export type NumberOptions = { readonly [Name in keyof typeof NUMBERS]: number };
 
-/** The options of a node, checked and with all defaults. */
+/** The validated options of a node, with defaults filled in. */
 export interface NodeOptions extends NumberOptions {
   readonly id: string;
   /** Sorted by name. */
   readonly cluster: readonly Founder[];
   readonly clusterToken: string;
   readonly leases: boolean;
-  /** Where peers reach this node. */
+  /** The address at which peers reach this node. */
   readonly address: string;
   readonly join: boolean;
 }
 
-/** The others. A missing one does not compile. */
+/** The non-numeric options. The type makes an omission a compile error. */
 const OTHERS: { readonly [Name in Exclude<keyof RaftNodeOptions, keyof typeof NUMBERS>]-?: true } = {
   id: true,
   address: true,
@@ -70,7 +70,7 @@ export const OPTION_NAMES: readonly string[] = [...Object.keys(OTHERS), ...Objec
 export const NEEDED =
   '{ id: "a", cluster: [{ name: "a", address: "127.0.0.1:7400" }], directory: "data/a", stateMachine: () => new Counter() }';
 
-/** In bytes; refuses a text that has no UTF-8: it could be written nowhere. */
+/** Returns the length in bytes. Throws for a lone surrogate, which cannot be encoded as UTF-8 and so cannot be stored or sent. */
 function utf8Length(field: string, text: string): number {
   const bytes = encodeUtf8(text);
   if (bytes === null) throw invalid(`${field} holds half a character (a surrogate without its partner)`);
@@ -90,7 +90,7 @@ function checkText(field: string, value: unknown): void {
   throw invalid(`${field} is missing${wanted === undefined ? "" : `: ${wanted}`}`);
 }
 
-/** Throws a RaftError if this can't be a member's name. */
+/** Throws a RaftError unless `name` is a valid member name. */
 export function checkName(field: string, name: string): void {
   checkText(field, name);
   const length = utf8Length(field, name);
@@ -98,10 +98,10 @@ export function checkName(field: string, name: string): void {
     throw invalid(`${field} is "${name.slice(0, 80)}": a name has 1 to 64 bytes of UTF-8, this has ${length}`);
 }
 
-/** As many as a configuration has room for. */
+/** The longest address that an encoded configuration can hold. */
 const MAX_ADDRESS_BYTES = 256;
 
-/** host:port, with the port in range; hosts in brackets may hold colons. */
+/** Throws a RaftError unless `address` is a valid `host:port`. An IPv6 host must be in brackets. */
 export function checkAddress(field: string, address: string): void {
   checkText(field, address);
   const match = /^(\[[0-9a-fA-F:.]+\]|[^:[\]\s]+):(\d{1,5})$/.exec(address);
@@ -123,7 +123,7 @@ function checkFounders(cluster: unknown): void {
   if (wrong >= 0) throw invalid(`cluster lists ${shown(cluster[wrong])}: write each founding member as ${example}`);
 }
 
-/** `call`: what the program called, for the errors. */
+/** Validates options and fills in defaults. `call` is the name of the public function, for error messages. */
 export function checkNodeOptions(options: RaftNodeOptions, call = "openRaftNode"): NodeOptions {
   checkOptionNames(call, options, OPTION_NAMES, NEEDED);
   checkName("id", options.id);

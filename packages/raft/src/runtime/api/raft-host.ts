@@ -1,5 +1,5 @@
 /// <reference lib="esnext.disposable" preserve="true" />
-/** RaftHost, what a program imports for many groups: its types and what they promise, and promises around group-host.ts. */
+/** The public types of RaftHost, and its promise-based wrapper around ../process/group-host.ts. */
 
 import type { Group } from "../group/group.js";
 import type { Ports } from "../ports.js";
@@ -11,68 +11,74 @@ import { createNodeApi, promised } from "./node-api.js";
 import { checkNodeOptions, NEEDED, OPTION_NAMES } from "./options.js";
 import type { StateMachine } from "./state-machine.js";
 
-/** Those of a node; limits and times hold for each group by itself. Every process of the cluster gives the same `cluster`. */
+/** Options for `openRaftHost`. Limits and timeouts apply to each group separately. `cluster` must be the same on every host. */
 export interface RaftHostOptions<Machine extends StateMachine = StateMachine> extends Omit<RaftNodeOptions, "stateMachine"> {
   /**
-   * Makes the empty state machine of a group. `id` is never given to another group, also when the name is: a machine that keeps itself on
-   * disk must have it in its path.
+   * Creates an empty state machine for a group. A group's name can be reused after the group is removed, but its `id` never is,
+   * so an on-disk state machine must include `id` in its path.
    */
   readonly stateMachine: (group: string, id: number) => Machine;
   /**
-   * How often the leader of a group in which nothing happens still says so; in between, that group costs neither time nor a message. 0:
-   * groups never rest. At least ten times electionTimeoutMs, at most an hour; default 60,000.
+   * The heartbeat interval of an idle (quiescent) group, which uses no CPU time and sends no messages in between. It must be
+   * between ten times `electionTimeoutMs` and one hour, or 0 to disable quiescence. Default 60,000.
    */
   readonly idleHeartbeatMs?: number;
-  /** Creating more fails with `overloaded`. 1 to 10,000, default 2,000. */
+  /** The maximum number of groups. Beyond it, `createGroup` fails with `overloaded`. 1 to 10,000, default 2,000. */
   readonly maxGroups?: number;
 }
 
-/** Options of `createGroup`. */
+/** Options for `createGroup`. */
 export interface CreateGroupOptions {
-  /** Names of the processes that keep it: one vote each. Default: all that vote in this cluster. */
+  /** The names of the hosts that are the group's initial voters. Defaults to all voting hosts in the cluster. */
   readonly members?: readonly string[];
-  /** Default 5000. */
+  /** Default 5,000. */
   readonly timeoutMs?: number;
   readonly signal?: AbortSignalLike;
 }
 
-/** What a process with many groups knows of itself and of each group. */
+/** The status of a host and each of its groups. */
 export interface RaftHostStatus {
-  /** Of this process: its part in the group that keeps the list of groups. */
+  /** The status of this host's node in group 0, which holds the registry of groups. */
   readonly host: NodeStatus;
   /** Sorted by name. */
   readonly groups: readonly {
     readonly name: string;
     readonly state: NodeStatus["state"];
     readonly role: NodeStatus["role"];
-    /** The group is idle, and costs nothing. */
+    /** Whether the group is idle and has suspended its regular heartbeats. */
     readonly quiescent: boolean;
-    /** Why it could not be opened here. */
+    /** Why the group could not be opened on this host, or has failed. Null otherwise. */
     readonly failure: string | null;
   }[];
 }
 
 /**
- * One process of a cluster that keeps many Raft groups. They share a data directory with one log, one connection to each other process and
- * one watch over whether it lives. What is made or removed through one process is made or removed on all.
+ * A process that runs many Raft groups. The groups share one data directory and write-ahead log, the connections to other hosts,
+ * and failure detection. Creating or removing a group through any host takes effect on all hosts.
  */
 export interface RaftHost<Machine extends StateMachine = StateMachine> extends AsyncDisposable {
-  /** Makes a group, or finds the one of that name; resolves with its node here. */
+  /** Creates a group unless one with this name exists, and resolves with the group's node on this host. */
   createGroup(name: string, options?: CreateGroupOptions): Promise<RaftNode<Machine>>;
-  /** Removes a group everywhere, with its data. Its name may then be used for a new group. */
+  /** Removes a group and its data from all hosts. The name can then be reused. */
   removeGroup(name: string, options?: Omit<CreateGroupOptions, "members">): Promise<void>;
-  /** The node of a group here; null: there is no such group, as far as this process knows. */
+  /** Returns a group's node on this host, or null if this host does not know the group. */
   group(name: string): RaftNode<Machine> | null;
-  /** The processes of this cluster. A process that joins gets a node for every group, and a vote in each by that group's own `membership`. */
+  /**
+   * Changes the set of hosts. A new host gets a node for every group, but votes in an existing group only after it is added
+   * through that group's own `membership`.
+   */
   readonly membership: Membership;
   status(): RaftHostStatus;
-  /** Events of the process, not of its groups. */
+  /** Streams the events of the host itself, without those of its groups. */
   events(): AsyncIterableIterator<NodeEvent>;
-  /** Hands over what it leads, ends all groups, releases the directory and the port. Safe to call twice. */
+  /**
+   * Transfers leadership of the groups that this host leads, closes all groups, and releases the data directory and the port. It
+   * is safe to call more than once.
+   */
   close(options?: CloseOptions): Promise<void>;
 }
 
-/** Throws a RaftError for an option that is not valid. */
+/** Creates a host without opening it. Throws a RaftError if an option is invalid. */
 export function createGroupHost<Machine extends StateMachine>(
   options: RaftHostOptions<Machine>,
   makePorts: () => Ports,
@@ -80,7 +86,7 @@ export function createGroupHost<Machine extends StateMachine>(
   checkOptionNames("openRaftHost", options, [...OPTION_NAMES, "idleHeartbeatMs", "maxGroups"], NEEDED);
   checkFactory(options.stateMachine);
   const { stateMachine, idleHeartbeatMs = 60_000, maxGroups = 2000, ...rest } = options;
-  // It is never called: the machine of group 0 is the list of groups.
+  // This factory is never called, because the state machine of group 0 is the group registry.
   const node = checkNodeOptions({ ...rest, stateMachine: () => stateMachine("", 0) }, "openRaftHost");
   const least = 10 * node.electionTimeoutMs;
   if (
@@ -92,7 +98,7 @@ export function createGroupHost<Machine extends StateMachine>(
     );
   if (!Number.isSafeInteger(maxGroups) || maxGroups < 1 || maxGroups > 10_000)
     throw invalid(`maxGroups is ${maxGroups}: it must be a whole number from 1 to 10000 (default 2000)`);
-  // A process with many groups and a node that is alone have nothing to say to each other: their clusters differ.
+  // The suffix changes the cluster ID, so that a host and a standalone node never join the same cluster.
   const token = `${node.clusterToken}\u0000groups`;
   return new GroupHost<Machine>(
     {
@@ -105,7 +111,7 @@ export function createGroupHost<Machine extends StateMachine>(
   );
 }
 
-/** Gives a process with many groups its interface with promises. */
+/** Wraps a `GroupHost` in the promise-based `RaftHost` interface. */
 export function createHostApi<Machine extends StateMachine>(host: GroupHost<Machine>): RaftHost<Machine> {
   const root = createNodeApi(host.root);
   const nodes = new WeakMap<Group<Machine>, RaftNode<Machine>>();

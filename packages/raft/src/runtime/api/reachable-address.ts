@@ -1,23 +1,23 @@
-/** Addresses at which a process listens on every interface. Nobody is reached there: a peer that dials one finds itself. */
+/** Rejects wildcard addresses as member addresses. They are valid for listening, but a peer that dials one connects to itself. */
 
 import { invalid } from "./given-options.js";
 import type { RaftNodeOptions } from "./node.js";
 
-/** Every way in which the system writes "every address": 0.0.0.0, 0, [::], [0:0::0], [::ffff:0.0.0.0], *. */
+/** The spellings of the wildcard host: 0.0.0.0, 0, [::], [0:0::0], [::ffff:0.0.0.0] and *. */
 const EVERY_HOST = /^(\*|0+(\.0+){0,3}|\[[0:]*:[0:]*\]|\[[0:]*:ffff:(0+(\.0+){3}|0+:0+)\])$/i;
 
-/** Whether the host stands for every address of the machine, as 0.0.0.0 does. */
+/** Whether the address has a wildcard host, such as 0.0.0.0. */
 export function isEveryAddress(address: string): boolean {
   return EVERY_HOST.test(address.slice(0, address.lastIndexOf(":")));
 }
 
-/** What is wrong with the address of a member; null: nothing. */
+/** Returns an error message if `address` is a wildcard address, and null otherwise. */
 export function unreachable(field: string, address: string): string | null {
   if (!isEveryAddress(address)) return null;
   return `${field} is "${address}", which is every address of this machine: say at which address its peers reach it, like 10.0.0.1:2380; listenAddress may still be ${address}`;
 }
 
-/** The first address among the options at which no peer can be reached. */
+/** Returns an error message for the first wildcard member address in the options, or null if there is none. */
 export function unreachableIn({
   address,
   cluster,

@@ -1,86 +1,103 @@
 /**
- * The state machine: what a user replicates (Raft section 2). Every node applies the same commands in the same order to
- * its own instance, so `apply` must be deterministic: no clock, no random numbers, no input but the entries.
+ * The interface of the replicated state machine (section 2 of the Raft paper). Every node applies the same commands in the same
+ * order to its own instance, so `apply` must be deterministic: it must not use clocks, random numbers or any other outside input.
  */
 import type { Index, Term } from "../../core/types.js";
 
-/** A committed command. No-ops and configurations are not shown, so indexes rise but not always by one. */
+/** A committed command. The state machine does not see no-op or configuration entries, so indexes can have gaps. */
 export interface CommittedEntry {
   readonly index: Index;
   readonly term: Term;
-  /** Must not be changed: it is the log's, and may still be sent to other members. */
+  /** The command. Do not modify it: the bytes belong to the log and may still be sent to other members. */
   readonly data: Uint8Array;
 }
 
-/** Something that the node keeps beside a durable machine's data. Null: there is no such record any more. */
+/** An opaque record that a durable state machine stores on behalf of the node. A null `value` deletes the record. */
 export interface KeptRecord {
   readonly key: string;
   readonly value: Uint8Array | null;
 }
 
 /**
- * What a machine offers that keeps itself on disk (docs/guides/on-disk-state-machines.md). The node then does not rebuild it at a start:
- * what the newest transaction holds is applied, and only the log after it is. In return the machine stores a few records of the
- * node's, without reading them, in the same transactions as its data.
+ * The storage interface of an on-disk state machine (see docs/guides/on-disk-state-machines.md). At startup, the node resumes
+ * from the last transaction and applies only the later entries, instead of rebuilding the state. To make that possible, the state
+ * machine must store a few opaque records for the node in the same transactions as its own data.
  */
 export interface DurableStorage {
-  /** Opens it. Gives all records as the newest whole transaction left them; none when it is new. Called once, before anything else. */
+  /**
+   * Opens the storage and returns all records as of the last committed transaction, or none if the storage is new. Called once,
+   * before any other method.
+   */
   open(): Iterable<KeptRecord>;
   /**
-   * Calls `body` once, in which the node calls `apply`, or `restore` for the last piece. What that changes and the records that
-   * `body` returns are in force together or not at all, whatever happens; they need not be durable yet. Throws if they can't be.
+   * Runs `body` once inside a transaction. `body` calls `apply`, or `restore` with the last chunk. The resulting changes and the
+   * records that `body` returns must commit atomically, even in a crash, but need not be durable yet. Throws if the transaction
+   * cannot be committed.
    */
   transaction(body: () => readonly KeptRecord[]): void;
   /**
-   * Optional, for a machine with `applyInSteps`; without it such a machine is given its commands through `apply`. Begins a transaction that stays
-   * open while the node does other things. The function that it returns ends it: all changes since then and these records are in
-   * force together. Until then the node calls no other method here but `close`; that, or a crash, discards the changes.
+   * Opens a transaction that stays open while the node does other work. It is required for `applyInSteps`: without it, the node
+   * calls `apply` instead.
+   *
+   * The returned function atomically commits the changes together with the given records. Until then, the node calls no other
+   * storage method except `close`. Closing or crashing must roll the transaction back.
    */
   beginTransaction?(): (records: readonly KeptRecord[]) => void;
-  /** Calls back once every transaction before this call survives a loss of power: at once or later. The log is kept until then. */
+  /**
+   * Makes all earlier transactions durable, and then calls `done`, synchronously or later. The node keeps the corresponding log
+   * entries until then.
+   */
   sync(done: (error: Error | null) => void): void;
   /**
-   * Pieces of another state will come through `restore`: they are put aside, in the place of what an earlier restore that never
-   * ended has left. The present state stays in force, and may go on changing, until the last piece comes, in a transaction.
+   * Starts restoring a snapshot, and discards any chunks left by an unfinished restore. The chunks that `restore` receives next
+   * must be staged. The current state remains in effect, and may still change, until the last chunk arrives inside a transaction.
    */
   beginRestore(): void;
-  /** The node closes or has failed. */
+  /** Called when the node closes or fails. */
   close(): void;
 }
 
-/** One result for each command, in their order; undefined is an empty one. */
+/** One result per command, in order. `undefined` stands for an empty result. */
 export type Results = readonly (Uint8Array | undefined)[];
 
-/** A state machine. One without `durable` lives in memory; the log and the snapshots make it durable. */
+/**
+ * A replicated state machine. Unless it has `durable`, it lives in memory, and the node rebuilds it from snapshots and the log.
+ */
 export interface StateMachine {
-  /** For a machine that keeps itself on disk. */
+  /** The storage of an on-disk state machine. */
   readonly durable?: DurableStorage;
   /**
-   * Applies committed commands in order, and returns one result for each: a Uint8Array, or undefined for an empty one. The caller of
-   * `propose` on this node gets it, and may change it: return a copy of what the state keeps.
+   * Applies committed commands in order and returns one result for each: a `Uint8Array`, or `undefined` for an empty result. The
+   * caller of `propose` on this node receives the array and may modify it, so return a copy of any bytes that the state retains.
    *
-   * `apply` is done when it returns: no promises. It must not throw. A command that can't be done, or makes no sense, is answered with a result that
-   * says so, because it is in the log and every member applies it. If `apply` throws, or returns something else than results, the member fails, and so
-   * does every other one when it comes to this entry. Nothing is lost then: correct the program, and start it again on each member; the entry
-   * is applied again.
+   * `apply` must be deterministic and synchronous, and must not throw. For an invalid command, return a result that describes the
+   * error, because the command is already in the log and every member applies it. If `apply` throws or returns anything other
+   * than an array of results, this member fails, and so does every other member when it reaches the same entry. No data is lost:
+   * fix the program and restart each member, which then applies the entry again.
    */
   apply(entries: readonly CommittedEntry[]): Results;
   /**
-   * Optional: the same as `apply`, for machines with commands that take longer than some milliseconds. While `apply` runs, the node can't send
-   * heartbeats, and a leader that is silent for an election timeout is replaced. Here the machine yields after each few milliseconds of work, and
-   * returns the results at the end: `*applyInSteps(entries) { …; yield; …; return results; }`. The node does one step, looks at the network, and does the next.
-   * Between two steps nobody reads the machine and no snapshot is taken. A node that stops in the middle applies the entries again after its next start.
+   * A variant of `apply` for commands that take more than a few milliseconds. The node cannot send heartbeats while `apply` is
+   * running, and a leader that is silent for an election timeout is replaced. This generator yields after every few milliseconds
+   * of work, and returns the results at the end: `*applyInSteps(entries) { …; yield; …; return results; }`.
+   *
+   * Between steps, the node handles network traffic, but does not read the state machine or take a snapshot. If the node stops
+   * partway through, it applies the entries again after the restart.
    */
   applyInSteps?(entries: readonly CommittedEntry[]): Iterator<unknown, Results, undefined>;
   /**
-   * Freezes the state as it is now, before the call returns, and gives it out in pieces, pulled one a turn while
-   * `apply` goes on. A piece is at most 1 MiB; with one above 16 MiB no snapshot can be written, which is a warning, and the log grows.
-   * Small states: `return [bytes]`.
+   * Captures the current state before it returns, and provides it as a sequence of chunks. The node reads one chunk per event
+   * loop turn while `apply` continues to run. For a small state, use `return [bytes]`.
+   *
+   * Keep chunks at or below 1 MiB. If a chunk exceeds 16 MiB, the node cannot write the snapshot, so it emits a warning and its
+   * log keeps growing.
    */
   snapshot(): Iterable<Uint8Array>;
   /**
-   * Called on a fresh instance (a durable machine: after `beginRestore`) with exactly the pieces that `snapshot` gave, in order; `last` with the last one (a
-   * snapshot without pieces is restored by one call with an empty piece). Throws when they are not a valid state.
+   * Restores the state from the chunks that `snapshot` produced, one call per chunk and in the same order. `last` is true for the
+   * final chunk. A snapshot without chunks is restored by one call with an empty chunk. Throws if the data is invalid.
+   *
+   * The node calls it on a new instance or, for an on-disk state machine, after `beginRestore`.
    */
   restore(piece: Uint8Array, last: boolean): void;
 }

@@ -1,7 +1,7 @@
 /**
- * Changes of the members as a program asks for them: by name, on any node, with a promise that settles when the whole change
- * is committed. The steps are the core's (core/membership.ts); here is who waits for what, and the two things that the core
- * can't know: who a member is that was added by its address alone, and that this node was removed while it was away.
+ * Handles membership changes for the API: by member name, on any node, and completing when the whole change is committed. The
+ * core performs the steps (core/membership/membership.ts). This file tracks the waiting callers, and supplies two facts that the
+ * core cannot know: the identity of a member that was added only by address, and whether this node was removed while it was down.
  */
 import { type Configuration, isPlaceholder, type MemberRecord, UNHEARD } from "../../core/membership/configuration.js";
 import type { MembershipOutcome } from "../../core/membership/membership.js";

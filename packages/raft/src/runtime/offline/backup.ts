@@ -1,4 +1,4 @@
-/** Taking a backup of a directory that no node uses, checking one, and making a directory out of one. */
+/** Backs up a stopped node's data directory, verifies backups, and restores them. */
 import { decoding } from "../../core/bytes.js";
 import type { Entry, Index } from "../../core/types.js";
 import { hexadecimal } from "../cluster-id.js";
@@ -24,20 +24,20 @@ import { lookingAt, newestWhole, type ScannedDirectory, scanDirectory } from "./
 
 const READ_BYTES = 1024 * 1024;
 
-/** Options of `backUpDirectory`. */
+/** Options for `backUpDirectory`. */
 export interface BackupOptions {
-  /** Also entries that are not known to be committed. */
+  /** Also includes entries that are not known to be committed. */
   readonly uncommitted: boolean;
   readonly takenAt: string;
 }
 
-/** What `backUpDirectory` wrote. */
+/** The result of `backUpDirectory`. */
 export interface DirectoryBackup extends BackupSummary {
-  /** Entries that were left out, because they are not known to be committed. */
+  /** The entries that were omitted because they are not known to be committed. */
   readonly leftOut: { readonly first: Index; readonly last: Index } | null;
 }
 
-/** Writes a new file. It gets its name only when all of it is durable and was read back. */
+/** Writes a backup to a new file, which gets its final name only after it has been synced and verified. */
 export function* backUpDirectory(disk: Disk, target: Disk, path: string, options: BackupOptions): Task<DirectoryBackup> {
   return yield* lookingAt(disk, function* () {
     const found = yield* scanDirectory(disk, () => true);
@@ -60,7 +60,10 @@ export function* backUpDirectory(disk: Disk, target: Disk, path: string, options
   });
 }
 
-/** A backup that lacks what is known to have been committed must not be called one; nor one of a member that has forgotten what that is. */
+/**
+ * Throws a Refusal if the backup would lack a committed or requested entry. A recovering member no longer knows what was
+ * committed, so any unreadable entry counts.
+ */
 function checkWhole(found: ScannedDirectory, committed: Index, { uncommitted }: BackupOptions): void {
   checkSource(found);
   const unreadable = unsureOf(found)?.first ?? firstUnreadable(found);
@@ -70,7 +73,7 @@ function checkWhole(found: ScannedDirectory, committed: Index, { uncommitted }: 
   );
 }
 
-/** Gives the file its bytes, and then its name. */
+/** Writes the bytes from `fill` to a temporary file, syncs and verifies it, and then renames it to `path`. */
 export function* writeBackup(
   target: Disk,
   path: string,
@@ -96,7 +99,7 @@ export function* writeBackup(
   return summary;
 }
 
-/** Reads the whole file and checks it. */
+/** Reads and verifies a whole backup. */
 export function* readBackup(disk: Disk, path: string, content: BackupContent = {}): Task<BackupSummary> {
   const reader = new BackupReader(content);
   const checked = <T>(body: () => T): T => {
@@ -117,7 +120,7 @@ function* eachPart(disk: Disk, path: string, each: (bytes: Uint8Array) => Task<v
   });
 }
 
-/** Makes the only member of a new cluster out of a backup, in a directory that is empty or missing. */
+/** Restores a backup into an empty or missing directory, as the only member of a new cluster. */
 export function* restoreBackup(
   source: Disk,
   path: string,
@@ -143,7 +146,7 @@ export function* restoreBackup(
   return { ...owner, end, backup };
 }
 
-/** The snapshot's body once more, out of a file that was checked. */
+/** Streams the snapshot body by reading an already verified backup a second time. */
 function* bodyIn(source: Disk, path: string, each: (bytes: Uint8Array) => Task<void>): Task<void> {
   let pieces: Uint8Array[] = [];
   const reader = new BackupReader({ snapshot: (piece) => pieces.push(piece.slice()) });

@@ -1,4 +1,4 @@
-/** What a directory has to give to a new one: its newest whole snapshot, and the entries after it up to some index. */
+/** Extracts the state to carry over from an old data directory: its latest intact snapshot and the entries after it. */
 import { type Entry, type Index, type LogPosition, NO_POSITION, type Term } from "../../core/types.js";
 import { clusterIdOf } from "../cluster-id.js";
 import { eachChunk, positionOf } from "../group/snapshots/snapshot-file.js";
@@ -8,19 +8,19 @@ import type { BroughtState } from "./fresh-directory.js";
 import { Refusal } from "./refusal.js";
 import { newestWhole, type ScannedDirectory } from "./scan-directory.js";
 
-/** The cluster that begins with one member. */
+/** Describes the single-member cluster that a restore or recovery creates. */
 export interface NewCluster {
-  /** Of its only member. */
+  /** The name of the only member. */
   readonly name: string;
-  /** host:port on which peers will reach it. */
+  /** The `host:port` at which peers will reach the member. */
   readonly address: string;
-  /** Mixed into the cluster's id, so that it is another one than the old cluster's. */
+  /** The cluster token. It must give the new cluster a different ID from the old one. */
   readonly token: string;
 }
 
 /** The first member of a new cluster. */
 export interface NewClusterMade extends Owner {
-  /** Of the entry that makes the new member the only one; everything up to it is committed. */
+  /** The position of the configuration entry that makes this node the only member. The log is committed up to this entry. */
   readonly end: LogPosition;
 }
 
@@ -29,7 +29,7 @@ export function newOwner({ name, token }: NewCluster, random: Random): Owner {
   return { clusterId: clusterIdOf([name], token), name, incarnation };
 }
 
-/** Throws a Refusal where the state can't be made from what is here, or not all of it. */
+/** Throws a Refusal if the directory has several groups, or if no intact snapshot covers the start of its log. */
 export function checkSource(found: ScannedDirectory): void {
   if (found.otherGroups.length > 0)
     throw new Refusal(
@@ -41,7 +41,10 @@ export function checkSource(found: ScannedDirectory): void {
     );
 }
 
-/** The first index above the snapshot that can't be read, perhaps in a last batch beyond the end of the log. Null: all can. */
+/**
+ * Returns the first unreadable index after the snapshot, or null if there is none. The index can lie just past the end of the
+ * log, if the last batch is unreadable.
+ */
 export function firstUnreadable(found: ScannedDirectory): Index | null {
   const base = baseOf(found);
   let index = base.index + 1;
@@ -55,19 +58,25 @@ export function firstUnreadable(found: ScannedDirectory): Index | null {
   return index <= endOf(found) || found.endIsLost ? index : null;
 }
 
-/** Where the entries that can be brought begin: after the newest whole snapshot. */
+/** The position of the latest intact snapshot, after which the entries to carry over start. */
 function baseOf(found: ScannedDirectory): LogPosition {
   const snapshot = newestWhole(found.snapshots);
   return snapshot === null ? NO_POSITION : positionOf(snapshot);
 }
 
-/** Where the entries after the newest whole snapshot end. A log that contradicts it does not count (rule: a snapshot may be newer than the log). */
+/**
+ * The last index of the snapshot and the entries that follow it. A log that conflicts with the snapshot is ignored, because a
+ * snapshot may be newer than the log.
+ */
 export function endOf(found: ScannedDirectory): Index {
   const base = baseOf(found);
   return logFollows(found, base) === false ? base.index : Math.max(base.index, found.last.index);
 }
 
-/** Entries above the newest whole snapshot that can be read, and may have been replaced by others, or contradict the snapshot. */
+/**
+ * The readable entries after the latest intact snapshot that are in doubt, because lost records may have overwritten them or they
+ * may conflict with the snapshot.
+ */
 export function unsureOf(found: ScannedDirectory): ScannedDirectory["unsure"] {
   const base = baseOf(found);
   if (logFollows(found, base) === null) return { first: base.index + 1, last: found.last.index };
@@ -75,8 +84,8 @@ export function unsureOf(found: ScannedDirectory): ScannedDirectory["unsure"] {
 }
 
 /**
- * Whether the log goes on where the snapshot ends. Where the entry there is lost, name and all, or may not be the last one that stood
- * there, this is so if later ones are known to be committed; otherwise nobody can tell: null.
+ * Whether the log continues from the snapshot. If the entry at the snapshot's index is missing or may have been overwritten, the
+ * terms cannot be compared. The result is then true if later entries are known to be committed, and otherwise null (unknown).
  */
 function logFollows({ start, entries, last, unsure, hardState }: ScannedDirectory, base: LogPosition): boolean | null {
   if (base.index === 0) return start.index === 0;
@@ -87,7 +96,10 @@ function logFollows({ start, entries, last, unsure, hardState }: ScannedDirector
   return hardState.commitIndex > base.index ? true : null;
 }
 
-/** Throws a Refusal where something of it can't be read. `found` was scanned with the content of all entries. */
+/**
+ * Collects the state up to index `upTo`, and throws a Refusal if part of it is unreadable. `found` must include the data of all
+ * entries.
+ */
 export function stateOf(disk: Disk, found: ScannedDirectory, upTo: Index): BroughtState {
   const base = baseOf(found);
   const snapshot = newestWhole(found.snapshots);

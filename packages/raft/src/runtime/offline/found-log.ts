@@ -1,19 +1,22 @@
-/** One group's log as its records leave it, holes and all. A start refuses at the first thing that is wrong (log/recovery.ts); this goes on. */
+/**
+ * Reconstructs one group's log from its records, including any gaps. Unlike recovery at startup (../log/recovery.ts), it
+ * continues past damage, so that it can report every problem.
+ */
 import type { PersistBatch } from "../../core/output.js";
 import { type Entry, type HardState, type Index, type LogPosition, NO_POSITION, type Term } from "../../core/types.js";
 import type { Finding } from "../log/finding.js";
 import type { GroupBounds } from "../log/segment.js";
 import { entriesText } from "./refusal.js";
 
-/** An entry, and where it stands. */
+/** A log entry and its location on disk. */
 export interface FoundEntry extends LogPosition {
-  /** Null: only its name can be read. */
+  /** Null if only the entry's index and term are readable. */
   readonly type: Entry["type"] | null;
   readonly bytes: number;
   readonly path: string;
-  /** Where its batch begins in the file. */
+  /** The file offset of the entry's batch. */
   readonly at: number;
-  /** Null when it was not asked for, or can't be read. */
+  /** Null if the data was not requested or is unreadable. */
   readonly data: Uint8Array | null;
 }
 
@@ -22,17 +25,20 @@ export class FoundLog {
   start: LogPosition = NO_POSITION;
   last: LogPosition = NO_POSITION;
   readonly #entries = new Map<Index, FoundEntry>();
-  /** Entries that may have been replaced by what stood in a gap. */
+  /** The indexes of entries that a record in a gap may have overwritten. */
   readonly #unsure = new Set<Index>();
-  /** Up to here nothing can have been replaced: it was known to be committed when the log was known without a gap. */
+  /** The commit index before the first gap. Entries up to this index cannot have been overwritten. */
   #sureUpTo: Index = 0;
   #hasGap = false;
-  /** Something may have stood above the last entry, in a gap. */
+  /** Whether a gap at the end of the log may have contained more entries. */
   endIsLost = false;
-  /** Terms that went back, as they came. */
+  /** The inconsistencies found while reading, such as a decreasing term, in the order found. */
   readonly #contradictions: Finding[] = [];
 
-  /** What a segment's header says of the group: the word of the first one counts, a later one is compared with what was read. */
+  /**
+   * Applies the group's bounds from a segment header. The first header is trusted, and later ones are checked against the log so
+   * far.
+   */
   bounds(path: string, first: boolean, { hardState, start, last }: GroupBounds): void {
     if (!first && (last.index !== this.last.index || last.term !== this.last.term)) {
       this.#contradict(
@@ -47,7 +53,7 @@ export class FoundLog {
     this.state(path, hardState);
   }
 
-  /** Records are missing: they may have replaced every entry that was not known to be committed, and added others. */
+  /** Marks a gap. The missing records may have appended entries, and overwritten any entry that was not known to be committed. */
   gap(): void {
     this.#hasGap = true;
     this.endIsLost = true;
@@ -65,7 +71,7 @@ export class FoundLog {
     this.#contradictions.push({ degree: "damage", place, what });
   }
 
-  /** An entry replaces what stands at its index and removes all above. */
+  /** Appends an entry, first truncating the log from its index. */
   append(entry: FoundEntry): void {
     if (entry.index <= this.start.index) {
       this.#contradict(entry.path, `entry ${entry.index} stands where the log goes on after ${this.start.index}`);
@@ -95,14 +101,14 @@ export class FoundLog {
     this.#unsure.delete(index);
   }
 
-  /** Entries that are whole, and may have been replaced all the same by something of which nothing is left. */
+  /** The range of intact entries that lost records may have overwritten. */
   get unsure(): { readonly first: Index; readonly last: Index } | null {
     const indexes = [...this.#unsure].filter((index) => index > this.start.index).sort((a, b) => a - b);
     const [first, last] = [indexes[0], indexes.at(-1)];
     return first === undefined || last === undefined ? null : { first, last };
   }
 
-  /** Those from the start on, in order; without those that are missing. */
+  /** The entries after `start`, in order, skipping any that are missing. */
   get entries(): readonly FoundEntry[] {
     const found: FoundEntry[] = [];
     for (let index = this.start.index + 1; index <= this.last.index; index += 1) {
@@ -112,13 +118,13 @@ export class FoundLog {
     return found;
   }
 
-  /** What contradicts itself, and entries that must be there and of which not even a name is. */
+  /** Reports inconsistencies, entries in doubt, and entries that are missing entirely. */
   findings(): readonly Finding[] {
     const findings = [...this.#contradictions];
     const found = (what: string, place = "the log", degree: Finding["degree"] = "damage"): void =>
       void findings.push({ degree, place, what });
     let before: Term = this.start.term;
-    // Where the next entry must stand.
+    // The index that the next entry should have.
     let next = this.start.index + 1;
     const missing = (upTo: Index): void => {
       if (next <= upTo) found(`${entriesText({ first: next, last: upTo })} ${next === upTo ? "is" : "are"} nowhere`);

@@ -1,10 +1,10 @@
 /**
- * Makes a data directory for the only member of a new cluster, out of a state that came from elsewhere: a snapshot and the entries
- * after it. All that is brought counts as committed; above it goes an entry of a higher term that says who the members are
- * from now on: this one alone.
+ * Creates the data directory of a new single-member cluster from an imported snapshot and the entries after it. All imported
+ * entries are treated as committed. They are followed by a configuration entry in a higher term that makes this node the only
+ * member.
  *
- * Until all of it is durable a word in the directory forbids to start there (block.ts), so it counts whole or not at all; and
- * a second attempt throws away what the first one left, and begins again.
+ * A marker file (../process/block.ts) prevents a node from starting in the directory until everything is durable, which makes the
+ * operation atomic. A retry discards the partial output and starts over.
  */
 import type { Configuration } from "../../core/membership/configuration.js";
 import { encodeConfiguration } from "../../core/membership/configuration-codec.js";
@@ -27,18 +27,18 @@ import { call, perform, type Task } from "../task.js";
 import type { NewCluster } from "./brought.js";
 import { Refusal } from "./refusal.js";
 
-/** What goes into the new directory. */
+/** The state to write to the new directory. */
 export interface BroughtState {
-  /** Gives the portable body of the snapshot, piece by piece. Null: there is none, the entries begin at 1. */
+  /** The snapshot, whose `body` streams its portable encoding in chunks. If it is null, the entries start at index 1. */
   readonly snapshot: {
     readonly position: LogPosition;
     readonly body: (each: (bytes: Uint8Array) => Task<void>) => Task<void>;
   } | null;
-  /** Follow the snapshot without a gap. */
+  /** The entries that directly follow the snapshot. */
   readonly entries: readonly Entry[];
-  /** The last of them, or the snapshot's position. */
+  /** The position of the last entry, or of the snapshot if there are no entries. */
   readonly last: LogPosition;
-  /** The highest term that is known of. */
+  /** The highest known term. */
   readonly term: Term;
   /** The state after the last entry, as changed by rewrite.ts. It is written instead of `snapshot` and `entries`. */
   readonly replacement?: Iterator<SnapshotPiece>;
@@ -46,10 +46,12 @@ export interface BroughtState {
 
 type BroughtSnapshot = NonNullable<BroughtState["snapshot"]>;
 
-/** What is larger takes several segments. */
+/** A log that exceeds this size is split into several segments. */
 const SEGMENT_BYTES = 16 * 1024 * 1024;
 
-/** Refuses a directory that holds anything but what an earlier attempt left. The lock is held. */
+/**
+ * Throws a Refusal unless the directory is empty or holds only the output of an unfinished attempt. The caller holds the lock.
+ */
 function* checkFresh(disk: Disk): Task<void> {
   const block = yield* readBlock(disk);
   if (block?.unfinished === true) return;
@@ -62,7 +64,10 @@ function* checkFresh(disk: Disk): Task<void> {
   );
 }
 
-/** Returns where the log ends. The caller holds the lock. `beforeItCounts` is done when all is durable, and may be done twice. */
+/**
+ * Writes the directory and returns the last position of its log. The caller holds the lock. `beforeItCounts` runs when all data
+ * is durable, just before the marker is removed. It must be idempotent, because a retry runs it again.
+ */
 export function* makeFresh(
   disk: Disk,
   clock: Clock,
@@ -138,7 +143,7 @@ function* writeSnapshot(disk: Disk, owner: Owner, { position, body }: BroughtSna
   yield* call((done) => file.finish(done));
 }
 
-/** `start`: where the snapshot ends that the entries follow. Everything counts as committed. */
+/** Writes the entries as committed. `start` is the position of the snapshot that they follow. */
 function* writeLog(disk: Disk, clock: Clock, owner: Owner, start: LogPosition | null, entries: readonly Entry[]): Task<void> {
   const { log } = yield* openLog({ disk, clock, owner, segmentBytes: SEGMENT_BYTES });
   const { index, term } = entries.at(-1) ?? start ?? NO_POSITION;
@@ -154,7 +159,7 @@ function* writeLog(disk: Disk, clock: Clock, owner: Owner, start: LogPosition | 
   }
 }
 
-/** Takes the lock of a directory that may be missing yet. */
+/** Runs `body` with the lock of a target directory, which is created if it is missing and must otherwise be empty. */
 export function* lockedFresh<T>(disk: Disk, body: () => Task<T>): Task<T> {
   yield* perform((done) => disk.lock(done));
   try {

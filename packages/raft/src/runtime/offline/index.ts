@@ -1,4 +1,4 @@
-/** Tools for data directories that no node uses: to look at them, to back them up, and to go on when a majority is lost. */
+/** Offline tools that inspect, back up, restore and recover the data directory of a stopped node. */
 
 export { type BackupHead, BackupReader, type BackupSummary, BackupWriter } from "../group/snapshots/backup-file.js";
 export { type Degree, type Finding, worstOf } from "../log/finding.js";

@@ -1,14 +1,14 @@
 /**
- * A cluster whose majority is lost for good is carried on by one of its members, as the only member of a new cluster.
+ * Recovers from the permanent loss of a majority by turning one surviving member's data into a new single-member cluster.
  *
- * What this member holds is all that there is now. Every entry in its log is kept and counts as committed: one that is not known to be
- * committed may have been acknowledged all the same, by a leader that is gone, and to drop it would lose an acknowledged
- * write; to keep one that was never acknowledged breaks no promise, because its caller was told nothing, or that the
- * outcome is unknown. What only the lost members held is lost, and nobody can say whether there was any.
+ * Every entry in the survivor's log is kept and treated as committed. A lost leader may have acknowledged an entry that the
+ * survivor does not know to be committed, so dropping it could lose an acknowledged write. Keeping an unacknowledged entry is
+ * safe, because its caller either got no response or was told that the outcome is unknown. Entries that only the lost members had
+ * are gone, and there is no way to tell whether there were any.
  *
- * The new member has another incarnation and the new cluster another id, so the lost ones, should they come back, are strangers:
- * no vote, acknowledgement or entry of theirs counts, and their connections are refused. The old directory is left as it is, but
- * for a word that no node may start there.
+ * The member gets a new incarnation and the cluster gets a new ID. If the lost members return, their connections are rejected, so
+ * their votes, acknowledgments and entries have no effect. The old directory is unchanged, except for a marker file that prevents
+ * a node from starting there.
  */
 import type { Index, LogPosition } from "../../core/types.js";
 import { clusterIdOf, hexadecimal } from "../cluster-id.js";
@@ -31,38 +31,38 @@ import { entriesText, Refusal } from "./refusal.js";
 import { rewritten, type StateRewrite } from "./rewrite.js";
 import { lookingAt, newestWhole, type ScannedDirectory, scanDirectory } from "./scan-directory.js";
 
-/** What `planRecovery` and `recoverDirectory` are asked for. */
+/** Options for `planRecovery` and `recoverDirectory`. */
 export interface RecoveryRequest extends NewCluster {
-  /** Drops every entry above this index. Null: keeps all; refused where one of them can't be read. */
+  /** Drops all entries after this index. If it is null, all entries are kept, and recovery fails if any of them is unreadable. */
   readonly dropAfter: Index | null;
 }
 
-/** What will be kept and what may be lost: to be said before it is done. */
+/** What a recovery will keep and what it may lose. Show this to the operator before recovering. */
 export interface RecoveryPlan {
   readonly from: string;
-  /** Of the snapshot that is kept; 0: there is none. */
+  /** The index of the snapshot that is kept, or 0 if there is none. */
   readonly snapshotIndex: Index;
   /** The last entry that is kept. */
   readonly last: LogPosition;
-  /** An index up to which entries are known to be committed; the true one may be higher. */
+  /** The highest index that is known to be committed. The actual commit index may be higher. */
   readonly knownCommitted: Index;
-  /** Entries that are kept although it is not known that they were committed. */
+  /** The entries that are kept although they are not known to be committed. */
   readonly keptUnknown: { readonly first: Index; readonly last: Index } | null;
-  /** Entries that may have been replaced by others, of which nothing is left; they are kept, because `dropAfter` says so. */
+  /** The entries that lost records may have overwritten, but that are kept because `dropAfter` includes them. */
   readonly unsure: { readonly first: Index; readonly last: Index } | null;
-  /** Entries that are dropped; `last` null: it is not known how many. */
+  /** The entries that are dropped. `last` is null if their number is unknown. */
   readonly dropped: { readonly first: Index; readonly last: Index | null; readonly committed: boolean } | null;
-  /** The members of the old cluster, by name, that are left behind. */
+  /** The names of the old cluster's other members. */
   readonly leftBehind: readonly string[];
-  /** What is written in the directory about not starting there: it was recovered before. */
+  /** The reason in the directory's `do-not-start` marker, if it has one, for example from an earlier recovery. */
   readonly blocked: string | null;
-  /** It was a member that votes; a learner may lack what the voters have. */
+  /** Whether the surviving member was a voter. A learner may lack entries that the voters had. */
   readonly wasVoter: boolean;
   readonly oldClusterId: string;
   readonly newClusterId: string;
 }
 
-/** Throws a Refusal when it can't be done. */
+/** Plans a recovery, or throws a Refusal if it is not possible. */
 export function planRecovery(found: ScannedDirectory, request: RecoveryRequest): RecoveryPlan {
   const { owner, location } = found;
   const newest = newestWhole(found.snapshots);
@@ -88,7 +88,7 @@ export function planRecovery(found: ScannedDirectory, request: RecoveryRequest):
   const readable = unreadable === null ? upTo : Math.min(upTo, unreadable - 1);
   const doubtful = unsureOf(found);
   const unsure = doubtful !== null && doubtful.first <= readable ? doubtful : null;
-  // Most often they are what they seem; but a person must know what is chosen here.
+  // These entries are usually correct, but the operator must make that decision explicitly.
   if (unsure !== null && request.dropAfter === null)
     throw new Refusal(
       `${location}: ${entriesText(unsure)} can be read, but may have been replaced by others of which nothing is left: use the directory of another member or a backup; or say --drop-after ${Math.max(snapshotIndex, unsure.first - 1)} to drop them and what follows, or --drop-after ${readable} to keep them`,
@@ -129,21 +129,24 @@ function droppedOf(
   return { first: dropAfter + 1, last, committed: dropAfter < Math.max(knownCommitted, found.hardState.commitIndex) };
 }
 
-/** Looks, and says what would be done. Nothing is changed. */
+/** Scans a directory and plans its recovery, without modifying anything. */
 export function* lookForRecovery(disk: Disk, request: RecoveryRequest): Task<RecoveryPlan> {
   return yield* lookingAt(disk, function* () {
     return planRecovery(yield* scanDirectory(disk), request);
   });
 }
 
-/** What `recoverDirectory` did. */
+/** The result of `recoverDirectory`. */
 export interface RecoveryMade extends NewClusterMade {
   readonly plan: RecoveryPlan;
-  /** Why the old directory could not be marked; null when no node will start there any more. */
+  /** Why the `do-not-start` marker could not be written to the old directory, or null if it was written. */
   readonly unmarked: string | null;
 }
 
-/** Recovers. The old directory gets a mark and stays as it is otherwise. A second attempt after a crash begins again and gives the same result. */
+/**
+ * Recovers `disk` into `target`. The only change to the old directory is a `do-not-start` marker. After a crash, a retry starts
+ * over and produces the same result.
+ */
 export function* recoverDirectory(
   disk: Disk,
   target: Disk,
@@ -159,7 +162,7 @@ export function* recoverDirectory(
     let unmarked: string | null = null;
     const mark = function* (): Task<void> {
       try {
-        // If the end of this was not seen: here is what the new member is started with.
+        // Record the token here too, in case the operator never sees the command's final output.
         yield* writeBlock(
           disk,
           `recovered: the cluster of this directory goes on as cluster ${plan.newClusterId}, with the token "${request.token}", in ${target.location}; a node that starts here would be a member of the old one. Remove this file only if you give up the new one`,

@@ -2,7 +2,10 @@ export function entriesText({ first, last }: { readonly first: number; readonly 
   return first === last ? `entry ${first}` : `entries ${first} to ${last}`;
 }
 
-/** What was asked for can't be done with what is there. The message says why, and what else to do. Nothing was changed. */
+/**
+ * Thrown when an offline operation cannot proceed with the given data. Nothing was modified. The message gives the reason and the
+ * remedy.
+ */
 export class Refusal extends Error {
   override readonly name = "Refusal";
 }

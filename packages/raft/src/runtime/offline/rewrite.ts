@@ -46,7 +46,7 @@ function* replay({ snapshot, entries }: BroughtState, machine: StateMachine): Ta
   const sessions = new SessionRestore();
   if (snapshot !== null) {
     const reader = new BodyReader();
-    // Each piece is held back until the next one arrives, because `restore` must be told which is the last.
+    // Each chunk is held back until the next one arrives, because `restore` must be told which chunk is the last.
     let held = null as Uint8Array | null;
     yield* snapshot.body(function* (chunk) {
       for (const { part, bytes } of reader.push(chunk)) {

@@ -1,4 +1,4 @@
-/** What a data directory holds, and everything that is wrong with it. Works where no node would start, and changes nothing. */
+/** Reports the contents of a data directory and all damage. It is read-only, and works even if a node could not start there. */
 import { DecodeError } from "../../core/bytes.js";
 import type { Configuration } from "../../core/membership/configuration.js";
 import { decodeConfiguration } from "../../core/membership/configuration-codec.js";
@@ -17,29 +17,29 @@ import { call, perform, type Task } from "../task.js";
 import type { FoundEntry } from "./found-log.js";
 import { type FoundSegment, scanLog } from "./scan-log.js";
 
-/** A snapshot's file. */
+/** A snapshot file. */
 export interface FoundSnapshot {
   readonly path: string;
-  /** By its name. */
+  /** The index and term are taken from the file name. */
   readonly lastIncludedIndex: number;
   readonly lastIncludedTerm: number;
-  /** Of the file. */
+  /** The size of the file. */
   readonly bytes: number;
-  /** Null: it is not whole. */
+  /** Null if the file is damaged. */
   readonly metadata: SnapshotMetadata | null;
 }
 
 /** A configuration in the log or in a snapshot. */
 export interface FoundConfiguration {
-  /** Of its entry; 0: the founding one, which no entry holds. */
+  /** The index of the configuration entry, or 0 for the initial configuration, which has no entry. */
   readonly index: Index;
   readonly configuration: Configuration;
 }
 
-/** What a data directory holds, and what is wrong with it. */
+/** The contents of a data directory, and the problems found in it. */
 export interface ScannedDirectory {
   readonly location: string;
-  /** Null when it can't be read; then `owner` is what the other files say. */
+  /** Null if the identity file is unreadable. `owner` is then taken from the log. */
   readonly identity: Identity | null;
   readonly owner: Owner | null;
   readonly founders: readonly FounderRecord[];
@@ -51,20 +51,20 @@ export interface ScannedDirectory {
   readonly segments: readonly FoundSegment[];
   /** Newest first. */
   readonly snapshots: readonly FoundSnapshot[];
-  /** In the order of their indexes; the last one is in force. */
+  /** In index order. The last configuration is the current one. */
   readonly configurations: readonly FoundConfiguration[];
   readonly findings: readonly Finding[];
-  /** Groups that share this log with the first one; nothing is said of them. */
+  /** The groups that share the log with group 0. Their contents are not reported. */
   readonly otherGroups: readonly number[];
-  /** These can be read, and may have been replaced by entries that can't. */
+  /** The range of readable entries that unreadable records may have overwritten. */
   readonly unsure: { readonly first: Index; readonly last: Index } | null;
-  /** Entries above the last one may be lost. */
+  /** Whether entries after `last` may have been lost. */
   readonly endIsLost: boolean;
-  /** Why no node may start here, where somebody wrote that down. */
+  /** If the directory has a `do-not-start` marker, the reason recorded in it. */
   readonly blocked: string | null;
 }
 
-/** `keeps`: of which entries the content is wanted; that of configurations is read in any case. */
+/** Scans a data directory. `keeps` selects the entries whose data is loaded. Configuration entries are always loaded. */
 export function* scanDirectory(disk: Disk, keeps: (index: Index) => boolean = () => false): Task<ScannedDirectory> {
   const findings: Finding[] = [];
   const damaged = (place: string, what: string): void => void findings.push({ degree: "damage", place, what });
@@ -85,7 +85,7 @@ export function* scanDirectory(disk: Disk, keeps: (index: Index) => boolean = ()
     const before = newest === null ? "no snapshot is whole" : `the newest whole snapshot ends at ${reached}`;
     damaged("snapshots", `the log goes on after ${start.index}, and ${before}: what came before is nowhere`);
   }
-  // Whole by its checksums, and yet less than it has acknowledged (docs/internals/corruption-repair.md).
+  // A recovering log has valid checksums, but may lack acknowledged entries (docs/internals/corruption-repair.md).
   const isRecovering = hardState.recovering === true;
   const lost = entries.filter(({ index, type }) => type === null && index > reached);
   if (isRecovering)
@@ -117,7 +117,7 @@ export function* scanDirectory(disk: Disk, keeps: (index: Index) => boolean = ()
   };
 }
 
-/** Notes what is damaged. */
+/** Records a finding of damage. */
 type Damaged = (place: string, what: string) => void;
 
 function* lookAtIdentity(disk: Disk, damaged: Damaged): Task<Identity | null> {
@@ -140,7 +140,7 @@ export function newestWhole(snapshots: readonly FoundSnapshot[]): FoundSnapshot 
   return snapshots.find(({ metadata }) => metadata !== null) ?? null;
 }
 
-/** Newest first. `owner` null: it is not asked whose they are. */
+/** Returns the snapshots, newest first. If `owner` is null, their ownership is not checked. */
 function* scanSnapshots(disk: Disk, owner: Owner | null, findings: Finding[]): Task<readonly FoundSnapshot[]> {
   const snapshots: FoundSnapshot[] = [];
   for (const name of yield* listFolder(disk, SNAPSHOT_FOLDER)) {
@@ -184,9 +184,12 @@ function configurationsOf(
   return found;
 }
 
-/** Looks at a directory that exists, with the lock that keeps nodes out; where that can't be had because nothing can be written, without. */
+/**
+ * Runs `body` while holding the lock of an existing directory, so that no node can start there. If the directory is read-only,
+ * `body` runs without the lock.
+ */
 export function* lookingAt<T>(disk: Disk, body: () => Task<T>): Task<T> {
-  // Taking the lock makes a directory that is missing.
+  // List the directory first to fail if it is missing, because taking the lock would create it.
   yield* call<readonly string[]>((done) => disk.list("", done));
   let locked = true;
   try {

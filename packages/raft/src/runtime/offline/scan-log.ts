@@ -1,4 +1,4 @@
-/** The log of a directory, segment by segment: what is in it, and everything that is wrong with it. Changes nothing. */
+/** Scans a log segment by segment, and reports its contents and all damage. Read-only. */
 import type { Index, LogItem } from "../../core/types.js";
 import type { Finding } from "../log/finding.js";
 import { GROUP } from "../log/group-log.js";
@@ -12,15 +12,15 @@ import type { Disk } from "../ports.js";
 import type { Task } from "../task.js";
 import { type FoundEntry, FoundLog } from "./found-log.js";
 
-/** A file of the log. */
+/** A log segment file. */
 export interface FoundSegment {
   readonly path: string;
   readonly id: number;
   readonly bytes: number;
   readonly batches: number;
-  /** Of the entries that its batches hold; null when there are none. */
+  /** The index range and number of the entries in this segment, or null if it has none. */
   readonly entries: { readonly first: Index; readonly last: Index; readonly count: number } | null;
-  /** A newer run of segments stands without it. */
+  /** Whether a newer run of segments has superseded this segment. */
   readonly stale: boolean;
 }
 
@@ -28,17 +28,17 @@ export interface ScannedLog {
   readonly log: FoundLog;
   readonly segments: readonly FoundSegment[];
   readonly findings: readonly Finding[];
-  /** Groups besides the one that was asked for. */
+  /** The groups in the log other than the requested one. */
   readonly otherGroups: readonly number[];
-  /** Whose the log is, by its own word. */
+  /** The expected owner or, if none was given, the owner recorded in the log. */
   readonly owner: Owner | null;
-  /** The log stops at something that can't be read and was perhaps promised: entries above the last one may be lost. */
+  /** The log ends in unreadable data that may have been acknowledged, so entries after the last one may be lost. */
   readonly endIsLost: boolean;
 }
 
 type Headed = SegmentHead & { readonly path: string; readonly id: number };
 
-/** `owner` null: the log is that of the node that its first segment names. `keeps`: of which entries the content is wanted. */
+/** If `owner` is null, it is taken from the first readable segment. `keeps` selects the entries whose data is loaded. */
 export function* scanLog(disk: Disk, owner: Owner | null, keeps: (index: Index) => boolean, group = GROUP): Task<ScannedLog> {
   const findings: Finding[] = [];
   const { headed, owner: is } = yield* readHeads(disk, owner, findings);
@@ -86,7 +86,7 @@ export function* scanLog(disk: Disk, owner: Owner | null, keeps: (index: Index) 
         findings.push(reading.finding);
         if (reading.kind === "torn") continue;
         const isComplete = reading.kind === "damaged" && reading.left.isComplete;
-        // Before, for what was there; and after, for what is left of the batch itself.
+        // The lost records may precede or follow the salvaged part of the batch, so mark a gap on both sides.
         if (!isComplete) gap();
         if (reading.kind === "damaged") take(path, reading.at, reading.left);
         if (!isComplete) gap();
@@ -105,7 +105,7 @@ function contentOf(item: LogItem, keeps: (index: Index) => boolean): Omit<FoundE
   return { index, term, type, bytes: item.data.length, data: keeps(index) || type === "configuration" ? item.data : null };
 }
 
-/** Counts an entry of a batch that is whole. */
+/** Adds an entry of an intact batch to a segment's summary. */
 function withEntry(entries: FoundSegment["entries"], { index, type }: LogItem): FoundSegment["entries"] {
   if (type === "lost") return entries;
   const { first, last, count } = entries ?? { first: index, last: index, count: 0 };

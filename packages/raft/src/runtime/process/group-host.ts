@@ -1,11 +1,11 @@
 /**
- * Many groups in one process, callback style; raft-host.ts puts promises around it. Each group has its own term, log, leader and members;
- * they share one directory with one log, one network and one clock (host-process.ts). So a write of a hundred groups is one sync, and a
- * group in which nothing happens costs nothing (core/quiescence.ts).
+ * Runs many groups in one process, with a callback API that ../api/raft-host.ts wraps in promises. Each group has its own term,
+ * log, leader and members, but they share one directory, write-ahead log, transport and clock (host-process.ts). Simultaneous
+ * writes from a hundred groups therefore need one sync, and an idle group costs almost nothing (core/replication/quiescence.ts).
  *
- * Group 0 is there from the beginning. Every process of the cluster is a member of it, and its state machine is the list of the
- * other groups (group-list.ts): what is made or removed anywhere is made or removed everywhere. A process also keeps a node for
- * groups that it is no member of, so that it can be added to them.
+ * Group 0 always exists, and every host is a member of it. Its state machine is the registry of the other groups (group-list.ts),
+ * so creating or removing a group takes effect on all hosts. A host also keeps a node for each group that it is not a member of,
+ * so that it can be added later.
  */
 import { isPlaceholder, NO_CONFIGURATION } from "../../core/membership/configuration.js";
 import type { Index, Micros } from "../../core/types.js";

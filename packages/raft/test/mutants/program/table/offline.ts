@@ -6,7 +6,7 @@ export const OFFLINE: readonly Mutant[] = [
     id: "OF01",
     title: "entries that a lost batch may have replaced are called sure",
     file: "runtime/offline/scan-log.ts",
-    find: "        // Before, for what was there; and after, for what is left of the batch itself.\n        if (!isComplete) gap();\n",
+    find: "        // The lost records may precede or follow the salvaged part of the batch, so mark a gap on both sides.\n        if (!isComplete) gap();\n",
     replace: "",
     difficulty: "medium",
     kind: "safety",
