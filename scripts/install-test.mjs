@@ -79,12 +79,12 @@ function compile(folder) {
 
 /** @param {string} folder */
 function firstExample(folder) {
-  const readme = readFileSync(join(ROOT, "README.md"), "utf8");
-  const example = /```ts\n(.*?)```/s.exec(readme)?.[1] ?? "";
+  const page = readFileSync(join(ROOT, "docs/guides/getting-started.md"), "utf8");
+  const example = /```ts\n(.*?)```/s.exec(page)?.[1] ?? "";
   writeFileSync(join(folder, "counter.mts"), example.replace("7400", String(7400 + shift)));
   compile(folder);
   const printed = run([process.execPath, "counter.mjs"], folder);
-  if (printed !== "5\n") throw new Error(`the README's example printed ${JSON.stringify(printed)} and not 5`);
+  if (printed !== "5\n") throw new Error(`the counter example printed ${JSON.stringify(printed)} and not 5`);
 }
 
 /** The program at the top of the README, which goes on until it is ended. @param {string} folder */
@@ -183,7 +183,7 @@ for (const way of ways) {
   try {
     if (!(await check(`${way}: npm install`, () => install(way, folder)))) continue;
     await check(`${way}: npm ls finds nothing amiss`, () => run([...npm, "ls", "--all"], folder));
-    await check(`${way}: the README's first example compiles and prints 5`, () => firstExample(folder));
+    await check(`${way}: the counter example compiles and prints 5`, () => firstExample(folder));
     await check(`${way}: the stories at the top of the README run`, () => stories(folder));
     await check(`${way}: require() gives every module`, () => required(folder));
     await check(`${way}: startCluster gives tests a cluster of three`, () => testCluster(folder));

@@ -32,8 +32,8 @@ function txnFields({ compare, success, failure }: protocol.TxnRequest): object {
   const comparison = ({ number, value, lease, ...rest }: protocol.Compare): object => {
     const name = ["version", "createRevision", "modRevision", "value", "lease"][rest.target];
     const operand = name === "value" ? value : name === "lease" ? lease : number;
-    // The hand-written encoder omits an operand that is zero or empty, which etcd reads the same way.
-    const isOmitted = operand instanceof Uint8Array ? operand.length === 0 : Number(operand) === 0;
+    // The hand-written encoder omits an operand that is zero, which etcd reads the same way.
+    const isOmitted = operand === 0 || operand === 0n;
     return { ...rest, targetUnion: isOmitted ? {} : { case: name, value: operand } };
   };
   return { compare: compare.map(comparison), success: success.map(operation), failure: failure.map(operation) };

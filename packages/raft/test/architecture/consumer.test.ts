@@ -1,4 +1,4 @@
-/** What a program of somebody else's sees: the types as they are shipped, under the strictest settings, and the README's example. */
+/** What a program of somebody else's sees: the types as they are shipped, under the strictest settings, and the example in Getting started. */
 import { execFile } from "node:child_process";
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -48,9 +48,9 @@ test("quorate's types need Node's and nothing else", async () => {
   expect(await complaints("testing", testing, ["node"])).toBe("");
 });
 
-test("the README's example compiles as it stands", async () => {
-  const readme = readFileSync(join(ROOT, "README.md"), "utf8");
-  const example = /```ts\n(.*?)```/s.exec(readme)?.[1] ?? "";
+test("the example in Getting started compiles as it stands", async () => {
+  const page = readFileSync(join(ROOT, "docs/guides/getting-started.md"), "utf8");
+  const example = /```ts\n(.*?)```/s.exec(page)?.[1] ?? "";
   expect(example).toContain("openRaftNode");
   expect(await complaints("readme", example, ["node"])).toBe("");
 });

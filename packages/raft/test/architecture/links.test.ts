@@ -45,7 +45,8 @@ test.each(PAGES)("%s leads only to headings that are there", (page) => {
   expect(wrong.map(([link]) => link)).toEqual([]);
 });
 
-test.each(["README.md", "docs/reference/comparison.md"])("every yes of ours beside others, in %s, leads to a test", (page) => {
+test("every claim in the comparison links to a test", () => {
+  const page = "docs/reference/comparison.md";
   const text = readFileSync(join(ROOT, page), "utf8");
   // Of tables that name the others in their head.
   const tables = text.split("\n\n").filter((part) => part.startsWith("| | Quorate |"));
