@@ -1,8 +1,8 @@
 /** The messages of etcdserverpb.Watch, and mvccpb.Event, as plain data and as protobuf. */
 
+import { decodeUtf8, encodeUtf8Lossy } from "@quorate/raft/core";
 import type { KeyValue } from "./kv/messages.js";
 import { decodeHeader, decodeKeyValue, type ResponseHeader, writeHeader, writeKeyValue } from "./kv/response-codec.js";
-import { decodeText, encodeText } from "./utf8.js";
 import { ProtobufError, WireReader, WireWriter } from "./wire-format.js";
 
 export const EventType = { PUT: 0, DELETE: 1 } as const;
@@ -137,7 +137,7 @@ export function encodeWatchResponse(response: WatchResponse): Uint8Array {
   writer.boolField(3, response.created);
   writer.boolField(4, response.canceled);
   writer.int64Field(5, response.compactRevision);
-  writer.bytesField(6, encodeText(response.cancelReason));
+  writer.bytesField(6, encodeUtf8Lossy(response.cancelReason));
   writer.boolField(7, response.fragment);
   for (const { type, kv, prevKv } of response.events) {
     const event = writer.beginMessage(11);
@@ -193,7 +193,7 @@ export function decodeWatchEvent(bytes: Uint8Array): WatchEvent {
 }
 
 function textOf(bytes: Uint8Array): string {
-  const text = decodeText(bytes);
+  const text = decodeUtf8(bytes);
   if (text === null) throw new ProtobufError("cancelReason is not UTF-8");
   return text;
 }

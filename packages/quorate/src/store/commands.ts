@@ -18,7 +18,7 @@
  * diverge. Every new command must therefore be gated by a feature version (docs/internals/feature-versions.md).
  */
 
-import { decodeText, encodeText } from "../protocol/utf8.js";
+import { decodeUtf8, encodeUtf8Lossy } from "@quorate/raft/core";
 import { ProtobufError, WireReader, WireWriter } from "../protocol/wire-format.js";
 
 export const CommandKind = {
@@ -61,9 +61,9 @@ export function encodeCommand(kind: CommandKind, body: Uint8Array): Uint8Array {
 export function encodeAttributes(attributes: MemberAttributes): Uint8Array {
   const writer = new WireWriter(128);
   writer.int64ExactField(1, attributes.memberId);
-  writer.bytesField(2, encodeText(attributes.name));
+  writer.bytesField(2, encodeUtf8Lossy(attributes.name));
   for (const url of attributes.clientUrls) {
-    const bytes = encodeText(url);
+    const bytes = encodeUtf8Lossy(url);
     writer.alwaysBytesField(4, bytes, 0, bytes.length);
   }
   const body = writer.finish();
@@ -94,7 +94,7 @@ export function decodeAttributes(bytes: Uint8Array, start = 0, end = bytes.lengt
 function text(reader: WireReader, limit: number, field: string): string {
   const bytes = reader.view();
   if (bytes.length > limit) throw new ProtobufError(`${field} is longer than ${limit} bytes`);
-  const decoded = decodeText(bytes);
+  const decoded = decodeUtf8(bytes);
   if (decoded === null) throw new ProtobufError(`${field} is not UTF-8`);
   return decoded;
 }

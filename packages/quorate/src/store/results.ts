@@ -7,9 +7,10 @@
  *
  * `revision` is the store's revision after the command, for the header.
  */
+
+import { decodeUtf8, encodeUtf8Lossy } from "@quorate/raft/core";
 import type { FaultCode, StoreFault } from "../protocol/faults.js";
 import { type ResponseHeader, withHeader } from "../protocol/kv/response-codec.js";
-import { decodeText, encodeText } from "../protocol/utf8.js";
 import { ProtobufError, partOf, WireWriter } from "../protocol/wire-format.js";
 
 const DONE = 0x10;
@@ -42,12 +43,12 @@ export function beginDone(revision: number, capacity = 0, limit = Number.POSITIV
 }
 
 export function encodeFault(fault: StoreFault): Uint8Array {
-  const code = encodeText(fault.code);
+  const code = encodeUtf8Lossy(fault.code);
   const writer = new WireWriter(2 + code.length + fault.message.length);
   writer.byte(REFUSED);
   writer.byte(code.length);
   writer.raw(code);
-  writer.raw(encodeText(fault.message));
+  writer.raw(encodeUtf8Lossy(fault.message));
   return writer.finish();
 }
 
@@ -66,8 +67,8 @@ export function decodeResult(result: Uint8Array): CommandResult {
   }
   if (result[0] === REFUSED) {
     const end = 2 + (result[1] ?? 0);
-    const name = decodeText(result.subarray(2, end));
-    const message = decodeText(result.subarray(end));
+    const name = decodeUtf8(result.subarray(2, end));
+    const message = decodeUtf8(result.subarray(end));
     const code = CODES.find((each) => each === name);
     if (code !== undefined && message !== null) return { ok: false, fault: { code, message } };
   }

@@ -1,7 +1,8 @@
 /** Snapshots whose checksums are right and whose content is not: each claim of the format is checked. */
+
+import { crc32c } from "@quorate/raft/runtime";
 import { describe, expect, it } from "vitest";
 import { WireWriter } from "../../src/protocol/index.js";
-import { crc32c } from "../../src/store/crc32c.js";
 import { KvMachine, SnapshotError, SUPPORTED_FEATURE_VERSION } from "../../src/store/index.js";
 import { bytes, OPEN, rangeRequest } from "./harness.js";
 
@@ -131,11 +132,5 @@ describe("the format of a snapshot", () => {
 
   it("names the format that it does not know", () => {
     expect(() => restored({ format: 7 })).toThrow(/format 7/);
-  });
-
-  it("has the checksum of RFC 3720", () => {
-    expect(crc32c(bytes("123456789"))).toBe(0xe3069283);
-    expect(crc32c(new Uint8Array(32))).toBe(0x8a9136aa);
-    expect(crc32c(new Uint8Array(32).fill(255))).toBe(0x62a8ab43);
   });
 });

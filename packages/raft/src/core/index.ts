@@ -30,3 +30,4 @@ export type { Progress, SnapshotTransfer } from "./replication/progress.js";
 export type { RaftStart } from "./start.js";
 export type { ConfigurationAt } from "./state.js";
 export * from "./types.js";
+export { decodeUtf8, encodeUtf8Lossy } from "./utf8.js";

@@ -1,6 +1,6 @@
 /** The import arrows, checked: each function takes sources and returns what is wrong with them, one line each. */
 import { posix } from "node:path";
-import { DOORS, type Folder, folderOf, MOST_LINES, RULES, RUNTIME_PARTS, reachable } from "./house.js";
+import { DOORS, type Folder, folderOf, MOST_LINES, PURE_FUNCTIONS, RULES, RUNTIME_PARTS, reachable } from "./house.js";
 import { findImports, type Import, tokenize } from "./scanner.js";
 
 export type Sources = ReadonlyMap<string, string>;
@@ -86,7 +86,7 @@ export function tooLong(sources: Sources): string[] {
   });
 }
 
-function complain(path: string, folder: Folder, { specifier, typeOnly }: Import, allowed: Allowed): string | null {
+function complain(path: string, folder: Folder, { specifier, typeOnly, names }: Import, allowed: Allowed): string | null {
   if (specifier === null) return "an import must name its module, a computed one can't be checked";
   if (specifier.startsWith(".")) return complainOfFile(path, folder, specifier, typeOnly);
   if (specifier.startsWith("node:")) {
@@ -94,7 +94,8 @@ function complain(path: string, folder: Folder, { specifier, typeOnly }: Import,
   }
   const packageName = folder.split("/")[0] ?? "";
   const door = DOORS.get(specifier);
-  if (door !== undefined && packageName !== "raft") return complainOfFolder(folder, door, specifier, typeOnly);
+  const isPure = names?.every((each) => PURE_FUNCTIONS.has(each)) === true;
+  if (door !== undefined && packageName !== "raft") return complainOfFolder(folder, door, specifier, typeOnly || isPure);
   const name = specifier.split("/", specifier.startsWith("@") ? 2 : 1).join("/");
   if (!(allowed.dependencies[packageName] ?? []).includes(name) || name === "@quorate/raft") {
     return `${specifier} is no dependency of packages/${packageName}`;

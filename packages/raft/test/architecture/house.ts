@@ -31,11 +31,14 @@ export type Folder = (typeof FOLDERS)[number];
 
 export interface Rule {
   readonly imports: readonly Folder[];
-  /** Only with `import type`. */
+  /** Only with `import type`, apart from `PURE_FUNCTIONS`. */
   readonly importsTypes?: readonly Folder[];
   /** Whether it may import `node:…`. Those that may not also compile without Node's types and without the DOM's. */
   readonly node?: true;
 }
+
+/** Functions of the library that a folder may import even if it is otherwise limited to types. */
+export const PURE_FUNCTIONS: ReadonlySet<string> = new Set(["crc32c", "decodeUtf8", "encodeUtf8Lossy"]);
 
 export const RULES: Readonly<Record<Folder, Rule>> = {
   "raft/core": { imports: [] },
@@ -44,7 +47,7 @@ export const RULES: Readonly<Record<Folder, Rule>> = {
   raft: { imports: ["raft/platform"] },
   "raft/check": { imports: [] },
   "raft/sim": { imports: ["raft/core", "raft/runtime", "raft/check"] },
-  "quorate/protocol": { imports: [] },
+  "quorate/protocol": { imports: [], importsTypes: ["raft/core"] },
   "quorate/store": { imports: ["quorate/protocol"], importsTypes: ["raft/core", "raft/runtime"] },
   // Only for the helpers of `@quorate/raft/tls`.
   "quorate/transport": { imports: ["raft/platform"], node: true },

@@ -16,6 +16,8 @@ export interface Import {
   readonly specifier: string | null;
   /** Erased by the compiler: `import type` or `export type`. An inline `{ type A }` is not, the module is still loaded. */
   readonly typeOnly: boolean;
+  /** The names in `import { a, b } from`. Undefined for every other form. */
+  readonly names?: readonly string[] | undefined;
   readonly kind: "import" | "export" | "dynamic";
   readonly line: number;
 }
@@ -100,7 +102,8 @@ export function findImports(tokens: readonly Token[]): Import[] {
       found.push({ specifier: next.text, typeOnly: false, kind: "import", line });
     } else if (token.text === "import" || token.text === "export") {
       const specifier = specifierOf(tokens, at);
-      if (specifier !== null) found.push({ specifier, typeOnly: saysType(tokens, at), kind: token.text, line });
+      if (specifier !== null)
+        found.push({ specifier, typeOnly: saysType(tokens, at), names: namesOf(tokens, at), kind: token.text, line });
     }
   });
   return found;
@@ -130,6 +133,12 @@ function specifierOf(tokens: readonly Token[], start: number): string | null {
     }
   }
   return null;
+}
+
+function namesOf(tokens: readonly Token[], start: number): string[] | undefined {
+  if (tokens[start]?.text !== "import" || tokens[start + 1]?.text !== "{") return undefined;
+  const end = tokens.findIndex(({ text }, at) => at > start && text === "}");
+  return tokens.slice(start + 2, end).flatMap(({ text }) => (text === "," ? [] : [text]));
 }
 
 function saysType(tokens: readonly Token[], start: number): boolean {

@@ -1,7 +1,7 @@
 /** Binary layouts: written with any room to begin with, read back, and never read past their end. */
 import { expect, test } from "vitest";
 import { ByteReader, ByteWriter, DecodeError, decoding } from "../../src/core/bytes.js";
-import { decodeUtf8, encodeUtf8 } from "../../src/core/utf8.js";
+import { decodeUtf8, encodeUtf8, encodeUtf8Lossy } from "../../src/core/utf8.js";
 
 test("a writer that must grow in the middle of any field loses nothing", () => {
   for (let capacity = 0; capacity < 64; capacity += 1) {
@@ -56,6 +56,8 @@ test("UTF-8 is the one that the platform knows, and its wrong forms are refused"
     expect(decodeUtf8(bytes ?? new Uint8Array(0))).toBe(text);
   }
   expect(encodeUtf8("\ud800")).toBeNull();
+  for (const text of ["", "näme 🗳", "\ud800", "a\udc00🗳\ud83d"])
+    expect(encodeUtf8Lossy(text)).toEqual(new TextEncoder().encode(text));
   for (const wrong of [
     [0x80],
     [0xc0, 0x80],

@@ -11,14 +11,14 @@
  * revisions of the last ten compactions. That hash includes what the compaction deleted; this one does not.
  */
 
+import { encodeUtf8Lossy } from "@quorate/raft/core";
+import { crc32c } from "@quorate/raft/runtime";
 import { COMPACTED, FUTURE_REVISION, type StoreFault } from "../../protocol/faults.js";
-import { encodeText } from "../../protocol/utf8.js";
-import { updateCrc32c } from "../crc32c.js";
 import { STEP_KEYS, type Steps } from "../steps.js";
 import type { MvccStore } from "./mvcc.js";
 import { RecordCursor, type RecordView, recordBytes } from "./records.js";
 
-const BUCKET = encodeText("key");
+const BUCKET = encodeUtf8Lossy("key");
 const UNDERSCORE = 0x5f;
 const TOMBSTONE_MARK = 0x74;
 const TWO_TO_32 = 4_294_967_296;
@@ -44,7 +44,7 @@ export function* hashingHistory(store: MvccStore, asked: number): Steps<HistoryH
     !cursor.isTombstone && (cursor.supersededAt === 0 || cursor.supersededAt > revision);
   // If no key is left at the revision, etcd leaves nothing out.
   let leavesOut: boolean | null = null;
-  let crc = updateCrc32c(-1, BUCKET);
+  let crc = crc32c(BUCKET);
   const head = new Uint8Array(18);
   const headView = new DataView(head.buffer);
   head[8] = UNDERSCORE;
@@ -63,10 +63,10 @@ export function* hashingHistory(store: MvccStore, asked: number): Steps<HistoryH
     headView.setUint32(0, Math.floor(modRevision / TWO_TO_32));
     headView.setUint32(4, modRevision % TWO_TO_32);
     headView.setUint32(13, sub);
-    crc = updateCrc32c(crc, head, 0, isTombstone ? 18 : 17);
-    crc = updateCrc32c(crc, cursor.bytes, cursor.bodyStart, cursor.bodyStart + cursor.bodyLength);
+    crc = crc32c(head, 0, isTombstone ? 18 : 17, crc);
+    crc = crc32c(cursor.bytes, cursor.bodyStart, cursor.bodyStart + cursor.bodyLength, crc);
   }
-  return { hash: ~crc >>> 0, revision, compactedRevision, currentRevision };
+  return { hash: crc, revision, compactedRevision, currentRevision };
 }
 
 function* finding(records: RecordView, revision: number, isWanted: (cursor: RecordCursor) => boolean): Steps<boolean> {

@@ -1,12 +1,12 @@
 /** Fills a store from the pieces of a snapshot (snapshot.ts), and verifies them. */
 
+import { crc32c } from "@quorate/raft/runtime";
 import type { KeyValue } from "../../protocol/kv/messages.js";
 import { decodeKeyValue } from "../../protocol/kv/response-codec.js";
 import { ProtobufError, varintSize } from "../../protocol/wire-format.js";
 import { FeatureVersion, SUPPORTED_FEATURE_VERSION } from "../cluster/feature-version.js";
 import type { ClusterState } from "../cluster/state.js";
 import { decodeAttributes, type MemberAttributes } from "../commands.js";
-import { crc32c } from "../crc32c.js";
 import { LEASE_BYTES, LEASE_RECORD, restoreLease } from "../leases/records.js";
 import type { MvccStore } from "../mvcc/mvcc.js";
 import {

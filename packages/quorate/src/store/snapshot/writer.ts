@@ -17,11 +17,11 @@
  * are rebuilt from the records.
  */
 
-import { encodeText } from "../../protocol/utf8.js";
+import { encodeUtf8Lossy } from "@quorate/raft/core";
+import { crc32c } from "@quorate/raft/runtime";
 import { WireWriter } from "../../protocol/wire-format.js";
 import type { ClusterState, FrozenCluster } from "../cluster/state.js";
 import { encodeAttributes } from "../commands.js";
-import { crc32c } from "../crc32c.js";
 import { type FrozenLeases, freezeLeases, leaseRecord } from "../leases/records.js";
 import type { MvccStore } from "../mvcc/mvcc.js";
 import { RecordCursor, type RecordView, recordBytes } from "../mvcc/records.js";
@@ -33,7 +33,7 @@ export class SnapshotError extends Error {
 
 export const PIECE_BYTES = 256 * 1024;
 export const PIECE_HEAD_BYTES = 8;
-export const MAGIC = encodeText("quorate-kv");
+export const MAGIC = encodeUtf8Lossy("quorate-kv");
 export const VERSION_RECORD = 1;
 export const TOMBSTONE_RECORD = 2;
 export const END = 255;
