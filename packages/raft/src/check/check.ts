@@ -1,7 +1,7 @@
 /**
- * Checks a history. Groups of operations (by default those with the same key) are independent, so each is searched alone. They
- * take turns, because one may be hopelessly hard while another is quickly refuted. If the budget runs out, the verdict is
- * "unknown", never a guess.
+ * Checks a history for linearizability. Groups of operations, by default those with the same key, are independent and are
+ * searched separately. The searches are interleaved, because one group may be intractable while another is quickly refuted. If
+ * the budget runs out, the verdict is "unknown", never a guess.
  */
 
 import { describeOperation, HistoryError, type Key, type Operation } from "./history.js";
@@ -9,16 +9,16 @@ import { MemoryBudget } from "./memo.js";
 import type { Model, Simplified } from "./models/model.js";
 import { type LegalPrefix, Search } from "./search.js";
 
-/** The budget of a search. What is not decided within it is "unknown". */
+/** The search budget. A history that is not decided within it gets the verdict "unknown". */
 export interface CheckOptions {
   /**
-   * Steps over all groups. A step looks at one operation that may come next, and takes well below a microsecond with a simple
-   * model. At least 1. Default: 100 million.
+   * The maximum number of steps over all groups. A step tries one candidate operation, and takes well under a microsecond with a
+   * simple model. At least 1. Default: 100 million.
    */
   readonly maxSteps?: number;
   /**
-   * Bytes that all memos may take together. Other memory grows only with the length of the history. At least 1 MiB. Default: 512
-   * MiB.
+   * The maximum total size of the memo tables, in bytes. Other memory use grows only with the length of the history. At least 1
+   * MiB. Default: 512 MiB.
    */
   readonly maxMemoBytes?: number;
   /** Called about once in ten thousand steps. Return true to end the check, for example after a time limit. Default: never. */
@@ -35,7 +35,10 @@ export interface GroupResult {
   readonly verdict: GroupVerdict;
   readonly steps: number;
   readonly configurations: number;
-  /** The order found; empty if there is none. Open operations that are not in it never happened, or made no difference. */
+  /**
+   * The linearization that was found, or empty if there is none. Operations with an unknown outcome are omitted if they did not
+   * happen or had no effect.
+   */
   readonly order: readonly Operation[];
 }
 
@@ -43,7 +46,7 @@ export interface GroupResult {
 export interface Failure<State> {
   /** The group that has no legal order. */
   readonly key: Key;
-  /** All its operations, as they are in the history. */
+  /** All operations of the group, as recorded in the history. */
   readonly operations: readonly Operation[];
   /** The longest legal prefixes that were found, at most eight. There is always at least one, which may be empty. */
   readonly prefixes: readonly LegalPrefix<State>[];
@@ -66,7 +69,7 @@ const DEFAULT_MAX_MEMO_BYTES = 512 * 2 ** 20;
 const SMALLEST_MEMO_BYTES = 2 ** 20;
 const STEPS_A_TURN = 10_000;
 
-/** Checks whether the object that the model describes could have given the answers in the history. */
+/** Checks whether a history is linearizable with respect to a model. */
 export function checkHistory<State>(
   operations: readonly Operation[],
   model: Model<State>,
@@ -115,7 +118,7 @@ class Group<State> {
     return this.search.steps - before;
   }
 
-  /** Gives up for lack of memory, and frees it for the other groups. */
+  /** Abandons this group for lack of memory, and frees its memo for the other groups. */
   giveUp(): void {
     this.state = "abandoned";
     this.search.release();
@@ -149,7 +152,7 @@ function wrongTimes({ call, return: end }: Operation): string | null {
   return end < call ? "return is before call: both times must come from one clock that does not go back" : null;
 }
 
-/** The running group with the most memory. There is one, because the group that needs memory is running. */
+/** The running group that uses the most memory. One always exists, because the caller is itself running. */
 function largest<State>(groups: readonly Group<State>[]): Group<State> {
   return groups.reduce((most, group) => (group.search.bytes > most.search.bytes ? group : most));
 }

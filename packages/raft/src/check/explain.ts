@@ -7,7 +7,10 @@ import type { LegalPrefix } from "./search.js";
 /** How many operations at the end of a legal prefix are shown, and how many undecided keys. */
 const SHOWN = 10;
 
-/** One line for a history that is linearizable or undecided. For one that is not, how far it could be explained. */
+/**
+ * Describes a result as text. A linearizable or undecided history gets one line. A failure shows the longest legal order and
+ * where it gets stuck.
+ */
 export function explain<State>(result: CheckResult<State>): string {
   const operations = result.groups.reduce((sum, group) => sum + group.operations, 0);
   const groups = result.groups.length === 1 ? "" : ` in ${result.groups.length} groups`;

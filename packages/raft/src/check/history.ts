@@ -1,31 +1,31 @@
 /**
- * A history: what clients asked of a system, what they were told, and when. The checker knows nothing else.
+ * A history records the clients' requests, the responses, and their times. It is all that the checker knows about a system.
  *
- * An operation lasts from its call to its return, inclusive: an operation that returns at 20 and one that is called at 20 are
- * concurrent. If the outcome was never learned, `return` is null, and the operation may take effect at any time after its call,
+ * An operation lasts from its call to its return, inclusive, so an operation that returns at 20 is concurrent with one that is
+ * called at 20. If the outcome is unknown, `return` is null. Such an *open* operation may take effect at any time after its call,
  * or never.
  *
- * A history must not contain operations that certainly did not happen. The program that records it, or reads its format, decides which
- * these are: some systems report a refused comparison as a failure, others as an answer.
+ * A history must not contain operations that definitely did not happen. The recorder or parser decides which those are, because
+ * some systems report a failed comparison as an error and others as a result.
  */
 
 /** The object that an operation is about. Null if there is only one. */
 export type Key = string | number | null;
 
-/** What one client asked, and what it was told. */
+/** One client request and its response. */
 export interface Operation {
-  /** The client. Only shown, so a client may have several operations at a time. */
+  /** The client. It is used only for display, so a client may have several operations in flight. */
   readonly process: number;
   /** The name of the operation in the model: "read", "write", "cas". */
   readonly f: string;
   readonly key: Key;
   /** The arguments: plain data, as the model defines it. */
   readonly input: unknown;
-  /** The answer: plain data, as the model defines it. Ignored if `return` is null. */
+  /** The result, as plain data in the form that the model defines. Ignored if `return` is null. */
   readonly output: unknown;
   /** The time of the request, in any unit, on one clock for the whole history. */
   readonly call: number;
-  /** The time of the answer, on the same clock and not before `call`. Null: the outcome is unknown. */
+  /** The time of the response, on the same clock and not before `call`. Null if the outcome is unknown. */
   readonly return: number | null;
 }
 

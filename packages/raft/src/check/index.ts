@@ -1,6 +1,6 @@
 /**
- * A linearizability checker. It compares what concurrent clients asked and were told with a model of the object when it is asked
- * one thing after another.
+ * A linearizability checker. It checks whether the requests and responses of concurrent clients are consistent with a sequential
+ * model of the object.
  */
 
 export { type CheckOptions, type CheckResult, checkHistory, type Failure, type GroupResult, type GroupVerdict } from "./check.js";

@@ -1,7 +1,6 @@
 /**
- * Keeps the longest legal orders that a search found before it was stuck. They explain why a history is not linearizable. The
- * longest order has the most finished operations, and among equals the fewest open ones, because more were tried and did not
- * help.
+ * Keeps the longest legal orders that a search reached before getting stuck, to explain why a history is not linearizable. Orders
+ * are ranked by most finished operations, and then by fewest open ones, because additional open operations did not help.
  */
 
 /** How many orders of the same length are kept. */
@@ -11,11 +10,11 @@ export class LongestOrders {
   #closed = -1;
   #length = -1;
   #best = new Int32Array(16);
-  /** The current order begins with this much of the best one, so only the rest must be copied. */
+  /** The length of the prefix shared with the best order. Only the remainder must be copied. */
   #shared = 0;
   #others: { readonly shared: number; readonly rest: Int32Array }[] = [];
 
-  /** The search took back its last operation. `length` are left. */
+  /** The search has backtracked, leaving `length` operations. */
   shortened(length: number): void {
     if (length < this.#shared) this.#shared = length;
   }

@@ -1,13 +1,14 @@
 /**
- * Remembers the configurations that a search has reached: which operations are done, and the resulting state. Reaching one again
- * in another order leads nowhere new, so the search need not try every permutation (Lowe, "Testing for linearizability", 2017).
+ * Memoizes the configurations that a search has reached. A configuration is the set of linearized operations plus the resulting
+ * state. Reaching one again in another order leads nowhere new, so the search need not try every permutation (Lowe, "Testing for
+ * linearizability", 2017).
  *
- * The same holds for a configuration with the same finished operations, the same state and more open operations done: those were
- * spent for nothing. So an entry also stands for all configurations that spent more.
+ * An entry also subsumes any configuration with the same finished operations and state but additional open operations, because
+ * using up those operations gained nothing.
  *
- * Entries are compared completely, because a false match would give a wrong verdict. To keep them small, only a part of the bit
- * set is stored: sorted by call, all finished operations up to some point are done, and none after some later point. Only the
- * words between these points are stored, in one array of integers. Of the open operations, all words are stored.
+ * Entries are compared in full, because a false match would give a wrong verdict. To keep them small, only a window of the bit
+ * set is stored. In call order, all finished operations before the window are done, and none after it. The words for open
+ * operations are always stored in full.
  */
 
 /** How many bytes all memos of a check may take together. */
@@ -24,7 +25,7 @@ export class MemoryBudget {
   }
 }
 
-/** Which operations are done, with the figures that the memo needs. */
+/** The set of linearized operations, with the bounds and hashes that the memo needs. */
 export class DoneSet {
   readonly words: Int32Array;
   /** The number of words for finished operations. The words for open ones come after them. */
@@ -81,14 +82,14 @@ const SLOT_INTEGERS = 2;
 const NOWHERE = -1;
 const FIRST_SLOTS = 64;
 /**
- * If more entries than this differ only in their open operations, an entry is compared with this many, and with those that have
- * the same open operations.
+ * Limits the subsumption checks among entries that differ only in their open operations. Beyond this many, only exact matches are
+ * found.
  */
 const COMPARED = 64;
 const BYTES_PER_INTEGER = 4;
 /** Memory for a state and its key in the table, in addition to the key's characters. */
 const STATE_BYTES = 160;
-/** A Map holds no more than this, whatever the memory. */
+/** The maximum size of a Map in V8. */
 const MAX_STATES = 2 ** 24 - 1;
 /** Positions of entries are signed 32-bit integers. */
 const MAX_INTEGERS = 2 ** 31 - 1;
@@ -121,7 +122,7 @@ export class Memo {
     return this.#bytes;
   }
 
-  /** Makes room for one more entry; false if there is none. */
+  /** Reserves space for one more entry. Returns false if the budget is exhausted. */
   prepare(): boolean {
     if (this.#states.size >= MAX_STATES) return false;
     if (this.#used + this.#entryIntegers > this.#entries.length && !this.#growEntries()) return false;
@@ -139,7 +140,7 @@ export class Memo {
     return number;
   }
 
-  /** Adds the current configuration. False if it is known, or one that spent less is. Must follow `prepare`. */
+  /** Adds the current configuration. Returns false if an existing entry equals or subsumes it. Must follow `prepare`. */
   add(state: number): boolean {
     const open = this.#write(state);
     const hash = this.#done.closedHash ^ scramble(~state);
@@ -154,7 +155,7 @@ export class Memo {
     }
   }
 
-  /** The same when there are too many entries to compare with. */
+  /** Like `add`, but checks only for an exact match. Used when there are too many entries to test for subsumption. */
   #addSame(hash: number, open: number): boolean {
     const length = open + this.#openWords;
     for (let slot = this.#slotOf(hash); ; slot = (slot + 1) & this.#mask) {

@@ -1,8 +1,9 @@
 /**
- * Searches for a legal order of one group of operations: an order that respects time (an operation that returned before another
- * was called comes first) and in which the model gives every recorded answer. The search is depth first. Each step takes one
- * operation that may come next, and the memo rejects configurations that were seen before. The problem is NP-complete, so the
- * search works in portions: `advance` takes some steps and can be called again.
+ * Searches for a legal order of one group of operations. A legal order respects real time, and makes the model produce every
+ * recorded result.
+ *
+ * The search is depth first. Each step takes one candidate operation, and the memo prunes configurations that were seen before.
+ * The problem is NP-complete, so the search is incremental: `advance` runs a limited number of steps and can be called again.
  */
 
 import type { Key, Operation } from "./history.js";
@@ -11,14 +12,14 @@ import { DoneSet, Memo, type MemoryBudget } from "./memo.js";
 import type { Model, Simplified } from "./models/model.js";
 import { NONE, Timeline } from "./timeline.js";
 
-/** `starved`: the memo is full. `advance` continues if there is room again. */
+/** `starved` means that the memo is full. `advance` can continue once memory has been freed. */
 export type Progress = "running" | "starved" | "linearizable" | "not";
 
 /** How many operations of a prefix are kept with their states, and how much of a state's text. */
 const TRAIL = 60;
 const LONGEST_TEXT = 400;
 
-/** A legal order that can't be continued. */
+/** A legal order that cannot be extended. */
 export interface LegalPrefix<State> {
   readonly operations: readonly Operation[];
   /** The state after it. */
@@ -27,9 +28,9 @@ export interface LegalPrefix<State> {
   readonly stateText: string;
   /** Its last operations, at most sixty, each with the state after it as text. */
   readonly trail: readonly { readonly operation: Operation; readonly stateText: string }[];
-  /** Finished operations of which one must come next, although none can. */
+  /** The finished operations that are due next. The model allows none of them. */
   readonly stuck: readonly Operation[];
-  /** Open operations that could come next, or can't. None of them helps. */
+  /** The open operations that were candidates to come next. None of them helps. */
   readonly open: readonly Operation[];
 }
 
@@ -40,7 +41,7 @@ export class Search<State> {
   readonly #done: DoneSet;
   readonly #memo: Memo;
   readonly #longest = new LongestOrders();
-  /** By number; see `Memo.numberOfState`. */
+  /** Indexed by state number; see `Memo.numberOfState`. */
   readonly #states: State[] = [];
   /** The operations taken so far, in order, and the state before each. */
   readonly #order: Int32Array;
@@ -65,7 +66,7 @@ export class Search<State> {
     this.#candidate = this.#timeline.firstCandidate();
   }
 
-  /** How many operations were tried and taken back. */
+  /** How many operations were tried, including those undone by backtracking. */
   get steps(): number {
     return this.#steps;
   }
@@ -134,8 +135,8 @@ export class Search<State> {
   }
 
   /**
-   * Whether the last operation was open and made no difference, because this one leads to the same state without it. Then every
-   * continuation does too, and the orders without it are tried anyway.
+   * Whether the previous operation was open and redundant, because this one reaches the same state without it. That branch can be
+   * pruned, because the orders without it are searched anyway.
    */
   #wastesLast(item: number, next: State): boolean {
     const last = this.#order[this.#length - 1] ?? NONE;
@@ -144,7 +145,7 @@ export class Search<State> {
     return without !== null && this.#model.identity(without) === this.#model.identity(next);
   }
 
-  /** Nothing can come before the next return, so the last operation taken must be wrong. False if there is none. */
+  /** Backtracks by one operation, because no candidate is left. Returns false if there is nothing to undo. */
   #takeBack(): boolean {
     this.#longest.stuck(this.#order, this.#length, this.#closed);
     if (this.#length === 0) return false;
@@ -181,7 +182,7 @@ export class Search<State> {
     let state = this.#model.init(this.key);
     const states: State[] = [];
     for (const item of order) {
-      // If possible, the operation as it is in the history, because the simplified one may lack what is worth showing.
+      // Prefer the original operation, because the simplified one may lack details worth showing.
       const next = this.#model.step(state, timeline.original(item)) ?? this.#model.step(state, timeline.operation(item));
       if (next === null) throw new Error(`the model ${this.#model.name} answers differently when it is asked again`);
       state = next;

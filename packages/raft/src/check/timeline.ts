@@ -11,7 +11,7 @@
 import type { Operation } from "./history.js";
 import type { Simplified } from "./models/model.js";
 
-/** Entries are numbered in order of time. This one is the beginning and the end of the list, and neither a call nor a return. */
+/** The sentinel at both ends of the list. The other entries are numbered in time order. */
 const ENDS = 0;
 
 /** No entry, or no operation. */
@@ -88,7 +88,7 @@ export class Timeline {
     if (end !== NONE) this.#unlink(end);
   }
 
-  /** Puts them back. The operation removed last must be put back first. */
+  /** Reverses `lift`. Operations must be restored in the reverse order of their removal. */
   unlift(item: number): void {
     const end = this.#returnOf[item] ?? NONE;
     if (end !== NONE) this.#relink(end);
@@ -123,7 +123,10 @@ export class Timeline {
     return entry;
   }
 
-  /** The operations that the model says come before, and for alike open operations, the one that was called before. */
+  /**
+   * Each operation's required predecessors: those that the model specifies and, among alike open operations, the one called just
+   * before.
+   */
   #awaitedBy(alike: ((operation: Operation) => string) | undefined): readonly (readonly number[])[] {
     const places = new Map(this.items.map(({ original }, item) => [original, item]));
     const last = new Map<string, number>();

@@ -1,9 +1,9 @@
 /**
- * Compares plain data (what JSON can represent) by content. The values in a history were built by different parties, so neither
- * object identity nor the order of fields may matter.
+ * Compares JSON-compatible data by content. The values in a history come from different sources, so neither object identity nor
+ * key order may matter.
  */
 
-/** A text that is the same for equal contents, and different for others. */
+/** A string that is equal for two values exactly when their contents are equal. */
 export function canonicalText(value: unknown): string {
   if (typeof value !== "object" || value === null) return primitiveText(value);
   if (Array.isArray(value)) return `[${value.map(canonicalText).join(",")}]`;

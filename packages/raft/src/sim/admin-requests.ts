@@ -1,6 +1,6 @@
 /**
- * What an administrator asks of a simulated cluster: move leadership, step down, stop a node in an orderly way. Every request
- * must get a true answer by its deadline.
+ * Administrative requests to a simulated cluster: transferring leadership, stepping down, and graceful shutdown. Every request
+ * must get a correct response by its deadline.
  */
 import type { Micros } from "../core/types.js";
 import type { StateMachine } from "../runtime/api/state-machine.js";
@@ -17,7 +17,7 @@ export interface AdminRequestsOptions<Machine extends StateMachine> {
   readonly report: (text: string) => void;
 }
 
-/** How long after its deadline an answer may come. */
+/** How long after its deadline a response may arrive. */
 const GRACE_MICROS = 1_000_000;
 
 export class AdminRequests<Machine extends StateMachine> {
@@ -27,7 +27,7 @@ export class AdminRequests<Machine extends StateMachine> {
     this.#options = options;
   }
 
-  /** Asks a node to move leadership to another node, or to the best one. */
+  /** Asks a node to transfer leadership to a given node, or to the best candidate. */
   transfer(at: Member<Machine>, to: Member<Machine> | null, timeoutMicros: Micros): void {
     const { coverage, report, complain } = this.#options;
     const { instance } = at;

@@ -1,4 +1,4 @@
-/** What all nodes must come to once the faults have ended: one leader, equal logs and equal states. */
+/** Checks that the nodes converge once the faults have ended: one leader, equal logs and equal states. */
 import { type Configuration, isPlaceholder } from "../core/membership/configuration.js";
 import { isJoint } from "../core/membership/quorum.js";
 import type { StateMachine } from "../runtime/api/state-machine.js";
@@ -9,8 +9,9 @@ import type { ApplyOrderChecker } from "./apply-order-checker.js";
 import type { Cluster, Member } from "./cluster.js";
 
 /**
- * All members of the leader's configuration are up, one leads, and all have applied the same log. No change is left half done
- * (docs/internals/invariants.md): the configuration is not joint, and if everybody is there, no change is staged.
+ * True if all members of the leader's configuration are up, one leads, and all have applied the same log. Also checks "No change
+ * is left half done" (docs/internals/invariants.md): the configuration is not joint and, if all members are up, no change is
+ * staged.
  */
 export function agree<Machine extends StateMachine>(
   cluster: Cluster<Machine>,
@@ -33,7 +34,7 @@ export function agree<Machine extends StateMachine>(
   return true;
 }
 
-/** A change waits for new voters, although all of them are there. */
+/** Whether a staged change is still waiting although all its new voters are up. */
 function waitsFor<Machine extends StateMachine>(
   { staged, members: records }: Configuration,
   members: readonly Member<Machine>[],
@@ -41,7 +42,7 @@ function waitsFor<Machine extends StateMachine>(
   if (staged === null) return false;
   return staged.promote.every((id) => {
     const record = records.find((each) => each.id === id);
-    // A node that was added twice, by name and by address, joins once. The other place waits until somebody removes it.
+    // A node that was added twice, by name and by address, joins only once. The other entry stays pending until it is removed.
     const isFree = (name: string): boolean => isPlaceholder(id) && !records.some((each) => each !== record && each.name === name);
     return members.some(({ name, address, memberId }) => address === record?.address && (id === memberId || isFree(name)));
   });
@@ -59,7 +60,7 @@ export function membersOf<Machine extends StateMachine>(
   );
 }
 
-/** All members have equal states and session tables, after the same log. `fail` throws. */
+/** Checks that all members have equal states and session tables after applying the same log. `fail` throws. */
 export function compareStates<Machine extends StateMachine>(
   cluster: Cluster<Machine>,
   applyOrder: ApplyOrderChecker<Machine>,
@@ -80,7 +81,7 @@ export function compareStates<Machine extends StateMachine>(
   }
 }
 
-/** A member in words, for a finding. */
+/** Describes a member, for a failure report. */
 export function describeMember<Machine extends StateMachine>({ instance, outOfService }: Member<Machine>): string {
   const aside = outOfService === null ? "" : ` (${outOfService})`;
   if (instance === null) return `down${aside}`;

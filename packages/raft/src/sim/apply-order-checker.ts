@@ -1,10 +1,10 @@
 /**
- * Checks that all nodes apply the same commands in the same order (docs/internals/invariants.md: Apply order, Exactly once). The simulator
- * sees everything that any node applies, so it knows the one order. It compares the state of each node and each answer to a
- * client with that order, and needs no search.
+ * Checks that all nodes apply the same commands in the same order (docs/internals/invariants.md: Apply order, Exactly once). The
+ * simulator observes every apply, so it knows the global order. It can compare each node's state and each client response with
+ * that order directly, without a search.
  *
- * To make this possible, each command carries a number in front. The user's machine is wrapped in one that removes the number,
- * reports the command here, and stores its place in the order in its snapshots.
+ * Each command is prefixed with an operation number. A wrapper around the user's state machine strips the number, reports the
+ * command here, and stores its position in the order in each snapshot.
  */
 import { ByteReader, ByteWriter } from "../core/bytes.js";
 import type { Index, Term } from "../core/types.js";
@@ -38,7 +38,7 @@ export interface Applied {
   readonly operation: number;
   readonly command: Uint8Array;
   readonly digest: number;
-  /** Checksum of the answer. Every node must give the same one. */
+  /** The checksum of the result, which must be the same on every node. */
   readonly resultDigest: number;
   /** Checksum of this command and all before it. */
   readonly chain: number;
@@ -48,7 +48,7 @@ export class ApplyOrderChecker<Machine extends StateMachine> {
   readonly #complain: (text: string) => never;
   readonly #newMachine: (owner?: SimulatedProcess) => Machine;
   readonly #invariant: ((machine: Machine) => string | null) | null;
-  /** Indexes rise, with gaps where the log has entries other than commands. */
+  /** In increasing index order, with gaps where the log has entries other than commands. */
   readonly order: Applied[] = [];
   readonly #placeOf = new Map<number, number>();
   /** Checksums of whole states, by the number of commands applied. */
@@ -66,10 +66,7 @@ export class ApplyOrderChecker<Machine extends StateMachine> {
     this.#complain = complain;
   }
 
-  /**
-   * Makes a machine for one run of a process. `disk`: the machine keeps its state there itself. `slices`: some commands take
-   * long.
-   */
+  /** Creates a state machine for one process. `disk` makes it an on-disk state machine, and `slices` makes some commands slow. */
   machineFor(
     owner: SimulatedProcess,
     disk: { readonly at: StateMachineDisk; readonly timing: StateMachineDiskTiming } | null,
@@ -78,7 +75,7 @@ export class ApplyOrderChecker<Machine extends StateMachine> {
     return new CheckedMachine(owner.node, () => this.#newMachine(owner), this, disk, slices);
   }
 
-  /** A batch is applied as a whole: nobody may read a machine in the middle of one. */
+  /** Reports a read in the middle of a batch. Batches must appear atomic. */
   sawPart(name: string): never {
     return this.#complain(`the state of ${name} was looked at, or replaced, between two slices of a command`);
   }
@@ -129,14 +126,14 @@ export class ApplyOrderChecker<Machine extends StateMachine> {
     if (wrong !== null) this.#complain(`the state of ${name} is wrong: ${wrong}`);
   }
 
-  /** A restored snapshot must match the order at the place that it names. */
+  /** Checks that a restored snapshot matches the global order at its position. */
   restored(name: string, place: number, appliedIndex: Index, chain: number): void {
     const last = this.order[place - 1];
     if (place === 0 ? chain !== 0 : last === undefined || last.chain !== chain || last.index !== appliedIndex)
       this.#complain(`${name} restored a snapshot of ${place} commands up to index ${appliedIndex} that never was`);
   }
 
-  /** After the same number of commands, the state is the same on every node. */
+  /** Checks that every node has the same state after the same number of commands. */
   sawState(name: string, place: number, digest: number): void {
     const known = this.#states.get(place);
     if (known === undefined) this.#states.set(place, digest);
@@ -164,7 +161,7 @@ function chained(chain: number, digest: number): number {
   return (Math.imul(chain ^ digest, 0x5bd1e995) ^ (chain >>> 13)) >>> 0;
 }
 
-/** Long commands. Between two slices of one, the node does other work and time passes. */
+/** Simulates slow commands. Between two slices of a command, time passes and the node does other work. */
 export interface Slices {
   /** How many slices a command takes; 1 for most. */
   readonly of: (operation: number) => number;
@@ -172,7 +169,7 @@ export interface Slices {
   readonly done: () => void;
 }
 
-/** The user's machine, with its place in the order. */
+/** Wraps the user's state machine, and tracks its position in the global order. */
 export class CheckedMachine<Machine extends StateMachine> implements StateMachine {
   #inner: Machine;
   readonly applyInSteps?: (entries: readonly CommittedEntry[]) => Iterator<unknown, Results, undefined>;

@@ -1,7 +1,7 @@
 /**
- * Check-quorum, seen from outside: a leader that has not heard from a majority of the voters for three election timeouts must
- * have stepped down (dissertation section 6.2; docs/internals/invariants.md). Every message that arrives counts, whatever the core does
- * with it.
+ * Checks Check-quorum from the outside: a leader that has not heard from a majority of the voters for three election timeouts
+ * must have stepped down (dissertation section 6.2; docs/internals/invariants.md). Every delivered message counts, whatever the
+ * core does with it.
  */
 import { quorumValue } from "../core/membership/quorum.js";
 import type { Raft } from "../core/raft.js";
@@ -10,7 +10,7 @@ import { memberName } from "../runtime/member-id.js";
 import { nameAt, type Observer } from "./cluster.js";
 import type { Coverage } from "./coverage.js";
 
-/** A leader steps down after one election timeout. Clocks in the simulator are at most 1.7 times too slow. */
+/** A leader steps down after one election timeout. The margin allows for simulated clocks, which run up to 1.7 times slower. */
 const PATIENCE = 3;
 
 export interface CheckQuorumOptions {

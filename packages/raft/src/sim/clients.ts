@@ -1,12 +1,12 @@
 /**
- * The clients of a simulated cluster. Each sends one request at a time, to a node that it chooses, through the same functions as
- * the promises that a program gets (runtime/group/requests.ts). If the node dies, the client never learns the outcome.
+ * The clients of a simulated cluster. Each sends one request at a time to a node of its choice, through the functions behind the
+ * public promise API (runtime/group/requests.ts). If the node dies, the client never learns the outcome.
  *
  * The clients check these guarantees as they go (docs/internals/invariants.md):
- * - Linearizability: an operation has one place in the log, and its answer is the one that the log gives. A client that begins
- *   after another got its answer sees at least what that one saw.
+ * - Linearizability: each operation has one position in the log, which determines its result. An operation that starts after
+ *   another has returned observes a state at least as recent.
  * - True refusals: a request that was refused as "not executed" is never executed.
- * - Everything settles: a node that runs settles every request by its deadline.
+ * - Everything settles: a running node settles every request by its deadline.
  */
 import type { Operation } from "../check/index.js";
 import type { Index, Micros, Term } from "../core/types.js";
@@ -27,7 +27,7 @@ export interface ReachableNode<Machine extends StateMachine> {
   readonly name: string;
   readonly host: NodeHost<CheckedMachine<Machine>>;
   readonly isPaused: () => boolean;
-  /** The process has ended and will never answer. */
+  /** True once the process has exited and will never respond. */
   readonly isOver: () => boolean;
 }
 
@@ -40,7 +40,7 @@ export interface ClientsOptions<Machine extends StateMachine, State> {
   readonly applyOrder: ApplyOrderChecker<Machine>;
   readonly coverage: Coverage;
   readonly complain: (text: string) => never;
-  /** No node's clock jumps. */
+  /** True if no node's clock jumps. */
   readonly clocksAreFair: boolean;
   /** The nodes that a client may ask now. */
   readonly reachableNodes: () => readonly ReachableNode<Machine>[];
@@ -51,12 +51,12 @@ interface Client<Machine extends StateMachine> {
   /** Set if the client writes in a session. */
   readonly session: SessionClient<Machine> | null;
   readonly random: SeededRandom;
-  /** Which of the reachable nodes it asked last, and the log index of its newest acknowledged write. */
+  /** The reachable node that the client used last, and the log index of its latest acknowledged write. */
   nodeIndex: number;
   lastIndex: Index;
   /** The operation to repeat next, because its outcome is unknown. */
   again: ClientOperation<Machine> | null;
-  /** A process may have only one operation at a time, so a client becomes a new process after an outcome it never learned. */
+  /** A process may have only one operation in flight, so a client gets a new process number after an unknown outcome. */
   process: number;
 }
 
@@ -65,7 +65,7 @@ interface Pending<Machine extends StateMachine> {
   expiresAt: Micros;
   /** The request was past its deadline at the last check. */
   late: boolean;
-  /** The client has given up waiting. The node must still answer. */
+  /** The client has timed out, but the node must still settle the request. */
   givenUp: boolean;
   readonly gone: () => void;
 }
@@ -85,7 +85,7 @@ interface ReadSeen<Machine> {
 }
 
 const SWEEP_MICROS = 500_000;
-/** Progress is checked against a deadline, so even if all clients are away, they must be back in time. */
+/** The longest that a client stays idle. It must return before the liveness deadline, even if all clients are idle at once. */
 const LONGEST_AWAY_MICROS = 3_000_000;
 
 export class Clients<Machine extends StateMachine, State> {
@@ -106,7 +106,7 @@ export class Clients<Machine extends StateMachine, State> {
   /** Counts calls of `begin`. */
   #beginning = 0;
   #sweeping = false;
-  /** The most commands that any answer so far was based on. */
+  /** The highest number of commands that any response so far has reflected. */
   #seen = 0;
   writes = 0;
   reads = 0;
@@ -146,18 +146,18 @@ export class Clients<Machine extends StateMachine, State> {
     if (!this.#sweeping) this.#sweep();
   }
 
-  /** Starts no new requests. Those under way end by themselves. */
+  /** Stops issuing requests. Requests in flight still complete. */
   pause(): void {
     this.#active = false;
     for (const { session } of this.#clients) session?.rest();
   }
 
-  /** Some client waits for an answer. */
+  /** True while any client is waiting for a response. */
   get busy(): boolean {
     return this.#pending.size > 0 || this.#clients.some(({ session }) => session?.busy === true);
   }
 
-  /** The process of a node has ended and will never answer. */
+  /** Called when a node's process has exited and will never respond. */
   nodeGone(host: NodeHost<CheckedMachine<Machine>>): void {
     for (const pending of [...this.#pending]) {
       if (pending.node.host !== host) continue;
@@ -166,7 +166,7 @@ export class Clients<Machine extends StateMachine, State> {
     }
   }
 
-  /** Proposes for the program that runs beside a node. Its commands are checked like those of clients. */
+  /** Proposes a command for the workload's `program`. It is checked like a client's command. */
   proposeForProgram(
     host: NodeHost<CheckedMachine<Machine>>,
     command: Uint8Array,
@@ -191,7 +191,9 @@ export class Clients<Machine extends StateMachine, State> {
       complain(`operation ${number} was applied, and a client is told that it was not executed (${reason})`);
   }
 
-  /** At the end, compares every read with the order of commands, and counts what became of requests with an unknown outcome. */
+  /**
+   * At the end of a run, checks every read against the global order, and counts how requests with an unknown outcome turned out.
+   */
   check(): void {
     const { applyOrder, coverage, complain } = this.#options;
     for (const operation of this.#unknown)
@@ -291,14 +293,14 @@ export class Clients<Machine extends StateMachine, State> {
       else unknown();
       again();
     };
-    // Every other client names itself, and so gets a lane of its own.
+    // Half of the clients are named callers, which gives each its own fairness queue.
     const caller = client.number % 2 === 0 ? "" : `client ${client.number}`;
     submitProposal(node.host, command, this.#options.plan.timeoutMs, settle, caller);
   }
 
   /**
-   * Writes a burst that begins with this operation. Each operation counts as a process of its own, because a process does one
-   * thing at a time.
+   * Writes a burst that starts with this operation. Each operation gets its own process number, because a process has only one
+   * operation in flight.
    */
   #writeInSession(client: Client<Machine>, session: SessionClient<Machine>, first: WriteOperation, again: () => void): void {
     const { plan, workload } = this.#options;
@@ -313,7 +315,7 @@ export class Clients<Machine extends StateMachine, State> {
     session.write(writes, again);
   }
 
-  /** Records a write, and checks what becomes of it. */
+  /** Records a write, and checks its outcome. */
   #begin(client: Client<Machine>, write: WriteOperation, number: number): SessionWrite {
     const { plan, scheduler, coverage, applyOrder, complain } = this.#options;
     const command = numbered(number, write.command);
@@ -422,7 +424,7 @@ export class Clients<Machine extends StateMachine, State> {
     operation: ClientOperation<Machine>,
     call: Micros,
   ): (output: unknown, end: Micros | null) => void {
-    // Read now: the client may be another process when the operation ends.
+    // Capture this now, because the client's process number may change before the operation ends.
     const own = client.process;
     const { f, key = null, input = null } = operation;
     return (output, end) => {
@@ -431,7 +433,7 @@ export class Clients<Machine extends StateMachine, State> {
     };
   }
 
-  /** Registers a request. A client has its own clock and does not wait for ever for a paused node. */
+  /** Registers a request. The client times out by its own clock, so it does not wait forever for a paused node. */
   #expect(client: Client<Machine>, node: ReachableNode<Machine>, gone: () => void): Pending<Machine> {
     const { plan, scheduler } = this.#options;
     const { timeoutMs } = plan;
@@ -443,7 +445,7 @@ export class Clients<Machine extends StateMachine, State> {
       gone,
     };
     this.#pending.add(pending);
-    // The node counts from its next turn, and a paused one has it later.
+    // The node's deadline starts at its next turn, which is later if the node is paused.
     node.host.clock.setImmediate(() => {
       pending.expiresAt = node.host.clock.now() + timeoutMs * 1000;
     });

@@ -1,8 +1,8 @@
 /**
- * The nodes of a simulated cluster: real `NodeHost`s on virtual ports, which are started, killed, lose their power and start
- * again. Forgiveness (docs/internals/invariants.md) is decided here. A node that fails because of an injected disk fault is started again.
- * A node whose disk was damaged may run only to be repaired; if it can't know how it voted, it stays down. Any other failure is a
- * finding.
+ * The nodes of a simulated cluster: real `NodeHost`s on virtual ports, which are started, killed, powered off and restarted.
+ *
+ * This file checks Forgiveness (docs/internals/invariants.md). A node that fails from an injected disk fault is restarted. A node
+ * with a corrupt disk may run only to be repaired, and stays down if it has lost its vote. Any other failure is a bug.
  */
 
 import type { Configuration } from "../core/membership/configuration.js";
@@ -46,19 +46,19 @@ export interface Member<Machine extends StateMachine> {
   readonly stateMachineDisk: StateMachineDisk;
   instance: NodeInstance<Machine> | null;
   starts: number;
-  /** Its log has been durable once, so it will never need the other founders again. */
+  /** True once its log has been durable, after which it no longer needs the other initial members to start. */
   founded: boolean;
   /** Its disk was damaged. Until the log is repaired, the node may refuse to start, or fail, and is not counted. */
   damaged: boolean;
-  /** Its log was repaired in this run of the process or the one before. A crash may have undone that. */
+  /** Its log was repaired by the current or the previous process. A crash may have undone the repair. */
   repaired: boolean;
   /** Its disk was damaged since its last start. */
   damagedSinceStart: boolean;
-  /** It is not started, whatever the plan says. */
+  /** Keeps the node down, regardless of the plan. */
   keptDown: boolean;
-  /** Why it is out of service for good: it refused to start, or its disk was wiped. */
+  /** Why the node is permanently out of service: it refused to start, or its disk was wiped. */
   outOfService: string | null;
-  /** It is not a founder and waits until somebody adds it. */
+  /** The node is not an initial member, and waits to be added. */
   joins: boolean;
   /** Its id, once its core runs. A wiped node gets a new one. */
   memberId: MemberId | null;
@@ -66,11 +66,11 @@ export interface Member<Machine extends StateMachine> {
   configuration: ConfigurationAt | null;
 }
 
-/** Watches the cluster: the rules, the counters, the trace. Each observer is called before the event has any consequence. */
+/** Observes the cluster, for invariant checks, counters and traces. Observers are called before an event takes effect. */
 export interface Observer {
-  /** A node's core starts with what its disk gave back. */
+  /** A node's core has started from the state on its disk. */
   started?(name: string, raft: Raft): void;
-  /** The data directory is open. Null: it has no log yet, and the node waits for the other founders. */
+  /** The data directory is open. `raft` is null if the node has no log yet, and is waiting for the other initial members. */
   opened?(name: string, raft: Raft | null): void;
   stopped?(name: string): void;
   sent?(from: string, to: string, message: Message, raft: Raft | null): void;
@@ -82,7 +82,7 @@ export interface Observer {
   wiped?(name: string): void;
 }
 
-/** A message, as the checks see it on its way. */
+/** A message in flight, as the checks see it. */
 export interface Note {
   readonly from: string;
   readonly message: Message;
@@ -163,7 +163,7 @@ export class Cluster<Machine extends StateMachine> {
     return this.members.filter((member) => member.outOfService === null);
   }
 
-  /** Every founder has a durable log, so from now on a majority is enough. */
+  /** True once every initial member has a durable log. From then on, a majority is enough. */
   get founded(): boolean {
     return this.#founders.every((member) => member.founded);
   }
@@ -180,10 +180,7 @@ export class Cluster<Machine extends StateMachine> {
   /** Ids that any configuration has listed. A removed id never comes back. */
   readonly everMembers = new Set<MemberId>();
 
-  /**
-   * Configurations that are in force on some node, or will be when new voters have caught up. Any decision needs a quorum of
-   * each.
-   */
+  /** The configurations that are in effect on some node, or will be once new voters catch up. Progress needs a quorum of each. */
   get configurationsInForce(): readonly Configuration[] {
     return this.members.flatMap(({ configuration: known, outOfService }) => {
       if (outOfService !== null || known === null || known.index < this.committedConfigurationIndex) return [];
@@ -304,7 +301,7 @@ export class Cluster<Machine extends StateMachine> {
     member.stateMachineDisk.wipe();
     member.outOfService = "wiped";
     member.configuration = null;
-    // Where members change, the node can be removed and added again.
+    // In a run with membership changes, the node can be removed and added again.
     if (this.#options.plan.standby > 0) member.joins = true;
     for (const observer of this.#options.observers) observer.wiped?.(member.name);
   }
@@ -374,7 +371,7 @@ export class Cluster<Machine extends StateMachine> {
     instanceEnded(instance);
   }
 
-  // ---- Faults, and which failures they excuse ----
+  // ---- Faults, and the failures that they may cause ----
 
   #hadDiskFault(member: Member<Machine>, what: keyof DiskFaults): void {
     const { coverage } = this.#options;
@@ -488,7 +485,7 @@ export class Cluster<Machine extends StateMachine> {
   }
 }
 
-/** The address by which the founders know each other. */
+/** The node's address in the initial configuration. */
 export function firstAddress(name: string): string {
   return `${name}:7000`;
 }

@@ -1,12 +1,12 @@
 /**
- * Counts rare situations. A simulation that finds nothing proves something only if the situations that it is meant to try did
- * occur. So each one has a name and a count, and a long run in which one never occurred fails.
+ * Counts rare situations. A passing simulation is meaningful only if the situations that it targets actually occurred. Each
+ * situation therefore has a counter, and a long run fails if any counter stays at zero.
  *
- * About a dozen are the injected faults themselves. The others are their consequences.
+ * About a dozen situations are the injected faults themselves. The rest are their consequences.
  */
 import type { SessionStatus } from "../runtime/api/node.js";
 
-/** Each rare situation in words. */
+/** A description of each rare situation. */
 export const SITUATIONS = {
   // Elections
   electionWon: "a leader was elected",
@@ -179,11 +179,11 @@ export const SITUATIONS = {
 /** The name of a rare situation. */
 export type Situation = keyof typeof SITUATIONS;
 
-/** Counts how often each rare situation came. */
+/** Counts how often each rare situation occurred. */
 export class Coverage {
   readonly #counts = new Map<Situation, number>();
 
-  /** What became of requests of sessions. */
+  /** Records the outcomes of session requests. */
   noteSessions(counts: SessionStatus): void {
     this.note("sessionAnsweredAgain", counts.answeredAgain);
     this.note("sessionAnsweredAcrossTerms", counts.answeredAcrossTerms);

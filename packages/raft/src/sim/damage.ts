@@ -1,6 +1,6 @@
 /**
- * Damages files behind a node's back. Only damage that a node can detect is done. A log can't detect that its very last write was
- * lost, and Raft makes no promise for a disk that does this.
+ * Corrupts files without the node's knowledge. Only detectable corruption is injected. A log cannot detect the loss of its very
+ * last write, and Raft makes no guarantees for a disk that does that.
  */
 import { RECORD_HEADER_BYTES, RecordType, readHeader } from "../runtime/log/record.js";
 import type { Incident } from "./plan.js";
@@ -12,13 +12,13 @@ type Damage = Extract<Incident, { kind: "damage" }>;
 
 const BLOCK_BYTES = 4096;
 
-/** Does the damage and describes it. Null if there is nothing of this kind to damage. */
+/** Corrupts the disk and returns a description. Returns null if there is no file of this kind. */
 export function damageDisk(virtualDisk: VirtualDisk, { how, where, place }: Damage, random: SeededRandom): string | null {
   if (how === "newestVote") return damageVote(virtualDisk, random);
   const files = virtualDisk.files;
   const paths = [...files.keys()].filter((path) => belongsTo(path, where)).sort();
-  // At the end of the log, zeros and old content look like an unfinished write, which the node would rightly cut off. So they are
-  // written only to segments that others follow.
+  // At the end of the log, zeros and stale data look like a torn write, which the node would correctly discard. They are
+  // therefore written only to older segments.
   const candidates = where === "log" && how !== "flip" ? paths.slice(0, -2) : paths;
   const path = candidates[Math.floor((place / 2 ** 32) * candidates.length)];
   const bytes = path === undefined ? undefined : files.get(path);

@@ -49,15 +49,15 @@ export function drawIncidents(
   { nodes, stormMicros, electionMicros, kinds: allowed }: StormLimits,
 ): readonly Incident[] {
   const chosen = allowed.filter(() => random.chance(600));
-  // Nearly every run has crashes, so that other faults meet recovery too.
+  // Nearly every run includes crashes, so that other faults are combined with recovery.
   if (!chosen.includes("powerLoss") && allowed.includes("powerLoss") && random.chance(950)) chosen.push("powerLoss");
   const kinds = chosen.length === 0 ? allowed.slice(0, 1) : chosen;
-  // Only a minority may be lost for good. (A `strand` damages a leader, which is repaired; fault-injector.ts makes sure that
-  // never more than a minority is damaged.)
+  // Only a minority may be lost permanently. A `strand` also damages a leader, which is then repaired; fault-injector.ts ensures
+  // that only a minority is damaged at a time.
   const damageable = shuffled(random, nodes).slice(0, Math.floor((nodes - 1) / 2));
   const gap = random.pick([200_000, 400_000, 800_000, 1_600_000]) ?? SECOND;
   const incidents: Incident[] = [];
-  // In most runs the cluster is founded before the first fault.
+  // In most runs, the cluster bootstraps before the first fault.
   const peace = random.chance(700) ? Math.min(2 * SECOND, Math.floor(stormMicros / 4)) : 0;
   for (
     let at = peace + random.between(0, 2 * gap);
@@ -68,7 +68,7 @@ export function drawIncidents(
       incidents.length === 0 && kinds.includes("powerLoss") && random.chance(700) ? "powerLoss" : weighted(random, kinds);
     const incident = drawIncident(random, kind, at, { nodes, electionMicros, damageable });
     if (incident !== null) incidents.push(incident);
-    // Rare by itself: the node that is told to campaign can't be heard.
+    // This would rarely happen by chance: the target of a leadership transfer cannot reach the other nodes.
     if (incident?.kind === "transfer" && incident.to !== null && random.chance(300))
       incidents.push({
         at: at + random.between(0, 4000),

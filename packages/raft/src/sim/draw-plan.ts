@@ -1,4 +1,4 @@
-/** Draws the plan of a run from its seed. */
+/** Generates the plan of a run from its seed. */
 import type { Micros } from "../core/types.js";
 import { drawIncidents, KINDS } from "./draw-incidents.js";
 import type { Incident, IncidentKind, Plan, PlannedClients, PlannedOptions, PlannedSessions } from "./plan.js";
@@ -12,27 +12,25 @@ const MOST_PATIENT = 300;
 
 /** What the plans of a simulation may contain. */
 export interface PlanLimits {
-  /** Default: drawn, from 1 to 7. */
+  /** The number of nodes. Default: random, from 1 to 7. */
   readonly nodes?: number;
-  /** Default: drawn, 10 to 60 s. Most runs stop injecting faults earlier, after a number of events. */
+  /** How long faults are injected. Default: random, from 10 to 60 s. Most runs stop earlier, after a number of events. */
   readonly stormMicros?: Micros;
   /** Only these kinds of incidents. Default: all. */
   readonly kinds?: readonly IncidentKind[];
   /** Default: drawn. */
   readonly leases?: boolean;
-  /**
-   * `outside`: clocks drift apart by more than the nodes are told, which makes leases unsafe. Default: within the stated bound.
-   */
+  /** With `outside`, clocks drift by more than the configured bound, which makes leases unsafe. Default: within the bound. */
   readonly clocks?: "within" | "outside";
-  /** How many nodes wait to become members. Default: drawn; none in half of the runs. */
+  /** How many nodes wait to become members. Default: random, and none in half of the runs. */
   readonly standby?: number;
 }
 
-/** Draws the plan of a run from its seed. */
+/** Generates the plan of a run from its seed. */
 export function drawPlan(seed: number, limits: PlanLimits = {}): Plan {
   const random = new SeededRandom(seed, 1);
   const nodes = limits.nodes ?? random.pick([1, 2, 3, 3, 3, 3, 3, 3, 4, 5, 5, 5, 5, 6, 7]) ?? 3;
-  // A random stream of its own, so that older plans of the same seed stay the same.
+  // Use a separate random stream, so that existing seeds keep their plans.
   const forSessions = new SeededRandom(seed, 40);
   const leadership = new SeededRandom(seed, 9);
   const leases = limits.leases ?? leadership.chance(450);
@@ -72,7 +70,7 @@ export function drawPlan(seed: number, limits: PlanLimits = {}): Plan {
   return withLongCommands(has("lateAnswers") && leases ? withLateAnswers(interrupted) : interrupted);
 }
 
-/** In some runs commands take long, and nodes are lost between two slices of one. */
+/** In some runs, commands are slow and nodes fail between two slices of a command. */
 function withLongCommands(plan: Plan): Plan {
   const random = new SeededRandom(plan.seed, 60);
   if (random.chance(700)) return plan;
@@ -88,7 +86,7 @@ function withLongCommands(plan: Plan): Plan {
 }
 
 /**
- * In half of the runs with leases, answers reach the leader so late that a lease counted from their arrival would be too long.
+ * In half of the runs with leases, responses reach the leader so late that a lease measured from their arrival would be too long.
  */
 function withLateAnswers(plan: Plan): Plan {
   const random = new SeededRandom(plan.seed, 56);
@@ -156,14 +154,14 @@ function withMembership(plan: Plan, limits: PlanLimits): Plan {
     ...values,
     ...Array.from({ length: standby }, draw),
   ];
-  // The target of a `strand` is not known beforehand, and the operator must know which nodes it can't count on.
+  // The target of a `strand` is not known in advance, but the operator must know which nodes it cannot rely on.
   const kept = plan.incidents.filter(({ kind }) => kind !== "strand");
   const incidents = kept.map((incident): Incident => {
     if (incident.kind === "partition" || incident.kind === "bridge" || incident.kind === "refuse")
       return { ...incident, sides: more(incident.sides, () => random.below(2)) };
     if (incident.kind === "blackout")
       return { ...incident, down: more(incident.down, () => random.between(1, 2000 * plan.options.electionTimeoutMs)) };
-    // Faults may strike waiting nodes too, but damage stays with the nodes that were drawn for it.
+    // Faults may also hit standby nodes, but corruption stays limited to the nodes chosen for it.
     if ("node" in incident && incident.kind !== "damage" && incident.kind !== "wipe" && random.chance(300))
       return { ...incident, node: random.below(total) };
     return incident;
@@ -196,7 +194,7 @@ function drawAmbushes(random: SeededRandom, changes: readonly Incident[], electi
 
 type Change = Extract<Incident, { readonly kind: "members" }>["what"];
 
-/** The moves have a random stream of their own, so that older plans of the same seed stay the same. */
+/** Address changes use a separate random stream, so that existing seeds keep their plans. */
 function drawChange(random: SeededRandom, moves: SeededRandom, leases: boolean): Change {
   const what = random.pick(leases ? [...CHANGES, "leases" as const] : CHANGES) ?? "add";
   return moves.chance(120) ? "readdress" : what;
@@ -262,7 +260,7 @@ function drawPatience(random: SeededRandom, nodes: number, leases: boolean): rea
   return Array.from({ length: nodes }, () => (differs ? random.between(100, MOST_PATIENT) : 100));
 }
 
-/** One clock is slow and all others are fast, by much more than the nodes are told. */
+/** Makes one clock slow and the others fast, far beyond the configured drift bound. */
 function farApart(nodes: number): readonly number[] {
   return Array.from({ length: nodes }, (_, place) => (place === 0 ? -400_000 : 400_000));
 }

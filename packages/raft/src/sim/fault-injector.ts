@@ -1,6 +1,6 @@
 /**
- * Injects the faults of a plan into a cluster and heals them when their time is over. Skips a fault that would make the cluster
- * unrecoverable, which a plan made for other circumstances may ask for.
+ * Injects a plan's faults into a cluster, and heals each when its time is up. Faults that would make the cluster unrecoverable in
+ * its current state are skipped.
  */
 import type { Configuration } from "../core/membership/configuration.js";
 import type { Message } from "../core/message.js";
@@ -35,7 +35,7 @@ const POLL_MICROS = 500;
 const POLLS = 100;
 /** For the moment `opening`, the fault strikes within this time after the start. */
 const OPENING_MICROS = 3000;
-/** Answers to a leader get later in this many steps. */
+/** Responses to a leader are delayed gradually, in this many steps. */
 const DELAY_STEPS = 8;
 
 export class FaultInjector<Machine extends StateMachine> {
@@ -44,7 +44,7 @@ export class FaultInjector<Machine extends StateMachine> {
   readonly #heals = new Set<() => void>();
   readonly #cutOff = new Map<string, number>();
   #over = false;
-  /** Strikes the next transfer of a snapshot. */
+  /** The fault to inject into the next snapshot transfer. */
   #interruption: Extract<Incident, { kind: "interrupt" }> | null = null;
 
   readonly #admin: AdminRequests<Machine>;
@@ -54,7 +54,7 @@ export class FaultInjector<Machine extends StateMachine> {
     this.#admin = new AdminRequests<Machine>(options);
   }
 
-  /** Whether cut links keep this node from a majority. */
+  /** Whether partitions separate this node from a majority. */
   isCutOff(name: string): boolean {
     return (this.#cutOff.get(name) ?? 0) > 0;
   }
@@ -69,7 +69,7 @@ export class FaultInjector<Machine extends StateMachine> {
     for (const incident of incidents) this.#options.scheduler.schedule(incident.at, () => this.#inject(incident));
   }
 
-  /** Ends the faults: heals now what was to be healed later. */
+  /** Stops injecting faults, and heals all active faults immediately. */
   end(): void {
     this.#over = true;
     for (const heal of [...this.#heals]) heal();
@@ -132,7 +132,7 @@ export class FaultInjector<Machine extends StateMachine> {
         report(`the next ${incident.kind === "failSync" ? "sync" : "write"} of ${name} fails`);
         if (incident.kind === "failSync") virtualDisk.faults.failingSyncs = 1;
         else virtualDisk.faults.failingWrites = 1;
-        // A loss of power soon after the restart takes what the failed sync left in the cache.
+        // A power loss soon after the restart discards what the failed sync left in the page cache.
         if (incident.down % 2 === 0) this.#later(incident.down, () => this.#takeDown(node(incident.node), true, electionMicros));
         return;
       }
@@ -231,7 +231,7 @@ export class FaultInjector<Machine extends StateMachine> {
     }
   }
 
-  /** Waits up to 50 ms for the node to reach this moment, and then strikes in any case. */
+  /** Waits up to 50 ms for the node to reach this moment, and then injects the fault regardless. */
   #atMoment(member: Member<Machine>, moment: Moment, inject: () => void, polls = POLLS): void {
     if (this.#over) return;
     if (moment === "opening") {
@@ -263,10 +263,10 @@ export class FaultInjector<Machine extends StateMachine> {
     this.#healAfter(lasts, () => instance.clock.resume());
   }
 
-  /** Only a minority of the members may be damaged or lost at a time, and none before all founders have a durable log. */
+  /** Only a minority may be damaged or lost at a time, and no member before all initial members have a durable log. */
   #mayLose(member: Member<Machine>): boolean {
     const { members } = this.#options.cluster;
-    // Where members change, the operator guarantees this, because it knows the plan.
+    // In runs with membership changes, the operator guarantees this, because it knows the plan.
     if (members.length > this.#options.founders) return true;
     const lost = members.filter((each) => each.outOfService !== null || each.damaged || each === member).length;
     return lost <= Math.floor((members.length - 1) / 2);
@@ -293,8 +293,8 @@ export class FaultInjector<Machine extends StateMachine> {
   }
 
   /**
-   * Cuts the leader off, perhaps with entries that nobody else has, and damages one of them. Then the others can reach only this
-   * node.
+   * Isolates the leader, possibly with entries that no other node has, and corrupts one of its entries. Afterwards, the other
+   * nodes can reach only this node.
    */
   #strand({ node, alone, down, lasts }: Extract<Incident, { kind: "strand" }>): void {
     const { cluster, network, random, report } = this.#options;
@@ -320,7 +320,7 @@ export class FaultInjector<Machine extends StateMachine> {
     });
   }
 
-  /** Delays everything that the leader is sent, and then drops what it sends, while old answers still arrive. */
+  /** Delays all messages to the leader, and then drops its outgoing messages while old responses are still arriving. */
   #delayAnswers({ node, extra, mutedAfter, lasts }: Extract<Incident, { kind: "lateAnswers" }>): void {
     const { cluster, network, report, coverage } = this.#options;
     const member = cluster.members.find((each) => cluster.raftOf(each)?.role === "leader") ?? cluster.member(node);
@@ -361,7 +361,7 @@ export class FaultInjector<Machine extends StateMachine> {
 
   // ---- Links ----
 
-  /** Cuts a node off in one or both directions. An old leader goes on writing entries that will be replaced. */
+  /** Isolates a node in one or both directions. An isolated leader keeps appending entries that will be overwritten. */
   #isolate(member: Member<Machine>, deaf: boolean, mute: boolean, lasts: Micros): void {
     const { cluster, network, report, coverage } = this.#options;
     const how = deaf && mute ? "is cut off" : deaf ? "hears nobody" : "is heard by nobody";
@@ -398,7 +398,7 @@ export class FaultInjector<Machine extends StateMachine> {
     this.#healLinks(lasts, heals, minority);
   }
 
-  /** Two sides that can't reach each other, and one node that reaches both. */
+  /** Partitions the cluster into two sides, with one node that can reach both. */
   #bridge(bridge: Member<Machine>, sides: readonly number[], lasts: Micros): void {
     const { cluster, network, report, coverage } = this.#options;
     const others = cluster.members.filter((member) => member !== bridge);

@@ -1,6 +1,6 @@
 /**
- * @quorate/raft/sim: whole clusters in one thread. `simulate` runs a workload of yours through many seeds; `World` runs one
- * plan; the virtual ports can also be used alone.
+ * @quorate/raft/sim: simulates whole clusters in one thread. `simulate` runs your workload with many seeds, and `World` runs a
+ * single plan. The virtual ports can also be used on their own.
  */
 export type { ClientsOptions, ReachableNode } from "./clients.js";
 export type { Member, Note, Observer } from "./cluster.js";

@@ -1,7 +1,7 @@
 /**
- * Changes the members of a simulated cluster at bad moments: adds, removes, replaces, promotes, demotes and moves nodes, cancels
- * changes, and adds wiped nodes again. Like a careful operator, it never asks for a change after which the planned faults could
- * take a majority of the voters for good, and it always states which configuration it has seen.
+ * Changes the membership of a simulated cluster at awkward moments. It adds, removes, replaces, promotes, demotes and moves
+ * nodes, cancels changes, and re-adds wiped nodes. Like a careful operator, it always states which configuration it expects, and
+ * never requests a change that would let the planned faults destroy a majority of the voters.
  */
 import type { Configuration } from "../core/membership/configuration.js";
 import type { Index } from "../core/types.js";
@@ -89,8 +89,8 @@ export class Operator<Machine extends StateMachine> {
   }
 
   /**
-   * A node that moved is found again because it announces its new address, but only to the members that it knows. So the
-   * configuration gets the new address before anybody else moves, comes or goes.
+   * A moved node announces its new address only to the members that it knows. The configuration must therefore get that address
+   * before any other member moves, joins or leaves.
    */
   #findMoved(): WantedChange | null {
     const { members, committedConfiguration } = this.#options.cluster;
@@ -132,8 +132,8 @@ export class Operator<Machine extends StateMachine> {
   }
 
   /**
-   * Whether the node waits to be added. A removed member comes back only with an empty directory, which it gets here if it has
-   * not yet.
+   * Whether the node is waiting to be added. A removed member can rejoin only with an empty directory, so this wipes it if
+   * necessary.
    */
   #isStandby(member: Member<Machine>): boolean {
     const { cluster } = this.#options;
@@ -168,7 +168,7 @@ export class Operator<Machine extends StateMachine> {
     const added = (most: number): NewMember[] =>
       some(absent, most).map(({ name, address, instance, memberId }) => {
         if (!random.chance(700)) return { address };
-        // An operator who wants to be sure copies the incarnation from the node.
+        // A careful operator specifies the node's exact incarnation.
         const isKnown = instance?.opened === true && memberId !== null && !this.#options.cluster.everMembers.has(memberId);
         return isKnown && random.chance(300) ? { name, address, incarnation: memberId.slice(-16) } : { name, address };
       });
@@ -196,7 +196,7 @@ export class Operator<Machine extends StateMachine> {
     }
   }
 
-  /** Whether the planned faults leave a majority of the new voters, whatever happens. */
+  /** Whether a majority of the new voters is certain to survive the planned faults. */
   #leavesEnough({ voters, members }: Configuration, wanted: WantedChange): boolean {
     if (wanted.kind !== "members") return true;
     const { add = [], promote = [], demote = [], remove = [] } = wanted;

@@ -1,6 +1,7 @@
 /**
- * Persistent state (docs/internals/invariants.md). Records every term, vote and acknowledgement that a node has sent. After a restart, the
- * node's disk must still honour them. This finds bugs even where the cluster was lucky and nothing else went wrong.
+ * Checks Persistent state (docs/internals/invariants.md). It records every term, vote and acknowledgement that a node sends, and
+ * verifies that the node's disk still backs them after a restart. This catches durability bugs even when they happen to cause no
+ * visible harm.
  */
 import type { Message } from "../core/message.js";
 import type { Raft } from "../core/raft.js";
@@ -54,7 +55,7 @@ export class PersistentStateChecker {
 
   event(name: string, event: NodeEvent, raft: Raft | null): void {
     if (event.type !== "logTruncated") return;
-    // A leader of a later term replaced entries that were acknowledged and never committed. They may go.
+    // A later leader overwrote entries that were acknowledged but never committed, so they no longer need to survive.
     const state = this.#of(name);
     const index = event.from - 1;
     if (index < state.acknowledged.index) state.acknowledged = { index, term: raft?.termAt(index) ?? 0 };
@@ -74,8 +75,8 @@ export class PersistentStateChecker {
       if (votedFor !== vote.candidate)
         this.#complain(`${name} voted for ${vote.candidate} in term ${vote.term}, and comes back with a vote for ${votedFor}`);
     }
-    // The node knows that it has lost entries. Leader Completeness shows whether any of them mattered. Terms and votes must still
-    // be there.
+    // The node knows that it has lost entries, and the Leader Completeness check covers those. Its term and vote must still be
+    // intact.
     if (raft.recovering !== null) {
       this.#of(name).acknowledged = { index: raft.lastLogIndex, term: raft.lastLogTerm };
       return;
@@ -118,7 +119,8 @@ export class PersistentStateChecker {
   #acknowledged(name: string, state: SentState, inTerm: Term, index: Index, raft: Raft | null): void {
     if (raft === null || index <= state.acknowledged.index) return;
     if (index > raft.durableIndex) {
-      // Acknowledged in one term and truncated in the next, within one step: the answer was true when it was made.
+      // The entry was acknowledged in one term and truncated in the next, within one step. The response was correct when it was
+      // created.
       if (inTerm < raft.currentTerm) return;
       this.#complain(`${name} acknowledges index ${index}, but only ${raft.durableIndex} is durable there`);
     }

@@ -8,7 +8,7 @@
 import type { Micros } from "../core/types.js";
 import type { NetworkWeather } from "./virtual-network.js";
 
-/** When an incident strikes after its time has come: at once, or when the node does what is named, but at most 50 ms later. */
+/** When a due incident is injected: immediately, or when the node next performs the named action, waiting at most 50 ms. */
 export type Moment = "now" | "writing" | "electing" | "snapshotting" | "applying" | "opening";
 
 interface At {
@@ -16,7 +16,7 @@ interface At {
   readonly at: Micros;
 }
 
-/** One thing that goes wrong, and when. */
+/** A fault, and the time at which it is injected. */
 export type Incident = At &
   (
     | { readonly kind: "kill" | "powerLoss"; readonly node: number; readonly moment: Moment; readonly down: Micros }
@@ -53,7 +53,7 @@ export type Incident = At &
         readonly down: Micros;
       }
     | { readonly kind: "wipe"; readonly node: number; readonly down: Micros }
-    /** `node` is asked to move leadership to `to`; null: to the best node. */
+    /** `node` is asked to transfer leadership to `to`, or to the best candidate if `to` is null. */
     | { readonly kind: "transfer"; readonly node: number; readonly to: number | null; readonly timeout: Micros }
     | { readonly kind: "stepDown"; readonly node: number }
     | { readonly kind: "close"; readonly node: number; readonly down: Micros }
@@ -77,22 +77,22 @@ export type Incident = At &
         readonly choice: number;
       }
     | {
-        /** A leader is struck when it takes the next step of a membership change, or shortly after. */
+        /** Injects a fault into the leader at, or shortly after, a step of a membership change. */
         readonly kind: "ambush";
         readonly how: "kill" | "powerLoss" | "isolate";
-        /** How many steps pass before. */
+        /** How many steps to let pass first. */
         readonly spares: number;
         readonly after: Micros;
         readonly lasts: Micros;
       }
     /**
-     * The leader (or `node`, if there is none) is cut off. Then its disk loses one of its newest entries. When it is back, it
-     * reaches everybody, and nobody else reaches anybody.
+     * Isolates the leader (or `node`, if there is none), and corrupts one of its newest entries. When it returns, it can reach
+     * every node, but the others cannot reach each other.
      */
     | { readonly kind: "strand"; readonly node: number; readonly alone: Micros; readonly down: Micros; readonly lasts: Micros }
     /**
-     * `node` is cut off, so that it may need a snapshot. When the next follower has received a part of one, its connection to the
-     * leader is reset, or the leader is killed or cut off.
+     * Isolates `node`, so that it may need a snapshot. Once a follower has received part of a snapshot, its connection to the
+     * leader is reset, or the leader is killed or isolated.
      */
     | {
         readonly kind: "interrupt";
@@ -102,8 +102,8 @@ export type Incident = At &
         readonly lasts: Micros;
       }
     /**
-     * Everything sent to the leader (or to `node`, if there is none) arrives late by `extra`. After `mutedAfter` nobody hears it,
-     * so that the others elect another leader while answers to its old heartbeats still arrive.
+     * Delays messages to the leader (or to `node`, if there is none) by `extra`. After `mutedAfter`, its outgoing messages are
+     * dropped, so the others elect a new leader while it still receives responses to old heartbeats.
      */
     | {
         readonly kind: "lateAnswers";
@@ -131,7 +131,7 @@ export interface PlannedOptions {
   readonly maxSessionResultBytes: number;
   readonly maxApplyLag: number;
   readonly maxTrailingBytes: number;
-  /** Plans of earlier versions send a snapshot in one piece. */
+  /** Absent in plans from earlier versions, which send a snapshot as a single chunk. */
   readonly snapshotChunkBytes?: number;
   readonly snapshotBytesPerSecond?: number;
   readonly leases: boolean;
@@ -140,7 +140,7 @@ export interface PlannedOptions {
 
 /** Clients that write in sessions (session-client.ts). */
 export interface PlannedSessions {
-  /** How many of the clients. */
+  /** How many of the clients use sessions. */
   readonly clients: number;
   readonly expireAfterMs: number;
   readonly keepAlive: boolean;
@@ -149,7 +149,7 @@ export interface PlannedSessions {
   /** The time between two of these commands, so that one can be lost and the next arrive. Default: none. */
   readonly gapMicros?: Micros;
   /**
-   * In how many of a thousand cases, after a burst, the client closes its session, or is away for up to twice the session's
+   * The probability, per thousand, that a client closes its session after a burst, or goes idle for up to twice the session
    * timeout.
    */
   readonly closePerMille: number;
@@ -158,22 +158,22 @@ export interface PlannedSessions {
 
 export interface PlannedClients {
   readonly count: number;
-  /** A client waits this long between operations. */
+  /** The range of a client's pause between operations. */
   readonly pauseLow: Micros;
   readonly pauseHigh: Micros;
-  /** A client gives up after this. */
+  /** The client's request timeout. */
   readonly timeoutMs: number;
-  /** In how many of a thousand cases it asks another node than last time. */
+  /** The probability, per thousand, that a client switches to another node. */
   readonly restlessPerMille: number;
-  /** In how many of a thousand cases it repeats a request that was refused or whose outcome is unknown. */
+  /** The probability, per thousand, that a client retries a request that was refused or has an unknown outcome. */
   readonly stubbornPerMille: number;
-  /** Null, or missing in plans of earlier versions: no sessions. */
+  /** Null if no client uses sessions. Absent in plans from earlier versions. */
   readonly sessions: PlannedSessions | null;
-  /** How many of a thousand reads may be answered from a lease. */
+  /** The probability, per thousand, that a read may use the lease. */
   readonly leasePerMille: number;
 }
 
-/** Commands that take long to apply, so that crashes, elections and reads fall between two slices of one. */
+/** Slow commands, which let crashes, elections and reads occur between two slices of a command. */
 export interface PlannedLongCommands {
   /** One command in this many is long. */
   readonly oneIn: number;
@@ -182,7 +182,7 @@ export interface PlannedLongCommands {
   readonly sliceMicros: Micros;
 }
 
-/** Everything about a run that is drawn beforehand, as plain data. The same plan gives the same run. */
+/** Everything about a run that is generated in advance, as plain data. The same plan always produces the same run. */
 export interface Plan {
   readonly seed: number;
   /** The founders. */
@@ -195,7 +195,9 @@ export interface Plan {
   readonly syncMicros: Micros;
   /** For each node, by how many parts per million its clock is fast. */
   readonly drift: readonly number[];
-  /** For each node, its election timeout in percent of that in `options`. Missing: 100 for all, which leases require. */
+  /**
+   * Each node's election timeout, as a percentage of the one in `options`. Defaults to 100 for all nodes, which leases require.
+   */
   readonly patience?: readonly number[];
   /** For each node, its priority when leadership is handed over. */
   readonly priorities: readonly number[];
@@ -209,7 +211,10 @@ export interface Plan {
   readonly onDisk?: boolean;
   /** Some commands are applied in slices. Default: none. */
   readonly longCommands?: PlannedLongCommands;
-  /** How many more nodes than necessary are healed first when the faults end, and what state the others are in meanwhile. */
+  /**
+   * When the faults end, a bare majority plus this many nodes are healed first. `outsiders` sets the state of the other nodes
+   * meanwhile.
+   */
   readonly coreExtra: number;
   readonly outsiders: "down" | "cut" | "paused";
 }

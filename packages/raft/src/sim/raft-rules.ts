@@ -35,11 +35,11 @@ interface Committed {
 interface NodeView {
   readonly raft: Raft;
   /**
-   * The cores of earlier processes whose disk has lost entries since. Until the log is repaired, leaders may still count what
-   * these acknowledged.
+   * The cores of earlier processes whose disk has since lost entries. Until the log is repaired, leaders may still count their
+   * acknowledgements.
    */
   lost: readonly Raft[];
-  /** After the repair, `lost` counts until the log is durable up to here. */
+  /** After a repair, `lost` still applies until the log is durable up to this index. */
   wholeFrom: Index | null;
   /** The process started with less than the node had acknowledged. Leaders learn of it later. */
   readonly fellBack: boolean;
@@ -67,14 +67,14 @@ export class RaftRules {
   readonly #complain: (text: string) => never;
   readonly #leaders = new Map<Term, string>();
   readonly #entries = new Map<number, KnownEntry>();
-  /** The place of an entry is its index - 1. */
+  /** Indexed by log index minus one. */
   readonly #committed: (Committed | null)[] = [];
   #highestCommitted: Index = 0;
   /** For each term that advanced the highest commit index, how far. */
   readonly #committedIn = new Map<Term, Index>();
   /**
-   * The newest process of each node. A dead one is kept because its disk still holds its log. That of a wiped node is kept
-   * because a leader may still count what it acknowledged.
+   * The latest process of each node. A dead process is kept because its disk still holds its log, and a wiped one because a
+   * leader may still count its acknowledgements.
    */
   readonly #nodes = new Map<string, NodeView>();
   /** The same by member id: a node that was wiped and joined again has a new one. */
@@ -227,7 +227,7 @@ export class RaftRules {
     const other = this.#leaders.get(term);
     if (other !== undefined) this.#complain(`${name} and ${other} were both elected in term ${term}`);
     this.#leaders.set(term, name);
-    // Only terms before its own: a candidate may learn of its votes late, and lead a term that is over when a later leader has
+    // Check only earlier terms. A candidate may receive its votes late, and become leader of a term after a later leader has
     // already committed entries.
     let index = 0;
     for (const [committedIn, upTo] of this.#committedIn) if (committedIn < term) index = Math.max(index, upTo);
@@ -304,7 +304,7 @@ export class RaftRules {
     const before = view.inForce;
     if (now.index !== index) return;
     view.inForce = now;
-    // A member that left and comes back starts from nothing.
+    // A member that is removed and added again starts with no progress.
     for (const id of matchIndex.keys()) if (!now.configuration.members.some((member) => member.id === id)) matchIndex.delete(id);
     // Truncated, or replaced by a snapshot: no configuration was appended after the one before.
     if (index <= before.index || index <= raft.logStart.index) return;
@@ -323,7 +323,9 @@ function digestOf(entry: Entry): number {
   return (crc32c(entry.data) ^ entry.type.length) >>> 0;
 }
 
-/** Every quorum of one meets every quorum of the other: they share a set of voters, or differ by one voter. */
+/**
+ * Whether every quorum of one configuration intersects every quorum of the other: they share a voter set, or differ by one voter.
+ */
 function quorumsMeet(one: Configuration, other: Configuration): boolean {
   const sets = (configuration: Configuration): readonly (readonly MemberId[])[] =>
     configuration.votersOutgoing.length === 0 ? [configuration.voters] : [configuration.voters, configuration.votersOutgoing];

@@ -12,8 +12,8 @@ export class SeededRandom implements Random {
   #counter = 1;
 
   /**
-   * Each (seed, stream) is a sequence of its own. Give every consumer its own stream, so that a new consumer does not change what
-   * the others draw.
+   * Each (seed, stream) pair is an independent sequence. Give every consumer its own stream, so that adding a consumer does not
+   * change the numbers that the others get.
    */
   constructor(seed: number, stream = 0) {
     this.#a = seed >>> 0;

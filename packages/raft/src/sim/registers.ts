@@ -54,7 +54,7 @@ export class Registers implements StateMachine {
   }
 }
 
-/** Registers with a bug: their snapshots leave out the first key. Shows what a finding looks like. */
+/** Registers with a deliberate bug: their snapshots omit the first key. Use them to see what a failure report looks like. */
 export class ForgetfulRegisters extends Registers {
   override snapshot(): Iterable<Uint8Array> {
     const whole = new Registers();
@@ -69,14 +69,14 @@ function command(kind: number, key: number, expected: number, value: number, fil
   writer.u8(key);
   writer.u64(expected);
   writer.u64(value);
-  // Some commands are all zeros, which the log must not take for a part that was never written.
+  // Some commands are all zeros, which the log must not mistake for unwritten space.
   const rest = new Uint8Array(filling);
   if (value % 3 !== 0) rest.fill(1 + (value % 255));
   writer.raw(rest);
   return writer.finish();
 }
 
-/** The workload that the simulator uses unless it is given another. */
+/** The simulator's default workload. */
 export const registers: Workload<Registers, RegisterState> = {
   name: "registers",
   stateMachine: () => new Registers(),
@@ -99,7 +99,7 @@ export const registers: Workload<Registers, RegisterState> = {
   },
 };
 
-/** The same, with a mistake: something is missing in its snapshots. To see what a finding looks like. */
+/** The default workload with a deliberate bug in its snapshots. Use it to see what a failure report looks like. */
 export const forgetfulRegisters: Workload<Registers, RegisterState> = {
   ...registers,
   name: "forgetful-registers",

@@ -10,7 +10,7 @@ interface TimelineLine {
   readonly isIncident: boolean;
 }
 
-/** Including the last line, which says what went wrong. */
+/** The maximum number of lines, including the final one that states the failure. */
 const MOST_LINES = 10;
 /** Beyond this, the oldest ordinary lines are dropped. */
 const KEPT = 400;
@@ -38,7 +38,7 @@ export class RunTimeline {
     },
   };
 
-  /** At most ten lines. The last one is the complaint. */
+  /** At most ten lines. The last one states the failure. */
   lines(complaintAt: Micros, complaint: string): readonly string[] {
     const [first = ""] = complaint.split("\n");
     const room = MOST_LINES - 1;

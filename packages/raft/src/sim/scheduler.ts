@@ -13,7 +13,7 @@ interface Planned {
 
 export type Cancel = () => void;
 
-/** Virtual time: what happens next, happens at once. */
+/** A scheduler with virtual time, which jumps straight to the next event. */
 export class Scheduler {
   #heap: Planned[] = [];
   #now: Micros = 0;

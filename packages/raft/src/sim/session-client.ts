@@ -1,11 +1,10 @@
 /**
- * A simulated client that writes in a session, like a program that must not execute a command twice. It keeps its commands until
- * it knows their outcome. If a node dies or does not answer, it continues the session at another node and proposes the same
- * commands again, in the same order. It has several commands under way, sometimes closes its session, and is sometimes away for
- * longer than the session lasts.
+ * A simulated client that uses a session to execute each command exactly once. It keeps its commands until it knows their
+ * outcome. If a node dies or does not respond, it resumes the session on another node and proposes the same commands in the same
+ * order. It has several commands in flight, sometimes closes its session, and sometimes stays idle until the session expires.
  *
- * It checks Exactly once (docs/internals/invariants.md): every answer to a command is the same, and no session expires early. The
- * apply-order checker checks that a command has one place in the order.
+ * It checks Exactly once (docs/internals/invariants.md): every response to a command is the same, and no session expires early.
+ * The apply-order checker verifies that each command is applied only once.
  */
 import type { Index, Micros } from "../core/types.js";
 import { crc32c } from "../runtime/crc32c.js";
@@ -38,8 +37,8 @@ export interface SessionClientOptions<Machine extends StateMachine> {
   /** The node to ask now. Null: no node is up. */
   readonly node: () => ReachableNode<Machine> | null;
   /**
-   * Registers a request to a node. `gone` is called if the node will never answer. The returned function says whether the answer
-   * still counts.
+   * Registers a request to a node. `gone` is called if the node will never respond. The returned function reports whether the
+   * response is still wanted.
    */
   readonly expect: (node: ReachableNode<Machine>, gone: () => void) => () => boolean;
   /** No clock jumps, so there is a bound on how far cluster time can have advanced. */
@@ -57,7 +56,7 @@ interface Burst {
 
 interface Asked extends SessionWrite {
   settled: boolean;
-  /** Some attempt may have been executed. */
+  /** True if an earlier attempt may have been executed. */
   inDoubt: boolean;
   /** The first answer. Later answers must be the same. */
   answer: { readonly index: Index; readonly digest: number } | null;
@@ -223,7 +222,7 @@ export class SessionClient<Machine extends StateMachine> {
     asked.done(result);
   }
 
-  /** The command was executed, and its answer is lost for good. */
+  /** The command was executed, but its result is no longer stored. */
   #notKept(asked: Asked): void {
     this.#options.coverage.note("sessionResultNotKept");
     asked.executed();

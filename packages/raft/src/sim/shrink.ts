@@ -1,7 +1,7 @@
 /**
- * Makes a failing plan small. It removes faults, by halves and then one by one (delta debugging, Zeller and Hildebrandt 2002),
- * bad weather, clock drift, clients, and the time after the failure, and keeps each smaller plan that still fails in the same
- * way. Each consumer draws from its own random stream, so the rest of the run changes little.
+ * Shrinks a failing plan. It removes faults by halves and then one at a time (delta debugging, Zeller and Hildebrandt 2002). It
+ * also removes network noise, clock drift, clients, and the time after the failure. Each smaller plan is kept if it still fails
+ * in the same way. Every consumer has its own random stream, so a removal changes little else in the run.
  */
 
 import type { Incident, Plan } from "./plan.js";
@@ -90,7 +90,7 @@ function calmerWorlds({ weather, drift, syncMicros, clients }: Plan): readonly P
   return worlds;
 }
 
-/** Two findings are of one kind if their texts differ only in nodes and numbers. */
+/** Two failures are of the same kind if their messages differ only in node names and numbers. */
 function kindOf(complaint: string): string {
   const [first = ""] = complaint.split("\n");
   return first.replaceAll(/n?\d+(\.\d+)?/g, "#").slice(0, 80);

@@ -22,9 +22,9 @@ import { Finding, type RunReport, World } from "./world.js";
 /** Options of `simulate`. */
 export interface SimulationOptions<Machine extends StateMachine, State = unknown> extends PlanLimits {
   readonly workload: Workload<Machine, State>;
-  /** How many runs. Default 100. */
+  /** The number of runs. Default 100. */
   readonly seeds?: number;
-  /** The first seed, a whole number from 0; the others follow. Default 1. */
+  /** The first seed, a non-negative integer. Later runs use consecutive seeds. Default 1. */
   readonly firstSeed?: number;
   /** Called after each run. Return false to end the simulation early. */
   readonly onRun?: (report: RunReport) => boolean | undefined;
@@ -45,10 +45,10 @@ const NAMES: { readonly [Name in keyof SimulationOptions<StateMachine>]-?: true 
 const OPTION_NAMES = Object.keys(NAMES);
 const WORKLOAD_NAMES = ["name", "stateMachine", "operation", "model", "invariant", "program", "eventually", "owed"];
 
-/** What was wrong, and the plan that shows it again. */
+/** A failure, and the plan that reproduces it. */
 export interface SimulationFailure {
   readonly seed: number;
-  /** What went wrong in the run as it was drawn. */
+  /** The failure message of the original run, before shrinking. */
   readonly complaint: string;
   /** The smallest plan that still fails in this way, and the time of its failure. */
   readonly plan: Plan;
@@ -66,11 +66,11 @@ export interface SimulationResult {
   readonly simulatedMicros: Micros;
   /** How often each rare situation occurred, over all runs. */
   readonly coverage: Readonly<Record<Situation, number>>;
-  /** The first failure, made small. Null if there was none. */
+  /** The first failure, after shrinking. Null if every run passed. */
   readonly failure: SimulationFailure | null;
 }
 
-/** Runs one seed after the other until one fails or all have passed. The same options give the same result. */
+/** Runs consecutive seeds until one fails or all have passed. The same options always give the same result. */
 export function simulate<Machine extends StateMachine, State>(options: SimulationOptions<Machine, State>): SimulationResult {
   checkOptionNames("simulate", options, OPTION_NAMES, "{ workload }");
   const { workload, seeds = 100, firstSeed = 1 } = options;
@@ -93,7 +93,7 @@ export function simulate<Machine extends StateMachine, State>(options: Simulatio
   return { ...total, coverage, failure: null };
 }
 
-/** Runs one plan. Returns what it finds; throws only errors of the simulator itself. */
+/** Runs one plan. A violated guarantee is returned, and only errors in the simulator itself are thrown. */
 export function runPlan<Machine extends StateMachine, State>(
   plan: Plan,
   workload: Workload<Machine, State>,
@@ -107,7 +107,7 @@ export function runPlan<Machine extends StateMachine, State>(
   }
 }
 
-/** Makes the plan of a finding small, and describes what happens in it. */
+/** Shrinks the plan of a finding, and describes what happens in it. */
 export function explainFinding<Machine extends StateMachine, State>(
   finding: Finding,
   workload: Workload<Machine, State>,
@@ -145,7 +145,7 @@ export function explainPlan<Machine extends StateMachine, State>(
   return { plan, at: world.now, timeline: [`nothing is wrong with the plan of seed ${plan.seed}`] };
 }
 
-/** Finds mistakes in a workload here that a run would show only deep inside a node, or after thousands of events. */
+/** Validates a workload up front, so that mistakes do not surface deep inside a node or after thousands of events. */
 function checkWorkload(workload: { readonly operation: unknown; readonly stateMachine: () => StateMachine }): void {
   const needed = "{ name, stateMachine, operation }";
   checkOptionNames("the workload", workload, WORKLOAD_NAMES, needed);

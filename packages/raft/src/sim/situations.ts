@@ -6,7 +6,7 @@ import type { Cluster, Observer } from "./cluster.js";
 import type { Coverage } from "./coverage.js";
 
 interface NodeMemory {
-  /** How often in a row each follower has refused. */
+  /** The number of consecutive rejections from each follower. */
   readonly refusals: Map<string, number>;
   durableIndex: Index;
   commitIndex: Index;

@@ -1,7 +1,7 @@
 /**
- * The storage of a simulated state machine that keeps its state on disk. It has one version of the state for each transaction. A
- * kill keeps the newest; a loss of power may take any version since the last sync. Transactions are atomic, as a machine
- * promises; what is tested is how the node uses them.
+ * The storage of a simulated on-disk state machine. It keeps one version of the state per transaction. A kill preserves the
+ * latest version, and a power loss may roll back to any version since the last sync. Transactions are always atomic, because the
+ * subject of the test is how the node uses them.
  */
 import type { Micros } from "../core/types.js";
 import type { DurableStorage, KeptRecord } from "../runtime/api/state-machine.js";
@@ -16,7 +16,7 @@ export interface Version {
 export class StateMachineDisk {
   /** The first version is durable. */
   #versions: Version[] = [];
-  /** How many versions were lost with the power. */
+  /** How many versions were lost in power failures. */
   lost = 0;
 
   get newest(): Version | null {
@@ -36,7 +36,7 @@ export class StateMachineDisk {
     if (this.#versions.length > 0) this.lose(this.#versions.length - random.between(1, this.#versions.length));
   }
 
-  /** How many versions a loss of power can take. */
+  /** How many versions a power loss could discard. */
   get unsynced(): number {
     return Math.max(0, this.#versions.length - 1);
   }

@@ -1,9 +1,9 @@
 /**
  * The clock of one process, driven by the scheduler. It runs at its own rate and may jump ahead, as on a suspended machine. While
- * the process is paused (SIGSTOP, a long garbage collection), time goes on and everything that falls due waits. After `kill`, no
- * callback runs any more.
+ * the process is paused, as by SIGSTOP or a long garbage collection, time advances and due callbacks are queued. No callbacks run
+ * after `kill`.
  *
- * Everything a node does runs inside `asNode`, so `afterRun` is called after each of its steps.
+ * All of a node's work runs inside `asNode`, so `afterRun` is called after each of its steps.
  */
 import type { Micros } from "../core/types.js";
 import type { Clock, TimerHandle } from "../runtime/ports.js";
@@ -62,7 +62,7 @@ export class VirtualClock implements Clock {
     this.#scheduler.schedule(this.#busyUntil - this.#scheduler.now(), () => this.asNode(callback));
   }
 
-  /** What the node does now takes this long. Its next turn comes later. */
+  /** Charges this much time to the node's current work, which delays its next turn. */
   takes(time: Micros): void {
     this.#busyUntil = this.#scheduler.now() + time;
   }

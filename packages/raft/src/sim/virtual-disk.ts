@@ -1,18 +1,18 @@
 /**
- * A virtual disk that loses data and fails like a real one. Writes stay in a cache until they are synced, a loss of power takes a
- * random part of them, and operations may be slow, fail, or stop short. The disk outlives processes; `mount` gives a process its
- * view.
+ * A virtual disk that loses data and fails like a real one. Writes stay in a cache until they are synced, and a power loss
+ * discards a random subset of them. Operations may be slow, fail, or complete only partially. The disk outlives processes, and
+ * `mount` attaches it to a new one.
  *
- * As in a file system, a file's content and its name are separate. The content is durable, sector by sector, after `sync`
- * (virtual-file.ts). The name is durable after `syncDirectory` of its folder. Of the unsynced changes of names in a folder, a
- * loss of power keeps the first few, in order. A killed process loses no completed write, only the callbacks it was waiting for.
+ * As in a real file system, contents and names become durable separately. `sync` persists a file's contents, sector by sector
+ * (virtual-file.ts), and `syncDirectory` persists its name. A power loss keeps a prefix of each directory's unsynced changes. A
+ * killed process loses its pending callbacks, but no completed write.
  */
 import { type Disk, type DiskCallback, DiskError, type DiskErrorCode, type DiskFile, type DiskResult } from "../runtime/ports.js";
 import type { SeededRandom } from "./random.js";
 import type { Scheduler } from "./scheduler.js";
 import { type PowerLossOutcome, VirtualFile } from "./virtual-file.js";
 
-/** A change of names in a folder that is not durable yet. Null: the name is removed. */
+/** A directory change that is not durable yet. Null removes the name. */
 interface NameChange {
   readonly folder: string;
   readonly names: readonly (readonly [path: string, content: VirtualFile | null])[];
@@ -34,24 +34,24 @@ export type OperationKind =
   | "lock"
   | "unlock";
 
-/** In simulated clusters, disks whose syncs are this quick also answer before their calls return. */
+/** In simulated clusters, a disk whose syncs are this fast also completes operations synchronously. */
 export const QUICK_SYNC_MICROS = 500;
 
 /** Options of the virtual disk. */
 export interface VirtualDiskOptions {
   readonly scheduler: Scheduler;
-  /** Draws how long operations take, and what is left of failed ones. */
+  /** Determines how long operations take, and the partial effects of failed ones. */
   readonly random: SeededRandom;
   readonly location: string;
   /** Syncs of these files succeed and make nothing durable, as in a build that forgot to sync. */
   readonly ignoresSync?: (path: string) => boolean;
   /** How long a sync takes at most, in microseconds. Default 4,000; one in a hundred takes ten times as long. */
   readonly syncMicros?: number;
-  /** Answers writes, and syncs that may block, before the call returns, as the real disk does. Default false. */
+  /** Completes writes, and syncs that may block, synchronously, as the real disk does. Default false. */
   readonly answersAtOnce?: boolean;
 }
 
-/** The faults that are injected at present. The counts go down as faults strike. */
+/** The currently injected faults. Each count decreases when its fault occurs. */
 export interface DiskFaults {
   failingSyncs: number;
   failingWrites: number;
@@ -72,7 +72,7 @@ const NO_FAULTS: DiskFaults = {
   extraSyncMicros: 0,
 };
 
-/** The disk of one simulated node. It knows what is durable and what a loss of power takes. */
+/** The disk of one simulated node. It tracks which data is durable and which a power loss can discard. */
 export class VirtualDisk {
   readonly #options: VirtualDiskOptions;
   /** The names as processes see them, and as they are durable. */
@@ -85,7 +85,7 @@ export class VirtualDisk {
   #lockedBy = 0;
   /** For tests: called before every operation. If it returns a code, the operation fails with it and has no effect. */
   before: ((kind: OperationKind, path: string) => DiskErrorCode | null) | null = null;
-  /** Called for every fault that strikes. */
+  /** Called for every fault that occurs. */
   onFault: ((what: keyof DiskFaults, path: string) => void) | null = null;
   /** Called for every file that a process removes. */
   onRemoved: ((path: string) => void) | null = null;
@@ -106,7 +106,7 @@ export class VirtualDisk {
     return [...this.#names.keys()].sort();
   }
 
-  /** Some write is unsynced, and a loss of power may take it. */
+  /** True if there are unsynced writes that a power loss could discard. */
   get isDirty(): boolean {
     for (const content of this.#names.values()) if (content.isDirty) return true;
     return false;
@@ -219,7 +219,7 @@ export class VirtualDisk {
           later("read", path, body, (error) => done(error, error === null ? read : null));
         },
         write: (position, data, done) => {
-          // The data is in the cache from now on: a kill keeps it, a loss of power may take it.
+          // The data is now in the cache, so it survives a kill but may not survive a power loss.
           if (mount !== this.#mount) return;
           const code = this.#strike("write", path);
           // A failed write may have written a part.
@@ -295,7 +295,7 @@ export class VirtualDisk {
         later("list", path, body, (error) => done(error, error === null ? names : null));
       },
       makeDirectory: (path, done) => {
-        // Durable at once: the folders of a data directory are never removed, and losing one would lose everything in it.
+        // Directories are durable immediately. A node never removes them, and losing one would lose all its files.
         const body = (): null => {
           for (let folder = path; folder !== ""; folder = folderOf(folder)) this.#folders.add(folder);
           return null;
@@ -350,7 +350,7 @@ export class VirtualDisk {
     return "";
   }
 
-  /** The error of the fault that strikes this operation, or null. */
+  /** The error to inject into this operation, or null. */
   #strike(kind: OperationKind, path: string): DiskErrorCode | null {
     const early = this.before?.(kind, path) ?? null;
     if (early !== null) return early;
@@ -388,7 +388,7 @@ export class VirtualDisk {
   }
 }
 
-/** One outcome for the whole disk, so that "all is lost", "all is there" and "cut in the middle" are all frequent. */
+/** Picks one outcome for the whole disk, so that losing everything, losing nothing and tearing a write are all common. */
 function drawOutcome(random: SeededRandom): PowerLossOutcome {
   return { keepPerMille: random.pick([0, 500, 900, 1000]) ?? 500, torn: random.chance(250), garbles: false };
 }

@@ -1,9 +1,10 @@
 /**
- * One file on a virtual disk: what readers see (the system's cache), and what would survive a loss of power, sector by sector.
+ * One file on a virtual disk. It tracks, sector by sector, what readers see in the page cache and what would survive a power
+ * loss.
  *
- * A sector is clean, dirty (written since the last sync) or forgotten. Forgotten means that a sync failed and the system now
- * calls the sector clean, although the disk never got it ("Can applications recover from fsync failures?", ATC 2020). A later
- * sync does not write forgotten sectors; only another write does.
+ * A sector is clean, dirty (written since the last sync) or forgotten. A forgotten sector was marked clean after a failed sync,
+ * although it never reached the disk ("Can applications recover from fsync failures?", ATC 2020). A later sync skips it until it
+ * is written again.
  */
 import type { SeededRandom } from "./random.js";
 
@@ -11,11 +12,11 @@ export const SECTOR_BYTES = 512;
 
 /** What a loss of power does to unsynced data. */
 export interface PowerLossOutcome {
-  /** How many of a thousand unsynced sectors are kept, each at random. */
+  /** The probability, per thousand, that each unsynced sector survives. */
   readonly keepPerMille: number;
-  /** Instead, the disk wrote in order and stopped at some byte. Everything before it is kept, nothing after. */
+  /** If true, the disk instead wrote sequentially and stopped at a random byte. Only the data before that byte survives. */
   readonly torn: boolean;
-  /** A sector that was being written may hold garbage. No log can tell this from bit rot, so only some tests ask for it. */
+  /** Lets a partially written sector hold garbage. A log cannot distinguish this from bit rot, so only some tests enable it. */
   readonly garbles: boolean;
 }
 
@@ -32,7 +33,7 @@ export class VirtualFile {
     return this.#length;
   }
 
-  /** Some write is unsynced, and a loss of power may take it. */
+  /** True if there are unsynced writes that a power loss could discard. */
   get isDirty(): boolean {
     return this.#dirty.size > 0 || this.#forgotten.size > 0;
   }
@@ -72,7 +73,7 @@ export class VirtualFile {
     this.#durableLength = this.#length;
   }
 
-  /** A sync fails. Each sector reached the disk or not, and the system calls all of them clean. */
+  /** Simulates a failed sync. Each sector may or may not have reached the disk, but all are marked clean. */
   failSync(random: SeededRandom): void {
     for (const sector of this.#dirty) {
       if (random.chance(500)) this.#keep(sector, this.#cache);
@@ -146,7 +147,7 @@ export class VirtualFile {
   }
 }
 
-/** At least `length` bytes, and half as much again, so that appending is cheap. */
+/** Grows the array to `length` plus half, so that appending is cheap. */
 function longer(bytes: Uint8Array<ArrayBuffer>, length: number): Uint8Array<ArrayBuffer> {
   const grown = new Uint8Array(Math.max(length, bytes.length + (bytes.length >> 1)));
   grown.set(bytes);

@@ -1,10 +1,10 @@
 /**
- * A network in one thread that behaves like the real transport (platform/tcp-transport.ts). Each node dials every peer once per
- * channel, exchanges a hello, and sends only on connections that it dialled. A broken connection loses what is under way and is
- * dialled again after a pause. A connection keeps its order, as TCP does; two connections have none.
+ * A single-threaded network that behaves like the real transport (platform/tcp-transport.ts). Each node dials every peer once per
+ * channel, exchanges a hello, and sends only on connections that it dialed. A broken connection loses the messages in flight, and
+ * is redialed after a pause. As with TCP, messages are ordered within a connection but not across connections.
  *
- * The weather makes it worse than TCP: protocol messages are lost, duplicated or late. A cut link holds messages back. They
- * arrive when the link is healed, perhaps much later, or are lost with the connection.
+ * `NetworkWeather` makes it worse than TCP, by losing, duplicating and delaying protocol messages. A partition holds messages
+ * back. They arrive when it heals, possibly much later, or are lost with the connection.
  */
 import type { Micros } from "../core/types.js";
 import type { Channel, PeerAddress, PeerHello, Transport, TransportHandler } from "../runtime/ports.js";
@@ -15,10 +15,10 @@ import type { VirtualClock } from "./virtual-clock.js";
 
 /** How slow and how unreliable the network is. */
 export interface NetworkWeather {
-  /** One way, in microseconds. One in a hundred takes ten times as long. */
+  /** The one-way delay, in microseconds. One message in a hundred takes ten times as long. */
   readonly delayLow: Micros;
   readonly delayHigh: Micros;
-  /** How many of a thousand protocol messages are lost, arrive twice, or arrive after later ones. */
+  /** The probabilities, per thousand, that a protocol message is lost, duplicated or reordered. */
   readonly lossPerMille: number;
   readonly duplicatePerMille: number;
   readonly reorderPerMille: number;
@@ -47,8 +47,8 @@ export interface VirtualNetworkOptions {
 export type NetworkIncident = "lost" | "duplicated" | "reordered" | "stalled" | "arrivedLate" | "queueFull" | "reset";
 
 /**
- * A transport that attaches a note to each payload, for whoever watches the network. Null: the payload is never lost, duplicated
- * or reordered alone.
+ * A transport that attaches a note to each payload for observers. A payload with a null note is never individually lost,
+ * duplicated or reordered.
  */
 export interface WatchedTransport<Note> extends Transport {
   sendNoted(peer: string, channel: Channel, payload: Uint8Array, note: Note | null): boolean;
@@ -73,7 +73,7 @@ interface Connection<Note> {
   queuedBytes: number;
   /** Nothing arrives before this time, so that the order is kept. */
   lastArrival: Micros;
-  /** Messages held back by a cut, in order. */
+  /** Messages held back by a partition, in order. */
   stalled: Parcel<Note>[];
 }
 
@@ -105,7 +105,7 @@ export class VirtualNetwork<Note = never> {
   #weather: NetworkWeather;
   /** The listening endpoints, by address. */
   readonly #listening = new Map<string, Endpoint<Note>>();
-  /** Cut links, as ordered pairs of hosts, with the number of cuts. A host has one node, at one port or another. */
+  /** The number of active partitions for each ordered pair of hosts. Each host runs one node, whose port may change. */
   readonly #cuts = new Map<string, number>();
   /** Pairs of hosts between which connections are refused, counted likewise. */
   readonly #refusals = new Map<string, number>();
@@ -188,15 +188,16 @@ export class VirtualNetwork<Note = never> {
   }
 
   /**
-   * Cuts the link from one address to the other. Returns how to heal it. If a link is cut several times, each cut must be healed.
+   * Blocks messages from one address to the other. Returns a function that heals the partition. Overlapping partitions must each
+   * be healed.
    */
   cut(from: string, to: string): () => void {
     return hold(this.#cuts, pairOf(from, to), () => this.#releaseStalled(from, to));
   }
 
   /**
-   * Refuses connections from one address to the other, as a firewall does, and breaks the open ones. The process there keeps
-   * running and can dial out. Returns how to heal it.
+   * Refuses connections from one address to the other, as a firewall would, and breaks the open ones. The target process keeps
+   * running and can dial out. Returns a function that undoes this.
    */
   refuse(from: string, to: string): () => void {
     const mend = hold(this.#refusals, pairOf(from, to), () => undefined);
@@ -215,7 +216,7 @@ export class VirtualNetwork<Note = never> {
     return this.#cuts.size > 0 && this.#cuts.has(pairOf(from, to));
   }
 
-  /** Breaks every connection between two addresses. What is under way is lost. */
+  /** Breaks every connection between two addresses. Messages in flight are lost. */
   reset(one: string, other: string): void {
     for (const [from, to] of [
       [one, other],
@@ -271,7 +272,7 @@ export class VirtualNetwork<Note = never> {
       stalled: [],
     };
     from.dialled.set(key, connection);
-    // One way, and then the answer: each side has checked the other's hello.
+    // The handshake takes one round trip, after which each side has checked the other's hello.
     this.#later(to, this.#delay(), () => {
       const refusal = to.handler?.greet(hello, "accepted") ?? null;
       // As over TCP: a node that refuses does not send a hello, and one that is closing can't.
@@ -289,7 +290,7 @@ export class VirtualNetwork<Note = never> {
     });
   }
 
-  /** Reports after a while that the connection is closed, and dials again after a pause if the peer is still one. */
+  /** After a delay, reports that the connection has closed. Then redials after a pause, if the node still has this peer. */
   #redial(from: Endpoint<Note>, peer: string, channel: Channel, closed: () => void): void {
     const key = keyOf(peer, channel);
     from.pausing.add(key);
@@ -382,7 +383,7 @@ export class VirtualNetwork<Note = never> {
     to.handler?.received(hello, channel, payload.slice());
   }
 
-  /** Holds messages back at a cut. If the link is healed before the connection breaks, they arrive late. */
+  /** Holds messages back during a partition. If it heals before the connection breaks, they arrive late. */
   #stall(connection: Connection<Note>, parcels: readonly Parcel<Note>[]): void {
     const first = connection.stalled.length === 0;
     connection.stalled.push(...parcels);
@@ -438,7 +439,7 @@ export class VirtualNetwork<Note = never> {
   }
 }
 
-/** Increases the count of a pair. Returns a function that takes it back, once, and calls `released` when the count is 0. */
+/** Increments a pair's count. Returns a function that decrements it once, and calls `released` when it reaches 0. */
 function hold(counts: Map<string, number>, pair: string, released: () => void): () => void {
   counts.set(pair, (counts.get(pair) ?? 0) + 1);
   let held = true;

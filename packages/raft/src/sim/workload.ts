@@ -39,7 +39,8 @@ export interface ClientView {
 }
 
 /**
- * One run of a node's process. All machines that it makes get the same object: the first, and one for every snapshot it receives.
+ * One lifetime of a node's process. All state machines that it creates, at startup and for each received snapshot, get the same
+ * object.
  */
 export interface SimulatedProcess {
   readonly node: string;
@@ -49,7 +50,10 @@ export interface SimulatedProcess {
 export interface SimulatedNode<Machine> extends SimulatedProcess {
   readonly clock: Clock;
   status(): NodeStatus;
-  /** `settle` gets null if the command was refused or its outcome is unknown. `onlyInTerm`: as in the node's own `propose`. */
+  /**
+   * Proposes a command. `settle` receives null if the command was refused or its outcome is unknown. `onlyInTerm` works as in the
+   * node's `propose`.
+   */
   propose(command: Uint8Array, settle: (result: Uint8Array | null) => void, onlyInTerm?: Term): void;
   /** `settle` is not called if the node can't answer. */
   query<T>(consistency: Consistency, query: (machine: Machine) => T, settle: (value: T) => void): void;
@@ -58,17 +62,23 @@ export interface SimulatedNode<Machine> extends SimulatedProcess {
 /** A state machine under test, and what clients do with it. */
 export interface Workload<Machine extends StateMachine, State = unknown> {
   readonly name: string;
-  /** Makes an empty machine, like the node option of the same name. Without `owner` the machine is only used for comparison. */
+  /**
+   * Creates an empty state machine, like the node option of the same name. Without `owner`, the machine is used only for
+   * comparison.
+   */
   readonly stateMachine: (owner?: SimulatedProcess) => Machine;
   /** Returns the next operation of a client. Use no randomness but `random`, so that the seed determines the run. */
   readonly operation: (random: SeededRandom, view: ClientView) => ClientOperation<Machine>;
-  /** A model to check the answers against by search. Default: answers are only checked against the log, which needs no model. */
+  /**
+   * A model for a linearizability search over the responses. By default, responses are checked only against the log, which needs
+   * no model.
+   */
   readonly model?: Model<State>;
-  /** What must hold for the machine after every batch, on every node. Returns what is wrong, or null. */
+  /** An invariant that is checked on every node after every batch. Returns a description of the violation, or null. */
   readonly invariant?: (machine: Machine) => string | null;
-  /** What the program does beside its node, with timers of its own. Called once per process, when the node is open. */
+  /** Application code that runs alongside each node, with its own timers. Called once per process, after the node has opened. */
   readonly program?: (node: SimulatedNode<Machine>) => void;
-  /** What must happen eventually, once all faults are healed and no client acts. */
+  /** A condition that must eventually hold, once all faults are healed and the clients have stopped. */
   readonly eventually?: { readonly what: string; readonly holds: () => boolean };
   /** @deprecated Use `eventually`. */
   readonly owed?: { readonly what: string; readonly isPaid: () => boolean };

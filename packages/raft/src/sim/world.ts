@@ -41,7 +41,7 @@ import { FAIR_WEATHER, type NetworkIncident, VirtualNetwork } from "./virtual-ne
 import type { Workload } from "./workload.js";
 
 const SECOND = 1_000_000;
-/** After the faults end, what must happen is due within this many election timeouts plus PATIENCE_MICROS. */
+/** Once the faults end, the cluster must recover within this many election timeouts plus PATIENCE_MICROS. */
 const PATIENCE_TIMEOUTS = 40;
 const PATIENCE_MICROS = 5 * SECOND;
 const PROBE_MICROS = 10_000;
@@ -56,7 +56,7 @@ export interface WorldOptions<Machine extends StateMachine, State> {
   readonly workload: Workload<Machine, State>;
   /** Syncs of the log do nothing, as in a build that forgot to call them. Default false. */
   readonly withoutSync?: boolean;
-  /** More observers, such as a trace. They change nothing. */
+  /** Additional observers. They do not affect the run. */
   readonly observers?: readonly Observer[];
   /** Called for every record of the trace (docs/reference/trace-format.md). */
   readonly trace?: (record: TraceRecord) => void;
@@ -68,7 +68,7 @@ export interface WorldOptions<Machine extends StateMachine, State> {
   readonly told?: (at: Micros, text: string) => void;
 }
 
-/** The figures of a run that found nothing. */
+/** The statistics of a run that passed. */
 export interface RunReport {
   readonly seed: number;
   /** Scheduler steps: deliveries, timers and callbacks. */
@@ -80,11 +80,11 @@ export interface RunReport {
   readonly starts: number;
   readonly delivered: number;
   readonly coverage: Readonly<Record<Situation, number>>;
-  /** The search checker reached its budget. The apply-order checker has still checked the whole run. */
+  /** True if the linearizability search ran out of budget. The apply-order checker has still checked the whole run. */
   readonly undecided: boolean;
 }
 
-/** A guarantee was broken. */
+/** Thrown when a simulated run violates a guarantee. */
 export class Finding extends Error {
   override readonly name = "Finding";
   /** What went wrong, without seed and time. */
@@ -105,7 +105,7 @@ export class Finding extends Error {
   }
 }
 
-/** A whole simulated cluster that goes through one plan. */
+/** A simulated cluster that executes one plan. */
 export class World<Machine extends StateMachine, State> {
   readonly #plan: Plan;
   readonly #workload: Workload<Machine, State>;
@@ -123,7 +123,8 @@ export class World<Machine extends StateMachine, State> {
   #complaint: string | null = null;
   #undecided = false;
   /**
-   * Set while only the core is healed. Clients use only the core. `away` has a function for each other node that brings it back.
+   * Set while only a majority, the `core`, is healed. Clients then use only those nodes. `away` holds a function to bring back
+   * each other node.
    */
   #healed: { core: readonly Member<Machine>[]; readonly away: Map<Member<Machine>, () => void> } | null = null;
 
@@ -270,9 +271,9 @@ export class World<Machine extends StateMachine, State> {
     this.#clients.pause();
     this.#faults.end();
     this.#network.setWeather(FAIR_WEATHER);
-    // A damaged node may be about to detect the damage, or need entries that only an outsider has.
+    // A damaged node may be about to detect its corruption, or may need entries that only a node outside the core has.
     const sound = inService.filter(({ damaged }) => !damaged);
-    // Until the cluster is founded, all founders are needed.
+    // Until the cluster has bootstrapped, all initial members are needed.
     const core = this.#cluster.founded ? this.#chooseCore(sound) : members;
     const outsiders = inService.filter((member) => !core.includes(member));
     this.#faultsEnded = true;
@@ -286,7 +287,7 @@ export class World<Machine extends StateMachine, State> {
     if (this.#plan.clients.count > 0) {
       const writes = this.#clients.writes + CALM_WRITES;
       this.#clients.begin();
-      // All open sessions may be abandoned ones. Then new sessions must wait until those expire.
+      // Abandoned sessions may fill the session table, so new sessions may have to wait for them to expire.
       const expiryMicros = 2000 * (this.#plan.clients.sessions?.expireAfterMs ?? 0);
       this.#waitFor("progress for clients of the healed majority", () => this.#clients.writes >= writes, expiryMicros);
       this.#clients.pause();
@@ -325,8 +326,8 @@ export class World<Machine extends StateMachine, State> {
   }
 
   /**
-   * The leader may still append a membership change that was under way when the core was chosen. If that needs more nodes, they
-   * come back. Returns whether any did.
+   * The leader may still append a membership change that was in flight when the core was chosen. Brings back any nodes that the
+   * change needs, and returns whether there were any.
    */
   #growCore(): boolean {
     const healed = this.#healed;
@@ -351,7 +352,7 @@ export class World<Machine extends StateMachine, State> {
     return grown;
   }
 
-  /** All nodes lose their power once more. What was acknowledged must be on the disks. */
+  /** Cuts the power to all nodes at once. Every acknowledged write must survive. */
   #losePowerEverywhere(): void {
     this.#report("all nodes lose their power for the last time");
     for (const member of this.#cluster.inService) {
@@ -449,8 +450,8 @@ export class World<Machine extends StateMachine, State> {
   #reachableNodes(): readonly ReachableNode<Machine>[] {
     const reachableNodes: ReachableNode<Machine>[] = [];
     const { members, committedConfiguration } = this.#cluster;
-    // A removed node may never learn of it if all members that it knew are gone too. A client that waits there goes elsewhere in
-    // the end.
+    // A removed node may never learn of its removal if all the members that it knew are gone too. Clients eventually stop using
+    // such a node.
     const answering = this.#faultsEnded && committedConfiguration !== null ? membersOf(committedConfiguration, members) : members;
     for (const member of this.#healed?.core ?? answering) {
       const { name, instance, outOfService } = member;

@@ -19,7 +19,7 @@ export interface EdnForm {
   readonly line: number;
 }
 
-/** The forms of a text one by one. If the text is a single vector or list, the forms in it. */
+/** Yields the top-level forms of a text. If the text is a single vector or list, yields its elements instead. */
 export function* readEdnForms(text: string): Generator<EdnForm> {
   const reader = new EdnReader(text);
   if (reader.peek() !== "[" && reader.peek() !== "(") {

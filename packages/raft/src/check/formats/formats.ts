@@ -6,7 +6,7 @@ import { parseJsonLines } from "./json-lines.js";
 import { withPlainLineEnds } from "./line-ends.js";
 import { quoted } from "./pairing.js";
 
-/** How a history is written down; docs/guides/checker.md describes each format. */
+/** The format of a history file. docs/guides/checker.md describes each format. */
 export type HistoryFormat = "jsonl" | "edn" | "jepsen-log";
 
 /** The names of the formats. */
@@ -20,9 +20,9 @@ export interface HistoryFormatOptions extends JepsenOptions {
   readonly format?: HistoryFormat;
 }
 
-/** The operations of a history in any of the formats. Throws a `HistoryError`, with the line if there is one. */
+/** Parses a history in any supported format. Throws a `HistoryError`, with a line number where possible. */
 export function parseHistory(text: string, options: HistoryFormatOptions = {}): Operation[] {
-  // A recorder that saw nothing writes an empty file.
+  // A recorder that saw no operations writes an empty file.
   if (text.trim() === "") return [];
   if (options.format !== undefined) return parseAs(options.format, text, options);
   const format = guessFormat(text);
@@ -31,13 +31,13 @@ export function parseHistory(text: string, options: HistoryFormatOptions = {}): 
   try {
     operations = parseAs(format, text, options);
   } catch (error) {
-    // A comment misleads the guess, and the wrong parser then blames a later line that is correct.
-    // The EDN parser is the exception: it names an invalid comment by itself.
+    // A leading comment can mislead format detection, and the wrong parser then blames a later line that is valid. Report the
+    // comment instead, except for EDN, whose parser reports invalid comments itself.
     if (!(error instanceof HistoryError) || preamble === null || preamble.precedes === format) throw error;
     const remedy = preamble.precedes === "jsonl" ? "JSON has no comments, so remove it" : "EDN comments start with ;";
     throw new HistoryError(`${quoted(preamble.firstLine)} precedes the history: ${remedy}`, preamble.line);
   }
-  // A comment can also make EDN look like a log without events, which would pass as linearizable whatever the history holds.
+  // A comment can also make EDN look like a log without events, which would always pass as linearizable.
   const isMisread = format === "jepsen-log" && operations.length === 0 && preamble?.precedes === "edn";
   return isMisread ? parseJepsenEdn(preamble.blankedOut, options) : operations;
 }
@@ -80,7 +80,9 @@ function parseAs(format: HistoryFormat | null, text: string, options: HistoryFor
   return format === "edn" ? parseJepsenEdn(text, options) : parseJepsenLog(text, options);
 }
 
-/** Recognises a format by the beginning of the text, and a log by any line that shows an event. Null: none of the formats. */
+/**
+ * Detects the format from the start of the text, or a Jepsen log from any line with an event. Returns null if no format matches.
+ */
 export function guessFormat(text: string): HistoryFormat | null {
   const begin = /^[\s,]*/.exec(text)?.[0].length ?? 0;
   const beginning = text.slice(begin, begin + 200);

@@ -99,11 +99,11 @@ function asKey(value: unknown): Key {
   return value === null || typeof value === "string" || typeof value === "number" ? value : canonicalText(value);
 }
 
-/** Moves the keys out of the values, if they are there. */
+/** Splits `[key value]` pairs into separate fields, if the history uses them. */
 function splitKeys(events: readonly HistoryEvent[], keyed: boolean | undefined): readonly HistoryEvent[] {
   if (!(keyed ?? looksKeyed(events))) return events;
   return events.map((event) => {
-    // An end without an answer may have any value, such as an error.
+    // A `fail` or `info` event may carry any value, such as an error.
     if (event.type === "fail" || event.type === "info") return event;
     if (!isPair(event.value)) throw new HistoryError("the value must be [key value], as in the other events", event.line);
     const [key, value] = event.value;

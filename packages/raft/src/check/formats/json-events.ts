@@ -16,7 +16,10 @@ export function eventTexts(text: string): Iterable<EventText> {
   return first.startsWith("{") && isWhole(first) ? eachLine(text) : spreadEvents(text);
 }
 
-/** Tells a broken line from an event that continues on the next line: only the broken one ends with its bracket. */
+/**
+ * Distinguishes a malformed one-line event from an event that continues on the next line. Only the former ends with a closing
+ * bracket.
+ */
 function isWhole(line: string): boolean {
   return line.trimEnd().endsWith("}") || isJson(line);
 }
@@ -36,7 +39,7 @@ function* eachLine(text: string): Generator<EventText> {
   }
 }
 
-/** Strings, because brackets in them do not count; brackets; and line ends. */
+/** Matches brackets, newlines, and strings, whose brackets must be skipped. */
 const PART = /"[^"\\]*(?:\\.[^"\\]*)*"|[[\]{}\n]/gs;
 
 function* spreadEvents(text: string): Generator<EventText> {

@@ -44,7 +44,7 @@ function* readEvents(text: string): Generator<HistoryEvent> {
 }
 
 /**
- * The opposite of `parseJsonLines`. Throws a `HistoryError` if a process has two operations at a time, which this format can't
+ * The inverse of `parseJsonLines`. Throws a `HistoryError` if a process has overlapping operations, which this format cannot
  * express.
  */
 export function printJsonLines(operations: readonly Operation[]): string {
@@ -79,13 +79,13 @@ function byProcess(operations: readonly Operation[]): ReadonlyMap<number, readon
   }
   const end = (operation: Operation): number => operation.return ?? Number.POSITIVE_INFINITY;
   for (const own of processes.values()) {
-    // An operation that takes no time comes before one that begins when it ends. An open one comes last.
+    // A zero-length operation sorts before another that starts at the same time. An open operation sorts last.
     own.sort((left, right) => left.call - right.call || (end(left) < end(right) ? -1 : Number(end(left) > end(right))));
   }
   return processes;
 }
 
-/** Null: the event is not about the object. */
+/** Returns null for events that are not operations, such as those of the nemesis. */
 function readEvent(content: string, line: number): Event | null {
   const fields = readObject(content, line);
   const { process: client, type, f, key, value = null, time } = fields;

@@ -1,6 +1,6 @@
 /**
- * Turns events, as recorders write them, into operations. Every format ends here, so all have the same rules: a process has one
- * operation at a time, and an event that does not fit is an error that names its line.
+ * Pairs invocation and completion events into operations. All formats use this step, so they share its rules: a process has one
+ * operation at a time, and an unmatched event is an error that names its line.
  */
 
 import { HistoryError, type Key, type Operation } from "../history.js";
@@ -25,12 +25,14 @@ export interface HistoryEvent {
   readonly time: number;
 }
 
-/** How the end of an operation is read. */
+/** Options for interpreting completion events. */
 export interface PairingOptions {
   /**
-   * What `fail` means for a `cas`. `not-done`: it did not happen, for whatever reason, and is dropped. `refused`: it was
-   * executed, found another value than expected, and changed nothing; it counts as an answer of false. Default: `not-done`, which
-   * is always true. Only if you know the client that recorded the history can you say that all failures are refusals.
+   * How to interpret `fail` for a `cas`. With `not-done`, the operation did not happen and is dropped. With `refused`, it was
+   * executed, found an unexpected value and returned false.
+   *
+   * The default, `not-done`, is always safe. Use `refused` only if you know that the recording client reports no other kind of
+   * failure.
    */
   readonly failedCas?: "not-done" | "refused";
 }
@@ -108,10 +110,10 @@ function end(
   };
 }
 
-/** Deeper values would exhaust the stack, and nobody records such. */
+/** The maximum nesting depth. Deeper values would overflow the stack, and do not occur in real histories. */
 export const DEEPEST = 200;
 
-/** Why a value can't be compared by content, with the remedy. Null: it can. */
+/** Explains why a value cannot be compared by content, and how to fix it. Returns null if it can be. */
 export function wrongValue(value: unknown, depth = 0): string | null {
   if (typeof value === "number" && Number.isInteger(value) && !Number.isSafeInteger(value)) {
     return `holds ${value}, an integer too large to be told from its neighbours: write it as a text`;

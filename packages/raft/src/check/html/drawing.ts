@@ -15,7 +15,7 @@ export function drawTimeline(layout: Layout, stateText: string): string {
   const { width, rows, lanes, bars, stuckAt } = layout;
   const fullWidth = Math.ceil(width + LEFT_MARGIN + RIGHT_MARGIN);
   const height = TOP + rows * ROW_HEIGHT + 10;
-  // Beside the mark, on the side where there is more room.
+  // Place the label on the side of the mark that has more space.
   const onLeft = stuckAt > width / 2;
   const state = escapeHtml(shorten(`state: ${stateText}`, 60));
   const stuckX = x(stuckAt);

@@ -13,8 +13,8 @@ export function shorten(text: string, longest: number): string {
 }
 
 /**
- * The request and its answer: `cas [1,2] → false`. Leaves out an answer that says nothing or repeats the request. For a
- * transaction, the answer contains the request.
+ * Formats a request and its result, as in `cas [1,2] → false`. Omits a result that is empty or repeats the request. For a
+ * transaction, the result already includes the request.
  */
 export function callText(operation: Operation): string {
   const { f, input, output, return: end } = operation;
@@ -26,7 +26,7 @@ export function callText(operation: Operation): string {
   return `${asked} → ${canonicalText(output)}`;
 }
 
-/** The same for a label: short names without quotes, and not longer than `longest`. */
+/** Like `callText`, but omits the quotes around short names and truncates to `longest` characters. */
 export function labelText(operation: Operation, longest: number): string {
   return shorten(callText(operation).replace(/"([A-Za-z_][\w-]*)"/g, "$1"), longest);
 }

@@ -1,10 +1,10 @@
 /**
- * Computes where the operations around a failure are drawn. Time runs from left to right, but only its order counts: the distance
- * between two events depends on the labels. Calls come before returns at the same time, so that operations that touch overlap, as
- * the checker treats them.
+ * Lays out the operations around a failure. Time runs from left to right but is not to scale: the spacing of events depends on
+ * their labels. At equal times, calls come before returns, so operations that touch are drawn as overlapping, which is how the
+ * checker treats them.
  *
- * Only a window is drawn: the end of the order that was found, what can't come next, and a little of what is called later. So the
- * drawing does not grow with the history.
+ * Only a window is drawn: the end of the longest legal order, the operations that cannot follow it, and a few later ones. The
+ * drawing's size is therefore independent of the history's length.
  */
 
 import type { Operation } from "../history.js";
@@ -77,7 +77,7 @@ function chooseShown<State>(
   const rest = operations.filter((operation) => !placed.has(operation));
   const limit = (status: Status): number => (operations.length <= SMALL ? SMALL : SHOWN[status]);
   const first = Math.max(0, order.length - limit("legal"));
-  // Stuck operations that returned first matter most, and open ones that were called last.
+  // The most relevant operations are the stuck ones that returned first, and the open ones that were called last.
   const mustCome = stuck.toSorted((left, right) => endOf(left) - endOf(right));
   const deadline = endOf(mustCome[0]);
   const isUnused = (operation: Operation): boolean => !isClosed(operation) && operation.call <= deadline;
@@ -156,7 +156,7 @@ class Columns {
     const right = end === null ? this.width : this.#leftOf(this.#place(end, 1));
     const beganBefore = call < this.#begin;
     const point = this.#points.get(item.operation) ?? null;
-    // A bar that is wider than the visible part has its label where something happens.
+    // If a bar is wider than the viewport, keep its label near the point of interest.
     const labelLeft = beganBefore ? Math.max(left, (point ?? this.stuckAt) - widthOf(item)) : left;
     return { left, labelLeft, right, beganBefore, point };
   }
@@ -201,7 +201,7 @@ function widthOf({ label }: Shown): number {
   return label.length * CHARACTER_WIDTH + LABEL_MARGIN;
 }
 
-/** A lane for each process, with one row for each operation that it has at the same time. */
+/** Gives each process a lane, with one row per concurrent operation. */
 function assignRows(items: readonly Omit<Bar, "row">[]): Pick<Layout, "bars" | "lanes" | "rows"> {
   const processes = [...new Set(items.map(({ operation }) => operation.process))].sort((left, right) => left - right);
   const lanes: { process: number; firstRow: number; rows: number }[] = [];

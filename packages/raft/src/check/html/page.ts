@@ -10,7 +10,7 @@ import { STYLE, tabStyle } from "./style.js";
 
 /** Options of `explainHtml`. */
 export interface PageOptions {
-  /** What the history is, or where it comes from. Default: none. */
+  /** The page title, such as the history's name or source. Default: none. */
   readonly title?: string;
 }
 

@@ -18,7 +18,7 @@ export interface CounterState {
 
 const FUNCTIONS = ["add", "increment", "read"];
 
-/** A counter that begins with another value than 0. */
+/** A counter with a custom initial value. */
 export function counterModel(options: ModelOptions = {}): Model<CounterState> {
   const { initial = 0 } = options;
   if (!isCount(initial)) throw new HistoryError(`a counter begins with an integer, not with ${JSON.stringify(initial)}`);
@@ -30,12 +30,12 @@ export function counterModel(options: ModelOptions = {}): Model<CounterState> {
     describe: ({ count }) => String(count),
     validate,
     simplify,
-    // Increments are alike, and so is an `add` of 1.
+    // All increments are interchangeable, including an `add` of 1.
     alike: (operation) => (operation.f === "read" ? "read" : String(amountOf(operation))),
   };
 }
 
-/** With the initial value 0. */
+/** A counter with the initial value 0. */
 export const counter: Model<CounterState> = counterModel();
 
 function step(state: CounterState, operation: Operation): CounterState | null {
@@ -49,7 +49,7 @@ function amountOf({ f, input }: Operation): number {
   return f === "increment" ? 1 : (input as number);
 }
 
-/** The count that the client was told. */
+/** The count that was returned to the client. */
 function answerOf({ f, output, return: end }: Operation): number | null {
   return end === null || f === "add" ? null : (output as number | null);
 }

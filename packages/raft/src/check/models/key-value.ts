@@ -36,7 +36,7 @@ export type KeyValueState = OneValue;
 
 const FUNCTIONS = ["get", "put", "delete", "append", "cas"];
 
-/** A key-value store whose keys begin with another value than null. */
+/** A key-value store with a custom initial value for its keys. */
 export function keyValueModel(options: ModelOptions = {}): Model<KeyValueState> {
   const initial = options.initial ?? null;
   return {

@@ -1,11 +1,11 @@
 /**
- * A model describes an object that is used by one client at a time: its initial state, and what each operation does. The checker
- * asks whether such an object could have given the answers of a concurrent history.
+ * A model is the sequential specification of an object: its initial state, and the effect of each operation. The checker tests
+ * whether such an object could have produced the responses in a concurrent history.
  */
 
 import type { Key, Operation } from "../history.js";
 
-/** What an object may answer: the sequential specification against which a history is checked. */
+/** The sequential specification against which a history is checked. */
 export interface Model<State> {
   readonly name: string;
 
@@ -13,15 +13,17 @@ export interface Model<State> {
   init(key: Key): State;
 
   /**
-   * The state after the operation, or null if the object would not have given this answer in `state`. Must not change `state`,
-   * and must depend only on its arguments. If `return` is null, any answer is possible.
+   * Returns the state after the operation, or null if the operation's result is impossible in `state`. Must be a pure function
+   * that does not mutate `state`. If `return` is null, accept any result.
    */
   step(state: State, operation: Operation): State | null;
 
-  /** A value that is the same for equal states only. It is computed at every step, so keep it short. */
+  /** A key that is equal for two states exactly when the states are equal. It is computed at every step, so keep it short. */
   identity(state: State): string | number;
 
-  /** What is wrong with the form of an operation, with the remedy, or null. Called once for each operation, before any step. */
+  /**
+   * Returns an error message if the operation is malformed, otherwise null. Called once per operation, before the search starts.
+   */
   validate?(operation: Operation): string | null;
 
   /**
@@ -31,16 +33,16 @@ export interface Model<State> {
   partition?(operation: Operation): Key;
 
   /**
-   * Makes the search easier: returns the operations of a group without those that make no difference, and with what others reveal
-   * about open ones. The verdict must stay the same. Open operations make a search hard, because each may happen at any time
-   * after its call. A model can rule most of that out.
+   * Speeds up the search by dropping irrelevant operations from a group, and by narrowing open operations using what other
+   * operations observed. Must not change the verdict. Open operations make a search expensive, because each may take effect at
+   * any time after its call.
    */
   simplify?(operations: readonly Operation[]): readonly Simplified[];
 
   /**
-   * A text that is the same for open operations with the same effect on every state. Of these, the search takes the one that was
-   * called first, because it can do whatever a later one could. By default, no two are alike. With this, ten retries of a request
-   * cost as much as ten operations, and not as much as their thousand subsets.
+   * Returns the same key for open operations that have the same effect on every state. The search tries only the earliest of
+   * these, because it can do anything that a later one could. Ten retries of a request then cost ten steps instead of a thousand
+   * subsets. By default, all operations are distinct.
    */
   alike?(operation: Operation): string;
 
@@ -48,7 +50,7 @@ export interface Model<State> {
   describe?(state: State): string;
 }
 
-/** Options of the models that begin with a value. */
+/** Options for models that have an initial value. */
 export interface ModelOptions {
   /** The value before the first write. Default: the model's own. */
   readonly initial?: unknown;
@@ -66,6 +68,6 @@ export interface Simplified {
   readonly operation: Operation;
   /** The operation as it is in the history, for reports. */
   readonly original: Operation;
-  /** Operations that come before this one in every legal order, in addition to what the times say. */
+  /** Operations that must precede this one in every legal order, beyond those implied by the timestamps. */
   readonly after?: readonly Operation[];
 }

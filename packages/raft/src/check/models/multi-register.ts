@@ -29,7 +29,7 @@ const FUNCTIONS = ["txn", "read", "write"];
 /** The initial value of a register, by the text of its key. */
 type Beginning = (name: string) => unknown;
 
-/** Registers that begin with other values than null. */
+/** Registers with custom initial values. */
 export function multiRegisterModel({ initial = null }: ModelOptions = {}): Model<MultiRegisterState> {
   const begun = beginningOf(initial);
   const initialTexts = new Set([null, ...(isByName(initial) ? Object.values(initial) : [initial])].map(canonicalText));
@@ -42,7 +42,7 @@ export function multiRegisterModel({ initial = null }: ModelOptions = {}): Model
     validate,
     simplify: (operations) =>
       simplifyByObservation(operations, {
-        // Too many matches do no harm: a value that may be the initial one proves nothing about who wrote it.
+        // False positives are harmless here. A value that might be the initial one is just not used to identify its writer.
         isInitial: (value) => [...initialTexts].some((text) => value.endsWith(` ${text}`)),
         footprint,
         close: closeUntold,
@@ -136,7 +136,7 @@ function otherParts(input: readonly MicroOperation[], output: readonly MicroOper
   return same ? null : "the output of a txn must list the same micro-operations as its input";
 }
 
-/** Others can see only what a transaction read before it wrote the register itself, and its last write. */
+/** Only a transaction's last write to a register, and its reads before writing that register, involve other transactions. */
 function footprint(operation: Operation): Footprint {
   const left = new Map<string, string>();
   const observes: string[] = [];

@@ -11,7 +11,7 @@
 import type { Operation } from "../history.js";
 import { type Model, type Simplified, unknownFunction } from "./model.js";
 
-/** Who has the mutex; null: it is free. */
+/** The holder of the mutex, or null if it is free. */
 export interface MutexState {
   /** The owner as text. Null: nobody. */
   readonly owner: string | null;
@@ -55,8 +55,8 @@ function validate({ f, input }: Operation): string | null {
 }
 
 /**
- * After an open acquire whose owner releases nothing, nobody else could take the mutex. So it can be dropped, and so can an open
- * release whose owner acquires nothing, unless somebody was refused and this may be the reason.
+ * An open acquire whose owner never releases would block everyone else, so it can be dropped. So can an open release whose owner
+ * never acquires. Both are kept if they might explain a refused operation.
  */
 function simplify(operations: readonly Operation[]): readonly Simplified[] {
   const anyRefused = operations.some(refused);

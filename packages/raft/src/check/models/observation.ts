@@ -1,15 +1,15 @@
 /**
- * What observed values reveal about operations with an unknown outcome.
+ * Uses observed values to resolve operations with an unknown outcome.
  *
- * If only one operation writes a value, whoever observed it proves that the operation took effect before the observer returned.
- * So the open operation has an end after all. If nobody observed the value, any legal order stays legal without the operation,
- * because the next operation was a write, or a read that would have seen the value. So it can be dropped. A history in which
- * every written value is unique therefore has no open operations left, and is easy to search.
+ * If only one operation writes a value, any operation that observed the value proves that the write took effect before the
+ * observer returned. That gives the open write an end time. If nothing observed the value, the write can be dropped: in any legal
+ * order, the next operation was another write, because a read would have seen the value. A history with unique values therefore
+ * has no open operations left, and is cheap to search.
  *
- * An operation may observe and write several values, each in its own place. The text of a value then begins with its place.
+ * An operation may observe and write values in several locations. Each value's text is then prefixed with its location.
  *
- * Values that nobody observed or expected make no difference. An open operation that writes one is changed to write `UNSEEN`, so
- * that it is alike all others that do.
+ * Values that were never observed or expected are interchangeable. An open operation that writes one is rewritten to write
+ * `UNSEEN`, so that all such operations count as alike.
  */
 
 import type { Operation } from "../history.js";
@@ -21,9 +21,9 @@ export interface Footprint {
   readonly observes: readonly string[];
   /** The values that it wrote, as texts. Empty: it changed nothing. */
   readonly writes: readonly string[];
-  /** Other values that its answer depends on: those that it reported as absent, or that only it observed. */
+  /** Other values that its result depends on: those that it reported as absent, or that only it observed. */
   readonly asks?: readonly string[];
-  /** Its answer depends on the value, but does not tell it. */
+  /** True if its result depends on the value without revealing it. */
   readonly blind: boolean;
 }
 
@@ -91,7 +91,8 @@ function closeObserved(items: readonly Item[], writers: ReadonlyMap<string, Item
     for (const value of observer.footprint.observes) {
       const writer = writers.get(value);
       if (writer === undefined || writer.operation.return !== null) continue;
-      // Observed before it was requested. No order explains that, and the search will say so. The interval must stay valid.
+      // If the value was observed before its write was requested, the search will report a failure. Keep the interval valid until
+      // then.
       const before = Math.max(writer.operation.call, endOf(observer));
       writer.operation = rules.close(writer.operation, before);
       observers.push(writer);
@@ -108,7 +109,7 @@ function mayMatter(item: Item): boolean {
   return item.operation.return !== null || item.footprint.writes.length > 0;
 }
 
-/** Keeps finished operations, open ones with ambiguous values, and everything that these may have observed. */
+/** Keeps finished operations, open operations with ambiguous values, and every write that these may have observed. */
 function withoutUnobserved(items: readonly Item[], writers: ReadonlyMap<string, Item>): readonly Item[] {
   const kept = new Set<Item>();
   for (const item of items) {

@@ -1,10 +1,9 @@
 /**
- * What dequeues reveal about the order of enqueues. A queue is first in, first out. So if one value was dequeued before another
- * dequeue began, it was also enqueued first, and values that were dequeued were enqueued before those that stayed. Without this,
- * a search guesses the order of two concurrent enqueues, and learns that it was wrong only when the values come out, perhaps
- * thousands of operations later.
+ * Infers the order of enqueues from the dequeues. If one value was dequeued before another's dequeue began, it was also enqueued
+ * first. Dequeued values were also enqueued before those that remained in the queue. Without this, the search guesses the order
+ * of concurrent enqueues, and discovers a wrong guess only when the values are dequeued, perhaps thousands of operations later.
  *
- * This holds for values that are enqueued once and dequeued once. Others are left alone.
+ * This applies only to values that are enqueued once and dequeued at most once.
  */
 
 import type { Operation } from "../history.js";
@@ -14,7 +13,7 @@ import type { Simplified } from "./model.js";
 /** When a value was enqueued and dequeued. */
 interface Passage {
   readonly enqueue: Simplified;
-  /** Null: no answer shows that it was dequeued. */
+  /** Null if no response shows that the value was dequeued. */
   readonly dequeue: Operation | null;
 }
 
@@ -23,7 +22,7 @@ export function orderEnqueues(simplified: readonly Simplified[]): readonly Simpl
   const taken = passages.filter((passage): passage is Passage & { dequeue: Operation } => passage.dequeue !== null);
   taken.sort((left, right) => endOf(left.dequeue) - endOf(right.dequeue));
   const latestCalls = runningMaximum(taken.map(({ dequeue }) => dequeue.call));
-  // An open dequeue may have taken any value, so the values that no answer shows did not certainly stay.
+  // An open dequeue may have taken any value, so a value that no response shows may still have left the queue.
   const allTold = simplified.every(({ operation }) => operation.f === "enqueue" || operation.return !== null);
   const after = new Map<Simplified, readonly Operation[]>();
   for (const { enqueue, dequeue } of passages) {
@@ -31,7 +30,7 @@ export function orderEnqueues(simplified: readonly Simplified[]): readonly Simpl
     const count = dequeue === null ? taken.length : firstNotBefore(taken, dequeue.call);
     const latestCall = latestCalls[count - 1];
     if (latestCall === undefined) continue;
-    // Values that came out before another of these was requested already come before that one.
+    // Earlier values are already ordered transitively, so only the nearest ones need a constraint.
     const nearest = taken.slice(firstNotBefore(taken, latestCall), count);
     const untimed = nearest.filter((passage) => endOf(passage.enqueue.operation) >= enqueue.operation.call);
     if (untimed.length > 0) {

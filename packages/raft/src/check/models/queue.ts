@@ -53,7 +53,7 @@ function validate({ f, input, output, return: end }: Operation): string | null {
   return null;
 }
 
-/** The result of an open dequeue. Nobody sees it, but it may matter to everybody. */
+/** The result of an open dequeue. It is never observed, but can affect every later operation. */
 const TAKEN = "taken";
 
 function footprint({ f, input, output, return: end }: Operation): Footprint {

@@ -29,12 +29,12 @@ import {
 /** The value of a register. */
 export type RegisterState = OneValue;
 
-/** A register that begins with another value than null. */
+/** A register with a custom initial value. */
 export function registerModel(options: ModelOptions = {}): Model<RegisterState> {
   return buildModel("register", ["read", "write"], options.initial ?? null);
 }
 
-/** A register with compare-and-swap that begins with another value than null. */
+/** A compare-and-swap register with a custom initial value. */
 export function casRegisterModel(options: ModelOptions = {}): Model<RegisterState> {
   return buildModel("cas-register", ["read", "write", "cas"], options.initial ?? null);
 }

@@ -67,7 +67,7 @@ function note(element: Element, seen: boolean, { call, return: end }: Operation)
   else element.missedAfter = Math.max(element.missedAfter, call);
 }
 
-/** Null: the operation makes no difference. */
+/** Returns null if the operation can be dropped. */
 function simplifyOne(operation: Operation, elements: ReadonlyMap<string, Element>): Operation | null {
   const changes = operation.f === "add" || operation.f === "remove";
   const element = changes ? elements.get(canonicalText(operation.input)) : undefined;
@@ -78,7 +78,7 @@ function simplifyOne(operation: Operation, elements: ReadonlyMap<string, Element
   if (operation.f === "remove" || element.adds.length > 1) return operation;
   const call = element.removed ? operation.call : Math.max(operation.call, element.missedAfter);
   const end = Math.min(operation.return ?? Number.POSITIVE_INFINITY, element.seenBefore);
-  // Seen before it was requested, or missed after it was seen. No order explains that, and the search will say so.
+  // The element was seen before it was added, or missed after it was seen. Leave it to the search to report the failure.
   if (end < call) return { ...operation, return: operation.return ?? operation.call };
   return { ...operation, call, return: end === Number.POSITIVE_INFINITY ? null : end };
 }

@@ -15,8 +15,8 @@ import { type Model, type Simplified, unknownFunction } from "./model.js";
 import { simplifySet } from "./set-observations.js";
 
 /**
- * One bit per element, in the order in which the search first meets them, sixteen to a character. States must be short, because
- * sets of ten thousand elements are common.
+ * One bit per element, in order of first appearance, packed sixteen to a character. States must be compact, because sets of ten
+ * thousand elements are common.
  */
 export interface SetState {
   readonly bits: string;
@@ -27,7 +27,7 @@ export interface SetState {
 interface Elements {
   readonly numbers: Map<string, number>;
   readonly texts: string[];
-  /** The result of each read. Null: not a set, because an element was in it twice. */
+  /** The result of each read, or null if it contained a duplicate element. */
   readonly found: Map<Operation, string | null>;
 }
 

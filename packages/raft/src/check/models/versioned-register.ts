@@ -31,12 +31,12 @@ export interface VersionedSwap {
 export interface VersionedState {
   /** Null: the key does not exist. */
   readonly value: string | null;
-  /** The revision, or if no answer tells it, the smallest possible one. */
+  /** The revision, or the lowest possible revision if no response reveals it. */
   readonly revision: number;
   readonly known: boolean;
 }
 
-/** A register whose writes get rising revisions. */
+/** A register whose writes get increasing revisions. */
 export const versionedRegister: Model<VersionedState> = {
   name: "versioned-register",
   init: () => ({ value: null, revision: 0, known: true }),

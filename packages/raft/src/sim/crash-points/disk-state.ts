@@ -38,7 +38,7 @@ export interface Content {
   borrowed: boolean;
 }
 
-/** A change of names that is not durable yet. Null: the name is removed. */
+/** A directory change that is not durable yet. Null removes the name. */
 export interface NameChange {
   readonly folder: string;
   readonly names: readonly (readonly [path: string, content: Content | null])[];

@@ -1,6 +1,6 @@
 /**
- * The identity file is replaced again and again: when a node is founded, and at each start. After a crash it must hold the last
- * version whose write completed, or a later one that was begun. It must never be missing or mixed.
+ * Repeatedly replaces the identity file, as bootstrap and every startup do. After a crash, the file must hold the last completed
+ * version or a later one that was being written. It must never be missing or a mixture of versions.
  */
 import type { Disk } from "../../runtime/ports.js";
 import { type Identity, readIdentity, writeIdentity } from "../../runtime/process/identity.js";

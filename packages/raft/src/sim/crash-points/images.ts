@@ -1,9 +1,9 @@
 /**
- * What a loss of power may leave of a disk. Of the unsynced changes of names: none, all, or the first few of each folder. With
- * each of these, of the unsynced content: nothing, everything, everything but one sector, only one sector, only the file sizes;
- * and of the latest write, every beginning, byte by byte.
+ * Enumerates the disk images that a power loss can leave. Of the unsynced directory changes, the disk keeps none, all, or the
+ * first few in each directory. For each of these cases, it keeps none of the unsynced data, all of it, all but one sector, a
+ * single sector, only the file sizes, or any prefix of the last write.
  *
- * Every image is different: sectors that equal the durable content are skipped, and so are cuts of a write that change nothing.
+ * Duplicate images are skipped, by ignoring sectors and write prefixes that do not differ from the durable content.
  */
 import {
   applyNames,
@@ -23,15 +23,15 @@ export interface CrashImage {
 }
 
 export interface ImageOptions {
-  /** At how many places each write is cut, evenly spread. Cuts at the ends of sectors are always included. */
+  /** The number of evenly spaced points at which each write is torn. Sector boundaries are always included. */
   readonly tears: number;
-  /** Files whose content nobody reads. It is kept or lost as a whole. Their names still matter. */
+  /** Selects files whose content is never read. Their content is kept or lost as a whole, but their names still matter. */
   readonly unread?: (path: string) => boolean;
 }
 
 /**
- * Everything that a crash may leave of the disk in this state. The images share arrays with the state, so use each before the
- * state changes.
+ * Yields every image that a crash in this state can leave. The images share arrays with the state, so use each before the state
+ * changes.
  */
 export function* imagesOf(state: DiskState, options: ImageOptions): Generator<CrashImage> {
   const { folders } = state;
@@ -181,7 +181,7 @@ function withSectorOnly({ bytes, durable }: Content, sector: number): Uint8Array
   return image;
 }
 
-/** The lengths at which to cut the write, each of which gives another file, in order. */
+/** The lengths at which to tear the write, in order. Each produces a different file. */
 function tearsOf({ data, before }: LastWrite, wanted: number): readonly number[] {
   const lengths: number[] = [];
   let last = data.length;

@@ -1,7 +1,7 @@
 /**
- * Crash points. A recording disk notes every effect of a workload (recording-disk.ts). images.ts derives everything that a crash
- * after each effect may leave. A new process must find there what was guaranteed by then (run.ts). The workloads are the log, the
- * identity, snapshots, a single node, and a member of three.
+ * Crash-point testing. recording-disk.ts records every disk effect of a workload, images.ts enumerates what a crash after each
+ * effect can leave, and run.ts checks that a new process finds everything guaranteed by then. The workloads cover the log, the
+ * identity file, snapshots, a single node, and one member of three.
  */
 export { type IdentityCaseOptions, identityCase } from "./identity-case.js";
 export { type LogCase, type LogCaseOptions, logCase } from "./log-case.js";

@@ -1,9 +1,9 @@
 /**
- * The write-ahead log alone, with everything that its callers do to it: batches of every kind, terms and votes, entries replaced
- * by others of higher and lower terms, new log starts after snapshots, releases, changes of segment, and processes that end by a
- * close, by a kill, or by a kill while opening.
+ * Tests the write-ahead log in isolation, with every operation that its callers use: all kinds of batches, term and vote changes,
+ * entries overwritten by higher and lower terms, log resets after snapshots, compaction and segment rollover. Processes close
+ * cleanly, are killed, or are killed while opening.
  *
- * What the log reported as durable must be there, and what is found must be exactly the log after one of the batches.
+ * The recovered log must equal the log after one of the batches, and include every batch that was reported as durable.
  */
 import type { Entry, EntryType, HardState, Index, PersistBatch } from "../../core/index.js";
 import type { GroupLog, RecoveredGroup } from "../../runtime/log/group-log.js";
@@ -76,7 +76,7 @@ export function logCase(options: LogCaseOptions): LogCase {
   };
 }
 
-/** Opens the log and appends to it, because the first entry after a crash goes where a torn write may have been. */
+/** Opens the log and appends to it, because the first write after a crash may land where a torn write was. */
 function recover(disk: Disk): LogFound {
   const { log, groups, damage } = runSync(() =>
     openLog({ disk, clock: STOPPED_CLOCK, owner: LOG_OWNER, segmentBytes: SEGMENT_BYTES }),
@@ -183,7 +183,7 @@ class LogWorkload {
     this.disk.expect(this.#expected);
   }
 
-  /** Runs until nothing is under way. */
+  /** Runs until no operation is in progress. */
   #settle(): void {
     this.#scheduler.runUntil(() => false, 60_000_000);
   }
@@ -194,7 +194,7 @@ class LogWorkload {
 
   // ---- Restarts ----
 
-  /** Opens the log. `isKilled`: kills the process on the way first. */
+  /** Opens the log. With `isKilled`, a first attempt is killed partway through. */
   #open(isKilled: boolean): void {
     const { wrap = (disk: Disk) => disk } = this.#options;
     const clock = new VirtualClock(this.#scheduler);
@@ -226,7 +226,7 @@ class LogWorkload {
     if (log === null) throw failure ?? new Error("the log does not open");
     const { states, low, high, released } = this.#expected;
     const place = matching(group, states, low, high, released);
-    // A kill keeps everything, so this is the state that run.ts checks in detail.
+    // A kill loses no writes, so this is a state that run.ts checks in detail.
     const found = states[place ?? low] ?? EMPTY_LOG;
     this.#expect({ states: [found], low: 0, high: 0 });
     this.#ticket = 0;

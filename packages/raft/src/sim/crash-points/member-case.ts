@@ -1,9 +1,9 @@
 /**
- * A member of a cluster of three whose disk is crashed. The other two make it vote, append, truncate, fall behind and install
+ * Crashes the disk of one member of a three-node cluster. The other two make it vote, append, truncate, fall behind and install
  * snapshots.
  *
- * Opened alone after a crash, it must honour every term, vote, acknowledgement and installed snapshot that it has sent, and must
- * hold no entry that no leader ever made.
+ * When reopened on its own, the member must honor every term, vote, acknowledgement and snapshot installation that it has
+ * reported, and must hold only entries that a leader created.
  */
 import type { Entry, Index, Message, Term } from "../../core/index.js";
 import { crc32c, memberName, type NodeEvent } from "../../runtime/index.js";
@@ -33,7 +33,7 @@ export interface MemberFound {
   readonly boot: number;
   readonly term: Term;
   readonly vote: string | null;
-  /** False: it was never founded and waits for the others. */
+  /** False if the member never bootstrapped, and is waiting for the others. */
   readonly takesPart: boolean;
   readonly snapshotIndex: Index;
   readonly lastIndex: Index;
@@ -60,7 +60,7 @@ export interface MemberCase extends CrashCase<ExpectedMember, MemberFound> {
 
 const NOTHING: ExpectedMember = { boot: 0, term: 0, vote: null, acknowledged: { index: 0, term: 0 } };
 
-/** One member of three, which votes, leads, is cut off and gets snapshots. */
+/** One member of three, which votes, leads, is partitioned and receives snapshots. */
 export function memberCase(options: MemberCaseOptions): MemberCase {
   const history = new ClusterHistory(options);
   history.run();
@@ -72,7 +72,7 @@ export function memberCase(options: MemberCaseOptions): MemberCase {
     recover,
     judge: (found, expected) => findError(found, expected) ?? findInvention(found, history),
     whileRecovering: (expected) => expected,
-    // Alone it sends nothing, but its boot number counts and its term must not fall.
+    // On its own it sends nothing, but its boot counter must still increase and its term must not decrease.
     afterRecovery: (expected, { boot, term }) => ({ ...expected, boot, term: Math.max(term, expected.term) }),
     unread: (path) => path.endsWith(".tmp"),
   };
@@ -177,7 +177,7 @@ class ClusterHistory {
   run(): void {
     for (const name of FOUNDERS) this.#start(name);
     this.#untilLeader();
-    // Each once, in the order of the list. After that at random.
+    // Each scenario runs once in list order, and then they are chosen at random.
     const kinds: readonly (() => void)[] = [
       () => this.#leaveDown(false),
       () => this.#isolateAsLeader(),
@@ -251,7 +251,7 @@ class ClusterHistory {
     this.#pass(this.#random.below(20_000));
   }
 
-  /** Cuts a node off in both directions. Returns how to heal it. */
+  /** Isolates a node in both directions. Returns a function that heals the partition. */
   #cut(name: string): () => void {
     const mends = FOUNDERS.filter((other) => other !== name).flatMap((other) => [
       this.#network.cut(addressOf(name), addressOf(other)),
@@ -286,7 +286,7 @@ class ClusterHistory {
     this.#takeOver(isKilled);
   }
 
-  /** Waits until the member has caught up. `isKilled`: kills it first, when the received snapshot has just been renamed. */
+  /** Waits until the member has caught up. With `isKilled`, first kills it just after it renames the received snapshot. */
   #takeOver(isKilled: boolean): void {
     const isNamed = (): boolean => {
       const last = this.recording.effects.at(-1);
@@ -394,7 +394,7 @@ class ClusterHistory {
   #event(node: VirtualNode, event: NodeEvent): void {
     const kept = event.type === "snapshotInstalled" && event.keptSuffix ? "snapshotInstalled, suffix kept" : event.type;
     this.happened.set(kept, (this.happened.get(kept) ?? 0) + 1);
-    // A leader of a later term replaced entries that were acknowledged and never committed. They may go.
+    // A later leader overwrote entries that were acknowledged but never committed, so they no longer need to survive.
     if (event.type !== "logTruncated" || event.from > this.#expected.acknowledged.index) return;
     const index = event.from - 1;
     this.#expect({ acknowledged: { index, term: node.host.running?.raft.termAt(index) ?? 0 } });

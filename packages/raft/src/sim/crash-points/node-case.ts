@@ -62,7 +62,7 @@ const NOTHING: ExpectedNode = {
   asked: 0,
 };
 
-/** A node that is alone, with snapshots, compaction and kills. */
+/** A single-node cluster, with snapshots, compaction and kills. */
 export function nodeCase(options: NodeCaseOptions): CrashCase<ExpectedNode, NodeFound> {
   return {
     name: `a single node, seed ${options.seed}`,

@@ -1,6 +1,6 @@
 /**
- * The state machine of nodes whose disks are crashed. It stores the number of every operation in order, and a chained checksum,
- * so that two histories that differ anywhere end differently. Its answer to an operation is the checksum so far.
+ * The state machine for crash-point tests. It stores every operation number in order, plus a chained checksum, so that any two
+ * different histories end in different states. Each operation returns the checksum so far.
  */
 import { ByteReader, ByteWriter } from "../../core/bytes.js";
 import type { CommittedEntry, StateMachine } from "../../runtime/api/state-machine.js";
@@ -10,7 +10,7 @@ import { crc32c } from "../../runtime/crc32c.js";
 export function encodeOperation(operation: number, filling: number): Uint8Array {
   const writer = new ByteWriter(8 + filling);
   writer.u64(operation);
-  // Some commands are all zeros, which the log must not take for a part that was never written.
+  // Some commands are all zeros, which the log must not mistake for unwritten space.
   const bytes = new Uint8Array(filling);
   if (operation % 3 !== 0) bytes.fill(1 + (operation % 255));
   writer.raw(bytes);

@@ -1,9 +1,9 @@
 /**
- * A disk that records every operation with its data. By default it answers at once, so that a node can be opened in one call.
- * With a `pace`, operations take time and overlap.
+ * A disk that records every operation with its data. By default it completes operations synchronously, so that a node can be
+ * opened in one call. With a `pace`, operations take time and overlap.
  *
- * Data is in the cache as soon as `write` is called. Syncs and changes of names take effect when they call back. So a crash
- * during an operation equals a crash before it, after it, or in the middle of a write.
+ * Data reaches the cache as soon as `write` is called. Syncs and directory changes take effect when they call back. A crash
+ * during an operation is therefore equivalent to a crash before it, after it, or partway through a write.
  */
 import {
   type Disk,
@@ -18,7 +18,7 @@ import { applyEffect, type Content, copyOf, type DiskState, type Effect, EMPTY_I
 /** Calls `complete` when the operation is to take effect: at once, or later. */
 export type Pace = (operation: string, path: string, complete: () => void) => void;
 
-/** What a crash after so many effects must leave. */
+/** What must survive a crash after this many effects. */
 export interface Expectation<Expected> {
   readonly at: number;
   readonly expected: Expected;
@@ -57,7 +57,7 @@ export class RecordingDisk<Expected> implements Recording<Expected> {
     this.#records = records;
   }
 
-  /** From now on, a crash must leave this. */
+  /** Sets what must survive a crash from now on. */
   expect(expected: Expected): void {
     this.expectations.push({ at: this.effects.length, expected });
   }
@@ -67,7 +67,7 @@ export class RecordingDisk<Expected> implements Recording<Expected> {
     applyEffect(this.#state, effect);
   }
 
-  /** Gives a new process its view. The previous process ends: its callbacks are dropped, and what it wrote stays. */
+  /** Mounts the disk for a new process. The previous process's callbacks are dropped, but its writes remain. */
   mount(): Disk {
     this.#process += 1;
     this.#locked = false;

@@ -1,10 +1,10 @@
 /**
- * Crashes a recorded workload at every point. For every effect, and everything that a crash after it may leave of the disk, a new
- * process opens the disk, and what it finds is checked against what was guaranteed by then. Some of these recoveries are crashed
- * too, at each of their own effects.
+ * Crashes a recorded workload at every point. For each effect, and each disk image that a crash after it can leave, a new process
+ * opens the image and its state is checked against the guarantees made so far. Some of these recoveries are in turn crashed at
+ * each of their own effects.
  *
- * Everything runs in one thread without clocks or randomness. The first error names the effect and what was kept, so that it can
- * be reproduced.
+ * Everything runs in one thread without clocks or randomness. The first error names the effect and what the disk kept, so that it
+ * can be reproduced.
  */
 import type { Disk } from "../../runtime/ports.js";
 import { applyEffect, copyOf, type DiskState, describeEffect, stateOf } from "./disk-state.js";
@@ -15,9 +15,9 @@ import { type Expectation, type Recording, RecordingDisk } from "./recording-dis
 export interface CrashCase<Expected, Found> {
   readonly name: string;
   readonly recording: Recording<Expected>;
-  /** Before anything was guaranteed. */
+  /** The expected state before anything has been guaranteed. */
   readonly nothing: Expected;
-  /** Opens the disk like a new process, at once. Throws if that fails. */
+  /** Opens the disk synchronously, as a new process would. Throws if that fails. */
   readonly recover: (disk: Disk) => Found;
   /** Compares what was found with what was expected. Returns what is wrong, or null. */
   readonly judge: (found: Found, expected: Expected) => string | null;
@@ -31,13 +31,13 @@ export interface CrashCase<Expected, Found> {
 
 /** How thoroughly the crash points are tried. */
 export interface CrashPlan {
-  /** At how many places each write is cut. Infinity: at every byte that makes a difference. */
+  /** The number of points at which each write is torn. Infinity tears it at every byte that makes a difference. */
   readonly tears: number;
   /** Every n-th image is also crashed during its recovery. 1: every image. */
   readonly secondCrashEvery: number;
   /**
-   * After every n-th effect, and after each rename, the process is also killed. The next one starts with the cache as it was, and
-   * loses its power while it starts.
+   * The process is also killed after every nth effect and after each rename. The next process starts with the page cache intact,
+   * and loses power during startup.
    */
   readonly killEvery: number;
   /** The same as `tears`, for writes during a recovery. */
@@ -49,7 +49,7 @@ export interface CrashReport {
   readonly name: string;
   /** Disk operations of the workload, of every kind. */
   readonly operations: number;
-  /** Operations that changed something. A crash follows each. */
+  /** The number of operations that modified the disk. A crash is simulated after each. */
   readonly effects: number;
   /** How many disks were checked. */
   readonly images: number;

@@ -1,7 +1,7 @@
 /**
- * Snapshot files: written from pieces, received in chunks, both at once, aborted, written again under the same name, and pruned,
- * over several starts. The two newest completed snapshots must load. None may be found damaged, and no unfinished one may be
- * found.
+ * Tests snapshot files across several restarts. Snapshots are written locally, received, written and received concurrently,
+ * aborted, rewritten under the same name, and pruned. After a crash, the two newest completed snapshots must load, and no
+ * snapshot may be corrupt or incomplete.
  */
 import type { SnapshotMetadata } from "../../core/index.js";
 import type { SnapshotPiece } from "../../runtime/group/machine-host.js";

@@ -14,7 +14,7 @@ const SECOND = 1_000_000;
 
 export interface NodeSetup {
   readonly name: string;
-  /** The names of all founders. Their addresses follow from them. */
+  /** The names of the initial members. Their addresses are derived from the names. */
   readonly founders: readonly string[];
   /** The node waits to be added. Default false. */
   readonly join?: boolean;
@@ -77,7 +77,7 @@ export function openNode(place: NodeSetup): VirtualNode {
   if (node.failure !== null) throw new Error(`it has failed: ${node.failure}`);
   if (node.opened === null) throw new Error("it does not open within 20 s");
   if (node.opened.error !== null) throw node.opened.error;
-  // A node must never take the effects of a crash for damage.
+  // A node must never mistake the effects of a crash for corruption.
   const damage = node.host.status().warnings.filter((warning) => /left behind|is lost/.test(warning));
   if (damage.length > 0) throw new Error(`damage is found where nothing but a crash was: ${damage.join("; ")}`);
   return node;

@@ -1,6 +1,5 @@
 /**
- * Restarts and disks: what a server must have written before it sends a message, and what a restart must give back (Raft Figure
- * 2).
+ * Durability rules: what a server must have written before it sends a message, and what must survive a restart (Raft Figure 2).
  */
 import type { LogPosition } from "../../core/index.js";
 import { addConfiguration, checkSnapshotConfiguration, configurationAt } from "./membership.js";
@@ -34,7 +33,7 @@ export function persist(cluster: Cluster, server: Server, record: PersistRecord)
     );
   const first = entries[0]?.index ?? log.lastIndex + 1;
   const last = first + entries.length - 1;
-  // A log that starts again without its suffix keeps nothing that was written before.
+  // A log reset without `keepSuffix` discards everything written before.
   const kept = logStart?.keepSuffix === false ? Math.min(server.handedIndex, logStart.index) : server.handedIndex;
   if (first > kept + 1 || last !== log.lastIndex)
     refuse(
@@ -47,7 +46,7 @@ export function persist(cluster: Cluster, server: Server, record: PersistRecord)
       refuse("batchIsState", `${id} writes entry ${show(entry)}, where its log has term ${log.termAt(first + place)}`);
     cluster.knownEntries.see(entry);
     checkStamp(cluster, server, entry);
-    // A log that is written again may begin below the snapshot, whose configuration is the first that is known.
+    // A rewritten log may start before the snapshot, but configurations are known only from the snapshot on.
     const isKnown =
       entry.index <= (server.configurations[0]?.index ?? 0) || server.configurations.some((at) => at.index === entry.index);
     if (entry.type === "configuration" && !isKnown)
@@ -62,8 +61,8 @@ export function persist(cluster: Cluster, server: Server, record: PersistRecord)
 }
 
 /**
- * Within a term, the stamps in a leader's own entries never fall. A leader may write old entries again when the disk frees old
- * segments; these were checked before.
+ * Within a term, the stamps in a leader's own entries never decrease. Old entries that are rewritten to free segments were
+ * checked earlier.
  */
 function checkStamp(cluster: Cluster, server: Server, { index, term, stamp }: TraceEntry): void {
   const { leadership } = termState(cluster, term);
@@ -161,7 +160,7 @@ function checkFresh(cluster: Cluster, record: StartRecord): void {
     refuse("freshStart", `${node} starts with a founding configuration that differs from the others'`);
 }
 
-/** The term must be durable or have been on its way to the disk, and the vote must be the one that was cast in it. */
+/** The restored term must have been durable or submitted to the disk, and the restored vote must be the one cast in that term. */
 function checkHardState(cluster: Cluster, server: Server, record: StartRecord): void {
   const { id, diskTerm, term, snapshot } = server;
   const { currentTerm, votedFor, commitIndex } = record;
@@ -180,7 +179,7 @@ function checkHardState(cluster: Cluster, server: Server, record: StartRecord): 
   if (commitIndex > most) refuse("restartInventsNothing", `${id} restarts with commit ${commitIndex}, but had committed ${most}`);
 }
 
-/** What was durable must be there, unless a snapshot covers it or contradicts it, in which case the whole log was dropped. */
+/** Durable entries must survive, unless a snapshot covers them. A snapshot that conflicts with the log discards the whole log. */
 function checkLog(cluster: Cluster, server: Server, { snapshot, logStart, recovering }: StartRecord, log: TermLog): void {
   const end = { index: snapshot.lastIncludedIndex, term: snapshot.lastIncludedTerm };
   checkCommitted(cluster, logStart, `${server.id} starts with a log after ${show(logStart)}`);

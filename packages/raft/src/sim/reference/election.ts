@@ -34,7 +34,7 @@ export function termChanged(cluster: Cluster, server: Server, { term, previous }
     refuse("termRises", `${server.id} goes from term ${previous} to ${term}, but was in ${server.term}`);
   if (term > server.heardTerm) {
     if (term !== previous + 1) refuse("termHasReason", `${server.id} enters term ${term}, which no message had`);
-    // A server that has lost entries asks for them in a term of its own, without campaigning.
+    // A recovering server may start a new term to ask about lost entries, without campaigning.
     server.mustCampaign = server.repair === null;
   }
   forgetReads(server);

@@ -1,6 +1,6 @@
 /**
- * Every entry that a leader has made, by index and term. An entry is made when its leader appends it. Its content may be seen
- * only later (in a batch, in a message, or when it is applied), and must be the same everywhere.
+ * Every entry that a leader has created, by index and term. An entry exists once its leader appends it. Its content may first be
+ * seen later, in a batch, in a message or when it is applied, and must be the same everywhere.
  */
 import type { EntryType, Index, Term } from "../../core/index.js";
 import { sameConfiguration } from "./quorum.js";
@@ -9,7 +9,7 @@ import type { TraceConfiguration, TraceEntry } from "./trace.js";
 
 export interface EntryState {
   readonly term: Term;
-  /** The term of the entry before. Together with it, index and term identify a whole log. */
+  /** The term of the previous entry. This links each entry to the whole log before it. */
   readonly previousTerm: Term;
   /** Null: not seen yet. "passed over": skipped by a state machine, so neither a command nor a session's entry. */
   type: EntryType | "passed over" | null;
@@ -19,8 +19,8 @@ export interface EntryState {
 
 export class KnownEntries {
   /**
-   * Every server has compacted its log up to here. These entries are forgotten, except for configurations: a server that loses its power
-   * may begin again with older parts of its log, and send them to a new member.
+   * Every server has compacted its log up to this index. Earlier entries are forgotten, except for configurations, because a
+   * server that loses power may restart with older parts of its log and send them to a new member.
    */
   horizon: Index = 0;
   readonly #entries = new Map<Index, EntryState[]>();

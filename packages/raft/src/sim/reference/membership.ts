@@ -10,7 +10,9 @@ import { refuse } from "./rules.js";
 import { type Cluster, type ConfigurationAt, configurationOf, ownLeadership, type Server, serverOf } from "./state.js";
 import type { TraceConfiguration, TracedEvent, TraceSnapshot } from "./trace.js";
 
-/** Adds a configuration to a server's log. Its members are known from now on, so that what they need is not forgotten. */
+/**
+ * Adds a configuration to a server's log. Its members are tracked from now on, so that the model retains the entries they need.
+ */
 export function addConfiguration(cluster: Cluster, server: Server, at: ConfigurationAt): void {
   const { voters, votersOutgoing, learners } = at.configuration;
   for (const id of [...voters, ...votersOutgoing, ...learners]) if (!cluster.gone.has(id)) serverOf(cluster, id);
@@ -63,7 +65,7 @@ function beginChange(cluster: Cluster, server: Server, index: Index, configurati
 
 /** A snapshot must name the configuration that was committed at its end. */
 export function checkSnapshotConfiguration(known: ConfigurationAt | null, snapshot: TraceSnapshot, of: string): void {
-  // A member that joined later has no founding configuration until an entry or a snapshot brings one.
+  // A member that joined later has no configuration until it receives one in an entry or a snapshot.
   if (known?.index === 0 && snapshot.configurationIndex === 0 && snapshot.configuration.voters.length === 0) return;
   if (
     known === null ||

@@ -35,7 +35,7 @@ import type { TraceMessage } from "./trace.js";
 
 type MessageChecks = { readonly [Type in MessageType]: MessageCheck<Type> };
 
-/** For requests that promise nothing, and answers that the asker verifies itself. */
+/** For requests that assert nothing, and responses that the requester verifies itself. */
 const noCheck = (): void => {};
 
 const sendProposeResponse: MessageCheck<"ProposeResponse"> = (cluster, server, _to, { refusal, firstIndex, entryTerm }) => {
@@ -103,8 +103,8 @@ const RECEIVED: MessageChecks = {
 };
 
 /**
- * Messages that are not stale in a later term, because their sender may be behind. All others change nothing then and are not
- * checked.
+ * Messages that are still processed when their term is stale, because their sender may be lagging. Other stale messages have no
+ * effect and are not checked.
  */
 const VALID_IN_LATER_TERMS: ReadonlySet<MessageType> = new Set([
   "RequestPreVote",
@@ -132,7 +132,7 @@ const KEEPS_TERM: ReadonlySet<MessageType> = new Set([
   "EntryStatusRequest",
 ]);
 
-/** The message concerns a term that every server is beyond. Nobody will act on it, and nothing is known of that term any more. */
+/** True if every server has left the message's term. No server will act on the message, and the model has forgotten that term. */
 function isForgotten(cluster: Cluster, message: TraceMessage): boolean {
   if (message.type === "ReadIndexRequest") return false;
   const about = message.type === "RequestPreVoteResponse" ? message.proposedTerm : message.term;

@@ -5,7 +5,7 @@
 import type { MemberId } from "../../core/index.js";
 import type { TraceConfiguration } from "./trace.js";
 
-/** The greatest value that a majority has reached. No members have no majority. */
+/** The greatest value that a majority has reached. An empty member list has no majority. */
 function reachedByMajority(members: readonly MemberId[], reachedBy: (member: MemberId) => number): number {
   const descending = members.map(reachedBy).sort((left, right) => right - left);
   return descending[Math.floor(members.length / 2)] ?? Number.NEGATIVE_INFINITY;
@@ -38,8 +38,8 @@ export function sameConfiguration(left: TraceConfiguration, right: TraceConfigur
 }
 
 /**
- * Whether every quorum of one meets every quorum of the other, by the steps that the paper allows: from the old configuration to
- * the joint one, from there to the new one, one voter more or less, or no change of voters.
+ * Whether the paper allows this transition, so that all quorums intersect. The allowed steps are old to joint, joint to new,
+ * adding or removing one voter, and leaving the voters unchanged.
  */
 export function mayFollow(before: TraceConfiguration, after: TraceConfiguration): boolean {
   if (before.votersOutgoing.length > 0)

@@ -32,7 +32,9 @@ export function read(cluster: Cluster, server: Server, id: number): void {
   server.reads.set(id, ask(cluster, server));
 }
 
-/** Reads end with their term. One that was requested in this turn may belong to a term whose event is still to come. */
+/**
+ * Pending reads end with their term. A read requested in this turn may belong to a term whose event has not been recorded yet.
+ */
 export function forgetReads({ turnTerm, reads, readAnswers, readRequests }: Server): void {
   for (const [id, asked] of reads) if (asked.term < turnTerm) reads.delete(id);
   for (const [id, answer] of readAnswers) if (answer.term < turnTerm) readAnswers.delete(id);
@@ -42,7 +44,7 @@ export function forgetReads({ turnTerm, reads, readAnswers, readRequests }: Serv
 /** Whether the leader may answer this read with `readIndex`. */
 function checkConfirmed(leadership: Leadership, asked: AskedRead, readIndex: Index, what: string): void {
   const { id, server, first, commitIndex, confirmedRound } = leadership;
-  // A leader that is a quorum by itself has nobody to ask.
+  // A leader that is the sole voter needs no confirmation.
   const alone = isQuorum(configurationOf(server), (voter) => voter === id);
   if (readIndex < first || readIndex > commitIndex)
     refuse(
@@ -63,8 +65,8 @@ function checkFresh({ committed }: AskedRead, readIndex: Index, what: string): v
 }
 
 /**
- * A read from a lease. Time is not visible here, but its purpose is: the leader has led all the while, and nothing was committed
- * that it does not know.
+ * Checks a lease read. The model cannot see time, so it checks what the lease is meant to guarantee: the leader has led
+ * throughout, and knows of every committed entry.
  */
 function checkLease(leadership: Leadership | null, asked: AskedRead, readIndex: Index, what: string): void {
   if (leadership === null) refuse("readLease", `${what} is answered from a lease by a server that is not the leader`);

@@ -44,7 +44,7 @@ import { logCompacted, snapshot, snapshotInstalled } from "./snapshot.js";
 import { type Cluster, createCluster, type Server, termState } from "./state.js";
 import type { EventRecord, TraceRecord } from "./trace.js";
 
-/** A small Raft, written from the paper, that follows a trace and says which step Raft does not allow. */
+/** A small Raft model, written from the paper, that follows a trace and reports the first step that Raft does not allow. */
 export class Reference {
   readonly #cluster = createCluster();
   #accepted = 0;
@@ -55,12 +55,18 @@ export class Reference {
     return this.#accepted;
   }
 
-  /** How many entries and terms it remembers. What every server has compacted or left behind is forgotten. */
+  /**
+   * How many entries and terms the model retains. It forgets entries that every server has compacted, and terms that every server
+   * has left.
+   */
   get remembered(): { readonly entries: number; readonly terms: number } {
     return { entries: this.#cluster.knownEntries.size, terms: this.#cluster.terms.size };
   }
 
-  /** Null: Raft allows the step. Otherwise the reason, with the rule and its source. After a refusal, every call returns it. */
+  /**
+   * Returns null if Raft allows the step. Otherwise returns the reason, with the rule and its source. After a refusal, every call
+   * returns that refusal.
+   */
   accept(record: TraceRecord): string | null {
     if (this.#refusal !== null) return this.#refusal;
     try {
@@ -139,7 +145,7 @@ function happened(cluster: Cluster, server: Server, event: EventRecord): void {
   }
 }
 
-/** The events of a turn are over, so what they began must be complete. */
+/** Checks, at the end of a turn's events, that every action that they require has been taken. */
 function settle(cluster: Cluster, server: Server): void {
   const { id, term, role, configurations } = server;
   const newest = configurations.at(-1)?.index ?? 0;

@@ -1,7 +1,7 @@
 /**
- * Disks that lose data they had reported as durable, and how a server recovers (Alagappan and others, "Protocol-Aware Recovery
- * for Consensus-Based Storage", FAST 2018). The Raft paper assumes that disks lose nothing. It follows from its rules that a
- * server must not help to elect a leader while it can't tell what it has helped to commit.
+ * Rules for recovering from a disk that lost durable data (Alagappan et al., "Protocol-Aware Recovery for Consensus-Based
+ * Storage", FAST 2018). The Raft paper assumes that disks lose nothing. Its rules imply that a server must not help to elect a
+ * leader while it cannot tell what it has helped to commit.
  */
 import type { Index, MemberId, Term } from "../../core/index.js";
 import { isQuorum } from "./quorum.js";
@@ -16,15 +16,15 @@ export interface EarlierLog {
   readonly durableIndex: Index;
 }
 
-/** What a recovering server must get back, and what it has heard about that. */
+/** What a recovering server must restore, and the responses that it has received. */
 export interface Repair {
   /** One for each process since the log was last complete. */
   readonly earlierLogs: readonly EarlierLog[];
   /** Before this start, the server has acknowledged nothing in a later term than this. */
   readonly promisedTerm: Term;
-  /** For each lost entry (index/term), who does not have it, and in which term each said so. */
+  /** For each lost entry (index/term), the members that reported lacking it, and the term of each report. */
   readonly absent: Map<string, Map<MemberId, Term>>;
-  /** For each term, where its leader said that its log ends. */
+  /** The last index that each term's leader reported. */
   readonly ends: Map<Term, Index>;
 }
 
@@ -39,7 +39,7 @@ export function checkNotRecovering(server: Server, what: string): void {
   if (server.repair !== null) refuse("recoveringIsSilent", `${server.id} ${what}, although part of its log is lost`);
 }
 
-/** Its own earlier log, if that continues after what is left. Null: the entries must come from elsewhere. */
+/** The server's own earlier log, if that extends what is left. Null if the entries must come from elsewhere. */
 export function ownLogOf({ repair, log }: Server, last: Index): TermLog | null {
   const goesOn = ({ log: before }: EarlierLog): boolean => before.agrees(log.lastIndex, log.lastTerm) && before.lastIndex >= last;
   return repair?.earlierLogs.findLast(goesOn)?.log ?? null;
@@ -78,7 +78,7 @@ function checkDiscard(server: Server, { earlierLogs, absent, promisedTerm }: Rep
   const names = earlierLogs.filter((each) => each.log.agrees(log.lastIndex, log.lastTerm)).map((each) => each.log.termAt(first));
   const isAbsent = names.some((name) => {
     const said = absent.get(`${first}/${name}`);
-    // Committing anything from there on needs a majority of these voters. Too few may be left that could have the entry.
+    // Committing any later entry needs a majority of these voters. Too few of them may be left that could have the entry.
     const { voters } = configurationOf(server);
     const mayHaveIt = (voter: MemberId): boolean => voter === id || (said?.get(voter) ?? 0) <= promisedTerm;
     return !isQuorum({ voters, votersOutgoing: [], learners: [] }, mayHaveIt);
@@ -92,7 +92,7 @@ function checkDiscard(server: Server, { earlierLogs, absent, promisedTerm }: Rep
     );
 }
 
-/** Of its durable entries, the highest committed one must be back, and with it everything before. */
+/** The highest committed entry that was durable on this server must be restored, which implies all earlier ones. */
 function checkCommittedIsBack({ committed }: Cluster, { id, log }: Server, { log: before, durableIndex }: EarlierLog): void {
   for (let index = Math.min(durableIndex, committed.lastIndex); index > before.start.index; index -= 1) {
     const term = before.termAt(index);
@@ -106,7 +106,7 @@ function checkCommittedIsBack({ committed }: Cluster, { id, log }: Server, { log
   }
 }
 
-// ---- Questions and answers ----
+// ---- Requests and responses ----
 
 const nameOf = ({ index, entryTerm }: { readonly index: Index; readonly entryTerm: Term }): string => `${index}/${entryTerm}`;
 

@@ -50,7 +50,7 @@ export function entriesAppended(
   takeConfigurations(cluster, server, first, last);
 }
 
-/** A server that has lost entries may get them back from anybody, because they were in its own log. */
+/** A recovering server may restore entries from any member, because they were once in its own log. */
 export function entriesRestored(
   cluster: Cluster,
   server: Server,
@@ -163,7 +163,7 @@ export const sendAppendResponse: MessageCheck<"AppendEntriesResponse"> = (cluste
   if (!success) return;
   const { id, log } = server;
   const facts = termState(cluster, term);
-  // Compacted entries are committed and durable. The request for them is no longer known.
+  // Compacted entries are committed and durable, and the model no longer has the request that carried them.
   if (matchIndex > log.start.index) {
     if (server.inboxes.get(term)?.requests.get(prevLogIndex)?.includes(matchIndex) !== true)
       refuse(
@@ -200,7 +200,7 @@ export const sendHeartbeatResponse: MessageCheck<"HeartbeatResponse"> = (cluster
   sentRounds.set(server.id, Math.max(sentRounds.get(server.id) ?? 0, readRound));
 };
 
-/** Followers stop their election timers after this message, so nothing may be under way. */
+/** Followers stop their election timers after this message, so no work may be in flight. */
 export const sendQuiesce: MessageCheck<"Quiesce"> = (cluster, server, _to, { term, lastLogIndex }) => {
   const { commitIndex } = currentLeadershipOf(cluster, term, server);
   if (lastLogIndex > commitIndex)

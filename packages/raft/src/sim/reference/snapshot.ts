@@ -106,7 +106,7 @@ export const receiveInstallSnapshot: MessageCheck<"InstallSnapshot"> = (cluster,
   leadershipOf(cluster, message.term, from);
   checkCommitted(cluster, endOf(message), `${from} has sent a snapshot`);
   const { term, content, offset, length, done } = message;
-  // Chunks from two leaders make one snapshot only if both have the same bytes.
+  // Chunks from two leaders may be combined only if both leaders have identical snapshots.
   const whose = content === null ? `of ${from} in ${term}` : `${content.length} ${content.hash}`;
   const key = `${show(endOf(message))} ${whose}`;
   const offered: OfferedSnapshot = server.offered.get(key) ?? { end: endOf(message), bytes: createRanges(), length: null };

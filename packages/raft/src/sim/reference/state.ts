@@ -14,7 +14,7 @@ import { TermLog } from "./term-log.js";
 import type { MessageOf, TraceConfiguration, TraceMessage } from "./trace.js";
 
 export interface ConfigurationAt {
-  /** The index of its entry; 0 for the founding one. */
+  /** The index of the configuration's entry, or 0 for the initial configuration. */
   readonly index: Index;
   readonly configuration: TraceConfiguration;
 }
@@ -23,14 +23,14 @@ export interface ConfigurationAt {
 export interface Inbox {
   /** Candidates that asked for a vote, with the last entry of their logs. */
   readonly candidates: Map<MemberId, LogPosition>;
-  /** Pre-candidates, with the last entry of their logs, and whether that was ever up to date. */
+  /** Pre-candidates, each with its last entry and whether its log was ever up to date. */
   readonly preCandidates: Map<MemberId, { readonly last: LogPosition; good: boolean }>;
-  /** The servers that voted for it, and those that promised to. */
+  /** The servers that granted it a vote, and those that granted a pre-vote. */
   readonly votes: Set<MemberId>;
   readonly preVotes: Set<MemberId>;
   /** The indexes of the leader's entries that have arrived. */
   readonly entries: Ranges;
-  /** For each prevLogIndex, the last index of the requests with it. */
+  /** For each prevLogIndex, the last entry index of every request that had it. */
   readonly requests: Map<Index, Index[]>;
   /** The highest commit index that a message allowed. */
   commit: Index;
@@ -40,7 +40,7 @@ export interface Inbox {
   told: boolean;
 }
 
-/** The leader of a term, as the other servers see it. What it said in this term stays true in later ones. */
+/** The leader of a term, as other servers see it. Its messages from that term remain valid in later terms. */
 export interface Leadership {
   readonly id: MemberId;
   /** The server as it was when it was elected. After a restart it no longer leads. */
@@ -59,7 +59,7 @@ export interface Leadership {
   round: number;
   readonly confirmed: Map<MemberId, number>;
   confirmedRound: number;
-  /** Its answers to followers' reads, by asker/requestId, until they are used. There are two if a request arrived twice. */
+  /** Its unused responses to followers' reads, by requester/requestId. A duplicated request has two. */
   readonly answers: Map<string, readonly Index[]>;
   /** The members that it told to campaign. */
   readonly told: Set<MemberId>;
@@ -76,7 +76,7 @@ export interface AskedRead {
 
 export interface TermState {
   readonly term: Term;
-  /** Who voted for whom. Of these votes, the durable ones, and the ones that were sent. */
+  /** The votes cast in this term, followed by the subsets that are durable and that have been sent. */
   readonly votes: Map<MemberId, MemberId>;
   readonly durableVotes: Map<MemberId, MemberId>;
   readonly sentVotes: Set<MemberId>;
@@ -85,10 +85,7 @@ export interface TermState {
   readonly asked: Set<MemberId>;
   /** The candidates that the leader of the previous term told to campaign. */
   readonly told: Set<MemberId>;
-  /**
-   * Pre-candidates of this term, with the last entries that their logs had. Promises that were sent to vote in this term, as
-   * voter>candidate.
-   */
+  /** This term's pre-candidates with their last entries, and the pre-votes granted for this term as voter>candidate. */
   readonly preCampaigns: Map<MemberId, LogPosition[]>;
   readonly sentPromises: Set<string>;
   leadership: Leadership | null;
@@ -97,7 +94,7 @@ export interface TermState {
   readonly sentRounds: Map<MemberId, number>;
 }
 
-/** Chunks of a snapshot with the same bytes, whoever sent them. */
+/** The chunks received for one snapshot content, from any leader. */
 export interface OfferedSnapshot {
   readonly end: LogPosition;
   /** The bytes that have arrived, counted from 1, and their total once the last chunk has arrived. */
@@ -111,7 +108,7 @@ export interface Batch {
   readonly ticket: number;
   readonly term: Term;
   readonly votedFor: MemberId | null;
-  /** Once the batch is durable, the log is durable up to here. Falls when entries are truncated meanwhile. */
+  /** The durable index once this batch completes. It decreases if entries are truncated in the meantime. */
   covers: Index;
   /** The last entry of each term in the batch. */
   readonly ends: readonly LogPosition[];
@@ -141,12 +138,12 @@ export interface Server {
   handedIndex: Index;
   batches: Batch[];
   lastTicket: number;
-  /** Set while part of the log is lost, and whether the disk says so. */
+  /** The repair in progress, if part of the log is lost, and whether the disk has the recovering flag. */
   repair: Repair | null;
   diskRecovering: boolean;
-  /** The log was repaired since the last start, and that is not durable yet. A crash may undo it. */
+  /** A completed repair that is not durable yet, and that a crash may undo. */
   repaired: Repair | null;
-  /** Whether it had the entry that it was asked for, by asker/requestId. */
+  /** Whether it had each requested entry, by requester/requestId. */
   readonly asked: Map<string, boolean>;
   /** The highest entry of each term that was ever durable here. */
   everDurable: Map<Term, Index>;
@@ -158,7 +155,7 @@ export interface Server {
   /** Chunks of snapshots, by their bytes, and the end of the one that is complete. */
   offered: Map<string, OfferedSnapshot>;
   whole: LogPosition | null;
-  /** Reads requested here, the leader's answers to them, and reads of other servers with the number of answers still allowed. */
+  /** Local reads, the leader's responses to them, and other servers' reads with the number of responses still allowed. */
   reads: Map<number, AskedRead>;
   readAnswers: Map<number, { readonly term: Term; readonly readIndexes: Index[] }>;
   readRequests: Map<string, { readonly asked: AskedRead; open: number }>;
@@ -177,7 +174,7 @@ export interface Cluster {
   readonly terms: Map<Term, TermState>;
   /** Members whose disk was lost for good. */
   readonly gone: Set<MemberId>;
-  /** Every server is beyond the terms below this one, so they are forgotten. */
+  /** Every server has left the terms below this one, so they are forgotten. */
   oldestTerm: Term;
   /** The highest index that was committed in a forgotten term. */
   oldestCommit: Index;
@@ -304,7 +301,7 @@ export function inboxOf(server: Server, term: Term): Inbox {
   return inbox;
 }
 
-/** The leadership of this member in this term. Refuses messages that anybody else sends as leader. */
+/** This member's leadership in this term. Refuses the step if the member did not lead that term. */
 export function leadershipOf(cluster: Cluster, term: Term, id: MemberId): Leadership {
   const { leadership } = termState(cluster, term);
   if (leadership?.id !== id)
@@ -312,7 +309,9 @@ export function leadershipOf(cluster: Cluster, term: Term, id: MemberId): Leader
   return leadership;
 }
 
-/** The same for a message that is sent: after a restart, a server is no longer the leader it was elected to be. */
+/**
+ * Like `leadershipOf`, but for an outgoing message. A server that has restarted since its election no longer counts as leader.
+ */
 export function currentLeadershipOf(cluster: Cluster, term: Term, server: Server): Leadership {
   const leadership = leadershipOf(cluster, term, server.id);
   if (leadership.server !== server)
@@ -347,8 +346,8 @@ export const samePosition = (left: LogPosition, right: LogPosition): boolean =>
 export const show = ({ index, term }: LogPosition): string => `${index}/${term}`;
 
 /**
- * Forgets entries that every server has compacted, and terms that every server is beyond. Keeps configurations, which are few: a
- * server whose newest snapshot is damaged starts with an older one, whose configuration is checked.
+ * Forgets entries that every server has compacted, and terms that every server has left. Configurations are few and are kept,
+ * because a server with a corrupt snapshot restarts from an older one whose configuration must be checked.
  */
 export function forgetOld(cluster: Cluster): void {
   const servers = [...cluster.servers.values()];

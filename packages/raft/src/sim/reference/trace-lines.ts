@@ -10,7 +10,7 @@ const VERSION = 1;
 /** The first line of a trace. */
 export const TRACE_HEADER = JSON.stringify({ format: FORMAT, version: VERSION });
 
-/** A line that is not part of a trace. */
+/** An error in a trace file. */
 export class TraceError extends Error {
   readonly line: number;
 

@@ -1,13 +1,12 @@
 /**
- * What the nodes of a cluster did, as records in one order. This is the input of the reference model, and of any other tool that
- * checks a run (docs/reference/trace-format.md has the text format).
+ * The records of a trace: everything that the nodes of a cluster did, in one total order. A trace is the input of the reference
+ * model, and of any other tool that checks a run (docs/reference/trace-format.md has the text format).
  *
- * The order is that of an observer who sees everything: a message is sent before it is received. A core handles a `receive`, but
- * its effects are known only when the output is taken, at the end of the turn. Then the records of the turn follow in this order:
- * events, batch, messages, applied entries. So several `receive` records may come before the events that they caused, and a
- * message may be sent when its sender is already in a later term.
+ * A message is always sent before it is received. The effects of a `receive` are recorded only at the end of the turn, in this
+ * order: events, batch, messages, applied entries. Several `receive` records may therefore precede the events that they caused,
+ * and a message may be sent when its sender is already in a later term.
  *
- * Raft does not look at the content of data, only at whether it is the same. So records have digests instead of data.
+ * Raft never inspects an entry's data, so records carry digests instead.
  */
 import type {
   AppendEntries,
@@ -29,18 +28,18 @@ import type {
   Term,
 } from "../../core/index.js";
 
-/** The members that count, and in which quorum. */
+/** The voters and learners of a configuration. */
 export type TraceConfiguration = Pick<Configuration, "voters" | "votersOutgoing" | "learners">;
 
 export interface TraceEntry {
   readonly index: Index;
   readonly term: Term;
   readonly type: EntryType;
-  /** Stands for the entry's data. Different data have different digests, except by a very rare accident. */
+  /** A digest of the entry's data. Collisions are extremely unlikely. */
   readonly digest: number;
   /** Only in a configuration entry. */
   readonly configuration?: TraceConfiguration;
-  /** Only in a session's entry: for how many microseconds its leader had led. */
+  /** Only in a session entry: the number of microseconds that its leader had been in office. */
   readonly stamp?: number;
 }
 
@@ -52,14 +51,14 @@ export type TraceMessage =
   | (Omit<InstallSnapshot, "data"> & { readonly length: number })
   | (Omit<EntryStatusResponse, "entry"> & { readonly entry: TraceEntry | null })
   | (Omit<ProposeRequest, "commands" | "entryType"> & { readonly commands: readonly number[] })
-  /** The change shows in the configuration that the leader appends. */
+  /** The requested change appears in the configuration that the leader appends. */
   | Omit<ChangeRequest, "change">;
 
 export type MessageOf<Type extends TraceMessage["type"]> = Extract<TraceMessage, { readonly type: Type }>;
 
 export type TraceSnapshot = Omit<SnapshotMetadata, "configuration"> & { readonly configuration: TraceConfiguration };
 
-/** A node's process starts, with what its disk gave back. A new member has nothing. */
+/** A node's process starts with the state on its disk, which is empty for a new member. */
 export interface StartRecord extends HardState {
   readonly type: "start";
   readonly node: MemberId;
@@ -68,7 +67,7 @@ export interface StartRecord extends HardState {
   readonly entries: readonly TraceEntry[];
 }
 
-/** A node's process ends, by a crash, a kill or a close. What was not durable is gone. */
+/** A node's process crashes, is killed or is closed. State that was not durable is lost. */
 export interface StopRecord {
   readonly type: "stop";
   readonly node: MemberId;
@@ -109,7 +108,7 @@ export interface PersistedRecord {
   readonly ticket: number;
 }
 
-/** A complete snapshot is durable on the node's disk, and its core knows. The node took it itself or received it. */
+/** The core is notified that a snapshot, taken locally or received, is complete and durable. */
 export interface SnapshotRecord extends TraceSnapshot {
   readonly type: "snapshot";
   readonly node: MemberId;
@@ -130,7 +129,7 @@ export interface ApplyRecord {
   readonly entry: TraceEntry;
 }
 
-/** The events of core/event.ts that a trace contains. The others explain, and change nothing. */
+/** The events from core/event.ts that appear in a trace. The other events are informational, and change no state. */
 export const TRACED_EVENTS = [
   "roleChanged",
   "termChanged",

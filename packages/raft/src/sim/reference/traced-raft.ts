@@ -1,6 +1,6 @@
 /**
- * A core that writes its own trace. It takes the place of `Raft` and adds a record for each input and output. Whoever ends the
- * process must write the `stop` record. It changes nothing in what the core does.
+ * A drop-in replacement for `Raft` that records every input and output, without changing the core's behavior. The caller must
+ * write the `stop` record when it stops the node.
  */
 import {
   type Configuration,
