@@ -12,10 +12,10 @@ import { verdictOf } from "./outcomes.js";
 import { allowManyListeners, createController, link } from "./signals.js";
 import { WaitWarning } from "./wait-warning.js";
 
-/** What every request to the store takes. */
+/** Options that every request to the store accepts. */
 export interface RequestOptions {
   readonly signal?: AbortSignal | undefined;
-  /** Default 10,000. */
+  /** How long the request may take, including retries. Default 10,000. */
   readonly timeoutMs?: number | undefined;
 }
 

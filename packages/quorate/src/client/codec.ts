@@ -9,7 +9,7 @@ export interface Codec<Value> {
 const encoder = new TextEncoder();
 const decoder = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
 
-/** Values are text, written as UTF-8. The default. */
+/** Encodes strings as UTF-8. This is the default codec. */
 export const text: Codec<string> = {
   encode(value) {
     // An object would become "[object Object]".
@@ -19,7 +19,7 @@ export const text: Codec<string> = {
   decode: (value) => decoder.decode(value),
 };
 
-/** Returns copies, which callers may keep and change. */
+/** Stores raw bytes. Reads return copies, which the caller may keep and modify. */
 export const bytes: Codec<Uint8Array> = {
   encode(value) {
     if (!(value instanceof Uint8Array)) throw new TypeError(`it is no Uint8Array but ${typeof value}`);
@@ -29,7 +29,8 @@ export const bytes: Codec<Uint8Array> = {
 };
 
 /**
- * JSON. `parse` validates what was read, like a schema's `parse`. Without it, the type is not checked.
+ * Encodes values as JSON. Pass `parse`, such as a schema's `parse` method, to validate the values that are read. Without it,
+ * their type is not checked.
  *
  * ```ts
  * const flags = store.as(json<{ readonly isOn: boolean }>());

@@ -10,19 +10,22 @@ import { type ConnectTlsOptions, clientCredentials } from "./tls.js";
 /** Options of `connect`. */
 export interface ConnectOptions<Value = string> {
   /**
-   * Where servers listen for clients: a list, or a comma-separated text. One that answers is enough. With `https://` before the
-   * address, or with `tls`, the connection uses TLS.
+   * The servers' client addresses, as an array or a comma-separated string. One reachable server is enough. The connection uses
+   * TLS if the address starts with `https://` or if `tls` is set.
    */
   readonly endpoints: string | readonly string[];
-  /** The authority that this client trusts, and its certificate. Replaced files are used for new connections. */
+  /** The trusted CA and the client certificate. If the files are replaced, new connections use the new ones. */
   readonly tls?: ConnectTlsOptions | undefined;
-  /** How values are encoded. Default: as text. */
+  /** How values are encoded. Default: `text`. */
   readonly codec?: Codec<Value> | undefined;
 }
 
 const NEEDED = '{ endpoints: "10.0.0.1:2379,10.0.0.2:2379" }';
 
-/** Connects on first use. Throws a StoreError with code `invalidArgument` for an option. */
+/**
+ * Creates a client for a running cluster. It connects on first use. Throws a StoreError with code `invalidArgument` if an option
+ * is invalid.
+ */
 export function connect(options: ConnectOptions): Store;
 export function connect<Value>(options: ConnectOptions<Value> & { readonly codec: Codec<Value> }): Store<Value>;
 export function connect(options: ConnectOptions<unknown>): Store<unknown> {

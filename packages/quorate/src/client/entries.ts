@@ -9,21 +9,21 @@ import type { Lease } from "./lease.js";
 import { type LockKeyOptions, warnIfOmitted } from "./lock-keys.js";
 import { warnOnce } from "./warnings.js";
 
-/** A key with its value, and when it was written. */
+/** A key with its value and revisions. */
 export interface Entry<Value> {
   readonly key: string;
   readonly value: Value;
-  /** The store's revision when the entry was last written. */
+  /** The revision at which the key was last modified. */
   readonly revision: number;
-  /** The store's revision when the key was created. */
+  /** The revision at which the key was created. */
   readonly createRevision: number;
-  /** How often it was written since then, starting with 1. */
+  /** The number of writes to the key since it was created, starting at 1. */
   readonly version: number;
 }
 
-/** Options of calls that read. */
+/** Options of read requests. */
 export interface ReadOptions extends RequestOptions {
-  /** Answers at once from the server's own copy, which may be old. */
+  /** Reads from the member's local state without contacting the leader (a serializable read). The result may be out of date. */
   readonly stale?: boolean | undefined;
 }
 

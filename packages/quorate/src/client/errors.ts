@@ -6,35 +6,35 @@ import { type Outcome, RaftError, type RaftErrorCode, type Retry } from "@quorat
 import type { CallError } from "./channel.js";
 import { verdictOf } from "./outcomes.js";
 
-/** The kinds of errors. */
+/** The possible values of a StoreError's `code`. */
 export type StoreErrorCode =
-  /** No server could take the request in time: none was reached, or the cluster has no leader. */
+  /** No server accepted the request in time: none was reachable, or the cluster has no leader. */
   | "unavailable"
-  /** There was no answer in time. */
+  /** No response arrived in time, or a lock could not be acquired in time. */
   | "timeout"
   /** The caller's signal was aborted. */
   | "aborted"
   /** The store was closed. */
   | "closed"
-  /** The cluster has reached a limit of waiting requests. The request was not executed. */
+  /** The cluster has too many pending requests. The request was not executed. */
   | "overloaded"
-  /** The cluster's data quota is used up. Deletes and reads still work. */
+  /** The cluster has exceeded its storage quota. Reads and deletes still work. */
   | "noSpace"
-  /** The request or its answer is larger than the server allows. */
+  /** The request or its response is larger than the server allows. */
   | "tooLarge"
   /** The requested history is gone: it was compacted, or the cluster was restored from a backup. */
   | "compacted"
-  /** A transaction was repeated until its time was up, because others wrote what it had read. */
+  /** A transaction kept conflicting with other writes until it timed out. */
   | "conflict"
-  /** The lease has ended or may have ended, and with it the lock or the leadership. */
+  /** The lease was released or may have expired, so the lock or leadership that depends on it is lost. */
   | "lost"
-  /** The codec can't read a value in the store. */
+  /** The codec could not encode or decode a value. */
   | "badValue"
-  /** The server refuses the request. The message has its reason. */
+  /** The server rejected the request. The message gives the reason. */
   | "refused"
-  /** An option or argument is invalid. The message names it and the remedy. */
+  /** An option or argument is invalid. The message says which one, and how to fix it. */
   | "invalidArgument"
-  /** Only from `openStore`: the errors of `openRaftNode`. */
+  /** Only with `openStore`: these codes mean the same as for `openRaftNode`. */
   | Extract<RaftErrorCode, "dataDirectory" | "address" | "failed" | "removed">;
 
 export interface ErrorDetail {
@@ -43,7 +43,7 @@ export interface ErrorDetail {
   readonly cause?: unknown;
 }
 
-/** Why a call to the store failed, and in `outcome` what has become of the request. */
+/** A failed call to the store. `code` says why it failed, and `outcome` says whether the request was executed. */
 export class StoreError extends Error {
   override readonly name = "StoreError";
   readonly code: StoreErrorCode;

@@ -2,8 +2,8 @@
 import { invalid } from "./errors.js";
 
 /**
- * Selects keys. A name that ends in "/" stands for all keys below it, "" for all keys, and any other name for a single key. `{
- * prefix }`: all keys that begin with this text.
+ * Selects keys. A string that ends in "/" selects all keys with that prefix, "" selects all keys, and any other string selects a
+ * single key. `{ prefix }` selects all keys that start with an arbitrary prefix.
  */
 export type Keys = string | { readonly prefix: string };
 

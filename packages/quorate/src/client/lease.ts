@@ -10,7 +10,10 @@ import { createController } from "./signals.js";
 
 /** Options of `store.lease`. */
 export interface LeaseOptions extends RequestOptions {
-  /** How long the lease outlives this process. Rounded up to whole seconds; servers give at least two. Default 10,000. */
+  /**
+   * The time to live (TTL): how long the lease survives without a renewal. It is rounded up to whole seconds, and servers grant
+   * at least two. Default 10,000.
+   */
   readonly ttlMs?: number | undefined;
 }
 
@@ -82,7 +85,10 @@ interface Granted {
   readonly forget: () => void;
 }
 
-/** Keys that are put with it are deleted when it ends. It is renewed while this process lives and reaches the cluster. */
+/**
+ * A lease that is renewed automatically while this process runs and can reach the cluster. Keys attached to it are deleted when
+ * it expires or is released.
+ */
 export class Lease implements AsyncDisposable, RenewedLease {
   readonly id: bigint;
   #ttlMs: number;
@@ -108,23 +114,23 @@ export class Lease implements AsyncDisposable, RenewedLease {
     keepAlive.add(this);
   }
 
-  /** The time that the server has granted. */
+  /** The TTL that the server granted. */
   get ttlMs(): number {
     return this.#ttlMs;
   }
 
-  /** Aborted before the lease can have ended, by this process's clock, and when it is released. */
+  /** Aborted before the lease can expire, as measured by this process's clock. Also aborted on release. */
   get signal(): AbortSignal {
     return this.#lost.signal;
   }
 
-  /** Throws if the lease has ended or may have. */
+  /** Throws if the lease was released or may have expired. */
   check(): void {
     fireExpired();
     this.signal.throwIfAborted();
   }
 
-  /** Ends the lease and deletes its keys. If the cluster can't be reached, they go when the time is up. */
+  /** Revokes the lease, which deletes its keys. If the cluster is unreachable, the keys are deleted when the lease expires. */
   release(): Promise<void> {
     this.lose("lost", "the lease was released");
     this.#released ??= this.#revoke();

@@ -19,7 +19,7 @@ import { Watches } from "./watch/watches.js";
 
 /** Options of `store.put`. */
 export interface WriteOptions extends RequestOptions {
-  /** The key is deleted when this lease ends. */
+  /** Attaches the key to this lease. The key is deleted when the lease expires or is released. */
   readonly lease?: Lease | undefined;
 }
 
@@ -37,7 +37,7 @@ interface Shared extends LockContext {
   closed: Promise<void> | null;
 }
 
-/** Keys and values, watches, leases, locks and leaders. `openStore` and `connect` give one. */
+/** A key-value store with watches, leases, locks and leader election. Create one with `openStore` or `connect`. */
 export class Store<Value = string> implements AsyncDisposable {
   readonly #shared: Shared;
   readonly #codec: Codec<Value>;
@@ -59,18 +59,18 @@ export class Store<Value = string> implements AsyncDisposable {
     return new Store({ ...context, working: new Set(), closeRest, closed: null }, codec);
   }
 
-  /** The same store with another type of values. Closing one closes both. */
+  /** Returns a view of the same store that encodes values with another codec. Closing either one closes both. */
   as<Other>(codec: Codec<Other>): Store<Other> {
     return new Store(this.#shared, codec);
   }
 
-  /** Undefined: no such key. */
+  /** Resolves with the key's value, or with undefined if the key does not exist. */
   async get(key: string, options?: ReadOptions): Promise<Value | undefined> {
     warnAboutOptions("get", options);
     return (await this.#entry(key, options))?.value;
   }
 
-  /** The value with its revisions. */
+  /** Like `get`, but resolves with the key's revisions and version as well as its value. */
   async entry(key: string, options?: ReadOptions): Promise<Entry<Value> | undefined> {
     warnAboutOptions("entry", options);
     return this.#entry(key, options);
@@ -82,7 +82,7 @@ export class Store<Value = string> implements AsyncDisposable {
     return found === undefined ? undefined : toEntry(this.#codec, found);
   }
 
-  /** All entries of these keys at one moment, sorted by key. */
+  /** Resolves with the entries of the selected keys, all read at the same revision and sorted by key. */
   async list(keys: Keys, options: ListOptions = {}): Promise<Entry<Value>[]> {
     warnAboutOptions("list", options);
     const keyRange = rangeOf(keys);
@@ -93,15 +93,15 @@ export class Store<Value = string> implements AsyncDisposable {
     return entries;
   }
 
-  /** Resolves with the revision of the write. */
+  /** Sets the key's value, and resolves with the revision of the write. */
   async put(key: string, value: Value, options?: WriteOptions): Promise<number> {
     warnAboutOptions("put", options);
     return (await put(this.#shared.calls, toWrite(this.#codec, key, value, options?.lease), options)).header.revision;
   }
 
   /**
-   * Writes only if the key was last written at this revision, or for 0, if it does not exist. Resolves with the new revision, or
-   * with null if somebody else has written the key.
+   * Writes the value only if the key was last modified at `revision`. Pass 0 to write only if the key does not exist. Resolves
+   * with the new revision, or with null if the comparison failed.
    */
   async compareAndSwap(key: string, revision: number, value: Value, options?: WriteOptions): Promise<number | null> {
     warnAboutOptions("compareAndSwap", options);
@@ -111,22 +111,25 @@ export class Store<Value = string> implements AsyncDisposable {
     return response.succeeded ? header.revision : null;
   }
 
-  /** False: there was no such key. */
+  /** Deletes the key, and resolves with whether it existed. */
   async delete(key: string, options?: RequestOptions): Promise<boolean> {
     warnAboutOptions("delete", options);
     const { response } = await deleteRange(this.#shared.calls, { key: keyBytes(key) }, options);
     return response.deleted > 0;
   }
 
-  /** Deletes all these keys at once, and resolves with their number. This also ends locks below them. */
+  /**
+   * Deletes the selected keys atomically, and resolves with their number. Lock keys are deleted too, so their holders lose the
+   * locks.
+   */
   async deleteAll(keys: Keys, options?: RequestOptions): Promise<number> {
     warnAboutOptions("deleteAll", options);
     return (await deleteRange(this.#shared.calls, rangeOf(keys), options)).response.deleted;
   }
 
   /**
-   * Reads and writes as if nobody else did at that time. If somebody changes what the function has read, it runs again. So it
-   * should only read, compute and write through its argument.
+   * Runs the function as an optimistic transaction, and commits its writes atomically. If another client changes a key that the
+   * function has read, the function runs again. It should therefore have no side effects other than writes through its argument.
    */
   transact<Result>(
     work: (transaction: Transaction<Value>) => Result | Promise<Result>,
@@ -136,7 +139,7 @@ export class Store<Value = string> implements AsyncDisposable {
     return transact(this.#shared.calls, this.#codec, work, options);
   }
 
-  /** The store's latest revision. Every write gets a greater one than all before it. */
+  /** Resolves with the store's current revision. Every write has a higher revision than all earlier writes. */
   async revision(options?: RequestOptions): Promise<number> {
     warnAboutOptions("revision", options);
     return (await currentHeader(this.#shared.calls, options)).revision;
@@ -153,15 +156,17 @@ export class Store<Value = string> implements AsyncDisposable {
     yield* watchChanges({ calls, watches, codec: this.#codec }, rangeOf(keys), options);
   }
 
-  /** Keys written with this lease exist as long as this process runs and reaches the cluster. */
+  /**
+   * Grants a lease and keeps it alive. Keys attached to the lease exist as long as this process runs and can reach the cluster.
+   */
   lease(options?: LeaseOptions): Promise<Lease> {
     warnAboutOptions("lease", options);
     return this.#shared.leases.grant(options);
   }
 
   /**
-   * Waits until nobody else has the lock with this name. With a function, runs it, releases the lock, and resolves with the
-   * result. If the lock was lost before the function ended, rejects with code `lost`.
+   * Acquires the named lock, waiting for other holders if necessary. If you pass a function, `lock` runs it, releases the lock,
+   * and resolves with its result. It rejects with code `lost` if the lock was lost before the function finished.
    */
   lock(name: string, options?: LockOptions): Promise<Lock>;
   lock<Result>(name: string, options: LockOptions | undefined, work: (lock: Lock) => Result | Promise<Result>): Promise<Result>;
@@ -178,10 +183,11 @@ export class Store<Value = string> implements AsyncDisposable {
   }
 
   /**
-   * Runs the function while this process leads; only one process leads at a time. Resolves with the function's result, or with
-   * undefined if the store was closed. If leadership is lost before the function ends, its result or error is ignored, and it
-   * runs again when this process leads again. If the function fails while it leads, leadership ends and `lead` rejects with the
-   * error.
+   * Campaigns for leadership under this name, and runs the function once this process is the leader. Only one process leads at a
+   * time. Resolves with the function's result, or with undefined if the store was closed.
+   *
+   * If leadership is lost before the function finishes, its result or error is ignored, and it runs again when this process is
+   * reelected. If the function throws while this process is the leader, `lead` resigns and rejects with that error.
    */
   lead<Result>(
     name: string,
@@ -214,8 +220,8 @@ export class Store<Value = string> implements AsyncDisposable {
   }
 
   /**
-   * Aborts the signals of locks and leaderships, gives functions passed to `lead` and `lock` some time to end, and releases the
-   * locks for others.
+   * Closes the store. Aborts the signals of its locks and leaderships, waits up to 10 seconds for functions passed to `lead` and
+   * `lock` to finish, and then releases the locks.
    */
   close(): Promise<void> {
     const shared = this.#shared;

@@ -6,11 +6,11 @@ import { checkServerName, TlsCredentials } from "@quorate/raft/tls";
 import { parseAddress } from "./address.js";
 import { warn, warnOnce } from "./warnings.js";
 
-/** Whom a client trusts, and the certificate that it shows. */
+/** The CA that a client trusts, and its client certificate. */
 export interface ConnectTlsOptions {
-  /** PEM file with the authority of the servers' certificates. Default: the authorities that Node.js trusts. */
+  /** PEM file with the CA certificate that verifies the servers. Default: the CAs that Node.js trusts. */
   readonly trustedCaFile?: string;
-  /** PEM file with this client's certificate, for servers that ask for one. */
+  /** PEM file with the client certificate, for servers that require one. */
   readonly certFile?: string;
   /** PEM file with the certificate's private key. */
   readonly keyFile?: string;

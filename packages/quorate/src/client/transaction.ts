@@ -21,7 +21,10 @@ import { range, txn } from "./kv.js";
 import type { Lease } from "./lease.js";
 import { type LockKeyOptions, omitsLockKeys } from "./lock-keys.js";
 
-/** What a transaction reads is one state of the store, without its own writes. */
+/**
+ * The argument of the function passed to `store.transact`. All reads see the same revision, and do not see the transaction's own
+ * writes.
+ */
 export interface Transaction<Value> {
   get(key: string): Promise<Value | undefined>;
   list(keys: Keys, options?: LockKeyOptions): Promise<Entry<Value>[]>;

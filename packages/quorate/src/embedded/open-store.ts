@@ -6,35 +6,38 @@ import { openServer, type QuorateServer, SERVER_OPTION_NAMES, type ServerOptions
 import { LocalChannel } from "./local-channel.js";
 import { withoutPeers } from "./no-peers.js";
 
-/** Options of `openStore`. The others are those of a server. */
+/** Options of `openStore`. It also accepts the options of a server. */
 export interface StoreOptions<Value = string> extends Partial<Omit<ServerOptions, "cluster" | "directory">> {
-  /** The directory for this member's data. Made if missing, used by one process at a time. */
+  /** This member's data directory. It is created if it does not exist. Only one process can use it at a time. */
   readonly directory: string;
   /**
-   * The founding members and their addresses for each other, the same in every process:
-   * "a=10.0.0.1:2380,b=10.0.0.2:2380,c=10.0.0.3:2380", or a list of `{ name, address }`. Default: only this process, without a
-   * port.
+   * The initial members and their peer addresses, which must be the same in every process:
+   * "a=10.0.0.1:2380,b=10.0.0.2:2380,c=10.0.0.3:2380", or an array of `{ name, address }`. Default: a single-member cluster that
+   * opens no peer port.
    */
   readonly cluster?: string | readonly Founder[] | undefined;
   /**
-   * States that this process is meant to be the whole cluster. Without it, options that suggest a missing `cluster`, such as
-   * `name`, cause a warning: replicas that each form a cluster of their own would all hold the same lock.
+   * Confirms that this process is meant to be a single-member cluster. Otherwise, passing an option such as `name` without
+   * `cluster` causes a warning, because replicas that each form their own cluster could all hold the same lock.
    */
   readonly singleNode?: boolean | undefined;
-  /** host:port for other clients, such as etcdctl. Default: none. */
+  /** The host:port on which to serve other clients, such as etcdctl. Default: no client port. */
   readonly listenClient?: string;
-  /** How values are encoded. Default: as text. */
+  /** How values are encoded. Default: `text`. */
   readonly codec?: Codec<Value> | undefined;
-  /** Aborts waiting for the cluster. */
+  /** Cancels the wait for the cluster to become ready. */
   readonly signal?: AbortSignal | undefined;
 }
 
-/** A store with the member of the cluster in this process. */
+/** A store whose cluster member runs in this process. */
 export type EmbeddedStore<Value = string> = Store<Value> & {
   readonly node: Pick<RaftNode, "status" | "events" | "membership" | "transferLeadership" | "stepDown" | "backup">;
-  /** host:port on which it listens for clients. Null: none. */
+  /** The host:port on which the member serves clients, or null if it has no client port. */
   readonly clientAddress: string | null;
-  /** Resolves with the reason if the member fails or is removed from its cluster; otherwise never. Close the store then. */
+  /**
+   * Resolves with the reason if the member fails or is removed from the cluster, and stays pending otherwise. Close the store
+   * when it resolves.
+   */
   readonly failed: Promise<string>;
 };
 

@@ -10,37 +10,40 @@ import { type ClusterNode, TestNode } from "./test-node.js";
 
 /** Options of `startCluster`. */
 export interface ClusterOptions {
-  /** How many nodes, 1 to 15. Default 1. Their names are a, b, c … */
+  /** The number of nodes, from 1 to 15. They are named a, b, c and so on. Default 1. */
   readonly nodes?: number;
-  /** How long a follower hears no leader before it campaigns; the random time is up to twice as long. Default 500. */
+  /**
+   * How long a follower waits for the leader before it starts an election. The actual timeout is random, between this value and
+   * twice this value. Default 500.
+   */
   readonly electionTimeoutMs?: number;
-  /** Writes are refused when the data exceeds this many bytes. */
+  /** The storage quota. Writes are rejected when the data exceeds this many bytes. */
   readonly quotaBytes?: number;
 }
 
-/** A running cluster, until it is closed. */
+/** A running test cluster. */
 export interface TestCluster extends AsyncDisposable {
   readonly nodes: readonly ClusterNode[];
-  /** host:port of each node, for clients. */
+  /** The client address of each node, as host:port. */
   readonly endpoints: readonly string[];
   /** Connects to the cluster over the network, like any program. The store is closed with the cluster. */
   connect(): Store;
   connect<Value>(codec: Codec<Value>): Store<Value>;
-  /** The node that leads and that a majority follows; null: there is none now. */
+  /** The current leader, or null if no node is followed by a majority. */
   readonly leader: ClusterNode | null;
   /** Resolves with the leader as soon as there is one. Rejects after `timeoutMs` (default 30,000). */
   waitForLeader(options?: { readonly timeoutMs?: number }): Promise<ClusterNode>;
-  /** Cuts the network between these nodes and the others. Messages between the two sides are lost. Clients reach both. */
+  /** Partitions these nodes from the others. Messages between the two sides are dropped. Clients can still reach both sides. */
   partition(...side: readonly ClusterNode[]): void;
-  /** Ends all partitions. */
+  /** Heals all partitions. */
   heal(): void;
-  /** Ends all nodes and removes their data. `await using` calls this. */
+  /** Kills all nodes and deletes their data. `await using` calls this automatically. */
   close(): Promise<void>;
 }
 
 const MOST_NODES = 15;
 
-/** Resolves when the cluster has a leader and accepts writes. */
+/** Starts a test cluster in this process, and resolves when it has a leader and accepts writes. */
 export async function startCluster(options: ClusterOptions = {}): Promise<TestCluster> {
   const { nodes = 1, electionTimeoutMs = 500, quotaBytes, ...unknown } = options;
   const [stranger] = Object.keys(unknown);

@@ -5,19 +5,22 @@ import type { ServerOptions } from "../server/index.js";
 import type { Control } from "./control.js";
 import { CLOSE_AND_BLOCK, type FromNode, type Leadership, type NodeThreadData, PAUSE } from "./messages.js";
 
-/** One node of the cluster, and what can happen to it. */
+/** A node of a test cluster, with methods that inject faults. */
 export interface ClusterNode {
   readonly name: string;
-  /** host:port for clients. It stays the same after a restart. */
+  /** The node's client address, as host:port. It stays the same across restarts. */
   readonly endpoint: string;
   readonly state: "running" | "paused" | "killed";
-  /** As `kill -9`: its connections break, and nothing more is written or handed over. What it had written stays. */
+  /**
+   * Kills the node, like `kill -9`: its connections break, and it neither flushes nor transfers leadership. Data that it has
+   * already written is kept.
+   */
   kill(): Promise<void>;
-  /** Starts it again with its data, and kills it first if it runs. Resolves when it listens. */
+  /** Restarts the node with its existing data, killing it first if it is running. Resolves when the node is listening. */
   restart(): Promise<void>;
-  /** As SIGSTOP: the node and its clocks stand still, while connections to it stay open, and the system accepts new ones. */
+  /** Pauses the node and its timers, like SIGSTOP. Its connections stay open, and the operating system still accepts new ones. */
   pause(): Promise<void>;
-  /** Like SIGCONT. */
+  /** Resumes a paused node, like SIGCONT. */
   resume(): void;
 }
 

@@ -5,13 +5,13 @@ import { link } from "../signals.js";
 import type { Lock, LockOptions } from "./lock.js";
 import { acquireLock, type LockContext } from "./lock-queue.js";
 
-/** What the function that is given to `store.lead` gets. */
+/** The argument of the function passed to `store.lead`. */
 export interface Leadership {
-  /** Aborted before another process can lead, by this process's clock. Stop then. */
+  /** Aborted before another process can become the leader, as measured by this process's clock. Stop working when it aborts. */
   readonly signal: AbortSignal;
-  /** Greater than the token of every earlier leader. */
+  /** A fencing token, greater than the token of every earlier leader. */
   readonly token: number;
-  /** Throws if another process may lead by now. */
+  /** Throws if leadership may have been lost. */
   check(): void;
 }
 

@@ -9,14 +9,17 @@ export interface LockOptions extends Pick<LeaseOptions, "ttlMs" | "signal"> {
    * cluster is down, it rejects with code `unavailable` instead, after at least five seconds. Default: no limit.
    */
   readonly timeoutMs?: number | undefined;
-  /** A text that others can read in the lock's key, for example who has it. */
+  /** A string to store as the value of the lock's key, for example to identify the holder. */
   readonly value?: string | undefined;
 }
 
-/** A lock that this process has. */
+/** A lock held by this process. */
 export class Lock implements AsyncDisposable {
   readonly name: string;
-  /** Greater than the token of every earlier holder. Pass it to whatever the lock protects, which must refuse smaller ones. */
+  /**
+   * A fencing token, greater than the token of every earlier holder. Pass it to your database, and reject writes that carry an
+   * older one.
+   */
   readonly token: number;
   readonly #lease: Lease;
 
@@ -27,12 +30,12 @@ export class Lock implements AsyncDisposable {
     this.#lease = lease;
   }
 
-  /** Aborted before another process can have the lock, by this process's clock, and when it is released. */
+  /** Aborted before another process can acquire the lock, as measured by this process's clock. Also aborted on release. */
   get signal(): AbortSignal {
     return this.#lease.signal;
   }
 
-  /** Throws a StoreError with code `lost` if another process may have the lock by now. */
+  /** Throws a StoreError with code `lost` if the lock may have been lost. */
   check(): void {
     this.#lease.check();
   }

@@ -13,19 +13,22 @@ import type { Watches } from "./watches.js";
 
 /** Options of `store.watch`. */
 export interface WatchOptions extends LockKeyOptions {
-  /** Only changes after this revision, without the current entries. To resume a watch, pass a change's `resumeAfter`. */
+  /**
+   * Yields only the changes after this revision, and skips the current entries. To resume a watch, pass a change's `resumeAfter`.
+   */
   readonly after?: number | undefined;
   readonly signal?: AbortSignal | undefined;
 }
 
-/** One change of a key, as `store.watch` yields it. */
+/** A change to one key, as yielded by `store.watch`. */
 export type Change<Value> = (
   | ({ readonly type: "put" } & Entry<Value>)
   | { readonly type: "delete"; readonly key: string; readonly value: undefined; readonly revision: number }
 ) & {
   /**
-   * Pass this as `after` to resume without losing a change. A transaction that was only partly consumed is repeated. It is
-   * undefined until the last of the initial entries, because an incomplete listing must start over.
+   * Pass this as `after` to resume the watch without missing a change. If you stopped partway through a transaction, the whole
+   * transaction is delivered again. Among the initial entries, only the last has this field, because an incomplete listing must
+   * start over.
    */
   readonly resumeAfter?: number | undefined;
 };
