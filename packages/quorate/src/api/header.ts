@@ -1,12 +1,16 @@
-/** The header of answers that are not about data. */
-import type { WireWriter } from "../protocol/index.js";
+/** The header of responses that are built from generated messages. */
+import type { MessageInitShape } from "@bufbuild/protobuf";
+import type { ResponseHeaderSchema } from "../protocol/gen/header_pb.js";
+import type { ResponseHeader } from "../protocol/index.js";
 import type { Backend } from "./backend.js";
 
-export function writeHeader(writer: WireWriter, backend: Backend, revision: number, raftTerm: number): void {
-  const start = writer.beginMessage(1);
-  writer.int64ExactField(1, backend.clusterId);
-  writer.int64ExactField(2, backend.memberId);
-  writer.int64Field(3, revision);
-  writer.int64Field(4, raftTerm);
-  writer.endMessage(start);
+export type Header = MessageInitShape<typeof ResponseHeaderSchema>;
+
+export function headerAt({ clusterId, memberId, term }: Backend, revision: number, raftTerm = term): Header {
+  return headerFrom({ clusterId, memberId, revision, raftTerm });
+}
+
+/** Converts a header of the hand-written KV codec. */
+export function headerFrom({ clusterId, memberId, revision, raftTerm }: ResponseHeader): Header {
+  return { clusterId, memberId, revision: BigInt(revision), raftTerm: BigInt(raftTerm) };
 }

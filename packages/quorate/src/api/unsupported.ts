@@ -3,20 +3,18 @@
  * explanation, and the first time the operator gets a warning.
  */
 
-import type { Method } from "../transport/grpc/router.js";
+import type { DescMethod } from "@bufbuild/protobuf";
+import { KV } from "../protocol/gen/kv_pb.js";
+import { Maintenance } from "../protocol/gen/maintenance_pb.js";
+import { pathOf } from "../protocol/rpc.js";
 import { GrpcCode, GrpcError } from "../transport/grpc/status.js";
-import type { HttpAnswer } from "../transport/http/page.js";
+import { type HttpResponse, jsonResponse } from "../transport/http/route.js";
+import type { RpcEndpoint } from "./pipeline/pipeline.js";
 
 const AUTH_METHODS = [
   ...["AuthEnable", "AuthDisable", "AuthStatus", "Authenticate"],
   ...["UserAdd", "UserGet", "UserList", "UserDelete", "UserChangePassword", "UserGrantRole", "UserRevokeRole"],
   ...["RoleAdd", "RoleGet", "RoleList", "RoleDelete", "RoleGrantPermission", "RoleRevokePermission"],
-];
-
-const METHODS: readonly (readonly [part: string, paths: readonly string[]])[] = [
-  ["users, roles and passwords", AUTH_METHODS.map((name) => `/etcdserverpb.Auth/${name}`)],
-  ["ranges as streams", ["/etcdserverpb.KV/RangeStream"]],
-  ["downgrades", ["/etcdserverpb.Maintenance/Downgrade"]],
 ];
 
 /** etcd serves its API as JSON below these paths, by version. */
@@ -32,26 +30,29 @@ export class UnsupportedApi {
     this.#warn = warn;
   }
 
-  /** To be looked up before the existing methods. */
-  routes(): readonly (readonly [string, Method])[] {
-    return METHODS.flatMap(([part, paths]) =>
-      paths.map((path): [string, Method] => {
-        const handle = (): never => {
-          throw new GrpcError(GrpcCode.UNIMPLEMENTED, this.#refusal(part, path));
-        };
-        return [path, { kind: "unary", handle }];
-      }),
-    );
+  routes(): RpcEndpoint[] {
+    const described = (part: string, method: DescMethod): RpcEndpoint => this.#stub(part, pathOf(method), method);
+    return [
+      ...AUTH_METHODS.map((name) => this.#stub("users, roles and passwords", `/etcdserverpb.Auth/${name}`, null)),
+      described("ranges as streams", KV.method.rangeStream),
+      described("downgrades", Maintenance.method.downgrade),
+    ];
   }
 
   /** Null: the path does not belong to such a part. */
-  page(path: string): HttpAnswer | null {
+  page(path: string): HttpResponse | null {
     const part = GATEWAY.test(path) ? "the JSON gateway" : VERSION_2.test(path) ? "version 2 of the API" : null;
     if (part === null) return null;
     const message = this.#refusal(part, path.slice(0, 100));
     // In the form of errors from etcd's gateway.
-    const body = JSON.stringify({ error: message, code: GrpcCode.UNIMPLEMENTED, message });
-    return { status: 501, type: "application/json", body };
+    return jsonResponse(501, { error: message, code: GrpcCode.UNIMPLEMENTED, message });
+  }
+
+  #stub(part: string, path: string, descriptor: DescMethod | null): RpcEndpoint {
+    const handle = (): never => {
+      throw new GrpcError(GrpcCode.UNIMPLEMENTED, this.#refusal(part, path));
+    };
+    return { kind: "unary", path, descriptor, handle, servesWhileStarting: true };
   }
 
   #refusal(part: string, path: string): string {

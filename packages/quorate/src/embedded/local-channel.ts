@@ -12,7 +12,7 @@ import {
   RefusedCall,
   type StreamListener,
 } from "../client/index.js";
-import { type CallContext, GrpcError, type Method, type Reply, type Routes } from "../server/index.js";
+import { type CallContext, GrpcError, IN_PROCESS, type Method, mappedError, type Reply, type Routes } from "../server/index.js";
 
 /** The services apply the time limit and know the outcome of the call. This is a fallback for one that does not. */
 const GRACE_MS = 500;
@@ -41,17 +41,17 @@ export class LocalChannel implements Channel {
         give(() => reject(new CallError(CallCode.DEADLINE_EXCEEDED, `no answer within ${timeoutMs} ms`)));
       const timer = setTimeout(expire, Math.min(timeoutMs + GRACE_MS, MAX_TIMER_MS));
       signal?.addEventListener("abort", abort, { once: true });
-      const answer = async (): Promise<Reply> => method.handle(request, contextOf(path, timeoutMs));
+      const context = contextOf(path, timeoutMs);
+      const answer = async (): Promise<Reply> => method.handle(request, context);
       answer().then(
         (reply) => give(() => resolve(joined(reply))),
-        (error: unknown) => give(() => reject(asCallError(error))),
+        (error: unknown) => give(() => reject(asCallError(mappedError(method, error, context)))),
       );
     });
   }
 
   stream(path: string, listener: StreamListener): ClientStream {
-    const handler: StreamHandler = (call) => this.#method(path, "stream").open(call);
-    const stream = openStream(handler, contextOf(path, null), {
+    const stream = openStream(() => this.#method(path, "stream"), contextOf(path, null), {
       message: (bytes) => listener.message(bytes),
       ended: (error) => {
         this.#streams.delete(stream);
@@ -80,7 +80,7 @@ export class LocalChannel implements Channel {
 }
 
 function contextOf(path: string, timeoutMs: number | null): CallContext {
-  return { path, metadata: {}, timeoutMs };
+  return { path, caller: IN_PROCESS, metadata: {}, timeoutMs };
 }
 
 function joined(reply: Reply): Uint8Array {
@@ -94,11 +94,12 @@ function asCallError(error: unknown): CallError {
   return new RefusedCall(CallCode.INTERNAL, `the server failed: ${error instanceof Error ? error.message : String(error)}`);
 }
 
-type StreamHandler = Extract<Method, { readonly kind: "stream" }>["open"];
+type StreamMethod = Extract<Method, { readonly kind: "stream" }>;
 
 /** One call: a pipe for each direction, and an end that both sides learn of once. */
-function openStream(handler: StreamHandler, context: CallContext, client: StreamListener): LocalStream {
-  let server: ReturnType<StreamHandler> | null = null;
+function openStream(findMethod: () => StreamMethod, context: CallContext, client: StreamListener): LocalStream {
+  let method: StreamMethod | null = null;
+  let server: ReturnType<StreamMethod["open"]> | null = null;
   let isOver = false;
   /** Undefined: the client has cancelled the call and expects no answer. */
   const finish = (error: CallError | null | undefined): void => {
@@ -111,11 +112,12 @@ function openStream(handler: StreamHandler, context: CallContext, client: Stream
       if (error !== undefined) client.ended(error);
     });
   };
+  const errorOf = (error: unknown): CallError => asCallError(method === null ? error : mappedError(method, error, context));
   const guarded = (action: () => void): void => {
     try {
       action();
     } catch (error) {
-      finish(asCallError(error));
+      finish(errorOf(error));
     }
   };
   const toClient = new Pipe(
@@ -127,11 +129,12 @@ function openStream(handler: StreamHandler, context: CallContext, client: Stream
     () => undefined,
   );
   guarded(() => {
-    server = handler({
+    method = findMethod();
+    server = method.open({
       context,
       send: (message) => !isOver && toClient.push(joined(message)),
       end: () => toClient.end(() => finish(null)),
-      fail: (error) => toClient.end(() => finish(asCallError(error))),
+      fail: (error) => toClient.end(() => finish(errorOf(error))),
       pause: () => toServer.pause(),
       resume: () => toServer.resume(),
     });

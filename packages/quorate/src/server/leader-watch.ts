@@ -1,18 +1,22 @@
 /** Whether this member knows a leader. The node's events keep it up to date, so that calls need not read the whole status. */
 import type { NodeEvent, NodeStatus } from "@quorate/raft";
+import type { LeaderState } from "../api/index.js";
 
-export class LeaderWatch {
+export class LeaderWatch implements LeaderState {
   hasLeader = false;
   /** How often another leader was seen, or one after there was none. */
   changes = 0;
   #timer: NodeJS.Timeout | null = null;
   readonly #patienceMs: number;
-  readonly #lost: () => void;
+  readonly #listeners: (() => void)[] = [];
 
-  /** `lost` is called once there has been no leader for `patienceMs`. */
-  constructor(patienceMs: number, lost: () => void) {
+  /** The leader counts as lost once there has been none for `patienceMs`. */
+  constructor(patienceMs: number) {
     this.#patienceMs = patienceMs;
-    this.#lost = lost;
+  }
+
+  onLost(listener: () => void): void {
+    this.#listeners.push(listener);
   }
 
   /** The state of the node when its events begin. */
@@ -34,6 +38,10 @@ export class LeaderWatch {
     this.stop();
     this.hasLeader = hasLeader;
     if (hasLeader) this.changes += 1;
-    else this.#timer = setTimeout(this.#lost, this.#patienceMs).unref();
+    else this.#timer = setTimeout(() => this.#lost(), this.#patienceMs).unref();
+  }
+
+  #lost(): void {
+    for (const listener of this.#listeners) listener();
   }
 }

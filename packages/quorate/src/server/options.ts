@@ -1,10 +1,71 @@
 /** The options of a server. Checks those that a node does not have or names differently. The node checks the rest. */
 import { inspect } from "node:util";
-import type { Founder } from "@quorate/raft";
+import type { Founder, PeerTlsOptions } from "@quorate/raft";
 import { checkAddress, checkName, checkOptionNames, invalid } from "@quorate/raft/runtime";
-import { schemeMismatch, splitPeerUrl } from "../api/cluster/peer-url.js";
-import type { ServerOptions } from "./server.js";
-import { checkTlsOptions, schemeOf } from "./tls/options.js";
+import { type AutoCompaction, schemeMismatch, splitPeerUrl } from "../api/index.js";
+import { type ClientTlsOptions, checkTlsOptions, schemeOf } from "./tls/options.js";
+
+/** Options of `openServer`. */
+export interface ServerOptions {
+  /** This node's name: one of the founders, or a member that joins later. */
+  readonly name: string;
+  /**
+   * The initial members and their peer addresses, the same on every node. A peer address is host:port or a URL whose scheme
+   * matches `peerTls`, such as https://10.0.0.1:2380.
+   */
+  readonly cluster: readonly Founder[];
+  /** See RaftNodeOptions.clusterToken. */
+  readonly clusterToken?: string;
+  /** The directory for this node's data. Made if missing, used by one process at a time. */
+  readonly directory: string;
+  /** host:port on which peers reach this node, if not at its address in `cluster`. */
+  readonly peerAddress?: string;
+  /** See RaftNodeOptions.join. */
+  readonly join?: boolean;
+  /** host:port on which to listen for peers, if it differs from the address at which they reach this node. */
+  readonly listenPeer?: string;
+  /** host:port on which to listen for clients. Port 0 uses a free one; see `clientAddress`. Default 127.0.0.1:2379. */
+  readonly listenClient?: string;
+  /** TLS for clients. Default: none. */
+  readonly clientTls?: ClientTlsOptions;
+  /** TLS between members; see RaftNodeOptions.tls. Default: none. */
+  readonly peerTls?: PeerTlsOptions;
+  /**
+   * The URL for clients that members publish. Default https:// or http:// and `clientAddress`. Required if that is every address
+   * of the machine.
+   */
+  readonly advertiseClient?: string;
+  /** See RaftNodeOptions.leases. */
+  readonly leases?: boolean;
+  /** See RaftNodeOptions.priority. */
+  readonly priority?: number;
+  readonly heartbeatIntervalMs?: number;
+  readonly electionTimeoutMs?: number;
+  readonly snapshotLogEntries?: number;
+  readonly snapshotLogBytes?: number;
+  readonly trailingEntries?: number;
+  /** See RaftNodeOptions.snapshotBytesPerSecond. */
+  readonly snapshotBytesPerSecond?: number;
+  readonly segmentBytes?: number;
+  /**
+   * Writes are refused when the data, including history, exceeds this many bytes. Default: what fits into this process's memory,
+   * at most 2 GiB.
+   */
+  readonly quotaBytes?: number;
+  /**
+   * When history is compacted automatically. Null: never. Default: what is older than an hour, and more when space runs short.
+   */
+  readonly autoCompaction?: AutoCompaction | null;
+  /** How much memory this node may use, if less than the process, container and machine allow. */
+  readonly memoryBytes?: number;
+  /**
+   * The maximum number of client connections. Beyond it, gRPC connections are closed, while health checks and metrics are still
+   * served. Default: derived from the limits on open files and memory, at most 65,536.
+   */
+  readonly maxConnections?: number;
+  /** How often an idle watch gets a progress notification, if it asked for them. At least 100. Default 600,000, as in etcd. */
+  readonly watchProgressNotifyIntervalMs?: number;
+}
 
 /** All options. The compiler reports a missing one. */
 const NAMES: { readonly [Name in keyof ServerOptions]-?: true } = {

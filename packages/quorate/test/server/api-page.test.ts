@@ -1,6 +1,8 @@
 /** docs/reference/etcd-api.md lists what there is of etcd's API, and what not: the server's own list must be the same. */
+
 import { readFileSync } from "node:fs";
 import { afterAll, beforeAll, expect, test } from "vitest";
+import { IN_PROCESS } from "../../src/transport/context.js";
 import type { Routes } from "../../src/transport/grpc/router.js";
 import { openSingle, type Single } from "./single.js";
 
@@ -23,7 +25,8 @@ function onPage(column: 2 | 3): ReadonlyMap<string, readonly string[]> {
 async function isMissing(routes: Routes, path: string): Promise<boolean> {
   const method = routes.get(path);
   if (method?.kind !== "unary") return false;
-  const answer = async (): Promise<unknown> => method.handle(new Uint8Array(0), { path, metadata: {}, timeoutMs: 1 });
+  const answer = async (): Promise<unknown> =>
+    method.handle(new Uint8Array(0), { path, caller: IN_PROCESS, metadata: {}, timeoutMs: 1 });
   return answer().then(
     () => false,
     (error: unknown) => error instanceof Error && error.message.startsWith("quorate does not have"),

@@ -1,8 +1,11 @@
 /** What clients may say about a request besides its message: how it is compressed, and that they want a member with a leader. */
+
 import { type AddressInfo, createServer } from "node:net";
 import { gzipSync } from "node:zlib";
 import { until } from "@quorate/test-support";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { requireLeader } from "../../src/api/pipeline/interceptors.js";
+import { Pipeline } from "../../src/api/pipeline/pipeline.js";
 import { encodePutRequest, type PutRequest } from "../../src/protocol/index.js";
 import { GrpcCode, GrpcError } from "../../src/server/index.js";
 import { LeaderWatch } from "../../src/server/leader-watch.js";
@@ -81,21 +84,21 @@ test("hasleader: true is refused at once where no leader is known", async () => 
 
 test("a stream that wants a leader ends when there has been none for a while, and no other does", async () => {
   const opened: string[] = [];
-  const grpc: GrpcServer = new GrpcServer({
-    routes: new Map([
-      [
-        "/test.Test/Follow",
-        {
-          kind: "stream",
-          open: ({ context }) => {
-            opened.push(context.path);
-            return { message: () => {}, halfClosed: () => {}, drained: () => {}, ended: () => {} };
-          },
-        },
-      ],
-    ]),
-    stopError: new GrpcError(GrpcCode.UNAVAILABLE, "stopped"),
-  });
+  const leaders = new LeaderWatch(1);
+  leaders.begin(single.server.node.status());
+  const pipeline = new Pipeline([requireLeader(leaders)]);
+  pipeline.register([
+    {
+      kind: "stream",
+      path: "/test.Test/Follow",
+      descriptor: null,
+      open: ({ context }) => {
+        opened.push(context.path);
+        return { message: () => {}, halfClosed: () => {}, drained: () => {}, ended: () => {} };
+      },
+    },
+  ]);
+  const grpc = new GrpcServer({ routes: pipeline.methods, stopError: new GrpcError(GrpcCode.UNAVAILABLE, "stopped") });
   const server = createServer((socket) => grpc.adopt(socket));
   await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
   const port = (server.address() as AddressInfo).port;
@@ -105,7 +108,6 @@ test("a stream that wants a leader ends when there has been none for a while, an
     () => opened.length === 2,
     () => "both streams to be open",
   );
-  const leaders = new LeaderWatch(1, () => grpc.leaderLost());
   leaders.follow({ type: "leaderChanged", leader: null, term: 1 }, () => single.server.node.status());
   expect(await wanting).toMatchObject({ code: GrpcCode.UNAVAILABLE, text: "etcdserver: no leader" });
   await grpc.stop(0);

@@ -1,4 +1,5 @@
 /** The services of one server: answers, headers, and etcd's very words for what is refused. */
+
 import { RaftError } from "@quorate/raft";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import type { Backend } from "../../src/api/backend.js";
@@ -17,6 +18,7 @@ import {
 } from "../../src/protocol/index.js";
 import { GrpcCode } from "../../src/server/index.js";
 import { encodeCommand, KvMachine } from "../../src/store/index.js";
+import { IN_PROCESS } from "../../src/transport/context.js";
 import { type Answer, call, frame, introduced, openSingle, type Single } from "./single.js";
 
 const bytes = (text: string): Uint8Array => Buffer.from(text);
@@ -198,9 +200,9 @@ test("a compaction that was made is not called a fault when the node closes befo
   const closed = new RaftError("closed", "the node was closed", { outcome: "not-executed", retry: "elsewhere" });
   const node = { propose: () => Promise.resolve({ result, term: 1 }), read: () => Promise.reject(closed) };
   const backend = { node, origin: () => ({ clusterId: 1n, memberId: 1n, raftTerm: 1 }) } as unknown as Backend;
-  const compact = new Map(kvRoutes(() => backend)).get("/etcdserverpb.KV/Compact");
+  const compact = kvRoutes(() => backend).find(({ path }) => path === "/etcdserverpb.KV/Compact");
   if (compact?.kind !== "unary") throw new Error("there is no Compact");
-  const context = { path: "", metadata: {}, timeoutMs: null };
+  const context = { path: "", caller: IN_PROCESS, metadata: {}, timeoutMs: null };
   expect(await compact.handle(command.subarray(1), context)).toBeInstanceOf(Uint8Array);
 });
 

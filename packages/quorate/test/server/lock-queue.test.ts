@@ -2,9 +2,7 @@
 import { setImmediate as turn } from "node:timers/promises";
 import { expect, test } from "vitest";
 import { CandidateQueue } from "../../src/api/locks/queue.js";
-import { ServiceClient } from "../../src/api/locks/service-client.js";
 import { decodeTxnRequest, isReadOnly, isSerializable } from "../../src/protocol/index.js";
-import type { Method } from "../../src/server/index.js";
 import { decodeResult, encodeCommand, encodeResponseWithHeader, WatchHub } from "../../src/store/index.js";
 import { GrpcCode, GrpcError } from "../../src/transport/grpc/status.js";
 import { bytes, OPEN, TestStore } from "../store/harness.js";
@@ -17,12 +15,7 @@ class Member {
   isCutOff = false;
   /** Transactions that delete are executed after it. */
   beforeDeletions: Promise<void> = Promise.resolve();
-  readonly queue = new CandidateQueue(
-    new ServiceClient(
-      new Map<string, Method>([["/etcdserverpb.KV/Txn", { kind: "unary", handle: (request) => this.txn(request) }]]),
-    ),
-    this.hub,
-  );
+  readonly queue = new CandidateQueue((_method, request) => this.txn(request), this.hub);
 
   constructor() {
     for (const lease of [1n, 2n]) this.store.grant(lease);

@@ -1,7 +1,9 @@
 /** A backup on its way to a client that does not read it. */
+
 import { expect, test } from "vitest";
 import type { Backend } from "../../src/api/backend.js";
 import { snapshotStream } from "../../src/api/maintenance/snapshot.js";
+import { IN_PROCESS } from "../../src/transport/context.js";
 import type { GrpcError } from "../../src/transport/grpc/status.js";
 
 /** What the stream uses of a node: a backup without end, and whether its file is still held. */
@@ -25,7 +27,7 @@ test("the snapshot is not kept on disk for ever for a client that has stopped re
   let pieces = 0;
   const failures: GrpcError[] = [];
   const call = {
-    context: { path: "", metadata: {}, timeoutMs: null },
+    context: { path: "", caller: IN_PROCESS, metadata: {}, timeoutMs: null },
     send: () => {
       pieces += 1;
       return false;

@@ -1,7 +1,6 @@
 /** A member whose data reaches its quota: what is refused, what goes on, and how it ends; etcd's words throughout. */
 import { afterEach, expect, test } from "vitest";
-import { readFields } from "../../src/api/cluster/messages.js";
-import { StatusResponseSchema } from "../../src/protocol/gen/maintenance_pb.js";
+import { AlarmResponseSchema, StatusResponseSchema } from "../../src/protocol/gen/maintenance_pb.js";
 import {
   encodeCompactionRequest,
   encodeDeleteRangeRequest,
@@ -48,20 +47,7 @@ async function alarms(action: number, memberId = 0n, type = 0): Promise<readonly
   request.int64Field(3, type);
   const answer = await ask("Maintenance/Alarm", request.finish());
   expect({ code: answer.code, text: answer.text }).toEqual(OK);
-  const found: string[] = [];
-  readFields(answer.message, (tag, reader) => {
-    if (tag !== 18) return false;
-    const alarm = { memberId: 0n, type: 0 };
-    readFields(reader.view(), (inner, field) => {
-      if (inner === 8) alarm.memberId = field.uint64Exact();
-      else if (inner === 16) alarm.type = field.int64();
-      else return false;
-      return true;
-    });
-    found.push(`${alarm.memberId} ${alarm.type}`);
-    return true;
-  });
-  return found;
+  return decode(AlarmResponseSchema, answer.message).alarms.map(({ memberID, alarm }) => `${memberID} ${alarm}`);
 }
 async function status(): Promise<{ memberId: bigint | undefined; dbSize: number; errors: readonly string[] }> {
   const { header, dbSize, errors } = decode(StatusResponseSchema, (await ask("Maintenance/Status", new Uint8Array(0))).message);

@@ -1,58 +1,42 @@
 /**
- * The messages of etcdserverpb.Lease.
- *
- * Source: etcd's rpc.proto, for the field numbers.
+ * Encodes the responses that can list a million leases or keys. Encoding one at once would block the event loop for seconds, so
+ * they are encoded in steps. Concatenated protobuf messages decode as one message with all their repeated fields, so each step
+ * produces a complete message with a chunk of the list.
  */
-import { VARINT, WireWriter } from "../../protocol/index.js";
-import type { Backend } from "../backend.js";
-import { readFields } from "../cluster/messages.js";
-import { writeHeader } from "../header.js";
+import type { MessageInitShape } from "@bufbuild/protobuf";
+import { LeaseLeasesResponseSchema, LeaseTimeToLiveResponseSchema } from "../../protocol/gen/lease_pb.js";
+import { encode } from "../../protocol/rpc.js";
+import type { Steps } from "../../store/index.js";
+import type { Header } from "../header.js";
 
-/** LeaseRevokeRequest.ID, LeaseKeepAliveRequest.ID */
-export function decodeLeaseId(request: Uint8Array): bigint {
-  return decodeTimeToLive(request).id;
+/** A few milliseconds of work for the generated encoder. */
+const CHUNK_ITEMS = 1024;
+
+export function encodingLeases(header: Header, leases: readonly { readonly id: bigint }[]): Steps<Uint8Array[]> {
+  return encodingChunks(encode(LeaseLeasesResponseSchema, { header }), leases, (chunk) =>
+    encode(LeaseLeasesResponseSchema, { leases: chunk.map(({ id }) => ({ ID: id })) }),
+  );
 }
 
-export function decodeTimeToLive(request: Uint8Array): { readonly id: bigint; readonly keys: boolean } {
-  const found = { id: 0n, keys: false };
-  readFields(request, (tag, reader) => {
-    if (tag === 8 + VARINT) found.id = reader.int64Exact();
-    else if (tag === 16 + VARINT) found.keys = reader.bool();
-    else return false;
-    return true;
-  });
-  return found;
+/** `keys` are Latin-1 strings, as the store keeps them. */
+export function encodingTimeToLive(
+  fields: MessageInitShape<typeof LeaseTimeToLiveResponseSchema>,
+  keys: readonly string[],
+): Steps<Uint8Array[]> {
+  return encodingChunks(encode(LeaseTimeToLiveResponseSchema, fields), keys, (chunk) =>
+    encode(LeaseTimeToLiveResponseSchema, { keys: chunk.map((key) => Buffer.from(key, "latin1")) }),
+  );
 }
 
-/** The answer about one lease. `grantedTtl` and `keys` are only in the answer to LeaseTimeToLive. */
-export interface LeaseAnswer {
-  readonly revision: number;
-  readonly id: bigint;
-  readonly ttl: number;
-  readonly grantedTtl?: number;
-  readonly keys?: readonly string[];
-}
-
-export function leaseAnswer(backend: Backend, { revision, id, ttl, grantedTtl = 0, keys = [] }: LeaseAnswer): Uint8Array {
-  const writer = new WireWriter(64);
-  writeHeader(writer, backend, revision, backend.term);
-  writer.int64ExactField(2, id);
-  writer.int64Field(3, ttl);
-  writer.int64Field(4, grantedTtl);
-  for (const key of keys) {
-    const bytes = Buffer.from(key, "latin1");
-    writer.alwaysBytesField(5, bytes, 0, bytes.length);
+function* encodingChunks<T>(
+  first: Uint8Array,
+  items: readonly T[],
+  encodeChunk: (chunk: T[]) => Uint8Array,
+): Steps<Uint8Array[]> {
+  const chunks = [first];
+  for (let start = 0; start < items.length; start += CHUNK_ITEMS) {
+    if (start > 0) yield;
+    chunks.push(encodeChunk(items.slice(start, start + CHUNK_ITEMS)));
   }
-  return writer.finish();
-}
-
-export function leasesAnswer(backend: Backend, revision: number, ids: readonly bigint[]): Uint8Array {
-  const writer = new WireWriter(64 + ids.length * 13);
-  writeHeader(writer, backend, revision, backend.term);
-  for (const id of ids) {
-    const start = writer.beginMessage(2);
-    writer.int64ExactField(1, id);
-    writer.endMessage(start);
-  }
-  return writer.finish();
+  return chunks;
 }

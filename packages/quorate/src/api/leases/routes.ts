@@ -6,64 +6,61 @@
  * server/lease.
  */
 import { randomBytes } from "node:crypto";
+import {
+  LeaseKeepAliveRequestSchema,
+  LeaseKeepAliveResponseSchema,
+  LeaseRevokeRequestSchema,
+  Lease as LeaseService,
+  LeaseTimeToLiveRequestSchema,
+} from "../../protocol/gen/lease_pb.js";
 import { LEASE_NOT_FOUND } from "../../protocol/index.js";
+import { encode } from "../../protocol/rpc.js";
 import {
   decodeLeaseGrant,
   encodeLeaseGrant,
   encodeLeaseIds,
+  type KvMachine,
   type Lease,
   STEP_KEYS,
   type Steps,
   sorting,
 } from "../../store/index.js";
-import type { CallContext, Method, StreamCall, StreamListener } from "../../transport/grpc/router.js";
-import { GrpcCode, GrpcError } from "../../transport/grpc/status.js";
-import { type Backend, faultError, nodeError, timeoutOf } from "../backend.js";
-import { deadlineOf, decoding, propose, read } from "../kv.js";
+import type { CallContext } from "../../transport/context.js";
+import type { Reply } from "../../transport/grpc/frame.js";
+import type { StreamCall, StreamListener } from "../../transport/grpc/router.js";
+import type { Backend } from "../backend.js";
+import { describedError, faultError } from "../errors.js";
+import { headerAt } from "../header.js";
 import { begin } from "../long-reads.js";
-import { decodeLeaseId, decodeTimeToLive, leaseAnswer, leasesAnswer } from "./messages.js";
+import { decodeRequest, decodeWith } from "../pipeline/decode-request.js";
+import type { RpcEndpoint } from "../pipeline/pipeline.js";
+import { implement } from "../pipeline/service.js";
+import { deadlineOf, propose, read, timeoutOf } from "../store-access.js";
+import { encodingLeases, encodingTimeToLive } from "./messages.js";
 
 /** How much of the quota a lease counts for, as in etcd. */
 const LEASE_COST_BYTES = 64;
 /** How many renewals of a stream may wait for their answer before reading stops. */
 const MOST_WAITING = 10_000;
 
-/** `leastTtl`, in seconds: shorter leases would not survive a change of leader. */
-export function leaseRoutes(backendNow: () => Backend, leastTtl: number): readonly (readonly [string, Method])[] {
-  const unary = (
-    name: string,
-    handle: (backend: Backend, request: Uint8Array, context: CallContext) => Promise<Uint8Array>,
-  ): readonly [string, Method] => [
-    `/etcdserverpb.Lease/${name}`,
-    {
-      kind: "unary",
-      handle: async (request, context) => {
-        try {
-          return await handle(backendNow(), request, context);
-        } catch (error) {
-          throw nodeError(error);
-        }
-      },
-    },
-  ];
-  return [
-    unary("LeaseGrant", (backend, request, context) => grant(backend, request, context, leastTtl)),
-    unary("LeaseRevoke", revoke),
-    unary("LeaseTimeToLive", timeToLive),
-    unary("LeaseLeases", list),
-    [
-      "/etcdserverpb.Lease/LeaseKeepAlive",
-      { kind: "stream", clientStreams: true, open: (call) => keepAlive(call, backendNow()) },
-    ],
-  ];
+/** `minTtl`, in seconds: shorter leases would not survive a change of leader. */
+export function leaseRoutes(backendNow: () => Backend, minTtl: number): RpcEndpoint[] {
+  return implement(LeaseService, {
+    leaseGrant: { kind: "unary", handle: (request, context) => grant(backendNow(), request, context, minTtl) },
+    leaseRevoke: { kind: "unary", handle: (request, context) => revoke(backendNow(), request, context) },
+    leaseTimeToLive: { kind: "unary", handle: (request, context) => timeToLive(backendNow(), request, context) },
+    leaseLeases: { kind: "unary", handle: (_request, context) => list(backendNow(), context) },
+    leaseKeepAlive: { kind: "stream", open: (call) => keepAlive(call, backendNow()) },
+  });
 }
 
-async function grant(backend: Backend, bytes: Uint8Array, context: CallContext, leastTtl: number): Promise<Uint8Array> {
-  const asked = decoding(decodeLeaseGrant, bytes);
+async function grant(backend: Backend, bytes: Uint8Array, context: CallContext, minTtl: number): Promise<Uint8Array> {
+  // The log stores a grant in the format of the request, so the store has its codec.
+  const asked = decodeWith(decodeLeaseGrant, bytes);
   await backend.space.admit(LEASE_COST_BYTES, timeoutOf(context));
   await backend.leases.usable(timeoutOf(context));
   const id = asked.id === 0n ? randomId() : asked.id;
-  const ttl = Math.max(leastTtl, asked.ttl);
+  const ttl = Math.max(minTtl, asked.ttl);
   return propose(backend, "leaseGrant", encodeLeaseGrant({ id, ttl }), context);
 }
 
@@ -73,27 +70,27 @@ function randomId(): bigint {
 }
 
 async function revoke(backend: Backend, bytes: Uint8Array, context: CallContext): Promise<Uint8Array> {
-  const id = decodeLeaseId(bytes);
+  const id = decodeRequest(LeaseRevokeRequestSchema, bytes).ID;
   if (!(await backend.leases.mayExist(timeoutOf(context)))) throw faultError(LEASE_NOT_FOUND);
   return propose(backend, "leaseRevoke", encodeLeaseIds([id]), context);
 }
 
-async function timeToLive(backend: Backend, bytes: Uint8Array, context: CallContext): Promise<Uint8Array> {
+async function timeToLive(backend: Backend, bytes: Uint8Array, context: CallContext): Promise<Reply> {
   const deadline = deadlineOf(context);
-  const { id, keys } = decodeTimeToLive(bytes);
-  const { attached, ...answer } = await read(backend, context, false, ({ leases, currentRevision: revision }) => {
-    const lease = leases.get(id);
-    if (lease === undefined) return { revision, id, ttl: -1, attached: null };
-    const ttl = backend.leases.secondsLeft(lease);
-    return { revision, id, ttl, grantedTtl: lease.ttl, attached: keys ? begin(collecting(leases.keysOf(id))) : null };
-  });
-  if (attached === null) return leaseAnswer(backend, answer);
-  const found = "answer" in attached ? attached.answer : await backend.longReads.finish(attached.rest, deadline);
-  return leaseAnswer(backend, { ...answer, keys: found });
+  const { ID, keys } = decodeRequest(LeaseTimeToLiveRequestSchema, bytes);
+  const responding = function* ({ leases, currentRevision }: KvMachine): Steps<Reply> {
+    const header = headerAt(backend, currentRevision);
+    const lease = leases.get(ID);
+    if (lease === undefined) return yield* encodingTimeToLive({ header, ID, TTL: -1n }, []);
+    const fields = { header, ID, TTL: BigInt(backend.leases.secondsLeft(lease)), grantedTTL: BigInt(lease.ttl) };
+    return yield* encodingTimeToLive(fields, keys ? yield* collecting(leases.keysOf(ID)) : []);
+  };
+  const begun = await read(backend, context, false, (machine) => begin(responding(machine)));
+  return "answer" in begun ? begun.answer : backend.longReads.finish(begun.rest, deadline);
 }
 
 /** Sorted by expiry. */
-async function list(backend: Backend, _request: Uint8Array, context: CallContext): Promise<Uint8Array> {
+async function list(backend: Backend, context: CallContext): Promise<Reply> {
   const deadline = deadlineOf(context);
   const { keeper } = backend.leases;
   const ordered = function* (leases: Iterable<Lease>): Steps<readonly Lease[]> {
@@ -105,16 +102,11 @@ async function list(backend: Backend, _request: Uint8Array, context: CallContext
     }
     return yield* sorting(all, (one, other) => (left.get(one) ?? 0) - (left.get(other) ?? 0));
   };
-  const { revision, leases } = await read(backend, context, false, (machine) => ({
-    revision: machine.currentRevision,
-    leases: begin(ordered(machine.leases.all())),
-  }));
-  const found = "answer" in leases ? leases.answer : await backend.longReads.finish(leases.rest, deadline);
-  return leasesAnswer(
-    backend,
-    revision,
-    found.map(({ id }) => id),
-  );
+  const responding = function* ({ leases, currentRevision }: KvMachine): Steps<Reply> {
+    return yield* encodingLeases(headerAt(backend, currentRevision), yield* ordered(leases.all()));
+  };
+  const begun = await read(backend, context, false, (machine) => begin(responding(machine)));
+  return "answer" in begun ? begun.answer : backend.longReads.finish(begun.rest, deadline);
 }
 
 /** Leases that are granted or end between two steps may be missing or not. */
@@ -142,12 +134,12 @@ function keepAlive(call: StreamCall, backend: Backend): StreamListener {
   };
   return {
     message(request) {
-      const id = decodeLeaseId(request);
+      const id = decodeRequest(LeaseKeepAliveRequestSchema, request).ID;
       waiting += 1;
       backend.leases.renewals.renew(id, (renewed) => {
         waiting -= 1;
-        if ("error" in renewed) call.fail(asGrpcError(renewed.error));
-        else isRead = call.send(leaseAnswer(backend, { ...renewed, id }));
+        if ("error" in renewed) call.fail(describedError(renewed.error));
+        else isRead = call.send(keepAliveResponse(backend, id, renewed.ttl, renewed.revision));
         flow();
       });
       if (waiting === MOST_WAITING) flow();
@@ -164,7 +156,6 @@ function keepAlive(call: StreamCall, backend: Backend): StreamListener {
   };
 }
 
-function asGrpcError(error: unknown): GrpcError {
-  const known = nodeError(error);
-  return known instanceof GrpcError ? known : new GrpcError(GrpcCode.INTERNAL, `etcdserver: ${String(error)}`);
+function keepAliveResponse(backend: Backend, id: bigint, ttl: number, revision: number): Uint8Array {
+  return encode(LeaseKeepAliveResponseSchema, { header: headerAt(backend, revision), ID: id, TTL: BigInt(ttl) });
 }

@@ -20,8 +20,9 @@ import {
 } from "../../protocol/index.js";
 import { rangeOf, type Watcher, type WatchHub } from "../../store/index.js";
 import { GrpcCode, GrpcError } from "../../transport/grpc/status.js";
-import type { CandidacyRequest, LeaderKey } from "./messages.js";
-import type { ServiceClient } from "./service-client.js";
+import { SERVER_STOPPED } from "../errors.js";
+import type { InnerCall } from "../pipeline/inner-call.js";
+import { grantLease, liveLeases, renewLease, revokeLease, txn } from "./store-calls.js";
 
 /**
  * The lease that the server creates for a client without one, as in etcd. It is renewed while the client waits, and not
@@ -33,16 +34,33 @@ const TRY_AGAIN_MS = 200;
 /** The end of a lease causes no event if no key is attached to it, so it is polled for. */
 const POLL_MS = 1000;
 
+export interface CandidacyRequest {
+  readonly name: Uint8Array;
+  /** 0: the server creates a lease. */
+  readonly lease: bigint;
+  readonly value: Uint8Array;
+}
+
+/** Proves that the caller is the leader. */
+export interface LeaderKey {
+  readonly name: Uint8Array;
+  readonly key: Uint8Array;
+  /** The revision at which the key was created. */
+  readonly revision: number;
+  readonly lease: bigint;
+}
+
 export interface Won extends LeaderKey {
   readonly header: ResponseHeader;
 }
 
+/** Acts for one request. The queue itself is in the store. */
 export class CandidateQueue {
-  readonly #calls: ServiceClient;
+  readonly #call: InnerCall;
   readonly #hub: WatchHub;
 
-  constructor(calls: ServiceClient, hub: WatchHub) {
-    this.#calls = calls;
+  constructor(call: InnerCall, hub: WatchHub) {
+    this.#call = call;
     this.#hub = hub;
   }
 
@@ -51,40 +69,41 @@ export class CandidateQueue {
    */
   async win(request: CandidacyRequest, signal: AbortSignal): Promise<Won> {
     if (request.lease !== 0n) return this.#wait(request, signal);
-    const lease = await this.#calls.grantLease(LEASE_SECONDS);
-    const stop = this.#calls.keepAlive(lease, RENEW_MS);
+    const lease = await grantLease(this.#call, LEASE_SECONDS);
+    // After a failed renewal, the next one tries again. If the lease has expired, the waiter finds its key gone.
+    const renewing = setInterval(() => void renewLease(this.#call, lease).catch(() => undefined), RENEW_MS).unref();
     try {
       return await this.#wait({ ...request, lease }, signal);
     } catch (error) {
-      void retryUntilDone(() => this.#calls.revokeLease(lease));
+      void retryUntilDone(() => revokeLease(this.#call, lease));
       throw error;
     } finally {
-      stop();
+      clearInterval(renewing);
     }
   }
 
   /** Changes the value of the leader's key. */
   async proclaim({ key, revision, lease }: LeaderKey, value: Uint8Array): Promise<ResponseHeader> {
     const compare = [wasCreatedAt(key, revision)];
-    const { header, response } = await this.#calls.txn(txnRequest({ compare, success: [putOp({ key, value, lease })] }));
+    const { header, response } = await txn(this.#call, txnRequest({ compare, success: [putOp({ key, value, lease })] }));
     if (!response.succeeded) throw new GrpcError(GrpcCode.UNKNOWN, "election: not leader");
     return header;
   }
 
   async withdraw({ key, revision }: LeaderKey): Promise<ResponseHeader> {
-    return (await this.#calls.txn(withdrawal(key, revision))).header;
+    return (await txn(this.#call, withdrawal(key, revision))).header;
   }
 
   async #wait({ name, lease, value }: CandidacyRequest, signal: AbortSignal): Promise<Won> {
     const key = candidateKey(name, lease);
-    const answer = await this.#calls.txn(candidacyAnew(key, value, lease));
+    const answer = await txn(this.#call, candidacyAnew(key, value, lease));
     const { token: revision, isNew } = candidacyOf(answer);
     const candidate = { name, key, revision, lease };
     try {
       return { ...candidate, header: await this.#untilTurn(candidate, signal) };
     } catch (error) {
       // An existing key belongs to another call, which may have the lock.
-      if (isNew) void retryUntilDone(() => this.#calls.txn(withdrawalOfUntouched(key, revision)));
+      if (isNew) void retryUntilDone(() => txn(this.#call, withdrawalOfUntouched(key, revision)));
       throw error;
     }
   }
@@ -104,13 +123,13 @@ export class CandidateQueue {
   async #searchTurn(name: Uint8Array, key: Uint8Array, token: number): Promise<SearchedTurn> {
     const search = searchingTurn(name, key, token);
     let step = search.next();
-    while (step.done !== true) step = search.next(await this.#calls.txn(step.value));
+    while (step.done !== true) step = search.next(await txn(this.#call, step.value));
     return step.value;
   }
 
   async #hasLiveLease(keys: readonly DetachedKey[]): Promise<boolean> {
     if (keys.length === 0) return false;
-    const live = await this.#calls.liveLeases();
+    const live = await liveLeases(this.#call);
     return keys.some(({ lease }) => live.has(lease));
   }
 
@@ -152,7 +171,7 @@ async function retryWhileUnavailable<T>(action: () => Promise<T>, signal?: Abort
       return await action();
     } catch (error) {
       const isTransient = error instanceof GrpcError && error.code === GrpcCode.UNAVAILABLE;
-      if (!isTransient || error.message === "etcdserver: server stopped" || signal?.aborted === true) throw error;
+      if (!isTransient || error.message === SERVER_STOPPED.message || signal?.aborted === true) throw error;
       await sleep(TRY_AGAIN_MS, undefined, { ref: false });
     }
   }

@@ -1,33 +1,38 @@
 /**
- * Calls with one request and one answer that may wait as long as somebody holds a lock. A UnaryHandler would not learn that the
- * client has cancelled or that the server stops, but a stream does, and both look the same on the wire.
+ * Unary calls that may wait for as long as somebody holds a lock. They are served as streams, which look the same on the wire,
+ * because a UnaryHandler is not told when the client cancels or the server stops.
  */
-import type { Reply } from "../../transport/grpc/frame.js";
-import type { CallContext, Method } from "../../transport/grpc/router.js";
+import type { DescMethod, MessageInitShape, MessageShape } from "@bufbuild/protobuf";
+import { encode } from "../../protocol/rpc.js";
+import type { CallContext } from "../../transport/context.js";
+import type { Method } from "../../transport/grpc/router.js";
 import { GrpcCode, GrpcError } from "../../transport/grpc/status.js";
+import { decodeRequest } from "../pipeline/decode-request.js";
 
-/** `signal` is aborted when the call ends, on either side. */
-export type WaitingHandler = (request: Uint8Array, signal: AbortSignal, context: CallContext) => Promise<Reply>;
+/** `signal` is aborted when either side ends the call. */
+export type WaitingHandler<M extends DescMethod> = (
+  request: MessageShape<M["input"]>,
+  signal: AbortSignal,
+  context: CallContext,
+) => Promise<MessageInitShape<M["output"]>>;
 
-export function waitingCall(handle: WaitingHandler): Method {
+export function waitingCall<M extends DescMethod>({ input, output }: M, handle: WaitingHandler<M>): Method {
   return {
     kind: "stream",
     open(call) {
       const over = new AbortController();
       let hasRequest = false;
+      const respond = async (request: Uint8Array): Promise<void> => {
+        const response = await handle(decodeRequest<M["input"]>(input, request), over.signal, call.context);
+        call.send(encode<M["output"]>(output, response));
+        call.end();
+      };
       return {
         message(request) {
           // Anything after the client's first message is ignored.
           if (hasRequest) return;
           hasRequest = true;
-          handle(request, over.signal, call.context).then(
-            (reply) => {
-              call.send(reply);
-              call.end();
-            },
-            (error: unknown) =>
-              call.fail(error instanceof GrpcError ? error : new GrpcError(GrpcCode.INTERNAL, "internal error of the server")),
-          );
+          respond(request).catch((error: unknown) => call.fail(error));
         },
         halfClosed() {
           if (!hasRequest) call.fail(new GrpcError(GrpcCode.INTERNAL, "the request has no message"));

@@ -1,53 +1,44 @@
 /**
- * etcdserverpb.Maintenance/Alarm: lists alarms, raises one, or ends it.
+ * etcdserverpb.Maintenance/Alarm: lists, activates and deactivates alarms.
  *
- * Source: etcd's rpc.proto, for the field numbers; server/etcdserver/apply, for the answers.
+ * Source: etcd's server/etcdserver/apply, for the responses.
  */
-import { VARINT, WireWriter } from "../../protocol/index.js";
+import type { MessageInitShape } from "@bufbuild/protobuf";
+import {
+  AlarmRequest_AlarmAction as AlarmAction,
+  type AlarmRequest,
+  type AlarmResponseSchema,
+} from "../../protocol/gen/maintenance_pb.js";
 import { type Alarm, AlarmType, alarmCommand } from "../../store/index.js";
-import type { CallContext, Method } from "../../transport/grpc/router.js";
+import type { CallContext } from "../../transport/context.js";
 import { GrpcCode, GrpcError } from "../../transport/grpc/status.js";
-import { type Backend, nodeError, timeoutOf } from "../backend.js";
-import { readFields } from "../cluster/messages.js";
-import { writeHeader } from "../header.js";
+import type { Backend } from "../backend.js";
+import { headerAt } from "../header.js";
+import { timeoutOf } from "../store-access.js";
 
-const AlarmAction = { GET: 0, ACTIVATE: 1, DEACTIVATE: 2 } as const;
+type AlarmResponse = MessageInitShape<typeof AlarmResponseSchema>;
 
-/** `type` 0 means all types in a query, and none otherwise. */
-interface AlarmRequest {
-  readonly action: number;
-  readonly memberId: bigint;
-  readonly type: number;
-}
-
-export function alarmRoutes(backendNow: () => Backend): readonly (readonly [string, Method])[] {
-  return [
-    ["/etcdserverpb.Maintenance/Alarm", { kind: "unary", handle: (request, context) => alarm(backendNow(), request, context) }],
-  ];
-}
-
-/** GET is linearizable too, as in etcd, where the request goes through the log. */
-async function alarm(backend: Backend, bytes: Uint8Array, context: CallContext): Promise<Uint8Array> {
-  const request = decodeAlarmRequest(bytes);
+/** GET is linearizable too, as in etcd, where it goes through the log. Alarm type 0 matches all types in GET, and none otherwise. */
+export async function alarm(backend: Backend, request: AlarmRequest, context: CallContext): Promise<AlarmResponse> {
   const options = { timeoutMs: timeoutOf(context) };
-  try {
-    const standing = await backend.node.read((machine) => machine.alarms, options);
-    if (request.action === AlarmAction.GET)
-      return answer(
-        backend,
-        standing.filter((each) => request.type === 0 || isOfType(each, request.type)),
-      );
-    const alarms = changed(backend, request, standing);
-    for (const each of alarms) await backend.node.propose(alarmCommand(each, request.action === AlarmAction.ACTIVATE), options);
-    return answer(backend, alarms);
-  } catch (error) {
-    throw nodeError(error);
-  }
+  const active = await backend.node.read((machine) => machine.alarms, options);
+  if (request.action === AlarmAction.GET)
+    return respond(
+      backend,
+      active.filter((each) => request.alarm === 0 || isOfType(each, request.alarm)),
+    );
+  const alarms = changed(backend, request, active);
+  for (const each of alarms) await backend.node.propose(alarmCommand(each, request.action === AlarmAction.ACTIVATE), options);
+  return respond(backend, alarms);
 }
 
-/** The alarms that the request raises or ends. */
-function changed(backend: Backend, { action, memberId, type }: AlarmRequest, standing: readonly Alarm[]): readonly Alarm[] {
-  const known = standing.filter((each) => each.memberId === memberId && isOfType(each, type));
+/** The alarms that the request activates or deactivates. */
+function changed(
+  backend: Backend,
+  { action, memberID: memberId, alarm: type }: AlarmRequest,
+  active: readonly Alarm[],
+): readonly Alarm[] {
+  const known = active.filter((each) => each.memberId === memberId && isOfType(each, type));
   if (action === AlarmAction.DEACTIVATE || known.length > 0) return known;
   const name = type === AlarmType.NOSPACE ? "NOSPACE" : type === AlarmType.CORRUPT ? "CORRUPT" : null;
   if (action !== AlarmAction.ACTIVATE || name === null) return [];
@@ -61,29 +52,12 @@ function isOfType(each: Alarm, type: number): boolean {
   return AlarmType[each.type] === type;
 }
 
-function decodeAlarmRequest(bytes: Uint8Array): AlarmRequest {
-  const request = { action: AlarmAction.GET as number, memberId: 0n, type: 0 };
-  readFields(bytes, (tag, reader) => {
-    if (tag === 8 + VARINT) request.action = reader.int64();
-    else if (tag === 16 + VARINT) request.memberId = reader.uint64Exact();
-    else if (tag === 24 + VARINT) request.type = reader.int64();
-    else return false;
-    return true;
-  });
-  return request;
-}
-
-async function answer(backend: Backend, alarms: readonly Alarm[]): Promise<Uint8Array> {
+async function respond(backend: Backend, alarms: readonly Alarm[]): Promise<AlarmResponse> {
   const revision = await backend.node.read((machine) => machine.currentRevision, { consistency: "stale" });
-  const writer = new WireWriter(64);
-  writeHeader(writer, backend, revision, backend.term);
-  for (const { memberId, type } of alarms) {
-    const start = writer.beginMessage(2);
-    writer.int64ExactField(1, memberId);
-    writer.int64Field(2, AlarmType[type]);
-    writer.endMessage(start);
-  }
-  return writer.finish();
+  return {
+    header: headerAt(backend, revision),
+    alarms: alarms.map(({ memberId, type }) => ({ memberID: memberId, alarm: AlarmType[type] })),
+  };
 }
 
 /** An AlarmMember as Go prints it, which is how etcd's Status shows it. */

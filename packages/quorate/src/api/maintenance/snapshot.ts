@@ -2,11 +2,13 @@
  * etcdserverpb.Maintenance/Snapshot: a backup of this cluster as a stream. The file has Quorate's format (for `quorate restore`),
  * not that of an etcd database.
  */
-import { WireWriter } from "../../protocol/index.js";
+import { SnapshotResponseSchema } from "../../protocol/gen/maintenance_pb.js";
+import { encode } from "../../protocol/rpc.js";
 import type { StreamCall, StreamListener } from "../../transport/grpc/router.js";
 import { GrpcCode, GrpcError } from "../../transport/grpc/status.js";
-import { type Backend, nodeError } from "../backend.js";
-import { writeHeader } from "../header.js";
+import type { Backend } from "../backend.js";
+import { describedError } from "../errors.js";
+import { headerAt } from "../header.js";
 
 /** A client that reads nothing for this long is disconnected, because its file is kept on disk while newer ones are written. */
 const STALL_LIMIT_MS = 300_000;
@@ -26,12 +28,9 @@ export function snapshotStream(call: StreamCall, backend: Backend, stallLimitMs 
     release();
   };
   const pump = async (): Promise<void> => {
-    for await (const piece of backend.node.backup(new Date().toISOString())) {
+    for await (const blob of backend.node.backup(new Date().toISOString())) {
       if (ended) return;
-      const writer = new WireWriter(64 + piece.length);
-      writeHeader(writer, backend, 0, backend.term);
-      writer.bytesField(3, piece);
-      if (call.send(writer.finish())) continue;
+      if (call.send(encode(SnapshotResponseSchema, { header: headerAt(backend, 0), blob }))) continue;
       const stalled = setTimeout(giveUp, stallLimitMs);
       await new Promise<void>((resolve) => {
         continueSending = resolve;
@@ -42,10 +41,7 @@ export function snapshotStream(call: StreamCall, backend: Backend, stallLimitMs 
     }
     call.end();
   };
-  pump().catch((error: unknown) => {
-    const known = nodeError(error);
-    call.fail(known instanceof GrpcError ? known : new GrpcError(GrpcCode.INTERNAL, `etcdserver: ${String(error)}`));
-  });
+  pump().catch((error: unknown) => call.fail(describedError(error)));
   return {
     message: () => {},
     halfClosed: () => {},

@@ -4,11 +4,12 @@
  *
  * Source: etcd's rpc.proto. The order and the texts of answers are etcd's (server/etcdserver/api/v3rpc/watch.go).
  */
-import { WireWriter } from "../../protocol/index.js";
+import { Watch } from "../../protocol/gen/watch_pb.js";
+import { withHeader } from "../../protocol/index.js";
 import { WatchHub } from "../../store/index.js";
-import type { Method } from "../../transport/grpc/router.js";
 import type { Backend } from "../backend.js";
-import { writeHeader } from "../header.js";
+import type { RpcEndpoint } from "../pipeline/pipeline.js";
+import { implement } from "../pipeline/service.js";
 import { WatchStream } from "./watch-stream.js";
 
 /** The most watchers of all clients together. Each needs about 500 bytes. */
@@ -18,6 +19,8 @@ const MAX_WATCHERS = 1 << 18;
  * not all sent at once.
  */
 const PROGRESS_INTERVAL_MS = 600_000;
+
+const NO_BODY = new Uint8Array(0);
 
 /** Parts of `memoryBytes`. */
 const REVISION_PART = 1 / 8;
@@ -55,12 +58,8 @@ export class WatchService {
     this.progressIntervalMs = options.progressIntervalMs ?? PROGRESS_INTERVAL_MS;
   }
 
-  routes(): readonly (readonly [string, Method])[] {
-    const open: Extract<Method, { kind: "stream" }>["open"] = (call) => {
-      this.backendNow();
-      return new WatchStream(call, this);
-    };
-    return [["/etcdserverpb.Watch/Watch", { kind: "stream", open, clientStreams: true }]];
+  routes(): RpcEndpoint[] {
+    return implement(Watch, { watch: { kind: "stream", open: (call) => new WatchStream(call, this) } });
   }
 
   /** The header of a response, as a field of it. Consecutive responses usually have the same. */
@@ -68,10 +67,11 @@ export class WatchService {
     const backend = this.backendNow();
     const last = this.lastHeader;
     if (last?.revision === revision && last.term === backend.term) return last.bytes;
-    const writer = new WireWriter(48);
-    writeHeader(writer, backend, revision, backend.term);
-    this.lastHeader = { revision, term: backend.term, bytes: writer.finish() };
-    return this.lastHeader.bytes;
+    // Every revision with events needs a header, so this uses the hand-written codec.
+    const { clusterId, memberId, term } = backend;
+    const bytes = withHeader({ clusterId, memberId, revision, raftTerm: term }, NO_BODY);
+    this.lastHeader = { revision, term: backend.term, bytes };
+    return bytes;
   }
 
   /** Calls `tellProgress` of the stream soon, and again after each change until it returns true. */

@@ -3,18 +3,14 @@
  * no more events, and the hub delivers them again once the stream has drained. So at most a little more than one batch waits
  * here.
  */
-import {
-  decodeWatchRequest,
-  ProtobufError,
-  type WatchCreateRequest,
-  WatchFilter,
-  type WatchRequest,
-  WireWriter,
-} from "../../protocol/index.js";
+
+import { WatchResponseSchema } from "../../protocol/gen/watch_pb.js";
+import { decodeWatchRequest, type WatchCreateRequest, WatchFilter } from "../../protocol/index.js";
+import { encode } from "../../protocol/rpc.js";
 import { rangeOf } from "../../store/index.js";
 import type { Reply } from "../../transport/grpc/frame.js";
 import type { StreamCall, StreamListener } from "../../transport/grpc/router.js";
-import { GrpcCode, GrpcError } from "../../transport/grpc/status.js";
+import { decodeWith } from "../pipeline/decode-request.js";
 import { StreamWatcher } from "./stream-watcher.js";
 import type { WatchService } from "./watch-service.js";
 
@@ -58,7 +54,7 @@ export class WatchStream implements StreamListener {
   }
 
   message(bytes: Uint8Array): void {
-    const request = decode(bytes);
+    const request = decodeWith(decodeWatchRequest, bytes);
     if (request.kind === "create") this.create(request.request);
     else if (request.kind === "cancel") this.cancel(request.watchId);
     else if (request.kind === "progress") {
@@ -175,24 +171,14 @@ export class WatchStream implements StreamListener {
     revision: number,
     about: { readonly created?: true; readonly canceled?: true; readonly compacted?: number; readonly reason?: string } = {},
   ): void {
-    const writer = new WireWriter(96);
-    writer.raw(this.service.header(revision));
-    writer.int64ExactField(2, id);
-    writer.boolField(3, about.created === true);
-    writer.boolField(4, about.canceled === true);
-    writer.int64Field(5, about.compacted ?? 0);
-    writer.bytesField(6, Buffer.from(about.reason ?? ""));
-    this.send(writer.finish());
-  }
-}
-
-function decode(bytes: Uint8Array): WatchRequest {
-  try {
-    return decodeWatchRequest(bytes);
-  } catch (error) {
-    if (error instanceof ProtobufError)
-      throw new GrpcError(GrpcCode.INTERNAL, `grpc: error unmarshalling request: ${error.message}`);
-    throw error;
+    const body = encode(WatchResponseSchema, {
+      watchId: id,
+      created: about.created === true,
+      canceled: about.canceled === true,
+      compactRevision: BigInt(about.compacted ?? 0),
+      cancelReason: about.reason ?? "",
+    });
+    this.send([this.service.header(revision), body]);
   }
 }
 

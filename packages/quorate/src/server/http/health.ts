@@ -4,8 +4,8 @@
  *
  * Source: etcd 3.6, server/etcdserver/api/etcdhttp/health.go, for paths, parameters, statuses and texts.
  */
-import { type Backend, nodeError } from "../../api/backend.js";
-import type { HttpAnswer, Page } from "../../transport/http/page.js";
+import { type Backend, nodeError } from "../../api/index.js";
+import { type HttpHandler, type HttpResponse, jsonResponse } from "../../transport/http/route.js";
 
 /** Shorter than the timeout of most probes, so that they get a reason. */
 const READ_TIMEOUT_MS = 2000;
@@ -51,19 +51,19 @@ export interface HealthTally {
   answered(healthy: boolean): void;
 }
 
-export function healthPages(backendNow: () => Backend, tally: HealthTally | null): [string, Page][] {
-  const pages: [string, Page][] = [["/health", (query) => health(backendNow, tally, query)]];
+export function healthPages(backendNow: () => Backend, tally: HealthTally | null): [string, HttpHandler][] {
+  const pages: [string, HttpHandler][] = [["/health", ({ query }) => health(backendNow, tally, query)]];
   for (const [type, checks] of CHECKS) {
     pages.push([
       `/${type}`,
-      (query) => {
+      ({ query }) => {
         const excluded = query.getAll("exclude");
         const wanted = [...checks].filter(([name]) => !excluded.includes(name));
         return run(backendNow, tally, type, wanted, query.has("verbose"));
       },
     ]);
     for (const check of checks)
-      pages.push([`/${type}/${check[0]}`, (query) => run(backendNow, tally, type, [check], query.has("verbose"))]);
+      pages.push([`/${type}/${check[0]}`, ({ query }) => run(backendNow, tally, type, [check], query.has("verbose"))]);
   }
   return pages;
 }
@@ -75,7 +75,7 @@ async function run(
   type: string,
   checks: readonly (readonly [string, Check])[],
   verbose: boolean,
-): Promise<HttpAnswer> {
+): Promise<HttpResponse> {
   const reasons = await Promise.all(checks.map(([, check]) => failureOf(backendNow, check)));
   const lines = checks.map(([name], place) => {
     const reason = reasons[place] ?? null;
@@ -91,11 +91,10 @@ async function run(
   };
 }
 
-async function health(backendNow: () => Backend, tally: HealthTally | null, query: URLSearchParams): Promise<HttpAnswer> {
+async function health(backendNow: () => Backend, tally: HealthTally | null, query: URLSearchParams): Promise<HttpResponse> {
   const reason = await unhealthy(backendNow, query.getAll("exclude"), query.get("serializable") === "true");
   tally?.answered(reason === "");
-  const body = JSON.stringify({ health: reason === "" ? "true" : "false", reason });
-  return { status: reason === "" ? 200 : 503, type: "application/json", body };
+  return jsonResponse(reason === "" ? 200 : 503, { health: reason === "" ? "true" : "false", reason });
 }
 
 /** Why the member is unhealthy, or "". `serializable` checks only this member, which may be cut off from the others. */

@@ -2,10 +2,9 @@
 import type { NodeStatus } from "@quorate/raft";
 import type { Ports } from "@quorate/raft/runtime";
 import { Counter, exponentialBuckets, Gauge, Histogram, Registry } from "prom-client";
-import type { Backend } from "../../api/backend.js";
-import { API_VERSION } from "../../api/maintenance/routes.js";
+import { API_VERSION, type Backend } from "../../api/index.js";
 import type { ServedMethod } from "../../transport/grpc/server.js";
-import type { Page } from "../../transport/http/page.js";
+import type { HttpHandler } from "../../transport/http/route.js";
 import type { ConnectionLimit } from "../../transport/port/connection-limit.js";
 import type { HealthTally } from "../http/health.js";
 import type { LeaderWatch } from "../leader-watch.js";
@@ -112,7 +111,7 @@ export class ServerMetrics implements HealthTally {
     this.#checks.inc({ type, name, status: passed ? "success" : "error" });
   }
 
-  readonly page: Page = async () => {
+  readonly page: HttpHandler = async () => {
     this.#facts = await factsOf(this.#backend());
     for (const { name, address } of this.#facts?.node.members ?? [])
       if (name !== this.#facts?.node.id) this.#probe.probe(name, address);

@@ -2,7 +2,7 @@
 import { checkOptionNames, invalid } from "@quorate/raft/runtime";
 import { TlsCredentials } from "@quorate/raft/tls";
 import type { ListenAddress } from "../options.js";
-import type { ServerOptions } from "../server.js";
+import type { ServerOptions } from "../options.js";
 
 /** TLS between a server and its clients. */
 export interface ClientTlsOptions {

@@ -3,6 +3,7 @@
  * a closed connection.
  */
 import { createServer } from "node:http";
+import { TOO_MANY_REQUESTS } from "../../api/index.js";
 import type { Method, Routes } from "../../transport/grpc/router.js";
 import { GrpcServer } from "../../transport/grpc/server.js";
 import type { GrpcError } from "../../transport/grpc/status.js";
@@ -21,6 +22,7 @@ export function refusalOf(routes: Routes, error: GrpcError, httpStatus: number):
   const grpc = new GrpcServer({
     routes: new Map([...routes].map(([path, method]) => [path, refused(method)])),
     limits: LIMITS,
+    overloadError: TOO_MANY_REQUESTS,
   });
   const http = createServer((request, response) => {
     request.resume();

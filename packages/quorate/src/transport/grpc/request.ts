@@ -1,8 +1,9 @@
 /** What the headers of a request say about a call. Computed once for all requests of a connection with the same headers. */
+
+import type { CallContext, Caller, Metadata } from "../context.js";
 import type { PreparedHeaders, RequestHeaders } from "../index.js";
 import { ACCEPT_ENCODING, refusalOfEncoding } from "./compression.js";
 import { errorHeaders, WRONG_CONTENT_TYPE, WRONG_METHOD } from "./headers.js";
-import type { CallContext, Metadata } from "./router.js";
 import type { ServedMethod } from "./server.js";
 import { GrpcCode, GrpcError, parseGrpcTimeout } from "./status.js";
 
@@ -11,10 +12,10 @@ const FREE_HEADER_BYTES = 4096;
 
 export class GrpcRequest implements CallContext {
   readonly path: string;
+  readonly caller: Caller;
   readonly timeoutMs: number | null;
   /** The encoding of compressed messages, as named by the client. */
   readonly encoding: string | undefined;
-  readonly requiresLeader: boolean;
   /** How much its headers use of the budget for unfinished requests. */
   readonly headerBytes: number;
   /** Null: no such method. */
@@ -24,13 +25,18 @@ export class GrpcRequest implements CallContext {
   readonly #headers: RequestHeaders;
   #metadata: Metadata | null = null;
 
-  constructor(headers: RequestHeaders, methods: ReadonlyMap<string, ServedMethod>, services: ReadonlySet<string>) {
+  constructor(
+    headers: RequestHeaders,
+    caller: Caller,
+    methods: ReadonlyMap<string, ServedMethod>,
+    services: ReadonlySet<string>,
+  ) {
     this.#headers = headers;
     this.headerBytes = headers.bytes > FREE_HEADER_BYTES ? headers.bytes : 0;
     this.path = headers.path;
+    this.caller = caller;
     this.served = methods.get(headers.path) ?? null;
     this.encoding = headers.get("grpc-encoding") ?? undefined;
-    this.requiresLeader = headers.get("hasleader") === "true";
     const timeout = headers.get("grpc-timeout");
     this.timeoutMs = timeout === null ? null : parseGrpcTimeout(timeout);
     this.refusal = this.#refusal(services, timeout !== null);

@@ -5,6 +5,7 @@
  * Source: "gRPC over HTTP2" (requests, responses, requests that are not gRPC).
  */
 import type { Duplex } from "node:stream";
+import { callerOf } from "../caller.js";
 import { Connection } from "../index.js";
 import { CallCounts } from "./call-counts.js";
 import { Deadlines } from "./deadlines.js";
@@ -53,10 +54,8 @@ export interface GrpcServerOptions {
   readonly limits?: Partial<GrpcLimits>;
   /** The status for open streams, and for new calls, when the server stops. */
   readonly stopError?: GrpcError;
-  /** Clients may ask for a member that knows a leader (metadata `hasleader: true`). Default: this one does. */
-  readonly hasLeader?: () => boolean;
-  /** A handler threw an error other than a GrpcError. The client gets "internal error". */
-  readonly onFault?: (path: string, error: unknown) => void;
+  /** The status for calls beyond `maxCalls`, or beyond the limit of their connection. */
+  readonly overloadError?: GrpcError;
 }
 
 /** How much a client may send before it hears that it was read. Several requests of the largest size may be under way. */
@@ -69,15 +68,11 @@ export interface ServedMethod {
   readonly counts: CallCounts;
 }
 
-const NO_LEADER = new GrpcError(GrpcCode.UNAVAILABLE, "etcdserver: no leader");
-const TOO_MANY_CALLS = new GrpcError(GrpcCode.RESOURCE_EXHAUSTED, "etcdserver: too many requests");
-
 export class GrpcServer {
   /** By path. */
   readonly methods: ReadonlyMap<string, ServedMethod>;
   readonly #limits: GrpcLimits;
   readonly #stopError: GrpcError;
-  readonly #hasLeader: () => boolean;
   readonly #connections = new Set<Connection<GrpcRequest>>();
   readonly #streams = new Set<OpenStream>();
   readonly #host: CallHost;
@@ -88,7 +83,6 @@ export class GrpcServer {
     this.methods = new Map([...options.routes].map(([path, method]) => [path, { method, counts: new CallCounts() }]));
     this.#limits = { ...DEFAULT_GRPC_LIMITS, ...options.limits };
     this.#stopError = options.stopError ?? new GrpcError(GrpcCode.UNAVAILABLE, "the server is stopping");
-    this.#hasLeader = options.hasLeader ?? (() => true);
     this.#host = {
       methods: this.methods,
       services: new Set(Array.from(options.routes.keys(), serviceOf)),
@@ -100,8 +94,8 @@ export class GrpcServer {
       deadlines: new Deadlines(),
       streams: this.#streams,
       calls: 0,
-      refusal: (request) => this.#refusal(request),
-      fault: options.onFault ?? (() => undefined),
+      overloadError: options.overloadError ?? new GrpcError(GrpcCode.RESOURCE_EXHAUSTED, "too many requests"),
+      refusal: () => this.#refusal(),
     };
   }
 
@@ -112,7 +106,7 @@ export class GrpcServer {
 
   /** Takes over a socket that speaks HTTP/2 from its first byte (which may have been unshifted). */
   adopt(socket: Duplex): void {
-    const session = new Session(this.#host, () => {
+    const session = new Session(this.#host, callerOf("grpc", socket), () => {
       this.#connections.delete(connection);
       if (this.#connections.size === 0) this.#onLastClosed?.();
     });
@@ -125,11 +119,6 @@ export class GrpcServer {
     });
     this.#connections.add(connection);
     if (this.#isStopping) connection.leave();
-  }
-
-  /** There has been no leader for a while. Ends the streams whose clients asked to be told, so that they try another member. */
-  leaderLost(): void {
-    for (const stream of this.#streams) if (stream.context.requiresLeader) stream.fail(NO_LEADER);
   }
 
   /** Ends streaming calls, gives unary ones `graceMs` to finish, and then closes the rest. */
@@ -148,9 +137,8 @@ export class GrpcServer {
     clearTimeout(timer);
   }
 
-  #refusal(request: GrpcRequest): GrpcError | null {
+  #refusal(): GrpcError | null {
     if (this.#isStopping) return this.#stopError;
-    if (this.#host.calls >= this.#limits.maxCalls) return TOO_MANY_CALLS;
-    return request.requiresLeader && !this.#hasLeader() ? NO_LEADER : null;
+    return this.#host.calls >= this.#limits.maxCalls ? this.#host.overloadError : null;
   }
 }

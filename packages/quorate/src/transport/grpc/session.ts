@@ -1,11 +1,13 @@
 /** The calls of one connection. */
+
+import type { Caller } from "../context.js";
 import type { RequestHeaders, RequestListener, Stream } from "../index.js";
 import type { Deadlines } from "./deadlines.js";
 import type { ReceiveBudget } from "./frame.js";
 import { errorHeaders } from "./headers.js";
 import { GrpcRequest } from "./request.js";
 import type { ServedMethod } from "./server.js";
-import { GrpcCode, GrpcError } from "./status.js";
+import type { GrpcError } from "./status.js";
 import { OpenStream } from "./stream-call.js";
 import { UnaryCall } from "./unary-call.js";
 import type { UnreadAnswers } from "./unread.js";
@@ -23,27 +25,27 @@ export interface CallHost {
   readonly streams: Set<OpenStream>;
   /** Calls on all connections. */
   calls: number;
+  /** The status for calls beyond a limit. */
+  readonly overloadError: GrpcError;
   /** Why a call can't be accepted now. */
-  refusal(request: GrpcRequest): GrpcError | null;
-  /** A handler threw an error other than a GrpcError. */
-  fault(path: string, error: unknown): void;
+  refusal(): GrpcError | null;
 }
-
-const TOO_MANY_CALLS = new GrpcError(GrpcCode.RESOURCE_EXHAUSTED, "etcdserver: too many requests");
 
 export class Session implements RequestListener<GrpcRequest> {
   readonly host: CallHost;
+  readonly #caller: Caller;
   readonly #onClosed: () => void;
   /** Open calls, and cancelled ones that the server still works on. */
   #calls = 0;
 
-  constructor(host: CallHost, onClosed: () => void) {
+  constructor(host: CallHost, caller: Caller, onClosed: () => void) {
     this.host = host;
+    this.#caller = caller;
     this.#onClosed = onClosed;
   }
 
   head(headers: RequestHeaders): GrpcRequest {
-    return new GrpcRequest(headers, this.host.methods, this.host.services);
+    return new GrpcRequest(headers, this.#caller, this.host.methods, this.host.services);
   }
 
   request(stream: Stream, request: GrpcRequest): void {
@@ -55,7 +57,7 @@ export class Session implements RequestListener<GrpcRequest> {
     }
     if (served === null) return;
     // A client may cancel calls faster than they end. Cancelled ones count too, or there would be no limit.
-    const error = this.#calls < 2 * this.host.maxConcurrentStreams ? this.#admit(request) : TOO_MANY_CALLS;
+    const error = this.#calls < 2 * this.host.maxConcurrentStreams ? this.#admit(request) : this.host.overloadError;
     if (error !== null) {
       served.counts.refuse(error.code);
       stream.respondOnly(errorHeaders(error));
@@ -64,17 +66,17 @@ export class Session implements RequestListener<GrpcRequest> {
     this.#calls += 1;
     this.host.calls += 1;
     if (served.method.kind === "unary") {
-      stream.listener = new UnaryCall(stream, this, request, served.method.handle, served.counts);
+      stream.listener = new UnaryCall(stream, this, request, served.method, served.counts);
       return;
     }
-    const call = new OpenStream(stream, this, request, served.counts);
+    const call = new OpenStream(stream, this, request, served.method, served.counts);
     stream.listener = call;
     this.host.streams.add(call);
-    call.start(served.method.open);
+    call.start();
   }
 
   #admit(request: GrpcRequest): GrpcError | null {
-    const refusal = this.host.refusal(request);
+    const refusal = this.host.refusal();
     if (refusal !== null || request.headerBytes === 0) return refusal;
     return this.host.budget.tryTake(request.headerBytes);
   }

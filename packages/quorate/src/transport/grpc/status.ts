@@ -26,7 +26,7 @@ export const GrpcCode = {
 
 export type GrpcCode = (typeof GrpcCode)[keyof typeof GrpcCode];
 
-/** A call that ends with an error. The text is part of the API, because clients of etcd compare it. */
+/** A call that ends with an error. The message is part of the API, because clients compare it. */
 export class GrpcError extends Error {
   override readonly name = "GrpcError";
   readonly code: number;
@@ -35,6 +35,11 @@ export class GrpcError extends Error {
     super(message);
     this.code = code;
   }
+}
+
+/** The status to send for an error. The details of an unexpected error are for the server's log, not for clients. */
+export function statusFor(error: unknown): GrpcError {
+  return error instanceof GrpcError ? error : new GrpcError(GrpcCode.INTERNAL, "internal error of the server");
 }
 
 /**

@@ -2,21 +2,24 @@
  * A streaming call: any number of messages in both directions. (In server streaming, the client sends one.) Both directions have
  * flow control: `pause` stops reading, and `send` reports when enough is waiting.
  */
+
+import { mappedError } from "../context.js";
 import { ErrorCode, type StreamListener as Http2Listener, type Stream } from "../index.js";
 import type { CallCounts } from "./call-counts.js";
 import type { Expiring } from "./deadlines.js";
 import { bytesOf, FrameReader, prefixOf, type Reply } from "./frame.js";
 import { errorHeaders, errorTrailers, OK_TRAILERS, RESPONSE_HEADERS } from "./headers.js";
 import type { GrpcRequest } from "./request.js";
-import type { StreamCall, StreamHandler, StreamListener } from "./router.js";
+import type { StreamCall, StreamListener, StreamMethod } from "./router.js";
 import type { Session } from "./session.js";
-import { GrpcCode, GrpcError } from "./status.js";
+import { GrpcCode, GrpcError, statusFor } from "./status.js";
 
 export class OpenStream implements StreamCall, Http2Listener, Expiring {
   readonly context: GrpcRequest;
   readonly expiresAt: number;
   readonly #stream: Stream;
   readonly #session: Session;
+  readonly #method: StreamMethod;
   readonly #reader: FrameReader;
   readonly #counts: CallCounts;
   readonly #startedAt: number;
@@ -27,10 +30,11 @@ export class OpenStream implements StreamCall, Http2Listener, Expiring {
   /** How the call ended. If the stream ends first, the client has cancelled the call. */
   #code: number = GrpcCode.CANCELLED;
 
-  constructor(stream: Stream, session: Session, request: GrpcRequest, counts: CallCounts) {
+  constructor(stream: Stream, session: Session, request: GrpcRequest, method: StreamMethod, counts: CallCounts) {
     this.context = request;
     this.#stream = stream;
     this.#session = session;
+    this.#method = method;
     this.#reader = new FrameReader(session.host.maxReceiveBytes, session.host.budget, request.encoding);
     this.#counts = counts;
     this.#startedAt = stream.connection.receivedAt;
@@ -39,12 +43,12 @@ export class OpenStream implements StreamCall, Http2Listener, Expiring {
   }
 
   /** Not part of the constructor, because the handler may use the call at once. */
-  start(open: StreamHandler): void {
+  start(): void {
     if (this.context.timeoutMs !== null) this.#session.host.deadlines.add(this);
     try {
-      this.#listener = open(this);
+      this.#listener = this.#method.open(this);
     } catch (error) {
-      this.#fault(error);
+      this.fail(error);
     }
   }
 
@@ -69,8 +73,8 @@ export class OpenStream implements StreamCall, Http2Listener, Expiring {
     this.#finish(null);
   }
 
-  fail(error: GrpcError): void {
-    this.#finish(error);
+  fail(error: unknown): void {
+    this.#finish(statusFor(mappedError(this.#method, error, this.context)));
   }
 
   pause(): void {
@@ -102,7 +106,7 @@ export class OpenStream implements StreamCall, Http2Listener, Expiring {
         this.#listener?.message(message);
       });
     } catch (error) {
-      this.#fault(error);
+      this.fail(error);
     }
   }
 
@@ -132,7 +136,8 @@ export class OpenStream implements StreamCall, Http2Listener, Expiring {
     try {
       listener?.ended();
     } catch (error) {
-      this.#session.host.fault(this.context.path, error);
+      // The call is over, so nothing is sent, but the error still has to be logged.
+      this.fail(error);
     }
   }
 
@@ -141,16 +146,7 @@ export class OpenStream implements StreamCall, Http2Listener, Expiring {
     try {
       action(this.#listener);
     } catch (error) {
-      this.#fault(error);
-    }
-  }
-
-  #fault(error: unknown): void {
-    if (error instanceof GrpcError) {
       this.fail(error);
-    } else {
-      this.#session.host.fault(this.context.path, error);
-      this.fail(new GrpcError(GrpcCode.INTERNAL, "internal error of the server"));
     }
   }
 }

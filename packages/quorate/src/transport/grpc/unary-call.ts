@@ -5,15 +5,17 @@
  * The handler runs as soon as the message is complete, without waiting for the client's half-close. Anything the client sends
  * after its message is ignored.
  */
+
+import { mappedError } from "../context.js";
 import { ErrorCode, type Stream, type StreamListener } from "../index.js";
 import type { CallCounts } from "./call-counts.js";
 import type { Expiring } from "./deadlines.js";
 import { bytesOf, FRAME_HEADER_BYTES, FrameReader, isOneWholeMessage, prefixOf, type Reply } from "./frame.js";
 import { errorHeaders, OK_TRAILERS, RESPONSE_HEADERS } from "./headers.js";
 import type { GrpcRequest } from "./request.js";
-import type { UnaryHandler } from "./router.js";
+import type { UnaryMethod } from "./router.js";
 import type { Session } from "./session.js";
-import { GrpcCode, GrpcError } from "./status.js";
+import { GrpcCode, GrpcError, statusFor } from "./status.js";
 
 type Phase = "receiving" | "working" | "answered";
 
@@ -22,7 +24,7 @@ export class UnaryCall implements StreamListener, Expiring {
   readonly #stream: Stream;
   readonly #session: Session;
   readonly #request: GrpcRequest;
-  readonly #handle: UnaryHandler;
+  readonly #method: UnaryMethod;
   readonly #counts: CallCounts;
   readonly #startedAt: number;
   #phase: Phase = "receiving";
@@ -30,11 +32,11 @@ export class UnaryCall implements StreamListener, Expiring {
   #isClosed = false;
   #reader: FrameReader | null = null;
 
-  constructor(stream: Stream, session: Session, request: GrpcRequest, handle: UnaryHandler, counts: CallCounts) {
+  constructor(stream: Stream, session: Session, request: GrpcRequest, method: UnaryMethod, counts: CallCounts) {
     this.#stream = stream;
     this.#session = session;
     this.#request = request;
-    this.#handle = handle;
+    this.#method = method;
     this.#counts = counts;
     this.#startedAt = stream.connection.receivedAt;
     counts.started += 1;
@@ -90,7 +92,7 @@ export class UnaryCall implements StreamListener, Expiring {
     this.#counts.received(message.length);
     let reply: Reply | Promise<Reply>;
     try {
-      reply = this.#handle(message, this.#request);
+      reply = this.#method.handle(message, this.#request);
     } catch (error) {
       this.#fail(error);
       return;
@@ -132,10 +134,9 @@ export class UnaryCall implements StreamListener, Expiring {
     if (this.#phase === "answered") return;
     this.#phase = "answered";
     this.#release();
-    if (!(error instanceof GrpcError)) this.#session.host.fault(this.#request.path, error);
-    const known = error instanceof GrpcError ? error : new GrpcError(GrpcCode.INTERNAL, "internal error of the server");
-    this.#counts.end(known.code, this.#startedAt);
-    this.#stream.respondOnly(errorHeaders(known));
+    const status = statusFor(mappedError(this.#method, error, this.#request));
+    this.#counts.end(status.code, this.#startedAt);
+    this.#stream.respondOnly(errorHeaders(status));
   }
 
   #release(): void {

@@ -4,6 +4,7 @@
  */
 import { createServer as createHttpServer, type Server as HttpServer, type RequestListener } from "node:http";
 import { createServer, type Server, type Socket } from "node:net";
+import { recordCertificate } from "../caller.js";
 import type { GrpcServer } from "../grpc/server.js";
 import { limitRequestTime } from "../http/slow-requests.js";
 import { ConnectionLimit } from "./connection-limit.js";
@@ -155,6 +156,7 @@ export class ClientPort {
   }
 
   #recognize(connection: Socket, socket: Socket, { grpc, http }: Answering, isAdmitted: boolean): void {
+    recordCertificate(socket);
     let first: Buffer = Buffer.alloc(0);
     const peek = () => {
       const more = socket.read() as Buffer | null;

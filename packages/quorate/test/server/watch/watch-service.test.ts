@@ -5,6 +5,7 @@ import { expect, test } from "vitest";
 import type { Backend } from "../../../src/api/backend.js";
 import { type WatchOptions, WatchService } from "../../../src/api/watch/watch-service.js";
 import { decodeWatchResponse, encodeWatchRequest, type WatchCreateRequest } from "../../../src/protocol/index.js";
+import { IN_PROCESS } from "../../../src/transport/context.js";
 import type { Reply } from "../../../src/transport/grpc/frame.js";
 import type { StreamCall, StreamListener } from "../../../src/transport/grpc/router.js";
 import { bytes, putRequest, TestStore, type Texts } from "../../store/harness.js";
@@ -13,7 +14,7 @@ import { words } from "./watch-client.js";
 const backend = { clusterId: 1n, memberId: 2n, term: 3 } as Backend;
 
 class Call implements StreamCall {
-  readonly context = { path: "/etcdserverpb.Watch/Watch", metadata: {}, timeoutMs: null };
+  readonly context = { path: "/etcdserverpb.Watch/Watch", caller: IN_PROCESS, metadata: {}, timeoutMs: null };
   readonly told: string[] = [];
   flows = true;
   reads = true;
@@ -49,8 +50,8 @@ function open(options: WatchOptions = {}): {
   const [route] = service.routes();
   const call = (): Call => {
     const made = new Call();
-    if (route?.[1].kind !== "stream") throw new Error("watch is no stream");
-    made.listener = route[1].open(made);
+    if (route?.kind !== "stream") throw new Error("watch is no stream");
+    made.listener = route.open(made);
     return made;
   };
   return { service, store, call };

@@ -1,12 +1,24 @@
 /** The node's side of protocol.ts: the members as JSON, and changes with lines of progress. */
-import type { IncomingMessage, ServerResponse } from "node:http";
 import { type MembershipProgress, type MembershipResult, type NewMember, type NodeStatus, RaftError } from "@quorate/raft";
 import { z } from "zod";
-import type { Backend } from "../../../api/backend.js";
-import { idOf, isUnheard } from "../../../api/cluster/ids.js";
-import { PEER_TLS_FLAGS, peerSchemeOf, schemeMismatch } from "../../../api/cluster/peer-url.js";
-import { shortageAfter } from "../../../api/cluster/safety.js";
-import { CHANGE_PATH, MEMBERS_PATH } from "./paths.js";
+import {
+  type Backend,
+  idOf,
+  isUnheard,
+  knownClientUrls,
+  PEER_TLS_FLAGS,
+  peerSchemeOf,
+  schemeMismatch,
+  shortageAfter,
+} from "../../../api/index.js";
+import { type CallContext, type Metadata, metadataValue } from "../../../transport/context.js";
+import {
+  type HttpRequest,
+  type HttpResponse,
+  jsonResponse,
+  type StreamedBody,
+  textResponse,
+} from "../../../transport/http/route.js";
 import {
   type ChangeLine,
   type ChangeProgress,
@@ -18,33 +30,18 @@ import {
 
 const MAX_REQUEST_BYTES = 64 * 1024;
 
-export async function answerMembers(
-  backendNow: () => Backend,
-  path: string,
-  request: IncomingMessage,
-  response: ServerResponse,
-): Promise<void> {
-  const method = path === MEMBERS_PATH ? "GET" : "POST";
-  if (request.method !== method) {
-    request.resume();
-    return refuse(response, 405, `${path} takes ${method}, not ${request.method ?? "nothing"}`);
-  }
-  if (path === CHANGE_PATH && isFromWebPage(request)) {
-    request.resume();
-    return refuse(response, 403, "a web page may not change the members: this takes application/json, and no Origin");
-  }
-  let backend: Backend;
-  try {
-    backend = backendNow();
-  } catch {
-    request.resume();
-    return refuse(response, 503, "the node is starting: ask again in a moment");
-  }
-  if (path === CHANGE_PATH) return change(backend, request, response);
-  request.resume();
-  const text = JSON.stringify(await viewOf(backend));
-  response.writeHead(200, { "content-type": "application/json", "content-length": Buffer.byteLength(text) });
-  response.end(text);
+export async function listMembers(backend: Backend): Promise<HttpResponse> {
+  return jsonResponse(200, await viewOf(backend));
+}
+
+export async function changeMembers(backend: Backend, request: HttpRequest, { metadata }: CallContext): Promise<HttpResponse> {
+  if (isFromWebPage(metadata))
+    return textResponse(403, "a web page may not change the members: this takes application/json, and no Origin");
+  const body = await request.readBody(MAX_REQUEST_BYTES);
+  if (body === null) return textResponse(413, `a request has at most ${MAX_REQUEST_BYTES} bytes`);
+  const asked = parseRequest(body);
+  if (typeof asked === "string") return textResponse(400, asked);
+  return { status: 200, type: "application/x-ndjson", body: changeWithProgress(backend, asked) };
 }
 
 /**
@@ -52,20 +49,16 @@ export async function answerMembers(
  * without a preflight request, which is refused. If it uses a host name of its own that now points to this machine, the browser
  * sends its origin.
  */
-function isFromWebPage({ headers }: IncomingMessage): boolean {
-  return headers.origin !== undefined || headers["content-type"]?.split(";", 1)[0]?.trim().toLowerCase() !== "application/json";
-}
-
-function refuse(response: ServerResponse, status: number, sentence: string): void {
-  const text = `${sentence}\n`;
-  response.writeHead(status, { "content-type": "text/plain; charset=utf-8", "content-length": Buffer.byteLength(text) });
-  response.end(text);
+function isFromWebPage(headers: Metadata): boolean {
+  const type = metadataValue(headers, "content-type")?.split(";", 1)[0]?.trim().toLowerCase();
+  return metadataValue(headers, "origin") !== undefined || type !== "application/json";
 }
 
 // ---- Members ----
 
 async function viewOf(backend: Backend): Promise<MembersView> {
-  const urls = await clientUrls(backend);
+  const known = await knownClientUrls(backend);
+  const urls = (id: bigint): string[] => [...(known.get(id) ?? [])];
   const node = backend.status();
   const led = node.members.find(({ name }) => name === node.leader?.name);
   return {
@@ -80,7 +73,7 @@ async function viewOf(backend: Backend): Promise<MembersView> {
       id: idOf(member).toString(16),
       address: member.address,
       peerUrl: `${peerSchemeOf(backend.peerTls)}://${member.address}`,
-      clientUrls: [...urls(idOf(member))],
+      clientUrls: urls(idOf(member)),
       started: !isUnheard(member),
       voter: member.voter,
       leader: member.name === node.leader?.name,
@@ -105,56 +98,24 @@ function linkTo(node: NodeStatus, name: string): { readonly connected: boolean; 
   return { connected: peer?.connected ?? false, matchIndex: node.role === "leader" ? (peer?.matchIndex ?? null) : null };
 }
 
-/** From this node's own store; nothing if there is no store yet, or none any more. */
-async function clientUrls({ node }: Backend): Promise<(id: bigint) => string[]> {
-  try {
-    const known = await node.read(({ members }) => new Map([...members].map(([id, member]) => [id, member.clientUrls])), {
-      consistency: "stale",
-    });
-    return (id) => [...(known.get(id) ?? [])];
-  } catch {
-    return () => [];
-  }
-}
-
 // ---- Changes ----
 
-async function change(backend: Backend, request: IncomingMessage, response: ServerResponse): Promise<void> {
-  const body = await readBody(request);
-  const asked = body === null ? null : parseRequest(body);
-  if (asked === null) return refuse(response, 413, `a request has at most ${MAX_REQUEST_BYTES} bytes`);
-  if (typeof asked === "string") return refuse(response, 400, asked);
-  const gone = new AbortController();
-  response.on("close", () => gone.abort());
-  response.writeHead(200, { "content-type": "application/x-ndjson" });
-  const say = (line: ChangeLine): void => {
-    if (!response.writableEnded && !response.destroyed) response.write(`${JSON.stringify(line)}\n`);
+function changeWithProgress(backend: Backend, asked: ChangeRequest): StreamedBody {
+  return async (write, signal) => {
+    const say = (line: ChangeLine): void => write(`${JSON.stringify(line)}\n`);
+    try {
+      const objection = schemeSentence(backend, asked.change) ?? shortageSentence(backend.status(), asked.change);
+      if (objection !== null) throw new RaftError("invalidArgument", objection, { outcome: "not-executed", retry: "never" });
+      const { configurationIndex } = await make(backend, asked, signal, (progress) =>
+        say({ progress: withSnapshots(progress, backend.status()) }),
+      );
+      say({ done: { configurationIndex } });
+    } catch (error) {
+      if (!(error instanceof RaftError)) throw error;
+      const { code, message, outcome, retry } = error;
+      say({ error: { code, message, outcome, retry } });
+    }
   };
-  try {
-    const objection = schemeSentence(backend, asked.change) ?? shortageSentence(backend.status(), asked.change);
-    if (objection !== null) throw new RaftError("invalidArgument", objection, { outcome: "not-executed", retry: "never" });
-    const { configurationIndex } = await make(backend, asked, gone.signal, (progress) =>
-      say({ progress: withSnapshots(progress, backend.status()) }),
-    );
-    say({ done: { configurationIndex } });
-  } catch (error) {
-    if (!(error instanceof RaftError)) throw error;
-    const { code, message, outcome, retry } = error;
-    say({ error: { code, message, outcome, retry } });
-  }
-  response.end();
-}
-
-/** Null: too long. */
-async function readBody(request: IncomingMessage): Promise<string | null> {
-  const chunks: Buffer[] = [];
-  let bytes = 0;
-  for await (const chunk of request as AsyncIterable<Buffer>) {
-    bytes += chunk.length;
-    if (bytes > MAX_REQUEST_BYTES) return null;
-    chunks.push(chunk);
-  }
-  return Buffer.concat(chunks).toString("utf8");
 }
 
 function parseRequest(body: string): ChangeRequest | string {

@@ -4,7 +4,3 @@
  */
 export const MEMBERS_PATH = "/quorate/v1/members";
 export const CHANGE_PATH = "/quorate/v1/members/change";
-
-export function isMembersPath(path: string): boolean {
-  return path === MEMBERS_PATH || path === CHANGE_PATH;
-}

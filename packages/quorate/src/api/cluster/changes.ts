@@ -7,12 +7,18 @@
  * Source: etcd's server/etcdserver/server.go and api/v3rpc, for what is refused and with which text.
  */
 import { type MemberStatus, type NodeStatus, RaftError } from "@quorate/raft";
-import { WarningLimiter } from "@quorate/raft/tls";
-import type { CallContext, Method } from "../../transport/grpc/router.js";
+import type {
+  MemberAddRequest,
+  MemberPromoteRequest,
+  MemberRemoveRequest,
+  MemberUpdateRequest,
+} from "../../protocol/gen/cluster_pb.js";
+import type { CallContext } from "../../transport/context.js";
 import { GrpcCode, GrpcError } from "../../transport/grpc/status.js";
-import { type Backend, nodeError, timeoutOf } from "../backend.js";
+import type { Backend } from "../backend.js";
+import { timeoutOf } from "../store-access.js";
 import { idOf, isUnheard } from "./ids.js";
-import { type ClientUrls, decodeAdd, decodeChange, isLearnerForGood, membersAnswer } from "./messages.js";
+import { isPermanentLearner } from "./members.js";
 import { PEER_TLS_FLAGS, schemeMismatch } from "./peer-url.js";
 import { shortageAfter } from "./safety.js";
 
@@ -32,24 +38,8 @@ const notEnoughStarted = (): GrpcError =>
   refusal(GrpcCode.FAILED_PRECONDITION, "re-configuration failed due to not enough started members");
 const unhealthy = (): GrpcError => refusal(GrpcCode.UNAVAILABLE, "unhealthy cluster");
 
-export function memberChangeRoutes(
-  backendNow: () => Backend,
-  warn: (message: string) => void,
-): readonly (readonly [string, Method])[] {
-  const limiter = new WarningLimiter(() => performance.now());
-  const warnOnce = (message: string): void => {
-    if (limiter.allow(message)) warn(message);
-  };
-  const unary = (name: string, handle: (call: Call, request: Uint8Array) => Promise<MemberStatus | null>) =>
-    [
-      `/etcdserverpb.Cluster/${name}`,
-      { kind: "unary", handle: (request, context) => answer(new Call(backendNow(), context, warnOnce), request, handle) },
-    ] satisfies readonly [string, Method];
-  return [unary("MemberAdd", add), unary("MemberRemove", remove), unary("MemberUpdate", update), unary("MemberPromote", promote)];
-}
-
 /** One call: its node, and the remaining time. */
-class Call {
+export class Call {
   readonly backend: Backend;
   readonly warn: (message: string) => void;
   readonly #ends: number;
@@ -75,33 +65,8 @@ class Call {
   }
 }
 
-async function answer(
-  call: Call,
-  request: Uint8Array,
-  handle: (call: Call, request: Uint8Array) => Promise<MemberStatus | null>,
-): Promise<Uint8Array> {
-  try {
-    const about = await handle(call, request);
-    return membersAnswer(call.backend, call.backend.status(), await publishedBy(call.backend), about);
-  } catch (error) {
-    throw changeError(error, call.backend.status());
-  }
-}
-
-/** A node that this call has removed has no store any more. */
-async function publishedBy({ node }: Backend): Promise<ClientUrls> {
-  try {
-    return await node.read(({ members }) => new Map([...members].map(([id, { clientUrls }]) => [id, clientUrls])), {
-      consistency: "stale",
-    });
-  } catch {
-    return new Map();
-  }
-}
-
-async function add(call: Call, request: Uint8Array): Promise<MemberStatus> {
-  const { peerUrls, isLearner } = decodeAdd(request);
-  const address = addressOf(call, peerUrls);
+export async function add(call: Call, { peerURLs, isLearner }: MemberAddRequest): Promise<MemberStatus> {
+  const address = addressOf(call, peerURLs);
   await attempts(async () => {
     const { members, configuration } = await call.look();
     if (members.some((member) => member.address === address)) throw urlTaken();
@@ -114,8 +79,7 @@ async function add(call: Call, request: Uint8Array): Promise<MemberStatus> {
   return added;
 }
 
-async function remove(call: Call, request: Uint8Array): Promise<null> {
-  const { id } = decodeChange(request);
+export async function remove(call: Call, { ID: id }: MemberRemoveRequest): Promise<void> {
   const node = await call.look();
   const { name } = memberOf(node, id);
   mayRemove(node, name);
@@ -124,15 +88,13 @@ async function remove(call: Call, request: Uint8Array): Promise<null> {
   if (staged?.promote.join() === name && staged.remove.length + staged.demote.length === 0)
     await call.membership.cancel({ expectedIndex: node.configuration.index, timeoutMs: call.leftMs });
   await call.membership.remove(name, { timeoutMs: call.leftMs });
-  return null;
 }
 
-async function update(call: Call, request: Uint8Array): Promise<null> {
-  const { id, peerUrls } = decodeChange(request);
-  const address = addressOf(call, peerUrls);
+export async function update(call: Call, { ID: id, peerURLs }: MemberUpdateRequest): Promise<void> {
+  const address = addressOf(call, peerURLs);
   const node = await call.look();
   const member = memberOf(node, id);
-  if (member.address === address) return null;
+  if (member.address === address) return;
   if (node.members.some((other) => other.address === address)) throw urlTaken();
   if (isUnheard(member) && member.name === member.address)
     throw refusal(
@@ -140,14 +102,12 @@ async function update(call: Call, request: Uint8Array): Promise<null> {
       "a member that has not started is known by its address alone: remove it, and add it at the other one",
     );
   await call.membership.readdress(member.name, address, { timeoutMs: call.leftMs, waitFor: "committed" });
-  return null;
 }
 
-async function promote(call: Call, request: Uint8Array): Promise<null> {
-  const { id } = decodeChange(request);
+export async function promote(call: Call, { ID: id }: MemberPromoteRequest): Promise<void> {
   const node = await call.look();
   const member = memberOf(node, id);
-  if (!isLearnerForGood(node, member)) throw notLearner();
+  if (!isPermanentLearner(node, member)) throw notLearner();
   if (isUnheard(member)) throw notInSync();
   try {
     await call.membership.promote(member.name, { timeoutMs: call.leftMs * PROMOTION_SHARE });
@@ -155,7 +115,6 @@ async function promote(call: Call, request: Uint8Array): Promise<null> {
     if (!(error instanceof RaftError) || error.code !== "timeout") throw error;
     await takeBack(call);
   }
-  return null;
 }
 
 /** The learner did not catch up and stays a learner. Throws that error, unless the change was committed at the last moment. */
@@ -209,11 +168,12 @@ function mayRemove(node: NodeStatus, name: string): void {
   if (shortage !== null) throw shortage.staying.length === 0 ? notEnoughStarted() : unhealthy();
 }
 
-/** Uses etcd's text if there is one. */
-function changeError(error: unknown, { members, configuration }: NodeStatus): unknown {
+/** Translates the errors for which etcd has a message specific to membership changes. */
+export function changeError(error: unknown, backendNow: () => Backend): unknown {
   if (!(error instanceof RaftError)) return error;
   switch (error.code) {
     case "changePending": {
+      const { members, configuration } = backendNow().status();
       const waited = configuration.staged?.promote ?? [];
       return members.some((member) => isUnheard(member) && waited.includes(member.name)) ? notEnoughStarted() : unhealthy();
     }
@@ -223,6 +183,6 @@ function changeError(error: unknown, { members, configuration }: NodeStatus): un
     case "noVoterLeft":
       return notEnoughStarted();
     default:
-      return nodeError(error);
+      return error;
   }
 }

@@ -1,0 +1,44 @@
+/** etcdserverpb.Cluster. */
+import { WarningLimiter } from "@quorate/raft/tls";
+import { Cluster } from "../../protocol/gen/cluster_pb.js";
+import type { CallContext } from "../../transport/context.js";
+import type { Backend } from "../backend.js";
+import { type RpcEndpoint, withErrorMapper } from "../pipeline/pipeline.js";
+import { implement } from "../pipeline/service.js";
+import { timeoutOf } from "../store-access.js";
+import { add, Call, changeError, promote, remove, update } from "./changes.js";
+import { clientUrlsIn, describeMember, knownClientUrls, type MemberList, memberList } from "./members.js";
+
+export function clusterRoutes(backendNow: () => Backend, warn: (message: string) => void): RpcEndpoint[] {
+  const limiter = new WarningLimiter(() => performance.now());
+  const warnOnce = (message: string): void => {
+    if (limiter.allow(message)) warn(message);
+  };
+  const changing =
+    <Request>(change: (call: Call, request: Request) => Promise<void>) =>
+    async (request: Request, context: CallContext): Promise<MemberList> => {
+      const backend = backendNow();
+      await change(new Call(backend, context, warnOnce), request);
+      return memberList(backend, backend.status(), await knownClientUrls(backend));
+    };
+  return implement(Cluster, {
+    async memberAdd(request, context) {
+      const backend = backendNow();
+      const added = await add(new Call(backend, context, warnOnce), request);
+      const node = backend.status();
+      const urls = await knownClientUrls(backend);
+      return { ...memberList(backend, node, urls), member: describeMember(backend, node, added, urls) };
+    },
+    memberRemove: changing(remove),
+    memberUpdate: changing(update),
+    memberPromote: changing(promote),
+    async memberList({ linearizable }, context) {
+      const backend = backendNow();
+      const urls = await backend.node.read(
+        clientUrlsIn,
+        linearizable ? { timeoutMs: timeoutOf(context) } : { consistency: "stale" },
+      );
+      return memberList(backend, backend.status(), urls);
+    },
+  }).map((endpoint) => withErrorMapper(endpoint, (error) => changeError(error, backendNow)));
+}

@@ -1,0 +1,88 @@
+/**
+ * The request pipeline. Every gRPC method and HTTP route is registered here, and transports only ever get the registered
+ * endpoints, so no request can bypass the interceptors.
+ *
+ * An interceptor runs once per endpoint, at startup, and returns the endpoint to serve in its place. A call therefore pays only
+ * for the wrappers that apply to its method, and allocates nothing for them.
+ */
+import type { DescMethod } from "@bufbuild/protobuf";
+import { type CallContext, type ErrorMapper, mappedError } from "../../transport/context.js";
+import type { Method, Routes } from "../../transport/grpc/router.js";
+import type { HttpRoute } from "../../transport/http/route.js";
+
+interface Traits {
+  /** The endpoint responds before the member has opened its node, as health checks must. */
+  readonly servesWhileStarting?: true;
+}
+
+export type RpcEndpoint = Method &
+  Traits & {
+    readonly path: string;
+    /** Null only for stubs of etcd services that proto/ does not define. */
+    readonly descriptor: DescMethod | null;
+  };
+
+export type HttpEndpoint = HttpRoute & Traits;
+
+export type Endpoint = RpcEndpoint | HttpEndpoint;
+
+/** Returns the endpoint with its handler wrapped, or unchanged if the interceptor does not apply to it. */
+export type Interceptor = <E extends Endpoint>(endpoint: E) => E;
+
+export class Pipeline {
+  readonly #interceptors: readonly Interceptor[];
+  readonly #methods = new Map<string, RpcEndpoint>();
+  readonly #httpRoutes: HttpEndpoint[] = [];
+
+  /** The first interceptor is the outermost: it sees a request first, and an error last. */
+  constructor(interceptors: readonly Interceptor[]) {
+    this.#interceptors = interceptors;
+  }
+
+  /** The gRPC methods by path. A live view, so a service can be given it before the services that it calls are registered. */
+  get methods(): Routes {
+    return this.#methods;
+  }
+
+  get httpRoutes(): readonly HttpRoute[] {
+    return this.#httpRoutes;
+  }
+
+  get endpoints(): readonly Endpoint[] {
+    return [...this.#methods.values(), ...this.#httpRoutes];
+  }
+
+  register(endpoints: readonly Endpoint[]): void {
+    for (const endpoint of endpoints) {
+      const served = this.#interceptors.reduceRight((inner, intercept) => intercept(inner), endpoint);
+      if (served.kind === "http") this.#httpRoutes.push(served);
+      else if (this.#methods.has(served.path)) throw new Error(`${served.path} is registered twice`);
+      else this.#methods.set(served.path, served);
+    }
+  }
+}
+
+/** Runs `check` before the handler of any kind of endpoint. The check rejects a request by throwing a GrpcError. */
+export function withCheck<E extends Endpoint>(endpoint: E, check: (context: CallContext) => void): E {
+  const inner: Endpoint = endpoint;
+  if (inner.kind === "stream") {
+    const { open } = inner;
+    const checked: typeof open = (call) => {
+      check(call.context);
+      return open(call);
+    };
+    return { ...endpoint, open: checked };
+  }
+  const handle: (request: never, context: CallContext) => unknown = inner.handle;
+  const checked: typeof handle = (request, context) => {
+    check(context);
+    return handle(request, context);
+  };
+  return { ...endpoint, handle: checked };
+}
+
+/** Passes the endpoint's errors through `map`, after the mappers that it already has. */
+export function withErrorMapper<E extends Endpoint>(endpoint: E, map: ErrorMapper): E {
+  const mapError: ErrorMapper = (error, context) => map(mappedError(endpoint, error, context), context);
+  return { ...endpoint, mapError };
+}

@@ -1,0 +1,56 @@
+/** The background tasks that a member starts once its node is open. */
+import { setTimeout } from "node:timers/promises";
+import { RaftError, type RaftNode } from "@quorate/raft";
+import type { Backend } from "../api/index.js";
+import { encodeAttributes, encodeCommand, type KvMachine } from "../store/index.js";
+import type { LeaderWatch } from "./leader-watch.js";
+
+const PUBLISH_RETRY_MS = 500;
+const REPLAY_CHECK_MS = 500;
+
+/**
+ * Resolves when the node has replayed its log, or cannot do so. A stale read waits for exactly that. Watches do not go through
+ * reads: one that was created earlier would start at an old revision and report old writes as new.
+ */
+export async function untilReplayed(node: RaftNode<KvMachine>): Promise<void> {
+  for (;;) {
+    try {
+      return await node.read(() => undefined, { consistency: "stale", timeoutMs: REPLAY_CHECK_MS });
+    } catch (error) {
+      if (!(error instanceof RaftError) || error.code !== "timeout") return;
+    }
+  }
+}
+
+/** Keeps the term and the leader up to date. Resolves when the node fails or is removed. */
+export function follow(backend: Backend, leaders: LeaderWatch): Promise<string> {
+  const events = backend.node.events();
+  return new Promise((resolve) => {
+    const loop = async (): Promise<void> => {
+      for await (const event of events) {
+        leaders.follow(event, () => backend.status());
+        if (event.type === "termChanged") backend.term = event.term;
+        if (event.type === "dropped") backend.term = backend.status().currentTerm;
+        if (event.type === "failed" || event.type === "removed") resolve(event.reason);
+      }
+    };
+    loop().catch((error: unknown) => resolve(String(error)));
+  });
+}
+
+/** Publishes this member's address for clients in the cluster. Retries until it succeeds; nothing waits for it. */
+export async function publish(backend: Backend, name: string, clientUrls: readonly string[], signal: AbortSignal): Promise<void> {
+  const { node, memberId } = backend;
+  const command = encodeCommand("attributes", encodeAttributes({ memberId, name, clientUrls }));
+  while (!signal.aborted) {
+    try {
+      const known = await node.read((machine) => machine.members.get(memberId)?.clientUrls.join() ?? null, { signal });
+      if (known === clientUrls.join()) return;
+      await node.propose(command, { signal });
+      return;
+    } catch {
+      // Rejects when the signal is aborted, which ends the loop.
+      await setTimeout(PUBLISH_RETRY_MS, undefined, { signal }).catch(() => {});
+    }
+  }
+}

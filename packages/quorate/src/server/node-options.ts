@@ -1,0 +1,28 @@
+/** Derives the options of the Raft node from the server's options and its memory plan. */
+import type { RaftNodeOptions } from "@quorate/raft";
+import { type HistoryObserver, KvMachine } from "../store/index.js";
+import type { MemoryPlan } from "./memory/plan.js";
+import type { ServerOptions } from "./options.js";
+
+export function nodeOptions(options: ServerOptions, memory: MemoryPlan, observer: HistoryObserver): RaftNodeOptions<KvMachine> {
+  const { name, listenPeer, peerAddress, peerTls, ...own } = options;
+  const { listenClient: _client, clientTls: _tls, advertiseClient: _advertised, ...others } = own;
+  const { maxConnections: _connections, watchProgressNotifyIntervalMs: _progress, ...rest } = others;
+  const { quotaBytes: _quota, autoCompaction: _compaction, memoryBytes: _memory, ...shared } = rest;
+  const { snapshotLogBytes, maxTrailingBytes, maxPendingBytes, segmentBytes } = memory;
+  return {
+    snapshotLogBytes,
+    // Writes wait for a snapshot when the log reaches `maxLogBytes`. A snapshot must be due before that, even if the state is
+    // larger.
+    maxSnapshotLogBytes: Math.floor(memory.maxLogBytes / 2),
+    maxTrailingBytes,
+    maxPendingBytes,
+    segmentBytes,
+    ...shared,
+    id: name,
+    stateMachine: () => new KvMachine({ mostMemoryBytes: memory.mostDataBytes, observer }),
+    ...(listenPeer !== undefined && { listenAddress: listenPeer }),
+    ...(peerAddress !== undefined && { address: peerAddress }),
+    ...(peerTls !== undefined && { tls: peerTls }),
+  };
+}

@@ -1,0 +1,32 @@
+/** Identifies the caller on a socket. */
+import type { Socket } from "node:net";
+import type { Duplex } from "node:stream";
+import type { TLSSocket } from "node:tls";
+import type { Caller } from "./context.js";
+
+const certificateNames = new WeakMap<Duplex, string>();
+
+/**
+ * Records the name in a verified client certificate. Must be called as soon as the handshake completes: a TLS 1.2 client can
+ * renegotiate with another certificate later, and `authorized` would still describe the first one.
+ */
+export function recordCertificate(socket: Socket): void {
+  if (!isVerified(socket) || socket.destroyed) return;
+  const names: string | readonly string[] | undefined = socket.getPeerCertificate().subject?.CN;
+  // Of several common names, Go (and therefore etcd) uses the last.
+  const name = typeof names === "string" ? names : names?.at(-1);
+  if (name !== undefined) certificateNames.set(socket, name);
+}
+
+function isVerified(socket: Socket): socket is TLSSocket {
+  return "authorized" in socket && socket.authorized === true;
+}
+
+export function callerOf(transport: "grpc" | "http", socket: Duplex & { readonly remoteAddress?: string | undefined }): Caller {
+  return {
+    transport,
+    // A dual-stack listener reports IPv4 clients as IPv4-mapped IPv6 addresses.
+    address: socket.remoteAddress?.replace(/^::ffff:/, "") ?? null,
+    certificateName: certificateNames.get(socket) ?? null,
+  };
+}

@@ -1,0 +1,44 @@
+/** What every request carries besides its message, whichever transport it arrived on. */
+
+/** gRPC metadata or HTTP headers. Names are in lower case. */
+export type Metadata = Readonly<Record<string, string | readonly string[] | undefined>>;
+
+/** Who sent a request. */
+export interface Caller {
+  readonly transport: "grpc" | "http" | "in-process";
+  /** The remote IP address. Null for in-process calls. */
+  readonly address: string | null;
+  /** The common name of the client's TLS certificate. Null unless the certificate was verified against the trusted CA. */
+  readonly certificateName: string | null;
+}
+
+export const IN_PROCESS: Caller = { transport: "in-process", address: null, certificateName: null };
+
+/** Calls on one connection with identical headers share one context object, so never use it as a key for per-call state. */
+export interface CallContext {
+  /** "/package.Service/Method", or the path of an HTTP route. */
+  readonly path: string;
+  readonly caller: Caller;
+  readonly metadata: Metadata;
+  /** The deadline, counted from the arrival of the call. Null: the client waits indefinitely. */
+  readonly timeoutMs: number | null;
+  /** Set if a service makes this call on behalf of another request. */
+  readonly parent?: CallContext;
+}
+
+/**
+ * Translates an error that a handler threw into the error to report. Transports call it from the rejection handler that they need
+ * anyway, so translation costs a successful call nothing. They report any result other than a GrpcError as an internal error.
+ */
+export type ErrorMapper = (error: unknown, context: CallContext) => unknown;
+
+/** The error to report for a failed request to `target`. */
+export function mappedError(target: { readonly mapError?: ErrorMapper }, error: unknown, context: CallContext): unknown {
+  return target.mapError === undefined ? error : target.mapError(error, context);
+}
+
+/** The first value of a name, even if there are several. */
+export function metadataValue(metadata: Metadata, name: string): string | undefined {
+  const value = metadata[name];
+  return typeof value === "string" || value === undefined ? value : value[0];
+}

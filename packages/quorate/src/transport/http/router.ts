@@ -1,0 +1,109 @@
+/** Dispatches HTTP/1.1 requests to routes by path and method, and writes their responses. */
+import type { IncomingMessage, RequestListener, ServerResponse } from "node:http";
+import { callerOf } from "../caller.js";
+import { type CallContext, mappedError } from "../context.js";
+import { GrpcCode, GrpcError } from "../grpc/status.js";
+import { type HttpResponse, type HttpRoute, textResponse } from "./route.js";
+
+const NOT_FOUND = textResponse(404, "404 page not found");
+
+/** HTTP statuses by gRPC code, as in google.rpc.Code. All other codes are 500. */
+const HTTP_STATUSES: ReadonlyMap<number, number> = new Map([
+  [GrpcCode.CANCELLED, 499],
+  [GrpcCode.INVALID_ARGUMENT, 400],
+  [GrpcCode.DEADLINE_EXCEEDED, 504],
+  [GrpcCode.NOT_FOUND, 404],
+  [GrpcCode.ALREADY_EXISTS, 409],
+  [GrpcCode.PERMISSION_DENIED, 403],
+  [GrpcCode.RESOURCE_EXHAUSTED, 429],
+  [GrpcCode.FAILED_PRECONDITION, 400],
+  [GrpcCode.ABORTED, 409],
+  [GrpcCode.OUT_OF_RANGE, 400],
+  [GrpcCode.UNIMPLEMENTED, 501],
+  [GrpcCode.UNAVAILABLE, 503],
+  [GrpcCode.UNAUTHENTICATED, 401],
+]);
+
+/** `fallback` may replace the 404 response for a path that has no route. */
+export function httpRouter(routes: readonly HttpRoute[], fallback: (path: string) => HttpResponse | null): RequestListener {
+  const byPath = new Map<string, HttpRoute[]>();
+  for (const route of routes) byPath.set(route.path, [...(byPath.get(route.path) ?? []), route]);
+
+  const dispatch = async (request: IncomingMessage, response: ServerResponse): Promise<void> => {
+    const { pathname, query } = targetOf(request.url ?? "/");
+    const candidates = byPath.get(pathname) ?? [];
+    const route = candidates.find(({ method }) => method === request.method);
+    // A request that is never read to its end would hit the request timeout.
+    if (route?.method !== "POST") request.resume();
+    if (route !== undefined) return serve(route, query, request, response);
+    const [other] = candidates;
+    if (other === undefined) return send(response, fallback(pathname) ?? NOT_FOUND);
+    response.setHeader("allow", candidates.map(({ method }) => method).join(", "));
+    return send(response, textResponse(405, other.wrongMethodText?.(request.method ?? "") ?? "Method Not Allowed"));
+  };
+  return (request, response) => {
+    dispatch(request, response).catch(() => response.destroy());
+  };
+}
+
+async function serve(
+  route: HttpRoute,
+  query: URLSearchParams,
+  request: IncomingMessage,
+  response: ServerResponse,
+): Promise<void> {
+  const caller = callerOf("http", request.socket);
+  const context: CallContext = { path: route.path, caller, metadata: request.headers, timeoutMs: null };
+  try {
+    await send(response, await route.handle({ query, readBody: (maxBytes) => readBody(request, maxBytes) }, context));
+  } catch (thrown) {
+    const error = mappedError(route, thrown, context);
+    if (!(error instanceof GrpcError) || response.headersSent) throw error;
+    await send(response, textResponse(HTTP_STATUSES.get(error.code) ?? 500, error.message));
+  } finally {
+    request.resume();
+  }
+}
+
+/** A request through a proxy has a full URL as its target. A path may start with `//`, which must not be parsed as a host. */
+function targetOf(target: string): { readonly pathname: string; readonly query: URLSearchParams } {
+  if (!target.startsWith("/") && URL.canParse(target)) {
+    const { pathname, searchParams } = new URL(target);
+    return { pathname, query: searchParams };
+  }
+  const [, pathname = "", query = ""] = /^([^?#]*)(?:\?([^#]*))?/s.exec(target) ?? [];
+  return { pathname, query: new URLSearchParams(query) };
+}
+
+async function readBody(request: IncomingMessage, maxBytes: number): Promise<string | null> {
+  const chunks: Buffer[] = [];
+  let bytes = 0;
+  try {
+    for await (const chunk of request as AsyncIterable<Buffer>) {
+      bytes += chunk.length;
+      if (bytes > maxBytes) return null;
+      chunks.push(chunk);
+    }
+  } catch {
+    // Not a bug in the handler, so it must not be logged as one.
+    throw new GrpcError(GrpcCode.CANCELLED, "the client disconnected before the request was complete");
+  }
+  return Buffer.concat(chunks).toString("utf8");
+}
+
+async function send(response: ServerResponse, { status, type, body }: HttpResponse): Promise<void> {
+  const headers = { "content-type": type, "x-content-type-options": "nosniff" };
+  if (typeof body === "string") {
+    response.writeHead(status, { ...headers, "content-length": Buffer.byteLength(body) });
+    response.end(body);
+    return;
+  }
+  const disconnected = new AbortController();
+  response.on("close", () => disconnected.abort());
+  response.writeHead(status, headers);
+  const write = (chunk: string): void => {
+    if (!response.writableEnded && !response.destroyed) response.write(chunk);
+  };
+  await body(write, disconnected.signal);
+  response.end();
+}
