@@ -1,5 +1,5 @@
 /** The settings of the TCP transport, and the context that its components share. */
-import type { PeerTlsOptions } from "../runtime/api/node.js";
+import type { PeerTlsOptions } from "../runtime/api/node-options.js";
 import type { PeerHello, TransportHandler } from "../runtime/ports.js";
 import { DEFAULT_MAX_FRAME_BYTES } from "../runtime/wire/frame.js";
 import type { HostAndPort } from "./tcp-address.js";

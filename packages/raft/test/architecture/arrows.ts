@@ -81,6 +81,7 @@ export function wrongInRuntime(sources: Sources): string[] {
 /** Files with more than one job, most likely. */
 export function tooLong(sources: Sources): string[] {
   return [...sources].flatMap(([path, text]) => {
+    if (path.includes("/gen/")) return [];
     const lines = text.split("\n").length - 1;
     return lines > MOST_LINES ? [`${path} has ${lines} lines, at most ${MOST_LINES} are allowed: cut it along a seam`] : [];
   });

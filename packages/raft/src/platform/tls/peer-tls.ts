@@ -1,7 +1,7 @@
 /** Mutual TLS between members. Both sides present a certificate from a CA that all members trust. */
 import type { Socket } from "node:net";
 import { connect, type TLSSocket } from "node:tls";
-import type { PeerTlsOptions } from "../../runtime/api/node.js";
+import type { PeerTlsOptions } from "../../runtime/api/node-options.js";
 import { TlsAcceptor } from "./acceptor.js";
 import { TlsCredentials } from "./credentials.js";
 import { checkServerName } from "./error-texts.js";

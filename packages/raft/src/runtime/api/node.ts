@@ -13,141 +13,6 @@ export interface AbortSignalLike {
   removeEventListener(type: "abort", listener: () => void): void;
 }
 
-/** An initial member of the cluster. */
-export interface Founder {
-  /** A name of 1 to 64 bytes that is unique in the cluster. */
-  readonly name: string;
-  /** The `host:port` at which peers reach this member. */
-  readonly address: string;
-}
-
-/** Mutual TLS between members. Both sides of a connection present a certificate from a trusted certificate authority (CA). */
-export interface PeerTlsOptions {
-  /** PEM file with this node's certificate, followed by those of intermediate authorities. It must name the host at which peers dial this node. */
-  readonly certFile: string;
-  /** A PEM file with the certificate's private key. */
-  readonly keyFile: string;
-  /** A PEM file with the CA certificate for members. Use a CA that issues certificates only to members. */
-  readonly trustedCaFile: string;
-  /** Also accepts members without TLS, and dials without it if needed: while a cluster switches to TLS. Default false. */
-  readonly optional?: boolean;
-}
-
-/** Options for `openRaftNode`. */
-export interface RaftNodeOptions<Machine extends StateMachine = StateMachine> {
-  /** The name of this node. It is either listed in `cluster`, or is the name of a member that joins later. */
-  readonly id: string;
-  /** host:port on which peers reach this node. Default: the one in `cluster`; needed where this node is none of the founders. */
-  readonly address?: string;
-  /**
-   * If true, the node does not bootstrap a cluster, and waits to be added with `membership.add`. Defaults to true if `id` is not
-   * listed in `cluster`. Set it explicitly when an initial member that lost its disk and was removed rejoins under its old name.
-   */
-  readonly join?: boolean;
-  /**
-   * The 1 to 15 initial members, which must be the same on every node. To bootstrap the cluster, all of them must be running at
-   * the same time. After that, a majority is enough.
-   */
-  readonly cluster: readonly Founder[];
-  /** Part of the cluster's id, so that two clusters with the same names never talk to each other. Default "". At most 256 bytes. */
-  readonly clusterToken?: string;
-  /** Where the log, the snapshots and the identity live. Made if missing. One process at a time. */
-  readonly directory: string;
-  /** Creates an empty state machine. Called at startup and for each snapshot that the node receives. */
-  readonly stateMachine: () => Machine;
-  /** The `host:port` to listen on, if it differs from the address at which peers reach this node. */
-  readonly listenAddress?: string;
-  /** Enables TLS between members. If you replace the files, new connections use them within seconds. Disabled by default. */
-  readonly tls?: PeerTlsOptions;
-
-  /** The interval between a leader's heartbeats, at most half of `electionTimeoutMs`. 5 to 60,000, default 100. */
-  readonly heartbeatIntervalMs?: number;
-  /** A follower campaigns when it has heard no leader for a random time from one to two of these. 10 to 600,000, default 1,000. */
-  readonly electionTimeoutMs?: number;
-  /** The maximum size of a command. 1 byte to 64 MiB, default 2 MiB. */
-  readonly maxEntryBytes?: number;
-  /**
-   * The maximum total size of this node's pending proposals. Beyond it, `propose` fails with `overloaded`. 1 byte to 4 GiB,
-   * default 64 MiB.
-   */
-  readonly maxPendingBytes?: number;
-  /**
-   * The maximum number of this node's pending proposals. Beyond it, `propose` fails with `overloaded`. 1 to 1,000,000, default
-   * 65,536.
-   */
-  readonly maxPendingProposals?: number;
-  /** Reads waiting here; beyond it read fails with `overloaded`. 1 to 1,000,000, default 65,536. */
-  readonly maxPendingReads?: number;
-  /**
-   * The maximum number of committed but unapplied entries, on this node or on the leader. Beyond it, `propose` fails with
-   * `overloaded`. 1 to 1,000,000,000, default 100,000.
-   */
-  readonly maxApplyLag?: number;
-  /**
-   * The maximum number of open sessions, enforced when a session is opened through this node. See docs/guides/sessions.md. 1 to
-   * 1,000,000, default 1,000.
-   */
-  readonly maxSessions?: number;
-  /**
-   * The maximum range of sequence numbers that one session can have in flight. Applies to sessions opened through this node. 1 to
-   * 4,096, default 64.
-   */
-  readonly maxSessionRequests?: number;
-  /** Bytes of results kept for one session; counts for sessions opened through this node. 0 to 8 MiB, default 64 KiB. */
-  readonly maxSessionResultBytes?: number;
-  /**
-   * The node takes a snapshot when the log applied since the previous snapshot reaches both this size and the size of that
-   * snapshot. 1 KiB to 64 GiB, default 64 MiB.
-   */
-  readonly snapshotLogBytes?: number;
-  /**
-   * The node takes a snapshot when the log applied since the previous snapshot reaches this size, however large that snapshot
-   * was. This bounds memory use, because the log stays in memory until then. 1 KiB to 1 TiB, default 1 TiB.
-   */
-  readonly maxSnapshotLogBytes?: number;
-  /**
-   * The node takes a snapshot after applying this many entries. If the state is large, it waits for up to ten times as many
-   * entries, as long as they are smaller in total than the previous snapshot. 1 to 1,000,000,000, default 100,000.
-   */
-  readonly snapshotLogEntries?: number;
-  /** Entries kept behind a snapshot for followers that are a little late. 0 to 1,000,000,000, default 10,000. */
-  readonly trailingEntries?: number;
-  /**
-   * The maximum total size of the `trailingEntries`. A follower that needs older entries receives a snapshot, regardless of how
-   * long it was away. 0 to 64 GiB, default 64 MiB.
-   */
-  readonly maxTrailingBytes?: number;
-  /** The size of the chunks in which a snapshot is sent to a follower, one at a time. 1 byte to 16 MiB, default 1 MiB. */
-  readonly snapshotChunkBytes?: number;
-  /**
-   * Limits the total rate at which this node, as leader, sends snapshots to its followers. Entries and heartbeats are not counted
-   * or delayed. 64 KiB to 1 TiB, default 1 TiB (effectively unlimited).
-   */
-  readonly snapshotBytesPerSecond?: number;
-  /**
-   * Enables leader leases for reads. All initial members must use the same value and, if leases are enabled, the same
-   * `electionTimeoutMs`. A node with different values is treated as belonging to another cluster.
-   *
-   * Leases slow down failover: after hearing from the leader, a follower votes for no other candidate for one election timeout,
-   * even if the leader has crashed. Default false.
-   */
-  readonly leases?: boolean;
-  /**
-   * The maximum rate, in thousandths, at which a node's clock may run faster or slower than real time. Leases are shortened
-   * accordingly. Greater drift can make lease reads stale, but affects no other guarantee. 0 to 500, default 100.
-   */
-  readonly clockDriftPerMille?: number;
-  /**
-   * A leadership transfer without a named target chooses the voter with the highest priority. 0 to 100, default 1.
-   *
-   * A node with priority 0 is chosen only by name. It still starts an election after five election timeouts without a leader,
-   * because it may be the only node whose log is recent enough to win.
-   */
-  readonly priority?: number;
-  /** The size of a log segment file. The first few segments after startup are smaller. 64 KiB to 1 GiB, default 64 MiB. */
-  readonly segmentBytes?: number;
-}
-
 /** Options for `propose`. */
 export interface ProposeOptions {
   /**
@@ -259,7 +124,10 @@ export interface PeerStatus {
   readonly name: string;
   readonly address: string;
   readonly connected: boolean;
-  /** On the leader: the highest index known to be durable there, and the next one to send. Elsewhere null. */
+  /**
+   * The highest index that the peer is known to have stored durably. Like `nextIndex` (the next index to send) and `state`, it is
+   * null unless this node is the leader.
+   */
   readonly matchIndex: Index | null;
   readonly nextIndex: Index | null;
   readonly state: "probe" | "replicate" | "snapshot" | null;
@@ -282,7 +150,10 @@ export interface NewMember {
   readonly name?: string;
   /** The `host:port` at which peers reach the member. */
   readonly address: string;
-  /** Sixteen hexadecimal digits: only the node with this data directory. Default: whichever answers at the address. */
+  /**
+   * Accepts only the node whose data directory has this ID (16 hexadecimal digits). By default, any node at the address is
+   * accepted.
+   */
   readonly incarnation?: string;
 }
 
@@ -356,7 +227,10 @@ export interface Membership {
   demote(names: string | readonly string[], options?: ChangeOptions): Promise<MembershipResult>;
   /** Changes the address at which peers reach a member. */
   readdress(name: string, address: string, options?: ChangeOptions): Promise<MembershipResult>;
-  /** Cancels a change that still waits for its new voters; they stay, as learners. `nothingToDo` if there is none. */
+  /**
+   * Cancels a change that is still waiting for its new voters, which remain as learners. Fails with `nothingToDo` if there is no
+   * such change.
+   */
   cancel(options?: ChangeOptions): Promise<MembershipResult>;
   /** Waits until no change is in progress. */
   wait(options?: ChangeOptions): Promise<MembershipResult>;
@@ -397,7 +271,14 @@ export interface NodeStatus {
   /** The cluster ID, as 32 hexadecimal digits. */
   readonly clusterId: string;
   readonly boot: number;
-  /** `founding`: waits for the other founders. `joining`: waits until a leader adds it. `removed`: no member any more. `failed`: see `failure`. */
+  /**
+   * The node's lifecycle state.
+   *
+   * - `founding`: the node is bootstrapping, and is waiting for the other initial members.
+   * - `joining`: the node is waiting for a leader to add it.
+   * - `removed`: the node is no longer a member.
+   * - `failed`: the node has stopped, and `failure` gives the reason.
+   */
   readonly state: "founding" | "joining" | "running" | "removed" | "failed" | "closed";
   readonly failure: string | null;
   readonly role: Role;
@@ -428,7 +309,10 @@ export interface NodeStatus {
   /** All members, including this node, sorted by name. Empty during bootstrap. */
   readonly members: readonly MemberStatus[];
   readonly configuration: ConfigurationStatus;
-  /** What this node waits for because part of its log is lost; null: the log is whole. Until it is repaired, the node neither votes nor leads. */
+  /**
+   * If part of the log was lost, describes the repair that the node is waiting for. The node neither votes nor leads until it is
+   * repaired. Null if the log is intact.
+   */
   readonly recovering: string | null;
   /**
    * Messages for the operator: all `obstacles`, and any problems found at startup, such as a discarded torn write or a damaged
@@ -465,13 +349,27 @@ export type NodeEvent =
   | { readonly type: "warning"; readonly message: string }
   | { readonly type: "failed"; readonly reason: string };
 
-/** One member of a cluster. Any member takes commands, reads and changes, and hands them to the leader where that is needed. */
+/**
+ * A member of a cluster. Every member accepts commands, reads and membership changes, and forwards them to the leader if needed.
+ */
 export interface RaftNode<Machine extends StateMachine = StateMachine> extends AsyncDisposable {
-  /** Replicates a command, which is copied; resolves when it is committed and applied here. Any node will do. */
+  /**
+   * Replicates a command, and resolves when it has been committed and applied on this node. The bytes are copied.
+   *
+   * ```ts
+   * const { result, index } = await node.propose(new TextEncoder().encode("increment"));
+   * ```
+   */
   propose(command: Uint8Array, options?: ProposeOptions): Promise<ProposeResult>;
   /** Opens a session, or resumes one with `resume`. Fails with `overloaded` if `maxSessions` sessions are already open. */
   openSession(options?: OpenSessionOptions): Promise<Session>;
-  /** Calls `query` with the state machine at a moment that satisfies the consistency asked for. `query` must not change it. */
+  /**
+   * Calls `query` with the state machine once the requested consistency level is satisfied. `query` must not modify the state.
+   *
+   * ```ts
+   * const value = await node.read((counter) => counter.value);
+   * ```
+   */
   read<T>(query: (machine: Machine) => T, options?: ReadOptions): Promise<T>;
   readonly membership: Membership;
   /**
@@ -482,7 +380,9 @@ export interface RaftNode<Machine extends StateMachine = StateMachine> extends A
    * `unknownMember`, `notVoter`, `noTarget`, `transferFailed` or `notLeader` (no leader is known).
    */
   transferLeadership(options?: TransferOptions): Promise<string>;
-  /** Gives up leadership at once, without a successor, so the cluster waits for an election. Does nothing on a node that does not lead. */
+  /**
+   * Steps down immediately without a successor, so the cluster has to wait for an election. Has no effect unless this node leads.
+   */
   stepDown(): void;
   /**
    * Streams a backup that contains every write acknowledged before the call, in the file format that `restoreDirectory` reads.
@@ -490,8 +390,14 @@ export interface RaftNode<Machine extends StateMachine = StateMachine> extends A
    */
   backup(takenAt?: string): AsyncIterableIterator<Uint8Array>;
   status(): NodeStatus;
-  /** A live stream of events from now on. Holds at most 1,024 for a slow listener; beyond that yields one `dropped`. */
+  /**
+   * Streams events from now on. Up to 1,024 events are buffered for a slow listener. Further events are replaced by one `dropped`
+   * event that gives their count.
+   */
   events(): AsyncIterableIterator<NodeEvent>;
-  /** Hands over if it leads, answers all waiting calls, and releases the directory and the port. Safe to call twice. */
+  /**
+   * Transfers leadership if this node leads, settles all pending calls, and releases the data directory and the port. It is safe
+   * to call more than once.
+   */
   close(options?: CloseOptions): Promise<void>;
 }

@@ -5,7 +5,7 @@
 import { encodeUtf8 } from "../../core/utf8.js";
 import { checkOptionNames, invalid, shown } from "./given-options.js";
 import { checkFactory } from "./machine-factory.js";
-import type { Founder, PeerTlsOptions, RaftNodeOptions } from "./node.js";
+import type { Founder, PeerTlsOptions, RaftNodeOptions } from "./node-options.js";
 
 const MEBIBYTE = 1024 * 1024;
 

@@ -6,8 +6,9 @@ import type { Ports } from "../ports.js";
 import { GroupHost, type HostedGroup } from "../process/group-host.js";
 import { checkOptionNames, invalid } from "./given-options.js";
 import { checkFactory } from "./machine-factory.js";
-import type { AbortSignalLike, CloseOptions, Membership, NodeEvent, NodeStatus, RaftNode, RaftNodeOptions } from "./node.js";
+import type { AbortSignalLike, CloseOptions, Membership, NodeEvent, NodeStatus, RaftNode } from "./node.js";
 import { createNodeApi, promised } from "./node-api.js";
+import type { RaftNodeOptions } from "./node-options.js";
 import { checkNodeOptions, NEEDED, OPTION_NAMES } from "./options.js";
 import type { StateMachine } from "./state-machine.js";
 

@@ -1,7 +1,7 @@
 /** Rejects wildcard addresses as member addresses. They are valid for listening, but a peer that dials one connects to itself. */
 
 import { invalid } from "./given-options.js";
-import type { RaftNodeOptions } from "./node.js";
+import type { RaftNodeOptions } from "./node-options.js";
 
 /** The spellings of the wildcard host: 0.0.0.0, 0, [::], [0:0::0], [::ffff:0.0.0.0] and *. */
 const EVERY_HOST = /^(\*|0+(\.0+){0,3}|\[[0:]*:[0:]*\]|\[[0:]*:ffff:(0+(\.0+){3}|0+:0+)\])$/i;

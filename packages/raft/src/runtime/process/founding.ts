@@ -6,7 +6,7 @@
  * A cluster that was founded is recognised by its log: a node with a term above 0 has been through this.
  */
 import { type Configuration, NO_CONFIGURATION } from "../../core/membership/configuration.js";
-import type { Founder } from "../api/node.js";
+import type { Founder } from "../api/node-options.js";
 import { memberId } from "../member-id.js";
 
 /** A founder that this node has heard of, with its incarnation. */

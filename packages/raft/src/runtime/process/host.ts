@@ -1,7 +1,7 @@
 /** A node that is alone in its process: callback style, on any four ports. The simulator runs this very class on virtual ones. */
 import type { Raft } from "../../core/raft.js";
 import type { RaftStart } from "../../core/start.js";
-import type { RaftNodeOptions } from "../api/node.js";
+import type { RaftNodeOptions } from "../api/node-options.js";
 import { checkNodeOptions, type NodeOptions } from "../api/options.js";
 import type { StateMachine } from "../api/state-machine.js";
 import { Group } from "../group/group.js";

@@ -1,0 +1,162 @@
+/** The options of `openRaftNode`. options.ts validates them and fills in the defaults. */
+import type { StateMachine } from "./state-machine.js";
+
+/** An initial member of the cluster. */
+export interface Founder {
+  /** A name of 1 to 64 bytes that is unique in the cluster. */
+  readonly name: string;
+  /** The `host:port` at which peers reach this member. */
+  readonly address: string;
+}
+
+/** Mutual TLS between members. Both sides of a connection present a certificate from a trusted certificate authority (CA). */
+export interface PeerTlsOptions {
+  /**
+   * A PEM file with this node's certificate, followed by any intermediate certificates. The certificate must list the host that
+   * peers use to reach this node.
+   */
+  readonly certFile: string;
+  /** A PEM file with the certificate's private key. */
+  readonly keyFile: string;
+  /** A PEM file with the CA certificate for members. Use a CA that issues certificates only to members. */
+  readonly trustedCaFile: string;
+  /**
+   * Also accepts plaintext connections, and falls back to plaintext for peers without TLS. Use this only while migrating a
+   * cluster to TLS. Default false.
+   */
+  readonly optional?: boolean;
+}
+
+/** Options for `openRaftNode`. */
+export interface RaftNodeOptions<Machine extends StateMachine = StateMachine> {
+  /** The name of this node. It is either listed in `cluster`, or is the name of a member that joins later. */
+  readonly id: string;
+  /**
+   * The `host:port` at which peers reach this node. Defaults to its address in `cluster`, and is required if the node is not
+   * listed there.
+   */
+  readonly address?: string;
+  /**
+   * If true, the node does not bootstrap a cluster, and waits to be added with `membership.add`. Defaults to true if `id` is not
+   * listed in `cluster`. Set it explicitly when an initial member that lost its disk and was removed rejoins under its old name.
+   */
+  readonly join?: boolean;
+  /**
+   * The 1 to 15 initial members, which must be the same on every node. To bootstrap the cluster, all of them must be running at
+   * the same time. After that, a majority is enough.
+   */
+  readonly cluster: readonly Founder[];
+  /**
+   * Part of the cluster ID. Distinct tokens keep two clusters with the same member names from connecting to each other. At most
+   * 256 bytes, default "".
+   */
+  readonly clusterToken?: string;
+  /**
+   * The data directory for the log, snapshots and node identity. It is created if missing. Only one process can use it at a time.
+   */
+  readonly directory: string;
+  /** Creates an empty state machine. Called at startup and for each snapshot that the node receives. */
+  readonly stateMachine: () => Machine;
+  /** The `host:port` to listen on, if it differs from the address at which peers reach this node. */
+  readonly listenAddress?: string;
+  /** Enables TLS between members. If you replace the files, new connections use them within seconds. Disabled by default. */
+  readonly tls?: PeerTlsOptions;
+
+  /** The interval between a leader's heartbeats, at most half of `electionTimeoutMs`. 5 to 60,000, default 100. */
+  readonly heartbeatIntervalMs?: number;
+  /**
+   * A follower starts an election after hearing from no leader for a random time between one and two election timeouts. 10 to
+   * 600,000, default 1,000.
+   */
+  readonly electionTimeoutMs?: number;
+  /** The maximum size of a command. 1 byte to 64 MiB, default 2 MiB. */
+  readonly maxEntryBytes?: number;
+  /**
+   * The maximum total size of this node's pending proposals. Beyond it, `propose` fails with `overloaded`. 1 byte to 4 GiB,
+   * default 64 MiB.
+   */
+  readonly maxPendingBytes?: number;
+  /**
+   * The maximum number of this node's pending proposals. Beyond it, `propose` fails with `overloaded`. 1 to 1,000,000, default
+   * 65,536.
+   */
+  readonly maxPendingProposals?: number;
+  /**
+   * The maximum number of this node's pending reads. Beyond it, `read` fails with `overloaded`. 1 to 1,000,000, default 65,536.
+   */
+  readonly maxPendingReads?: number;
+  /**
+   * The maximum number of committed but unapplied entries, on this node or on the leader. Beyond it, `propose` fails with
+   * `overloaded`. 1 to 1,000,000,000, default 100,000.
+   */
+  readonly maxApplyLag?: number;
+  /**
+   * The maximum number of open sessions, enforced when a session is opened through this node. See docs/guides/sessions.md. 1 to
+   * 1,000,000, default 1,000.
+   */
+  readonly maxSessions?: number;
+  /**
+   * The maximum range of sequence numbers that one session can have in flight. Applies to sessions opened through this node. 1 to
+   * 4,096, default 64.
+   */
+  readonly maxSessionRequests?: number;
+  /**
+   * The maximum total size of the results stored for one session. Applies to sessions opened through this node. 0 to 8 MiB,
+   * default 64 KiB.
+   */
+  readonly maxSessionResultBytes?: number;
+  /**
+   * The node takes a snapshot when the log applied since the previous snapshot reaches both this size and the size of that
+   * snapshot. 1 KiB to 64 GiB, default 64 MiB.
+   */
+  readonly snapshotLogBytes?: number;
+  /**
+   * The node takes a snapshot when the log applied since the previous snapshot reaches this size, however large that snapshot
+   * was. This bounds memory use, because the log stays in memory until then. 1 KiB to 1 TiB, default 1 TiB.
+   */
+  readonly maxSnapshotLogBytes?: number;
+  /**
+   * The node takes a snapshot after applying this many entries. If the state is large, it waits for up to ten times as many
+   * entries, as long as they are smaller in total than the previous snapshot. 1 to 1,000,000,000, default 100,000.
+   */
+  readonly snapshotLogEntries?: number;
+  /**
+   * The number of entries to keep after a snapshot has covered them, so that a slightly lagging follower can catch up from the
+   * log. 0 to 1,000,000,000, default 10,000.
+   */
+  readonly trailingEntries?: number;
+  /**
+   * The maximum total size of the `trailingEntries`. A follower that needs older entries receives a snapshot, regardless of how
+   * long it was away. 0 to 64 GiB, default 64 MiB.
+   */
+  readonly maxTrailingBytes?: number;
+  /** The size of the chunks in which a snapshot is sent to a follower, one at a time. 1 byte to 16 MiB, default 1 MiB. */
+  readonly snapshotChunkBytes?: number;
+  /**
+   * Limits the total rate at which this node, as leader, sends snapshots to its followers. Entries and heartbeats are not counted
+   * or delayed. 64 KiB to 1 TiB, default 1 TiB (effectively unlimited).
+   */
+  readonly snapshotBytesPerSecond?: number;
+  /**
+   * Enables leader leases for reads. All initial members must use the same value and, if leases are enabled, the same
+   * `electionTimeoutMs`. A node with different values is treated as belonging to another cluster.
+   *
+   * Leases slow down failover: after hearing from the leader, a follower votes for no other candidate for one election timeout,
+   * even if the leader has crashed. Default false.
+   */
+  readonly leases?: boolean;
+  /**
+   * The maximum rate, in thousandths, at which a node's clock may run faster or slower than real time. Leases are shortened
+   * accordingly. Greater drift can make lease reads stale, but affects no other guarantee. 0 to 500, default 100.
+   */
+  readonly clockDriftPerMille?: number;
+  /**
+   * A leadership transfer without a named target chooses the voter with the highest priority. 0 to 100, default 1.
+   *
+   * A node with priority 0 is chosen only by name. It still starts an election after five election timeouts without a leader,
+   * because it may be the only node whose log is recent enough to win.
+   */
+  readonly priority?: number;
+  /** The size of a log segment file. The first few segments after startup are smaller. 64 KiB to 1 GiB, default 64 MiB. */
+  readonly segmentBytes?: number;
+}
