@@ -4,48 +4,26 @@
  * its snapshot was sent, written, read back and checked, and restored. Beside it, in the same run, what it costs to copy the
  * snapshot's file on this disk and sync the copy.
  */
-import { type ChildProcess, fork } from "node:child_process";
 import { closeSync, fdatasyncSync, openSync, readdirSync, readSync, rmSync, writeSync } from "node:fs";
 import { join } from "node:path";
 import { freePorts } from "@quorate/test-support";
 import type { Answer, Order } from "./catch-up/messages.js";
 import { BenchFailure } from "./failure.js";
+import { ForkedNode } from "./forked-node.js";
 import { runBench } from "./one-table.js";
 
 const NODE = new URL("./catch-up/node.js", import.meta.url);
 const MEBIBYTE = 1024 * 1024;
 
-class Node {
-  readonly #process: ChildProcess;
-  readonly #name: string;
-
+class Node extends ForkedNode<Order, Answer> {
   constructor(name: string, execArgv: readonly string[]) {
-    this.#name = name;
-    this.#process = fork(NODE, { execArgv: [...execArgv] });
-  }
-
-  /** One at a time. */
-  ask(order: Order): Promise<Answer> {
-    return new Promise((answered, failed) => {
-      const ended = (code: number | null): void => failed(new BenchFailure(`node ${this.#name} ended with exit code ${code}`));
-      this.#process.once("exit", ended);
-      this.#process.once("message", (answer: Answer) => {
-        this.#process.off("exit", ended);
-        if (answer.type === "failed") failed(new BenchFailure(`node ${this.#name}: ${answer.message}`));
-        else answered(answer);
-      });
-      this.#process.send(order);
-    });
+    super(name, NODE, execArgv, (answer) => (answer.type === "failed" ? answer.message : undefined));
   }
 
   async report(): Promise<Extract<Answer, { type: "report" }>> {
-    const answer = await this.ask({ type: "report" });
-    if (answer.type !== "report") throw new Error(`"${answer.type}" came where a report was awaited`);
+    const answer = await this.request({ type: "report" });
+    if (answer.type !== "report") throw new Error(`expected a "report" response, but got "${answer.type}"`);
     return answer;
-  }
-
-  end(): void {
-    this.#process.kill("SIGKILL");
   }
 }
 
@@ -66,20 +44,20 @@ async function measure(pieces: number, directory: string, execArgv: readonly str
   const cluster = [{ name: a.id, address: a.address }];
   const [leader, newMember] = [new Node("a", execArgv), new Node("b", execArgv)];
   try {
-    await leader.ask({ type: "open", ...a, cluster, directory: join(directory, "a") });
-    await leader.ask({ type: "fill", pieces });
+    await leader.request({ type: "open", ...a, cluster, directory: join(directory, "a") });
+    await leader.request({ type: "fill", pieces });
     const copySeconds = copy(join(directory, "a", "snapshots"), join(directory, "copy"));
-    const opened = newMember.ask({ type: "open", ...b, cluster, directory: join(directory, "b") });
+    const opened = newMember.request({ type: "open", ...b, cluster, directory: join(directory, "b") });
     const begun = performance.now();
-    await leader.ask({ type: "add", ...b });
+    await leader.request({ type: "add", ...b });
     const catchUpSeconds = (performance.now() - begun) / 1000;
     await opened;
     const [had, has] = [await leader.report(), await newMember.report()];
     if (has.pieces !== pieces) throw new BenchFailure(`the new member has ${has.pieces} of ${pieces} MiB`);
-    await Promise.all([leader.ask({ type: "close" }), newMember.ask({ type: "close" })]);
+    await Promise.all([leader.request({ type: "close" }), newMember.request({ type: "close" })]);
     return { catchUpSeconds, copySeconds, leaderMiB: had.residentMiB, newMemberMiB: has.residentMiB };
   } finally {
-    if (execArgv.length === 0) for (const node of [leader, newMember]) node.end();
+    if (execArgv.length === 0) await Promise.all([leader.kill(), newMember.kill()]);
   }
 }
 

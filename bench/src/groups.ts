@@ -2,12 +2,12 @@
  * `npm run bench:groups`: what Raft groups cost in which nothing happens. Three processes with a thousand groups each; the same with groups
  * that never rest, and with none at all, in one run.
  */
-import { type ChildProcess, fork } from "node:child_process";
 import { mkdtempSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
 import { freePorts } from "@quorate/test-support";
 import { BenchFailure } from "./failure.js";
+import { ForkedNode } from "./forked-node.js";
 import type { GroupsAnswer, GroupsQuestion } from "./groups/member.js";
 import { runBench } from "./one-table.js";
 import { cpuSecondsOf } from "./process-cpu.js";
@@ -23,40 +23,31 @@ interface Measured {
   readonly memory: number;
 }
 
-function ask(member: ChildProcess, question: GroupsQuestion): Promise<GroupsAnswer> {
-  return new Promise((answered, failed) => {
-    const ended = (): void => failed(new BenchFailure("a process with groups has ended"));
-    member.once("exit", ended);
-    member.once("message", (answer: GroupsAnswer) => {
-      member.off("exit", ended);
-      if (answer.error === undefined) answered(answer);
-      else failed(new BenchFailure(`a process with groups says: ${answer.error}`));
-    });
-    member.send(question);
-  });
-}
+type Member = ForkedNode<GroupsQuestion, GroupsAnswer>;
+
+const MEMBER = new URL("./groups/member.js", import.meta.url);
 
 async function measure(parent: string, groups: number, idleHeartbeatMs: number, seconds: number): Promise<Measured> {
   const directory = mkdtempSync(join(parent, "groups-"));
   const ports = await freePorts(NAMES.length);
   const cluster = NAMES.map((name, place) => ({ name, address: `127.0.0.1:${ports[place] ?? 0}` }));
-  const members = NAMES.map(() => fork(new URL("./groups/member.js", import.meta.url), { execArgv: ["--expose-gc"] }));
+  const members = NAMES.map((name): Member => new ForkedNode(name, MEMBER, ["--expose-gc"], ({ error }) => error));
   try {
     await Promise.all(
       members.map((member, place) => {
         const id = NAMES[place] ?? "a";
-        return ask(member, { open: { id, cluster, directory: join(directory, id), idleHeartbeatMs } });
+        return member.request({ open: { id, cluster, directory: join(directory, id), idleHeartbeatMs } });
       }),
     );
     const [first] = members;
-    if (first !== undefined && groups > 0) await ask(first, { make: groups });
+    if (first !== undefined && groups > 0) await first.request({ make: groups });
     await ready(members, groups, idleHeartbeatMs > 0);
-    const cpu = (): number => members.reduce((sum, { pid }) => sum + cpuSecondsOf(pid ?? 0), 0);
+    const cpu = (): number => members.reduce((sum, { pid }) => sum + cpuSecondsOf(pid), 0);
     const before = cpu();
     const begun = performance.now();
     await pause(seconds * 1000);
     const cpuShare = (cpu() - before) / ((performance.now() - begun) / 1000);
-    const looks = await Promise.all(members.map((member) => ask(member, "look")));
+    const looks = await Promise.all(members.map((member) => member.request("look")));
     return {
       groups,
       quiescent: Math.min(...looks.map(({ quiescent = 0 }) => quiescent)),
@@ -64,15 +55,15 @@ async function measure(parent: string, groups: number, idleHeartbeatMs: number, 
       memory: looks.reduce((sum, { memory = 0 }) => sum + memory, 0) / looks.length,
     };
   } finally {
-    for (const member of members) member.kill("SIGKILL");
+    await Promise.all(members.map((member) => member.kill()));
     rmSync(directory, { recursive: true, force: true });
   }
 }
 
 /** All have all groups, and where they may rest, they do. */
-async function ready(members: readonly ChildProcess[], groups: number, mayRest: boolean): Promise<void> {
+async function ready(members: readonly Member[], groups: number, mayRest: boolean): Promise<void> {
   for (const begun = performance.now(); performance.now() - begun < READY_WITHIN_MS; await pause(500)) {
-    const looks = await Promise.all(members.map((member) => ask(member, "look")));
+    const looks = await Promise.all(members.map((member) => member.request("look")));
     if (looks.every((look) => look.groups === groups && (!mayRest || look.quiescent === groups))) return;
   }
   throw new BenchFailure(`${groups} groups are not ready after ${READY_WITHIN_MS / 1000} s`);

@@ -1,10 +1,10 @@
 /** Three members in three processes on loopback, each with a directory of its own on the disk that is measured. */
-import { type ChildProcess, fork } from "node:child_process";
 import { join } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
 import type { PeerTlsOptions } from "@quorate/raft";
 import { freePorts } from "@quorate/test-support";
 import { BenchFailure } from "../failure.js";
+import { ForkedNode } from "../forked-node.js";
 import type { Answer, LoadResult, Order, ReadOrder, ReadResult } from "./messages.js";
 
 const MEMBER = new URL("./member.js", import.meta.url);
@@ -133,55 +133,19 @@ async function allEqual(members: readonly Member[]): Promise<void> {
   throw new BenchFailure(`the three members did not come to the same state (commands applied / checksum: ${seen})`);
 }
 
-class Member {
-  readonly name: string;
-  readonly #process: ChildProcess;
-  readonly #exited: Promise<void>;
-  #waiting: { readonly resolve: (answer: Answer) => void; readonly reject: (error: Error) => void } | null = null;
-
+class Member extends ForkedNode<Order, Answer> {
   constructor(name: string, execArgv: readonly string[]) {
-    this.name = name;
-    this.#process = fork(MEMBER, { execArgv: [...execArgv] });
-    this.#exited = new Promise((exited) => this.#process.once("exit", () => exited()));
-    this.#process.on("message", (answer: Answer) => {
-      if (answer.type === "failed") this.#waiting?.reject(new BenchFailure(`embedded node ${name}: ${answer.message}`));
-      else this.#waiting?.resolve(answer);
-      this.#waiting = null;
-    });
-    this.#process.once("exit", (code, signal) => {
-      this.#waiting?.reject(new BenchFailure(`embedded node ${name} ended (${signal ?? `exit code ${code}`})`));
-      this.#waiting = null;
-    });
+    super(name, MEMBER, execArgv, (answer) => (answer.type === "failed" ? answer.message : undefined));
   }
 
-  get pid(): number {
-    return this.#process.pid ?? 0;
-  }
+  /** Sends a request whose response must have the type `kind`. */
+  readonly ask = async <Kind extends Answer["type"]>(order: Order, kind: Kind): Promise<Extract<Answer, { type: Kind }>> => {
+    const answer = await this.request(order);
+    if (answer.type !== kind) throw new Error(`expected a "${kind}" response, but got "${answer.type}"`);
+    return answer as Extract<Answer, { type: Kind }>;
+  };
 
-  /** One question at a time; the answer must be of the kind `kind`. */
-  readonly ask = <Kind extends Answer["type"]>(order: Order, kind: Kind): Promise<Extract<Answer, { type: Kind }>> =>
-    new Promise((resolve, reject) => {
-      this.#waiting = {
-        reject,
-        resolve(answer) {
-          if (answer.type === kind) resolve(answer as Extract<Answer, { type: Kind }>);
-          else reject(new Error(`"${kind}" was awaited, "${answer.type}" came`));
-        },
-      };
-      this.#process.send(order);
-    });
-
-  /** Kill -9; resolves when it has ended. */
-  async kill(): Promise<void> {
-    this.#process.kill("SIGKILL");
-    await this.#exited;
-  }
-
-  async close(): Promise<void> {
-    if (this.#process.exitCode !== null || this.#process.signalCode !== null) return;
-    if (this.#process.connected) this.#process.send({ type: "close" } satisfies Order);
-    const late = setTimeout(() => this.#process.kill("SIGKILL"), CLOSED_WITHIN_MS);
-    await this.#exited;
-    clearTimeout(late);
+  close(): Promise<void> {
+    return this.shutDown({ type: "close" }, CLOSED_WITHIN_MS);
   }
 }

@@ -1,16 +1,17 @@
 /** Three processes of etcd, or of Quorate's server, on loopback, each with a directory of its own on the same disk. */
-import { type ChildProcess, spawn } from "node:child_process";
-import { createWriteStream, mkdirSync } from "node:fs";
+import { mkdirSync } from "node:fs";
 import { createRequire } from "node:module";
 import { dirname, join } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
-import { freePorts } from "@quorate/test-support";
+import { type Child, etcdArguments, freePorts, Processes } from "@quorate/test-support";
 import { BenchFailure } from "../failure.js";
 import { leads } from "./client.js";
 
 const NAMES = ["a", "b", "c"] as const;
 const LEADER_WITHIN_MS = 20_000;
 const STOPPED_WITHIN_MS = 10_000;
+/** How many characters of a server's log an error message quotes. */
+const LOG_TAIL = 2000;
 
 /** `otherEtcd`: a second version of it. */
 export type ServerKind = "etcd" | "otherEtcd" | "quorate";
@@ -26,6 +27,12 @@ export interface ServerCluster {
   /** Starts the one that was killed again, on the same directory and ports. */
   restart(port: number): void;
   close(): Promise<void>;
+}
+
+interface Server {
+  /** The client port. */
+  readonly port: number;
+  readonly child: Child;
 }
 
 interface Place {
@@ -57,16 +64,12 @@ interface CommandLine {
 const commandLines: { readonly [Kind in ServerKind]: (place: Place) => CommandLine } = {
   otherEtcd: (place) => ({ ...commandLines.etcd(place), program: place.program }),
   etcd: ({ name, directory, clientPort, peers, keepsLog }) => {
-    const client = `http://127.0.0.1:${clientPort}`;
-    const peer = `http://127.0.0.1:${peers.get(name)}`;
-    const cluster = [...peers].map(([other, port]) => `${other}=http://127.0.0.1:${port}`).join(",");
+    const peerUrls = Object.fromEntries([...peers].map(([other, port]) => [other, `http://127.0.0.1:${port}`]));
     return {
       program: "etcd",
       words: [
-        ...["--name", name, "--data-dir", directory],
-        ...["--listen-client-urls", client, "--advertise-client-urls", client],
-        ...["--listen-peer-urls", peer, "--initial-advertise-peer-urls", peer],
-        ...["--initial-cluster", cluster, "--initial-cluster-state", "new", "--initial-cluster-token", "bench"],
+        ...etcdArguments({ name, directory, clientUrl: `http://127.0.0.1:${clientPort}`, peerUrls }),
+        ...["--initial-cluster-state", "new", "--initial-cluster-token", "bench"],
         // The standard quota of 2 GB would end a long run.
         ...["--quota-backend-bytes", String(8 * 2 ** 30), "--logger", "zap"],
         ...(keepsLog ? ["--snapshot-count", "1000000000"] : []),
@@ -92,12 +95,13 @@ export async function openServers(
   const ports = await freePorts(2 * NAMES.length);
   const peers = new Map(NAMES.map((name, place) => [name, ports[place] ?? 0]));
   mkdirSync(directory, { recursive: true });
+  const processes = new Processes();
   const start = (place: number): Server => {
     const name = NAMES[place] ?? "a";
     const clientPort = ports[NAMES.length + place] ?? 0;
     const where = { name, directory: join(directory, name), clientPort, peers, keepsLog, program: ownProgram };
     const { program, words } = commandLines[kind](where);
-    return new Server(where, program, kind === "quorate" ? [...execArgv, ...words] : words);
+    return { port: clientPort, child: processes.start(name, program, kind === "quorate" ? [...execArgv, ...words] : words) };
   };
   const servers = NAMES.map((_, place) => start(place));
   const placeOf = (port: number): number => servers.findIndex((server) => server.port === port);
@@ -105,12 +109,17 @@ export async function openServers(
     kind,
     leader: () => leaderOf(kind, servers),
     ports: servers.map(({ port }) => port),
-    kill: async (port, signal = "SIGKILL") => servers[placeOf(port)]?.kill(signal),
+    async kill(port, signal = "SIGKILL") {
+      const child = servers[placeOf(port)]?.child;
+      child?.kill(signal);
+      await child?.ended;
+    },
     restart(port) {
       servers[placeOf(port)] = start(placeOf(port));
     },
     async close() {
-      await Promise.all(servers.map((server) => server.close()));
+      await Promise.all(servers.map(({ child }) => stop(child)));
+      await processes.endAll();
     },
   };
   try {
@@ -127,11 +136,17 @@ async function leaderOf(kind: ServerKind, servers: readonly Server[]): Promise<{
   let reason = "";
   while (Date.now() < giveUpAt) {
     for (const server of servers) {
-      if (server.ended !== null)
-        throw new BenchFailure(`${kind} node ${server.name} ended (${server.ended}); its log: ${server.logFile}`);
+      const { name, end, errors } = server.child;
+      if (end !== null)
+        throw new BenchFailure(
+          `${kind} node ${name} exited with ${end.signal ?? `code ${end.code}`}: ${errors.slice(-LOG_TAIL)}`,
+        );
       try {
         if (await leads(server.port))
-          return { port: server.port, pids: [server, ...servers.filter((other) => other !== server)].map(({ pid }) => pid) };
+          return {
+            port: server.port,
+            pids: [server, ...servers.filter((other) => other !== server)].map(({ child }) => child.pid),
+          };
       } catch (error) {
         reason = error instanceof Error ? error.message : String(error);
       }
@@ -139,55 +154,14 @@ async function leaderOf(kind: ServerKind, servers: readonly Server[]): Promise<{
     await pause(100);
   }
   throw new BenchFailure(
-    `${kind} has no leader after ${LEADER_WITHIN_MS / 1000} s (${reason}); the logs: ${servers[0]?.logFile}`,
+    `${kind} has no leader after ${LEADER_WITHIN_MS / 1000} s (${reason}); one log ends with: ${servers[0]?.child.errors.slice(-LOG_TAIL)}`,
   );
 }
 
-class Server {
-  readonly name: string;
-  readonly port: number;
-  readonly logFile: string;
-  ended: string | null = null;
-  readonly #process: ChildProcess;
-  readonly #exited: Promise<void>;
-
-  constructor(place: Place, program: string, words: readonly string[]) {
-    this.name = place.name;
-    this.port = place.clientPort;
-    this.logFile = `${place.directory}.log`;
-    // Settings of etcd may also come from the environment; none of the reader's shall change what is measured.
-    const env = Object.fromEntries(Object.entries(process.env).filter(([name]) => !name.startsWith("ETCD_")));
-    this.#process = spawn(program, words, { env, stdio: ["ignore", "pipe", "pipe"] });
-    const log = createWriteStream(this.logFile);
-    this.#process.stdout?.pipe(log, { end: false });
-    this.#process.stderr?.pipe(log, { end: false });
-    this.#exited = new Promise((exited) => {
-      this.#process.once("error", (error) => {
-        this.ended = error.message;
-        exited();
-      });
-      this.#process.once("exit", (code, signal) => {
-        this.ended = signal ?? `exit code ${code}`;
-        exited();
-      });
-    });
-    void this.#exited.then(() => log.end());
-  }
-
-  get pid(): number {
-    return this.#process.pid ?? 0;
-  }
-
-  kill(signal: NodeJS.Signals): Promise<void> {
-    this.#process.kill(signal);
-    return this.#exited;
-  }
-
-  async close(): Promise<void> {
-    if (this.ended !== null) return;
-    this.#process.kill("SIGTERM");
-    const late = setTimeout(() => this.#process.kill("SIGKILL"), STOPPED_WITHIN_MS);
-    await this.#exited;
-    clearTimeout(late);
-  }
+/** Tries SIGTERM first, so that Node.js writes its CPU profile. */
+async function stop(child: Child): Promise<void> {
+  child.kill("SIGTERM");
+  const timer = setTimeout(() => child.kill("SIGKILL"), STOPPED_WITHIN_MS);
+  await child.ended;
+  clearTimeout(timer);
 }

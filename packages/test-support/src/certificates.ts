@@ -1,4 +1,4 @@
-/** Throw-away authorities for tests, made by openssl when the test runs: their keys are worth nothing, and are never in the repository. */
+/** Throwaway certificate authorities that openssl generates while a test runs, so that no private key is committed. */
 import { execFileSync } from "node:child_process";
 import { copyFileSync, mkdtempSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -11,18 +11,18 @@ export interface Certificate {
 }
 
 export interface CertificateOptions {
-  /** As openssl writes them; null: none. Default: this machine, by name and by address. */
+  /** Subject alternative names in openssl's syntax, or null for none. Default: localhost and 127.0.0.1. */
   readonly names?: string | null;
-  /** Its time is over. */
+  /** Issues a certificate that has already expired. */
   readonly isExpired?: boolean;
-  /** Null: it is not limited to any. */
+  /** Null omits the extension, which allows every usage. */
   readonly extendedKeyUsage?: string | null;
 }
 
 const THIS_MACHINE = "IP:127.0.0.1,DNS:localhost";
 const NEW_KEY = ["-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes"];
 
-/** False: tests that need certificates have to be skipped. */
+/** Tests that need certificates must be skipped if this is false. */
 export const hasOpenssl = ((): boolean => {
   try {
     openssl("version");
@@ -36,7 +36,7 @@ function openssl(...words: readonly string[]): void {
   execFileSync("openssl", words, { stdio: ["ignore", "ignore", "pipe"] });
 }
 
-/** A folder for certificates; `remove` it when the tests have ended. */
+/** A temporary folder for certificates. Call `remove` when the tests have finished. */
 export class CertificateFolder {
   readonly path = mkdtempSync(join(tmpdir(), "quorate-certificates-"));
 
@@ -44,7 +44,7 @@ export class CertificateFolder {
     return new Authority(this.path, name);
   }
 
-  /** One file with what these hold, in this order. */
+  /** Concatenates the files into a new one, and returns its path. */
   join(name: string, ...files: readonly string[]): string {
     const path = join(this.path, name);
     writeFileSync(path, files.map((file) => readFileSync(file, "utf8")).join(""));
@@ -61,7 +61,7 @@ export class Authority {
   readonly #folder: string;
   readonly #name: string;
 
-  /** `above`: the authority that this one comes from. Default: none. */
+  /** `above` is the CA that signs this one. Without it, this is a root CA. */
   constructor(folder: string, name: string, above?: Authority) {
     this.#folder = folder;
     this.#name = name;
@@ -75,7 +75,7 @@ export class Authority {
     return join(this.#folder, `${this.#name}.key`);
   }
 
-  /** An authority that this one vouches for. */
+  /** Creates an intermediate CA. */
   below(name: string): Authority {
     return new Authority(this.#folder, name, this);
   }
@@ -99,7 +99,7 @@ export class Authority {
   }
 }
 
-/** Puts another file in the place of one, as a tool that renews certificates does: the old one or the new, never half of it. */
+/** Replaces a file atomically, as certificate renewal tools do. */
 export function replaceFile(old: string, by: string): void {
   copyFileSync(by, `${old}.new`);
   renameSync(`${old}.new`, old);

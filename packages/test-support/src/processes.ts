@@ -1,6 +1,6 @@
 /**
- * Real processes for tests: started, watched line by line, and surely ended. Everything started here is remembered by its
- * process id and killed by it, when the test is over and also when the test runner itself goes.
+ * Starts child processes, reads their output line by line, and guarantees that they exit. Every child is tracked, and is killed
+ * when the test finishes or the test runner exits.
  */
 import { type ChildProcess, spawn } from "node:child_process";
 import { mkdirSync, mkdtempSync, rmSync, statfsSync } from "node:fs";
@@ -18,9 +18,9 @@ export interface Ended {
 export class Child {
   readonly name: string;
   readonly pid: number;
-  /** Lines of standard output that nobody has asked for yet. */
+  /** Lines of standard output that have not been consumed yet. */
   readonly lines: string[] = [];
-  /** What it wrote on standard error, the last 64 KiB. */
+  /** The last 64 KiB of standard error. */
   errors = "";
   readonly ended: Promise<Ended>;
   end: Ended | null = null;
@@ -48,7 +48,7 @@ export class Child {
         this.end ??= { code: null, signal: null };
         resolve(this.end);
       });
-      // "close" and not "exit": by then everything that it said has arrived.
+      // Unlike "exit", "close" fires only after all output has been read.
       child.on("close", (code, signal) => {
         this.end ??= { code, signal };
         resolve(this.end);
@@ -68,13 +68,13 @@ export class Child {
     if (this.running) this.#process.kill(signal);
   }
 
-  /** Calls for every line from now on. */
+  /** Passes the buffered lines and all future lines to `listener`. */
   onLine(listener: (line: string) => void): void {
     for (const line of this.lines.splice(0)) listener(line);
     this.#listeners.add(listener);
   }
 
-  /** The first line, of those not yet taken, that fits; lines before it are dropped. */
+  /** Waits for the first unconsumed line that matches, and discards the lines before it. */
   async waitForLine(fits: (line: string) => boolean, what: string, deadlineMs = GENEROUS_MS): Promise<string> {
     let found: string | undefined;
     await until(
@@ -109,7 +109,8 @@ export class Processes {
 
   start(name: string, command: string, args: readonly string[], environment: Readonly<Record<string, string>> = {}): Child {
     const inherited = { ...process.env };
-    // The runner's own: a child is an ordinary program.
+    // Children must not inherit the test runner's settings, and etcd would read ETCD_* variables as flags.
+    for (const variable of Object.keys(inherited)) if (variable.startsWith("ETCD_")) delete inherited[variable];
     delete inherited["NODE_OPTIONS"];
     delete inherited["VITEST"];
     const child = new Child(
@@ -125,14 +126,14 @@ export class Processes {
     return this.start(name, process.execPath, [file, ...args], environment);
   }
 
-  /** A new folder under the system's temporary one, removed at the end. */
+  /** Creates a temporary folder that `endAll` removes. */
   folder(): string {
     const folder = mkdtempSync(join(tmpdir(), "quorate-proof-"));
     this.#folders.add(folder);
     return folder;
   }
 
-  /** The same on a real disk: in the repository's ignored folder when the temporary one is in memory, where a sync is nothing. */
+  /** Like `folder`, but always on a real disk. If the temporary directory is in memory, where fsync does nothing, uses node_modules. */
   folderOnDisk(): string {
     const folder = mkdtempSync(join(diskFolder(tmpdir()), "quorate-proof-"));
     this.#folders.add(folder);

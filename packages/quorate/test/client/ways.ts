@@ -6,7 +6,7 @@ import { spawnSync } from "node:child_process";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { type Certificate, CertificateFolder, freePorts, hasOpenssl, Processes } from "@quorate/test-support";
+import { type Certificate, CertificateFolder, etcdArguments, freePorts, hasOpenssl, Processes } from "@quorate/test-support";
 import { connect, openStore, type Store } from "quorate";
 import { Calls } from "../../src/client/calls.js";
 import { clientCredentials, normalizeAddress, RemoteChannel } from "../../src/client/index.js";
@@ -68,20 +68,12 @@ async function quorate(tls?: Certificate): Promise<Server> {
 export async function startEtcd(processes: Processes, program = "etcd", tls?: Certificate): Promise<string> {
   const [port = 0, peer = 0] = await freePorts(2);
   const [client, peers] = [`${tls === undefined ? "http" : "https"}://127.0.0.1:${port}`, `http://127.0.0.1:${peer}`];
-  const flags = {
-    "data-dir": processes.folder(),
-    "listen-client-urls": client,
-    "advertise-client-urls": client,
-    "listen-peer-urls": peers,
-    "initial-advertise-peer-urls": peers,
-    "initial-cluster": `default=${peers}`,
-    ...(tls !== undefined && { "cert-file": tls.certFile, "key-file": tls.keyFile, "trusted-ca-file": tls.trustedCaFile }),
-  };
-  const etcd = processes.start(
-    "etcd",
-    program,
-    Object.entries(flags).flatMap(([name, value]) => [`--${name}`, value]),
-  );
+  const etcd = processes.start("etcd", program, [
+    ...etcdArguments({ name: "default", directory: processes.folder(), clientUrl: client, peerUrls: { default: peers } }),
+    ...(tls === undefined
+      ? []
+      : ["--cert-file", tls.certFile, "--key-file", tls.keyFile, "--trusted-ca-file", tls.trustedCaFile]),
+  ]);
   await using store = connect({ endpoints: client, tls });
   await store.revision({ timeoutMs: 60_000 }).catch((error: unknown) => {
     throw new Error(`${program} did not start: ${etcd.errors}`, { cause: error });

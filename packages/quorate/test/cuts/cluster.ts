@@ -1,7 +1,7 @@
 /** A cluster of real servers, Quorate's or etcd's with their default settings, each on a host of its own. */
 import { mkdirSync } from "node:fs";
 import { join } from "node:path";
-import { type Child, type Processes, until } from "@quorate/test-support";
+import { type Child, etcdArguments, type Processes, until } from "@quorate/test-support";
 import type { Etcd3 } from "etcd3";
 import { connect } from "../proof/etcd.js";
 import { PROGRAM } from "../proof/member-process.js";
@@ -46,12 +46,8 @@ export class Cluster {
       const places = ["--cluster", cluster, "--data", data, "--client-listen", this.endpoint(name)];
       return [process.execPath, PROGRAM, "serve", "--name", name, ...places];
     }
-    return [
-      ...["etcd", "--name", name, "--data-dir", data, "--logger", "zap"],
-      ...["--listen-client-urls", client, "--advertise-client-urls", client],
-      ...["--listen-peer-urls", `http://${peer(name)}`, "--initial-advertise-peer-urls", `http://${peer(name)}`],
-      ...["--initial-cluster", this.names.map((other) => `${other}=http://${peer(other)}`).join(",")],
-    ];
+    const peerUrls = Object.fromEntries(this.names.map((other) => [other, `http://${peer(other)}`]));
+    return ["etcd", ...etcdArguments({ name, directory: data, clientUrl: client, peerUrls }), "--logger", "zap"];
   }
 
   /** Throws when a server has ended by itself. */

@@ -1,6 +1,6 @@
 /** A three-member cluster of Quorate or etcd processes that can be restarted one member at a time. */
 import { join } from "node:path";
-import { type Child, freePorts, type Processes, pause, present, until } from "@quorate/test-support";
+import { type Child, etcdArguments, freePorts, type Processes, pause, present, until } from "@quorate/test-support";
 import { connect, StoreError } from "quorate";
 import { Servers } from "../proof/servers.js";
 import type { Restart } from "./faults.js";
@@ -90,16 +90,9 @@ async function etcdMembers(processes: Processes, program: string): Promise<Membe
     endpoint: `127.0.0.1:${ports[index]}`,
     peer: `http://127.0.0.1:${ports[3 + index]}`,
   }));
-  return members.map(({ name, endpoint, peer }) => {
-    const flags = Object.entries({
-      name,
-      "data-dir": join(folder, name),
-      "listen-client-urls": `http://${endpoint}`,
-      "advertise-client-urls": `http://${endpoint}`,
-      "listen-peer-urls": peer,
-      "initial-advertise-peer-urls": peer,
-      "initial-cluster": members.map((each) => `${each.name}=${each.peer}`).join(","),
-    }).map(([flag, value]) => `--${flag}=${value}`);
+  const peerUrls = Object.fromEntries(members.map(({ name, peer }) => [name, peer]));
+  return members.map(({ name, endpoint }) => {
+    const flags = etcdArguments({ name, directory: join(folder, name), clientUrl: `http://${endpoint}`, peerUrls });
     let child: Child | undefined;
     return {
       endpoint,

@@ -1,7 +1,7 @@
 /** The same random requests to a real etcd and to a server of ours: every answer and every refusal must be the same, revisions included. */
 import { spawnSync } from "node:child_process";
 import { isDeepStrictEqual } from "node:util";
-import { freePorts, Processes, until } from "@quorate/test-support";
+import { etcdArguments, freePorts, Processes, until } from "@quorate/test-support";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import {
   decodeCompactionResponse,
@@ -112,10 +112,8 @@ beforeAll(async () => {
   if (missing) return;
   const [client = 0, peer = 0] = await freePorts(2);
   etcdPort = client;
-  const [clientUrl, peerUrl] = [`http://127.0.0.1:${client}`, `http://127.0.0.1:${peer}`];
-  const listen = ["--listen-client-urls", clientUrl, "--advertise-client-urls", clientUrl, "--listen-peer-urls", peerUrl];
-  const cluster = ["--initial-advertise-peer-urls", peerUrl, "--initial-cluster", `a=${peerUrl}`];
-  processes.start("etcd", program, ["--name", "a", "--data-dir", processes.folder(), ...listen, ...cluster]);
+  const urls = { clientUrl: `http://127.0.0.1:${client}`, peerUrls: { a: `http://127.0.0.1:${peer}` } };
+  processes.start("etcd", program, etcdArguments({ name: "a", directory: processes.folder(), ...urls }));
   // Neither compacts by itself.
   single = await openSingle(true, { autoCompaction: null });
   let up = false;

@@ -1,6 +1,6 @@
 /** The same writes and the same watchers, of a real etcd and of this server: every watcher must be told the same. */
 import { spawnSync } from "node:child_process";
-import { freePorts, Processes, until } from "@quorate/test-support";
+import { etcdArguments, freePorts, Processes, until } from "@quorate/test-support";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import {
   decodeRangeResponse,
@@ -32,10 +32,8 @@ beforeAll(async () => {
   if (missing) return;
   const [client = 0, peer = 0] = await freePorts(2);
   etcdPort = client;
-  const [clientUrl, peerUrl] = [`http://127.0.0.1:${client}`, `http://127.0.0.1:${peer}`];
-  const listen = ["--listen-client-urls", clientUrl, "--advertise-client-urls", clientUrl, "--listen-peer-urls", peerUrl];
-  const cluster = ["--initial-advertise-peer-urls", peerUrl, "--initial-cluster", `a=${peerUrl}`];
-  processes.start("etcd", "etcd", ["--name", "a", "--data-dir", processes.folder(), ...listen, ...cluster]);
+  const urls = { clientUrl: `http://127.0.0.1:${client}`, peerUrls: { a: `http://127.0.0.1:${peer}` } };
+  processes.start("etcd", "etcd", etcdArguments({ name: "a", directory: processes.folder(), ...urls }));
   single = await openSingle();
   let up = false;
   const ask = async (): Promise<void> => {
