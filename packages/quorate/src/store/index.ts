@@ -1,6 +1,6 @@
 /**
  * A pure multi-version key-value store with etcd's semantics. The same code runs in the server, the simulator and a browser.
- * Begin reading at machine.ts (the replicated state machine) and mvcc.ts (the store itself).
+ * Start reading at machine.ts (the replicated state machine) and mvcc/mvcc.ts (the store itself).
  */
 export { type Alarm, type AlarmName, AlarmType } from "./cluster/alarms.js";
 export { alarmCommand, announcementCommand, clusterRecordOf } from "./cluster/compat.js";
@@ -40,7 +40,7 @@ export { type LeaseMember, LeaseTimer } from "./leases/timer.js";
 export { KvMachine, type KvMachineOptions, MAX_BUMPED_REVISION, type RangeResult } from "./machine.js";
 export type { HistoryHash } from "./mvcc/history-hash.js";
 export { type CommandResult, decodeResult, encodeFault, encodeResponseWithHeader, type ResponseOrigin } from "./results.js";
-export { PIECE_BYTES, SnapshotError } from "./snapshot/writer.js";
+export { CHUNK_BYTES, SnapshotError } from "./snapshot/writer.js";
 export { sorting } from "./sorting.js";
 export { inOneGo, STEP_KEYS, type Steps } from "./steps.js";
 export * from "./watch/index.js";

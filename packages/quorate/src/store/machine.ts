@@ -1,11 +1,10 @@
 /**
- * The key-value store as a replicated state machine. Commands from the log go in (commands.ts), results come out (results.ts),
- * and the whole state can be frozen for a snapshot (snapshot.ts). The same commands give the same state and results on every
- * member. An invalid command gets an error and changes nothing.
+ * The key-value store as a replicated state machine. It applies commands from the log (commands.ts), returns results
+ * (results.ts), and can freeze its state for a snapshot (snapshot/writer.ts). The same commands produce the same state and
+ * results on every member. An invalid command returns an error and changes nothing.
  *
- * Reads do not go through the log: `range`, `answerRange` and `answerTxn` read the current state. Their callers must make sure
- * that it is recent enough (a linearizable read waits until the machine has applied everything that was committed when the read
- * was requested).
+ * Reads do not go through the log: they use the current state, and the caller must ensure that it is recent enough. A
+ * linearizable read first waits until the machine has applied everything that was committed when the read was requested.
  */
 import type { CommittedEntry, StateMachine } from "@quorate/raft/runtime";
 import { COMPACTED, FUTURE_REVISION, malformed, RESPONSE_TOO_LARGE, type StoreFault } from "../protocol/faults.js";
@@ -39,14 +38,14 @@ import { estimateBytes, selectingRange, toRangeResponse, writingSelection } from
 import { checkPut, createBudget, deletingRange, executePut, executingTxn, type LeaseExists } from "./mvcc/txn.js";
 import { beginDone, encodeFault, headerOf, type ResponseOrigin } from "./results.js";
 import { SnapshotReader } from "./snapshot/reader.js";
-import { freeze, SnapshotError, snapshotPieces } from "./snapshot/writer.js";
+import { freeze, SnapshotError, snapshotChunks } from "./snapshot/writer.js";
 import { inOneGo, type Steps } from "./steps.js";
 import type { HistoryObserver } from "./watch/history.js";
 
 /** The highest revision that a bump may reach. It leaves half of the safe integers for later writes. */
 export const MAX_BUMPED_REVISION = 2 ** 52;
 
-/** Commands that may take long. */
+/** Commands that can touch many keys, and are therefore applied in steps. */
 const LONG_COMMANDS: ReadonlySet<number | undefined> = new Set([
   CommandKind.txn,
   CommandKind.deleteRange,
@@ -54,31 +53,29 @@ const LONG_COMMANDS: ReadonlySet<number | undefined> = new Set([
   CommandKind.leaseExpire,
 ]);
 
-/**
- * The largest transaction, in bytes, that is applied in one step. It can't contain more operations than fit into a few
- * milliseconds.
- */
+/** A batch yields after this many bytes of long commands, which is at most a few milliseconds of work. */
 const STEP_TXN_BYTES = 1 << 18;
 
-/** A read that compactions overtake this often is finally made without pauses. */
-const MOST_ATTEMPTS = 3;
+/** If compactions keep invalidating a read between its steps, the last of these attempts runs without yielding. */
+const MAX_ATTEMPTS = 3;
 
-/** These options are part of the meaning of the log, so every member of a cluster must have the same. */
+/** Unless noted otherwise, these options affect how the log is applied, so they must be the same on every member. */
 export interface KvMachineOptions {
   /**
-   * Only for this member: the node fails if its data needs more memory than this. Normally a quota keeps it far below. Without
-   * one, or with one that is too large, the system would kill the process without an explanation. Default: no limit.
+   * Local to this member: the node fails if its data needs more memory than this. The quota normally keeps the data far below the
+   * limit. If the quota is missing or too large, the operating system would otherwise kill the process without an explanation.
+   * Default: no limit.
    */
   readonly mostMemoryBytes?: number;
-  /** Operations in a transaction; see checks.ts. Default 128. */
+  /** The maximum number of operations in a transaction; see protocol/kv/checks.ts. Default 128. */
   readonly maxTxnOps?: number;
-  /** The largest answer, in bytes. Beyond this: RESPONSE_TOO_LARGE. Default 1 GiB. */
+  /** The maximum size of a response. A larger one fails with RESPONSE_TOO_LARGE. Default 1 GiB. */
   readonly maxResponseBytes?: number;
-  /** Only for this member: it is told of new writes and reads them from the history. */
+  /** Local to this member: notified after writes, which it then reads from the history. */
   readonly observer?: HistoryObserver;
 }
 
-/** The answer to a read: the data and the store's revision, or an error. */
+/** The result of a read: the data and the store's revision, or an error. */
 export type RangeResult =
   | { readonly ok: true; readonly revision: number; readonly response: RangeResponse }
   | { readonly ok: false; readonly fault: StoreFault };
@@ -131,22 +128,22 @@ export class KvMachine implements StateMachine {
     return this.cluster.view.announcements;
   }
 
-  /** Must not be changed. */
+  /** The lease table. Callers must not modify it. */
   get leases(): LeaseTable {
     return this.store.leases;
   }
 
-  /** The first revision of the newest `bytes` of history. Compacting up to there keeps these. */
+  /** The revision to compact to in order to keep the newest `bytes` of history. */
   revisionBefore(bytes: number): number {
     return this.store.revisionBefore(bytes);
   }
 
-  /** The memory for keys and versions, including what compaction has not freed yet. For the quota. */
+  /** The memory that keys and versions take, including compacted data that is not freed yet. The quota applies to it. */
   get sizeInBytes(): number {
     return this.store.sizeInBytes;
   }
 
-  /** The part of it that is in use. */
+  /** The part of `sizeInBytes` that is in use. */
   get sizeInUseInBytes(): number {
     return this.store.sizeInUseInBytes;
   }
@@ -161,7 +158,7 @@ export class KvMachine implements StateMachine {
     this.store.tidying.step();
   }
 
-  /** Also frees what `tidy` leaves because it would have to copy much for little. */
+  /** Makes `tidy` also rewrite the mostly live slabs that it normally skips. */
   tidyThoroughly(): void {
     this.store.tidying.startThorough();
   }
@@ -182,7 +179,7 @@ export class KvMachine implements StateMachine {
     return inOneGo(this.applyInSteps(entries));
   }
 
-  /** Most batches are one step. */
+  /** Applies a batch, yielding during long commands. Most batches take one step. */
   *applyInSteps(entries: readonly CommittedEntry[]): Steps<readonly Uint8Array[]> {
     this.used = true;
     this.checkMemory();
@@ -190,7 +187,7 @@ export class KvMachine implements StateMachine {
     let bytes = 0;
     for (const { data, index } of entries) {
       if (requiredVersion(data) > this.cluster.raisedVersion) {
-        // Older builds may still be in the cluster, and this is what they do.
+        // Every member rejects it, including older builds, to which the command really is unknown.
         results.push(unknownCommand(data));
         continue;
       }
@@ -211,45 +208,45 @@ export class KvMachine implements StateMachine {
   }
 
   snapshot(): Iterable<Uint8Array> {
-    return snapshotPieces(freeze(this.store, this.cluster));
+    return snapshotChunks(freeze(this.store, this.cluster));
   }
 
-  /** Throws a SnapshotError if the pieces are not a snapshot of this store. The instance can't be used then. */
-  restore(piece: Uint8Array, last: boolean): void {
+  /** Throws a SnapshotError if the chunks are not a snapshot of this store. The instance can't be used then. */
+  restore(chunk: Uint8Array, last: boolean): void {
     if (this.reader === null) {
       if (this.used) throw new SnapshotError("a snapshot is restored into a fresh store only");
       this.used = true;
       this.reader = new SnapshotReader(this.store, this.cluster);
     }
-    this.reader.feed(piece, last);
+    this.reader.feed(chunk, last);
     this.checkMemory();
     if (!last) return;
     this.reader = null;
     this.observer?.changed(this.store);
   }
 
-  /** Reads as plain data. Keys and values are views of memory that never changes. Copy what you keep for long. */
+  /** Returns a range as plain data. Keys and values are views of immutable slabs, so copy any that you keep for long. */
   range(request: RangeRequest): RangeResult {
     const selection = checkRangeRequest(request) ?? inOneGo(selectingRange(this.store, request, this.store.currentRevision));
     if ("code" in selection) return { ok: false, fault: selection };
     return { ok: true, revision: selection.revision, response: toRangeResponse(this.store, selection) };
   }
 
-  /** Writes the bytes of an answer directly, with header, in consecutive pieces. This is the fast way. */
+  /** Encodes the response to a range request, including its header, as consecutive chunks. Faster than `range`. */
   answerRange(request: RangeRequest, origin: ResponseOrigin): readonly Uint8Array[] | StoreFault {
     return inOneGo(this.answeringRange(request, origin));
   }
 
   /**
-   * The same in steps, between which commands may be applied. The answer is that of the first step. If its revision is compacted
-   * before the last step, a read of the latest state is answered with a newer one.
+   * Like `answerRange`, but in steps, between which commands may be applied. The response reflects the state at the first step.
+   * If that revision is compacted before the last step, a read of the latest state restarts at a newer revision.
    */
   *answeringRange(request: RangeRequest, origin: ResponseOrigin): Steps<readonly Uint8Array[] | StoreFault> {
     const fault = checkRangeRequest(request);
     if (fault !== null) return fault;
-    for (let attempt = 1; attempt < MOST_ATTEMPTS; attempt += 1) {
-      const answer = yield* this.readingRange(request, origin);
-      if (answer !== COMPACTED || request.revision > 0) return answer;
+    for (let attempt = 1; attempt < MAX_ATTEMPTS; attempt += 1) {
+      const response = yield* this.readingRange(request, origin);
+      if (response !== COMPACTED || request.revision > 0) return response;
     }
     return inOneGo(this.readingRange(request, origin));
   }
@@ -261,28 +258,28 @@ export class KvMachine implements StateMachine {
     const writer = new WireWriter(48 + estimateBytes(store, selection), this.maxResponseBytes);
     try {
       writeHeader(writer, headerOf(origin, selection.revision));
-      const pieces: Uint8Array[] = [];
-      const fault = yield* writingSelection(store, writer, selection, pieces);
-      return fault ?? [...pieces, writer.finish()];
+      const chunks: Uint8Array[] = [];
+      const fault = yield* writingSelection(store, writer, selection, chunks);
+      return fault ?? [...chunks, writer.finish()];
     } catch (error) {
       if (error instanceof WriterFullError) return RESPONSE_TOO_LARGE;
       throw error;
     }
   }
 
-  /** The same for a transaction that only reads. Any other throws, because it belongs into the log. */
+  /** Encodes the response to a read-only transaction. Throws for a transaction that writes, which must go through the log. */
   answerTxn(request: TxnRequest, origin: ResponseOrigin): Uint8Array | StoreFault {
     return inOneGo(this.answeringTxn(request, origin));
   }
 
-  /** In steps, like `answeringRange`. */
+  /** Like `answerTxn`, but in steps; see `answeringRange`. */
   *answeringTxn(request: TxnRequest, origin: ResponseOrigin): Steps<Uint8Array | StoreFault> {
     if (!isReadOnly(request)) throw new Error("a transaction that writes was given as a read");
     const fault = checkTxnRequest(request, this.maxTxnOps);
     if (fault !== null) return fault;
-    for (let attempt = 1; attempt < MOST_ATTEMPTS; attempt += 1) {
-      const answer = yield* this.readingTxn(request, origin);
-      if (answer !== COMPACTED) return answer;
+    for (let attempt = 1; attempt < MAX_ATTEMPTS; attempt += 1) {
+      const response = yield* this.readingTxn(request, origin);
+      if (response !== COMPACTED) return response;
     }
     return inOneGo(this.readingTxn(request, origin));
   }
@@ -301,7 +298,7 @@ export class KvMachine implements StateMachine {
     });
   }
 
-  /** A number that is the same for the same history (history-hash.ts). `revision` 0: all of it. */
+  /** Hashes the history up to `revision`, or all of it for 0 (mvcc/history-hash.ts). */
   hashingHistory(revision: number): Steps<HistoryHash | StoreFault> {
     return hashingHistory(this.store, revision);
   }
@@ -317,7 +314,7 @@ export class KvMachine implements StateMachine {
     }
   }
 
-  /** Commands that may take long. */
+  /** Applies one of the `LONG_COMMANDS`. */
   private *applyingCommand(command: Uint8Array): Steps<Uint8Array> {
     try {
       switch (command[0]) {
@@ -370,7 +367,7 @@ export class KvMachine implements StateMachine {
     if (fault !== null) return encodeFault(fault);
     const outcome = executePut(this.store, request);
     this.store.commit();
-    return request.prevKv ? inOneGo(this.answering(outcome)) : this.done();
+    return request.prevKv ? inOneGo(this.encodingResult(outcome)) : this.done();
   }
 
   private *applyingDeleteRange(command: Uint8Array): Steps<Uint8Array> {
@@ -380,7 +377,7 @@ export class KvMachine implements StateMachine {
     const budget = createBudget();
     const outcome = yield* deletingRange(this.store, request, budget);
     this.store.commit();
-    return budget.passed ? encodeFault(RESPONSE_TOO_LARGE) : yield* this.answering(outcome);
+    return budget.passed ? encodeFault(RESPONSE_TOO_LARGE) : yield* this.encodingResult(outcome);
   }
 
   private *applyingTxn(command: Uint8Array): Steps<Uint8Array> {
@@ -390,10 +387,10 @@ export class KvMachine implements StateMachine {
       checkTxnRequest(request, this.maxTxnOps) ?? (yield* executingTxn(this.store, request, this.leaseExists, budget));
     if ("code" in outcome) return encodeFault(outcome);
     this.store.commit();
-    return budget.passed ? encodeFault(RESPONSE_TOO_LARGE) : yield* this.answering(outcome);
+    return budget.passed ? encodeFault(RESPONSE_TOO_LARGE) : yield* this.encodingResult(outcome);
   }
 
-  /** `physical` asks to wait until the memory is freed. The service that answers the client waits until `tidying` is false. */
+  /** The `physical` flag is handled by the KV service, which delays its response until `tidying` is false. */
   private applyCompact(command: Uint8Array): Uint8Array {
     const { revision } = decodeCompactionRequest(command, 1);
     if (revision <= this.store.compactedRevision) return encodeFault(COMPACTED);
@@ -415,11 +412,11 @@ export class KvMachine implements StateMachine {
     return beginDone(this.store.currentRevision).finish();
   }
 
-  private *answering(outcome: Outcome): Steps<Uint8Array> {
-    const answer = yield* this.writing(outcome, (capacity) =>
+  private *encodingResult(outcome: Outcome): Steps<Uint8Array> {
+    const response = yield* this.writing(outcome, (capacity) =>
       beginDone(this.store.currentRevision, capacity, this.maxResponseBytes),
     );
-    return "code" in answer ? encodeFault(answer) : answer;
+    return "code" in response ? encodeFault(response) : response;
   }
 }
 

@@ -1,8 +1,8 @@
 /**
- * The result of a command as bytes. It goes from the member that applied the command to the service that asked, perhaps on
- * another member, which adds its own header.
+ * The encoded result of a command. It travels from the member that applied the command to the service that proposed it, which may
+ * be on another member and adds its own response header.
  *
- *     done      0x10, revision (8 bytes, most significant first), the answer's protobuf without its header
+ *     done      0x10, revision (8 bytes, big-endian), the response's protobuf without its header
  *     refused   0x11, length of the code's name (1 byte), the code's name (ASCII), the message (UTF-8)
  *
  * `revision` is the store's revision after the command, for the header.
@@ -26,7 +26,7 @@ const CODES: readonly FaultCode[] = [
   "Internal",
 ];
 
-/** `body` is the answer without its header. It may be a view of the result. */
+/** `body` is the response without its header. It may be a view of the result. */
 export type CommandResult =
   | { readonly ok: true; readonly revision: number; readonly body: Uint8Array }
   | { readonly ok: false; readonly fault: StoreFault };
@@ -52,7 +52,7 @@ export function encodeFault(fault: StoreFault): Uint8Array {
   return writer.finish();
 }
 
-/** Most significant byte first. Creating a view would cost more than reading four bytes. */
+/** Big-endian. Creating a DataView would cost more than reading four bytes. */
 function uint32At(bytes: Uint8Array, at: number): number {
   const high = ((bytes[at] ?? 0) << 8) | (bytes[at + 1] ?? 0);
   return high * 65_536 + (((bytes[at + 2] ?? 0) << 8) | (bytes[at + 3] ?? 0));
@@ -75,7 +75,7 @@ export function decodeResult(result: Uint8Array): CommandResult {
   throw new ProtobufError("these bytes are no result of a command");
 }
 
-/** The complete answer for the client: the header with the result's revision, and the unchanged body. */
+/** The complete response for the client: the header with the result's revision, and the unchanged body. */
 export function encodeResponseWithHeader(
   origin: ResponseOrigin,
   result: { readonly revision: number; readonly body: Uint8Array },
@@ -83,7 +83,7 @@ export function encodeResponseWithHeader(
   return withHeader(headerOf(origin, result.revision), result.body);
 }
 
-/** Field by field: V8 takes several microseconds for `{ ...origin, revision }`, a quarter of all that a read of one key takes. */
+/** Copies field by field, because `{ ...origin, revision }` takes V8 several microseconds, a quarter of a one-key read. */
 export function headerOf({ clusterId, memberId, raftTerm }: ResponseOrigin, revision: number): ResponseHeader {
   return { clusterId, memberId, revision, raftTerm };
 }

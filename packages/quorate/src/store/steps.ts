@@ -1,7 +1,7 @@
 /**
- * Long work in small steps: a generator that yields every few milliseconds, so that its caller can do other work in between.
- * Between two steps of a command, nothing else writes to the store. Between two steps of a read, other commands may be applied,
- * completely or in part.
+ * Long-running work as a generator that yields every few milliseconds, so that the caller can do other work in between. Nothing
+ * else writes to the store between two steps of a command. Between two steps of a read, other commands may be applied, completely
+ * or in part.
  */
 export type Steps<T> = Generator<void, T, void>;
 

@@ -1,7 +1,7 @@
 /** Snapshots: frozen in one turn, the same from the same content, and refused whole when anything about them is wrong. */
 import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
-import { encodeAttributes, encodeCommand, KvMachine, PIECE_BYTES, SnapshotError } from "../../src/store/index.js";
+import { CHUNK_BYTES, encodeAttributes, encodeCommand, KvMachine, SnapshotError } from "../../src/store/index.js";
 import { OPEN, TestStore } from "./harness.js";
 
 const ALL = { key: "\0", rangeEnd: OPEN };
@@ -82,7 +82,7 @@ describe("a snapshot", () => {
     store.put({ key: "after", value: "2" });
     const pieces = [...store.machine.snapshot()];
     expect(pieces.length).toBe(13);
-    expect(Math.max(...pieces.map((piece) => piece.length))).toBe(PIECE_BYTES);
+    expect(Math.max(...pieces.map((piece) => piece.length))).toBe(CHUNK_BYTES);
     expect(store.restored().list(ALL)).toBe(`after=2@4 large=${large}@3 small=1@2`);
   });
 

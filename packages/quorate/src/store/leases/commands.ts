@@ -4,7 +4,7 @@
  *
  *     leaseGrant    etcdserverpb.LeaseGrantRequest, with both fields set
  *     leaseRevoke   etcdserverpb.LeaseRevokeRequest
- *     leaseRenew    ids (field 1, repeated); answered with a time to live for each (field 1, repeated), 0 if there is no such lease
+ *     leaseRenew    ids (field 1, repeated); returns the TTL of each (field 1, repeated), 0 if there is no such lease
  *     leaseExpire   id (field 1), renewedAt (field 2): ends the lease if it was not renewed since
  */
 import { LEASE_EXISTS, LEASE_NOT_FOUND, LEASE_TTL_TOO_LARGE, type StoreFault, TOO_MANY_LEASES } from "../../protocol/faults.js";
@@ -87,7 +87,7 @@ export function decodeLeaseIds(bytes: Uint8Array, start = 0): bigint[] {
   return ids;
 }
 
-/** The answer to `leaseRenew`: the time to live of each lease, in the order of the request. */
+/** The response to `leaseRenew`: the time to live of each lease, in the order of the request. */
 export function decodeRenewedTtls(body: Uint8Array): number[] {
   const reader = new WireReader(body);
   const ttls: number[] = [];

@@ -5,7 +5,7 @@
  * A lease may outlive its TTL, but never expires early. Its age counts only time in which its holder could have renewed it:
  * - The age starts when this member sees the renewal in the table, which is after the client sent it.
  * - After a leader change, or any other period in which nobody accepted commands, the keeper discards its own measurements and
- *   continues from the last checkpoint in the log (lease-checkpoint.ts). The outage is therefore never counted.
+ *   continues from the last checkpoint in the log (checkpoint.ts). The outage is therefore never counted.
  * - After such an interruption, holders get a grace period to reconnect.
  * - A leader counts only up to the moment at which it last heard from a quorum.
  * - Time during which this process was paused does not count. The first check after a pause expires nothing, so that renewals
@@ -19,11 +19,13 @@ import type { Grant, Lease, LeaseTable } from "./table.js";
 export const LOOK_EVERY_MS = 100;
 /** A longer gap between two calls of `look` means that the process was paused. */
 const LONGEST_GAP_MS = 500;
-/** A leader is given an expired lease again after this time, if it is still in the table. */
+/** An expired lease that is still in the table is reported again after this time. */
 const AGAIN_MS = 2000;
 /** Every lease is checked at least this often, so that the keeper soon forgets leases that were revoked early. */
 const LOOK_AHEAD_MS = 30_000;
-/** Beyond this, every second moment of the older half is dropped. Leases renewed long ago then end a little later. */
+/**
+ * Beyond this many moments, every second one in the older half is dropped. Leases renewed long ago then expire a little later.
+ */
 const MOST_MOMENTS = 4096;
 /** After an interruption a lease has at least this long left, or its TTL if that is shorter. See `deadlineOf` for the limit. */
 const GRACE_MS = 2000;
@@ -68,10 +70,10 @@ export class LeaseKeeper {
   private since = 0;
   /** The last grant that was scheduled. */
   private seen: Grant | null = null;
-  /** The leases to check, by tenths of a second, and the next tenth. */
+  /** The leases to check, in buckets of 100 ms, and the next bucket that is due. */
   private readonly slots = new Map<number, Lease[]>();
   private nextSlot = 0;
-  /** Ascending in both fields. Shows when a lease was renewed. */
+  /** Maps a renewal's log index to a time. Ascending in both fields. */
   private moments: Moment[] = [];
   /** The last checkpoint that was merged into `moments`. */
   private merged: LeaseCheckpoint | null = null;

@@ -4,7 +4,7 @@ import type { LeaseTable } from "./table.js";
 export const LEASE_RECORD = 3;
 export const LEASE_BYTES = 25;
 
-/** Numbers instead of objects, because there may be a million. */
+/** Typed arrays instead of objects, because there may be a million leases. */
 export interface FrozenLeases {
   readonly ids: BigInt64Array;
   /** Two per lease: time to live and renewedAt. */
@@ -34,7 +34,7 @@ export function leaseRecord({ ids, numbers }: FrozenLeases, place: number): Uint
   return bytes;
 }
 
-/** False: an impossible lease. */
+/** Returns false if the record is not a valid lease. */
 export function restoreLease(leases: LeaseTable, view: DataView, start: number): boolean {
   const id = view.getBigInt64(start + 1);
   const ttl = Number(view.getBigUint64(start + 9));

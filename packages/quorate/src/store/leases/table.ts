@@ -1,7 +1,7 @@
 /**
  * The table of leases, which is part of the replicated state. Each lease has its time to live, its keys, and the index of the log
  * entry that granted or last renewed it (`renewedAt`). The table contains no clock time. The leader measures the time
- * (lease-keeper.ts) and proposes to end a lease. The proposal has no effect if the lease was renewed in the meantime.
+ * (keeper.ts) and proposes to end a lease. The proposal has no effect if the lease was renewed in the meantime.
  *
  * A lease needs about 400 bytes, and each of its keys about 70 besides its text. Both count towards the store's size, and so
  * towards the quota.

@@ -1,6 +1,6 @@
 /**
- * Finds a key's slot by the key's hash. The few keys whose hash was taken when they came, one in two thousand of a million, are
- * kept by their text. So keys with equal hashes need more memory, but no search.
+ * Maps a key's hash to its slot. A key whose hash collides with an earlier key's is stored by its text instead, which happens to
+ * about one in 2,000 keys in a store of a million. Collisions therefore cost memory, but no probing.
  */
 import type { SlotKeys } from "./slots.js";
 
@@ -42,7 +42,7 @@ export class KeyHashes {
   }
 }
 
-/** FNV-1a, cut to the 30 bits that V8 stores without an object on every platform. */
+/** FNV-1a, truncated to 30 bits so that V8 stores it as a small integer on every platform. */
 export function hashOf(key: string): number {
   let hash = 0x811c_9dc5 | 0;
   for (let at = 0; at < key.length; at += 1) hash = Math.imul(hash ^ key.charCodeAt(at), 0x0100_0193);

@@ -1,10 +1,10 @@
 /**
- * The index: the newest record of each key, by name (key-hashes.ts) and in order (key-order.ts). A put to an existing key, the
- * most frequent operation, needs only the first. Both lead to the key's slot, a position in an array of numbers.
+ * The index finds the newest record of a key, by hash (key-hashes.ts) or in key order (key-order.ts). Both structures lead to the
+ * key's slot, a position in an array of numbers. The most frequent operation, a put to an existing key, needs only the hash.
  *
- * There is no object per key, not even a string: the garbage collector would visit them all after every 64 MB of new buffers. A
- * key's text is read from its newest record. So that record must be complete when it is entered, and stay until the key is
- * deleted here.
+ * There is no object per key, not even a string, because the garbage collector would visit them all after every 64 MB of new
+ * buffers. A key's text is read from its newest record, so that record must be complete when it is indexed, and must remain until
+ * the key is deleted from the index.
  */
 import { entryReference } from "./history.js";
 import { KeyHashes } from "./key-hashes.js";
@@ -72,9 +72,9 @@ export class KeyIndex implements SlotKeys {
     return this.order.last();
   }
 
-  /** The first `most` keys from `low` to `high`, including tombstones. Valid until the next call, or until a key is deleted. */
-  page(low: string, high: string, includeHigh: boolean, most: number): IndexPage {
-    return this.order.page(low, endOf(high, includeHigh), most);
+  /** The first `limit` keys from `low` to `high`, including tombstones. Valid until the next call, or until a key is deleted. */
+  page(low: string, high: string, includeHigh: boolean, limit: number): IndexPage {
+    return this.order.page(low, endOf(high, includeHigh), limit);
   }
 
   /** The number of keys, including tombstones, without visiting each. */

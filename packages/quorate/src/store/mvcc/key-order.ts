@@ -6,7 +6,7 @@ import * as sortedBtree from "sorted-btree";
 import { compareKeys } from "../../protocol/keys.js";
 import type { SlotKeys } from "./slots.js";
 
-/** A leaf with more slots is split. Two neighbours that have half as many together are merged. */
+/** A leaf with more slots is split. Two neighbors are merged when they have half as many between them. */
 const LEAF_SLOTS = 64;
 
 interface Leaf {
@@ -19,7 +19,7 @@ interface Leaf {
 
 /** A part of a range, in order of keys. */
 export interface IndexPage {
-  /** Only the first `length` count. */
+  /** Only the first `length` elements are valid. */
   readonly slots: readonly number[];
   readonly length: number;
   /** The first key of the next page. Null: this is the last one. */
@@ -61,13 +61,13 @@ export class KeyOrder {
     return slot === undefined ? undefined : this.keys.keyAt(slot);
   }
 
-  /** The first `most` keys in `[low, end)`. Valid until the next call. */
-  page(low: string, end: string, most: number): IndexPage {
+  /** The first `limit` keys in `[low, end)`. Valid until the next call. */
+  page(low: string, end: string, limit: number): IndexPage {
     const slots = this.pageSlots;
     let length = 0;
     let next: string | null = null;
     this.walk(low, end, (source, from, to) => {
-      const taken = Math.min(to - from, most - length);
+      const taken = Math.min(to - from, limit - length);
       for (let at = 0; at < taken; at += 1) slots[length + at] = source[from + at] as number;
       length += taken;
       if (from + taken < to) next = this.keys.keyAt(source[from + taken] as number);
@@ -117,7 +117,7 @@ export class KeyOrder {
 
   private split(leaf: Leaf): void {
     const slots = leaf.slots.slice(LEAF_SLOTS / 2);
-    // A copy, because a shortened array keeps its memory.
+    // Copy the array, because truncating it would not release its memory.
     leaf.slots = leaf.slots.slice(0, LEAF_SLOTS / 2);
     const upper: Leaf = { low: this.keys.keyAt(slots[0] as number), slots, before: null, next: null };
     this.link(upper, leaf.next);
@@ -148,7 +148,7 @@ function areSmall(lower: Leaf, upper: Leaf): boolean {
 interface Tree {
   set(low: string, leaf: Leaf): boolean;
   delete(low: string): boolean;
-  /** There always is one, because the first leaf begins with the empty key. */
+  /** Always finds a leaf, because the first leaf starts at the empty key. */
   getPairOrNextLower(key: string): [string, Leaf];
 }
 

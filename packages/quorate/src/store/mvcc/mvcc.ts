@@ -6,8 +6,8 @@
  * was last created, and `createRevision` is the revision of the first of them. A deleted key has a tombstone until that is
  * compacted. Any revision from the compacted one to the current one can be read.
  *
- * A command makes its writes and then calls `commit`. Nothing here fails, because requests are checked before (checks.ts,
- * txn.ts).
+ * A command makes its writes and then calls `commit`. Nothing here fails, because requests are validated first
+ * (protocol/kv/checks.ts, txn.ts).
  *
  * Growth: each version needs its bytes, about 30 more for encoding and 64 for numbers, until it is compacted *and* its slab was
  * tidied (tidy.ts). Each key needs about 75 bytes more in the index, until its tombstone is removed. Nothing is deleted
@@ -35,7 +35,7 @@ export class MvccStore {
   currentRevision = 1;
   /** -1 before the first compaction, as in etcd, where 0 can be compacted once. */
   compactedRevision = -1;
-  /** How many newest records in the index are tombstones. */
+  /** The number of keys in the index whose newest record is a tombstone. */
   tombstones = 0;
   /** How many records the current command has written. */
   private changes = 0;
@@ -59,12 +59,12 @@ export class MvccStore {
     });
   }
 
-  /** The current revision for reads within the current command: its own revision, once it has written. */
+  /** The revision that reads inside the current command see. It includes the command's own writes. */
   get revision(): number {
     return this.changes === 0 ? this.currentRevision : this.currentRevision + 1;
   }
 
-  /** The memory for records and the index, without the room for the next records; and the part of it that is in use. */
+  /** The memory for records, the index and leases, not counting free space in the open slab. */
   get sizeInBytes(): number {
     return this.records.capacityBytes - this.records.freeBytes + this.index.bytes + this.leases.bytes;
   }
@@ -124,7 +124,7 @@ export class MvccStore {
     this.deleteAt(this.index.find(key));
   }
 
-  /** The same by the key's slot. The key is taken from its last record, which is read anyway. */
+  /** Like `delete`, for a key's slot. The key is copied from its last record, which is read anyway. */
   deleteAt(slot: number): void {
     const { head, cursor, previous } = this;
     this.begin(slot);
@@ -132,7 +132,7 @@ export class MvccStore {
     if (lease !== 0n) this.leases.move(keyOf(previous), lease, 0n);
     head.version = 0;
     head.createRevision = 0;
-    // A tombstone is a version without everything after the key.
+    // A tombstone's body contains only the key field.
     const length = keyFieldLength(previous);
     const reference = this.records.append(head, length, cursor);
     copyBody(previous, length, cursor);
@@ -170,14 +170,14 @@ export class MvccStore {
     if (!this.records.find(reference, cursor)) throw new Error(`record ${reference} is not there`);
   }
 
-  /** A version as plain data. Key and value are views of memory that never changes. Copy them to keep them for long. */
+  /** Returns a version as plain data. Key and value are views of an immutable slab, so copy them to keep them for long. */
   keyValue(reference: number): KeyValue {
     this.read(reference, this.cursor);
     const { bytes, bodyStart, bodyLength } = this.cursor;
     return decodeKeyValue(bytes, bodyStart, bodyStart + bodyLength);
   }
 
-  /** A key's newest record tells which lease it had until now. */
+  /** Moves a key to `lease` from the lease named in its newest record. */
   private attach(key: string, slot: number, lease: bigint): void {
     if (this.leases.size === 0) return;
     this.leases.move(key, this.findVersion(slot, this.cursor) ? leaseOf(this.cursor) : 0n, lease);
@@ -185,7 +185,7 @@ export class MvccStore {
 
   /** Moves the cursor to the newest version of a slot's key. False if the key does not exist now. */
   private findVersion(slot: number, cursor: RecordCursor): boolean {
-    // Tombstones are negative, and so not found.
+    // The index entry of a tombstone is negative, so `find` does not find it.
     return slot !== NO_SLOT && this.records.find(this.index.newestAt(slot), cursor);
   }
 
@@ -217,13 +217,11 @@ export class MvccStore {
   }
 }
 
-const MOST_COPIED_BY_WORDS = 256;
+const MAX_COPIED_BY_WORDS = 256;
 
-/**
- * Copies the first `length` bytes of a record's body. Bodies are aligned to words of their slab, and padding follows a short one.
- */
+/** Copies the first `length` bytes of a record's body. Copying whole words is safe because bodies are word-aligned and padded. */
 function copyBody(from: RecordCursor, length: number, to: RecordCursor): void {
-  if (length > MOST_COPIED_BY_WORDS) {
+  if (length > MAX_COPIED_BY_WORDS) {
     to.bytes.set(from.bytes.subarray(from.bodyStart, from.bodyStart + length), to.bodyStart);
     return;
   }

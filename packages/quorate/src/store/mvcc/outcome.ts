@@ -1,6 +1,6 @@
 /**
- * What the operations of a command did, and how that becomes the answer. The answer is encoded after all writes, so that nothing
- * in it, not even its size, can stop a command halfway.
+ * The outcome of a command's operations, and its encoding as a response. The response is encoded after all writes, so that
+ * nothing about it, not even its size, can abort a command halfway.
  */
 import type { StoreFault } from "../../protocol/faults.js";
 import { writeInnerHeader } from "../../protocol/kv/response-codec.js";
@@ -11,7 +11,7 @@ import { type Selection, writeRecord, writingSelection } from "./range.js";
 import { valueField } from "./record-fields.js";
 import { NO_RECORD, RecordCursor } from "./records.js";
 
-/** Records are given by reference. `bytes`: the approximate length of a long answer; otherwise 0. */
+/** Records are given by reference. `bytes`: the approximate length of a long response; otherwise 0. */
 export type Outcome = { readonly bytes: number } & (
   | { readonly kind: "range"; readonly selection: Selection }
   | { readonly kind: "put"; readonly previous: number; readonly revision: number }
@@ -19,7 +19,7 @@ export type Outcome = { readonly bytes: number } & (
   | { readonly kind: "txn"; readonly succeeded: boolean; readonly outcomes: readonly Outcome[] }
 );
 
-/** The value of `Outcome.bytes` for an answer with these records. With it, the answer's buffer need not grow or move. */
+/** Estimates `Outcome.bytes` for these records, so that the response buffer need not grow. */
 export function* sizing(store: MvccStore, references: readonly number[], keysOnly = false): Steps<number> {
   if (references.length <= STEP_KEYS) return 0;
   let bytes = 0;
@@ -30,13 +30,13 @@ export function* sizing(store: MvccStore, references: readonly number[], keysOnl
   return bytes;
 }
 
-/** One step. V8 optimises it sooner than it would the loop of a generator. */
+/** One step, as a separate function because V8 optimizes it sooner than a loop in a generator. */
 function sizeSome(store: MvccStore, references: readonly number[], from: number, keysOnly: boolean): number {
   const cursor = new RecordCursor();
   const to = Math.min(from + STEP_KEYS, references.length);
   let bytes = 0;
   for (let place = from; place < to; place += 1) {
-    // A record that was compacted meanwhile is noticed when the answer is written.
+    // A record that was compacted meanwhile is noticed when the response is written.
     if (!store.records.find(references[place] as number, cursor)) return 0;
     let length = cursor.bodyLength;
     if (keysOnly) {
@@ -49,8 +49,8 @@ function sizeSome(store: MvccStore, references: readonly number[], from: number,
 }
 
 /**
- * The answer's protobuf without its header. Returns an error if a record that a read outside the log has found was compacted
- * meanwhile.
+ * Writes the response's protobuf without its header. A read outside the log returns an error if one of its records was compacted
+ * in the meantime.
  */
 export function* writingOutcome(store: MvccStore, writer: WireWriter, outcome: Outcome): Steps<StoreFault | null> {
   switch (outcome.kind) {
@@ -86,7 +86,7 @@ function writePrevious(store: MvccStore, writer: WireWriter, field: number, refe
 
 const RESPONSE_OP_FIELD = { range: 1, put: 2, deleteRange: 3, txn: 4 } as const;
 
-/** An inner answer. Its header has the revision at that moment. The header of a nested transaction is present but empty. */
+/** A response inside a transaction. Its header has the revision at that point; a nested transaction's header is empty. */
 function* writingInnerOutcome(store: MvccStore, writer: WireWriter, outcome: Outcome): Steps<StoreFault | null> {
   const { kind, bytes } = outcome;
   const op = writer.beginMessage(3, bytes);

@@ -1,6 +1,6 @@
 /**
  * Reads a range (etcd server/etcdserver/txn/range.go). A read first selects references. They are converted to bytes or data
- * afterwards, so that a transaction can continue to write before its answer is encoded.
+ * afterwards, so that a transaction can continue to write before its response is encoded.
  *
  * `count` is the number of keys in the range, regardless of limit and filters. `more` says that the limit cut something off.
  * Without an order, the limit is applied before sorting by anything but the key, as in etcd. Equal elements stay sorted by key
@@ -23,8 +23,7 @@ import { valueField } from "./record-fields.js";
 import { NO_RECORD, RecordCursor } from "./records.js";
 
 /**
- * How many keys the answers to one command or read may contain together. This limits memory, and is far more than a client can
- * handle.
+ * The maximum number of keys in all responses to one command or read. It bounds memory, and is far more than a client can handle.
  */
 export const MAX_SELECTED_KEYS = 1 << 24;
 
@@ -46,7 +45,7 @@ export interface Selection {
   readonly keysOnly: boolean;
 }
 
-/** The revision that a request means. Refuses revisions that can't be read. */
+/** Resolves the revision of a request, and rejects a compacted or future one. */
 function checkRevision(store: MvccStore, revision: number, current: number): StoreFault | null {
   if (revision > current) return FUTURE_REVISION;
   return revision > 0 && revision < store.compactedRevision ? COMPACTED : null;
@@ -129,7 +128,8 @@ export function* collecting(
   const total = countable ? store.index.count(low, high, open) : null;
   let count = 0;
   for (let from = low; ; ) {
-    // Only the first page may be short. Later ones may hold keys that were added since, and must outrun the writer.
+    // Only the first page may be short. Later pages may include keys added since the read began, so they must be large enough to
+    // outpace concurrent writes.
     const page = store.index.page(from, high, open, total !== null && from === low ? Math.min(STEP_KEYS, fetch) : STEP_KEYS);
     count = collectPage(store, page, revision, references, count, fetch);
     const kept = Math.min(count, fetch);
@@ -139,7 +139,7 @@ export function* collecting(
       return { references, count: total ?? count };
     }
     from = page.next;
-    // An array that grows by itself is copied so often that it takes three times its memory.
+    // Grow the array explicitly: automatic growth copies it so often that it takes three times the memory.
     if (kept + STEP_KEYS > references.length)
       references.length = Math.max(kept, Math.min(GROWTH * kept, store.index.size, fetch, MAX_SELECTED_KEYS));
     yield;
@@ -243,7 +243,7 @@ function* reading<T>(
   return pairs;
 }
 
-/** The answer as plain data. Keys and values are views (MvccStore.keyValue). */
+/** The response as plain data. Keys and values are views (MvccStore.keyValue). */
 export function toRangeResponse(store: MvccStore, selection: Selection): RangeResponse {
   const kvs = selection.references.map((reference) => {
     const keyValue = store.keyValue(reference);
@@ -255,20 +255,20 @@ export function toRangeResponse(store: MvccStore, selection: Selection): RangeRe
 const NOTHING: Uint8Array = new Uint8Array(0);
 
 /**
- * The answer's protobuf without its header: the stored bytes, copied unchanged. `pieces` gets what each step but the last has
- * written. Null: everything stays in the writer.
+ * Writes the response's protobuf without its header, by copying the stored bytes. The output of every step but the last is moved
+ * to `chunks`. If `chunks` is null, everything stays in the writer.
  */
 export function* writingSelection(
   store: MvccStore,
   writer: WireWriter,
   selection: Selection,
-  pieces: Uint8Array[] | null,
+  chunks: Uint8Array[] | null,
 ): Steps<StoreFault | null> {
   const cursor = new RecordCursor();
   for (let next = 0; ; ) {
     next = writeSome(store, writer, selection, next, cursor);
     if (next === selection.references.length) break;
-    pieces?.push(writer.cut());
+    chunks?.push(writer.cut());
     yield;
     if (store.compactedRevision > selection.readRevision) return COMPACTED;
   }
@@ -313,6 +313,6 @@ export function estimateBytes(store: MvccStore, selection: Selection): number {
   if (first === undefined) return 16;
   store.read(first, cursor);
   const each = selection.keysOnly ? 64 : cursor.bodyLength + 1 + varintSize(cursor.bodyLength);
-  // A little more for each, because its neighbours' numbers may take a byte more, and growing would copy everything.
+  // Allow some slack, because other records may have longer varints, and growing the buffer would copy everything.
   return 16 + Math.min((each + 4) * selection.references.length, 1 << 20);
 }

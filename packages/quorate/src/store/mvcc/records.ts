@@ -2,14 +2,14 @@
  * Stores every version of every key in the order of writing: an append-only sequence of records in slabs, buffers of up to 1 MiB
  * outside the JavaScript heap. There is no object per key or version, so a million of them cost the garbage collector nothing. A
  * record is 64 bytes of numbers, followed by the version as etcd would store it (a mvccpb.KeyValue). A range copies that into its
- * answer unchanged, and a hash of the history covers exactly the bytes that etcd hashes.
+ * response unchanged, and a hash of the history covers exactly the bytes that etcd hashes.
  *
  *     0  modRevision        f64   the revision that wrote it
  *     8  createRevision     f64   0 for a tombstone
  *    16  version            f64   0 for a tombstone
  *    24  supersededAt       f64   the revision that wrote the key's next record; 0: this is its newest
  *    32  previous           f64   reference of the key's record before this one, or NO_RECORD
- *    40  jump               f64   reference of an older one, for finding in few steps (history.ts)
+ *    40  jump               f64   reference of an older one, for logarithmic search (history.ts)
  *    48  sub                u32   its place among the records of its revision
  *    52  body length        u32
  *    56  depth              u32   how many records the key's chain has up to this one
@@ -20,23 +20,23 @@
  * `isDead`. So compacting is a single assignment, a frozen view needs only the list of slabs as it was, and memory can be freed
  * later, one slab at a time (tidy.ts).
  *
- * A reference identifies a record for good: the slab's number times 2^17 plus the place (offset / 8) where it was *first*
+ * A reference identifies a record permanently: the slab's number times 2^17 plus the place (offset / 8) where it was *first*
  * written. A tidied slab moves its records closer together and keeps their references in a sorted list. A reference that is
  * missing there belongs to a removed record.
  */
 
 export const NO_RECORD = -1;
 export const HEAD_BYTES = 64;
-/** How many places a slab has. With eight bytes per place, the largest offset in a reference is 1 MiB. */
+/** The number of 8-byte positions in a slab, which limits the offset in a reference to 1 MiB. */
 const UNITS = 131_072;
 export const SLAB_BYTES = UNITS * 8;
-/** The first slab is small, and each next one twice as large, so that small stores stay small. Simulations have many of these. */
+/** Slabs start at this size and double, so that small stores stay small. Simulations create many such stores. */
 const FIRST_SLAB_BYTES = 65_536;
-/** If more than this part of a closed slab is unused, it is copied to a buffer of its size. */
+/** A closed slab is copied to a smaller buffer if more than one part in this many is unused. */
 const WASTE_PART = 8;
 
 export interface Slab {
-  /** The slab numbers that this slab stands for. A merged one has several. */
+  /** The range of slab ids that this slab covers. A merged slab covers several. */
   readonly firstId: number;
   readonly lastId: number;
   readonly bytes: Uint8Array;
@@ -79,7 +79,7 @@ export function recordBytes(bodyLength: number): number {
   return HEAD_BYTES + ((bodyLength + 7) & ~7);
 }
 
-/** Reads one record at a time. Cursors are moved, not created again, because there are millions of records. */
+/** Reads one record at a time. Cursors are reused because there are millions of records. */
 export class RecordCursor {
   private slab = EMPTY_SLAB;
   private doubles = EMPTY_SLAB.doubles;
@@ -176,7 +176,7 @@ export class RecordLog {
     return this.order.length;
   }
 
-  /** The room in the open slab. */
+  /** The free space in the open slab. */
   get freeBytes(): number {
     const open = this.order.at(-1);
     return open === undefined ? 0 : open.bytes.length - open.used;

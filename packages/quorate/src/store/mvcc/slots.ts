@@ -1,7 +1,4 @@
-/**
- * An array of numbers outside the JavaScript heap. Freed places are reused first. It consists of blocks, so that growing never
- * copies.
- */
+/** An array of numbers outside the JavaScript heap, with a free list. It is made of blocks, so growing never copies. */
 const BLOCK_BITS = 14;
 const BLOCK_SLOTS = 1 << BLOCK_BITS;
 

@@ -16,7 +16,7 @@ import { type KeyIndex, NO_SLOT } from "./key-index.js";
 import { keyOf } from "./record-fields.js";
 import { gather, RecordCursor, type RecordLog, recordBytes, SLAB_BYTES, type Slab, walkSlab } from "./records.js";
 
-/** A slab is rewritten if this part of it is dead. If space is short, a smaller part is enough. */
+/** A slab is rewritten if this fraction of it is dead. The smaller fraction applies when space is short. */
 const DEAD_PART = 1 / 2;
 const SMALL_DEAD_PART = 1 / 8;
 /** How many slabs one step of a long batch visits. */
@@ -32,7 +32,7 @@ export class Tidying {
   private round = -1;
   /** The newest compaction. Another round follows if it is above the current one's. */
   private wanted = -1;
-  /** The next slab. Beyond the last one if the round is done. */
+  /** The position of the next slab to visit. It is past the last slab when the round is done. */
   private position = Number.POSITIVE_INFINITY;
   private deadPart = DEAD_PART;
   /** How many slabs had been created at the last call of `keepingUp`. */
@@ -49,7 +49,7 @@ export class Tidying {
     return this.round < this.wanted || this.position < this.records.slabCount;
   }
 
-  /** The current round is finished first. Starting over at each of many compactions would never reach the newer slabs. */
+  /** Requests a round, which starts after the current one. Restarting at every compaction might never reach the newer slabs. */
   start(compactedRevision: number): void {
     this.wanted = compactedRevision;
   }
@@ -62,8 +62,8 @@ export class Tidying {
   }
 
   /**
-   * Keeps up with writes of any size: two steps for each new slab, and one for each batch. So a round over n slabs ends before n
-   * / 2 more are created.
+   * Visits two slabs for each new slab, plus one for each batch. A round over n slabs therefore ends before n/2 more are created,
+   * however large the writes are.
    */
   *keepingUp(): Steps<void> {
     const { slabsMade } = this.records;
@@ -119,7 +119,7 @@ export class Tidying {
     const first = merged ? position - 1 : position;
     const gathered = gather(slabs, (cursor) => !cursor.isDead(this.round));
     this.records.replace(first, position, gathered);
-    // The slabs after it have moved up.
+    // Removing slabs has shifted the positions of the later ones.
     this.position = gathered === null ? first : first + 1;
   }
 }

@@ -1,7 +1,7 @@
 /**
  * Writes and transactions (etcd server/etcdserver/txn). A transaction is planned before it writes. All comparisons, including
  * those of nested transactions, are evaluated against the state before it, and everything that could fail in the chosen branches
- * is checked. Then the writes are executed, and only then the answer is encoded (outcome.ts).
+ * is checked. Then the writes are executed, and only then the response is encoded (outcome.ts).
  *
  * Ranges may have a million keys, so this works in steps (steps.ts).
  */
@@ -36,7 +36,7 @@ import { NO_RECORD, RecordCursor } from "./records.js";
 /** Whether a lease exists. A key can only be attached to an existing one. */
 export type LeaseExists = (lease: bigint) => boolean;
 
-/** How many keys the answer may still contain. Beyond this, the answer is dropped, but never the writes. */
+/** How many more keys the response may contain. Beyond that, the response is dropped, but the writes still take effect. */
 export interface Budget {
   left: number;
   passed: boolean;
@@ -172,14 +172,14 @@ function checkPlan(store: MvccStore, plan: Plan, leaseExists: LeaseExists, curre
   return null;
 }
 
-/** In a transaction, a negative revision is compared as it is, while a single range takes it for the latest, as in etcd. */
+/** As in etcd, a transaction compares a negative revision literally, whereas a single range treats it as the latest. */
 function checkRangeInTxn(store: MvccStore, { revision }: RangeRequest, current: number): StoreFault | null {
   if (revision === 0) return null;
   if (revision > current) return FUTURE_REVISION;
   return revision < store.compactedRevision ? COMPACTED : null;
 }
 
-/** The same as checkPut, in another order. */
+/** The checks of `checkPut`, in a different order. */
 function checkPutInTxn(store: MvccStore, request: PutRequest, leaseExists: LeaseExists): StoreFault | null {
   if (needsKey(request) && store.latest(keyFromBytes(request.key)) === NO_RECORD) return KEY_NOT_FOUND;
   return request.lease !== 0n && !leaseExists(request.lease) ? LEASE_NOT_FOUND : null;
@@ -207,7 +207,7 @@ function* executing(store: MvccStore, plan: Plan, budget: Budget, pinned: number
   return { kind: "txn", bytes, succeeded: plan.succeeded, outcomes };
 }
 
-/** Null: the answer was dropped. */
+/** Null: the response was dropped. */
 function* executingRange(
   store: MvccStore,
   request: RangeRequest,

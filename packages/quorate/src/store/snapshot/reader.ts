@@ -1,4 +1,4 @@
-/** Fills a store from the pieces of a snapshot (snapshot.ts), and verifies them. */
+/** Verifies the chunks of a snapshot (writer.ts) and restores a store from them. */
 
 import { crc32c } from "@quorate/raft/runtime";
 import type { KeyValue } from "../../protocol/kv/messages.js";
@@ -10,11 +10,11 @@ import { decodeAttributes, type MemberAttributes } from "../commands.js";
 import { LEASE_BYTES, LEASE_RECORD, restoreLease } from "../leases/records.js";
 import type { MvccStore } from "../mvcc/mvcc.js";
 import {
+  CHUNK_BYTES,
+  CHUNK_HEAD_BYTES,
   END,
   HEAD_BYTES,
   MAGIC,
-  PIECE_BYTES,
-  PIECE_HEAD_BYTES,
   RECORD_HEAD_BYTES,
   SnapshotError,
   TOMBSTONE_RECORD,
@@ -22,13 +22,13 @@ import {
   VERSION_RECORD,
 } from "./writer.js";
 
-/** Fills a new store from pieces. After an error, the store must be discarded. */
+/** Restores into a new store, which must be discarded after an error. */
 export class SnapshotReader {
   private readonly store: MvccStore;
   private readonly cluster: ClusterState;
   private expected = 0;
   /** The unread part of the stream is `buffer[start, end)`. */
-  private buffer = new Uint8Array(PIECE_BYTES * 2);
+  private buffer = new Uint8Array(CHUNK_BYTES * 2);
   private view = new DataView(this.buffer.buffer);
   private start = 0;
   private end = 0;
@@ -44,29 +44,29 @@ export class SnapshotReader {
   }
 
   /** Throws a SnapshotError. */
-  feed(piece: Uint8Array, last: boolean): void {
-    this.take(piece);
+  feed(chunk: Uint8Array, last: boolean): void {
+    this.take(chunk);
     if (this.stage === "head") this.readHead();
     while (this.stage === "records" && this.readRecord());
     if (this.stage === "ended" && this.start !== this.end) throw new SnapshotError("the snapshot has bytes after its end");
-    if (last && this.stage !== "ended") throw new SnapshotError("the snapshot is incomplete: pieces are missing at its end");
+    if (last && this.stage !== "ended") throw new SnapshotError("the snapshot is incomplete: chunks are missing at its end");
   }
 
-  private take(piece: Uint8Array): void {
-    if (piece.length <= PIECE_HEAD_BYTES) throw new SnapshotError("a piece of the snapshot is empty");
-    const head = new DataView(piece.buffer, piece.byteOffset, piece.byteLength);
-    if (head.getUint32(0) !== crc32c(piece, 4))
-      throw new SnapshotError(`piece ${this.expected} of the snapshot is damaged: its checksum differs`);
+  private take(chunk: Uint8Array): void {
+    if (chunk.length <= CHUNK_HEAD_BYTES) throw new SnapshotError("a chunk of the snapshot is empty");
+    const head = new DataView(chunk.buffer, chunk.byteOffset, chunk.byteLength);
+    if (head.getUint32(0) !== crc32c(chunk, 4))
+      throw new SnapshotError(`chunk ${this.expected} of the snapshot is damaged: its checksum differs`);
     if (head.getUint32(4) !== this.expected)
-      throw new SnapshotError(`piece ${this.expected} of the snapshot is missing or out of order`);
+      throw new SnapshotError(`chunk ${this.expected} of the snapshot is missing or out of order`);
     this.expected += 1;
-    const body = piece.subarray(PIECE_HEAD_BYTES);
-    this.makeRoom(body.length);
+    const body = chunk.subarray(CHUNK_HEAD_BYTES);
+    this.reserve(body.length);
     this.buffer.set(body, this.end);
     this.end += body.length;
   }
 
-  private makeRoom(length: number): void {
+  private reserve(length: number): void {
     if (this.end + length <= this.buffer.length) return;
     const left = this.end - this.start;
     if (left + length > this.buffer.length) {
@@ -82,7 +82,7 @@ export class SnapshotReader {
   private readHead(): void {
     if (this.end - this.start < HEAD_BYTES) return;
     for (const [place, letter] of MAGIC.entries()) {
-      if (this.buffer[this.start + place] !== letter) throw new SnapshotError("this is no snapshot of a key-value store");
+      if (this.buffer[this.start + place] !== letter) throw new SnapshotError("this is not a snapshot of a key-value store");
     }
     let at = this.start + MAGIC.length;
     const format = this.view.getUint8(at);
@@ -145,7 +145,7 @@ export class SnapshotReader {
     if (!later || revision > this.store.currentRevision)
       throw new SnapshotError(`the snapshot's records are out of order at revision ${revision}`);
     const body = this.buffer.subarray(bodyStart, bodyEnd);
-    if (!isSensible(keyValue, revision, tombstone) || !beginsWithKey(body, keyValue.key))
+    if (!isConsistent(keyValue, revision, tombstone) || !beginsWithKey(body, keyValue.key))
       throw new SnapshotError(`the snapshot's record of revision ${revision} contradicts itself`);
     this.store.restore(revision, sub, keyValue, body);
     this.lastRevision = revision;
@@ -156,7 +156,7 @@ export class SnapshotReader {
   private readEnd(left: number): boolean {
     if (left < 9) return false;
     if (this.uint64(this.start + 1) !== this.count)
-      throw new SnapshotError("the snapshot has another number of records than it says");
+      throw new SnapshotError("the snapshot does not contain the number of records that it declares");
     this.start += 9;
     this.stage = "ended";
     return false;
@@ -169,7 +169,7 @@ export class SnapshotReader {
   }
 }
 
-function isSensible(keyValue: KeyValue, revision: number, tombstone: boolean): boolean {
+function isConsistent(keyValue: KeyValue, revision: number, tombstone: boolean): boolean {
   const { key, createRevision, modRevision, version, value, lease } = keyValue;
   if (key.length === 0) return false;
   if (tombstone) return createRevision === 0 && modRevision === 0 && version === 0 && value.length === 0 && lease === 0n;

@@ -1,20 +1,21 @@
 /**
- * Writes the store's state as a stream of bytes, cut into pieces. snapshot-reader.ts reads it.
+ * Serializes the store's state as a byte stream that is split into chunks. reader.ts reads it.
  *
- * In one turn, it freezes the list of slabs with the end of the last one, the two revisions and the members' attributes. No
- * record in these slabs changes in a way that is visible at the frozen compacted revision (records.ts). Then the pieces are made
- * one at a time, while the store continues to write, compact and tidy. Two stores with the same content give the same bytes.
+ * `freeze` synchronously captures the list of slabs, the end of the last slab, the two revisions, the leases and the cluster
+ * state. The records in these slabs never change in a way that is visible at the frozen compacted revision (mvcc/records.ts), so
+ * the chunks can be produced one at a time while the store continues to write, compact and tidy. Two stores with the same content
+ * produce the same bytes.
  *
- *     piece     CRC-32C of what follows (4 bytes), the piece's number from 0 (4), then up to 256 KiB of the stream
- *     stream    head, leases in the order of their grants, records in the order of their revisions, end
- *     head      "quorate-kv", format (1 byte: the feature version needed), current revision (8), compacted revision + 1 (8),
- *               number of members (4), for each: length (4), etcdserverpb.Member as in the `attributes` command
- *     lease     3, id (8), time to live in seconds (8), renewedAt (8); the records tell which keys it has
+ *     chunk     CRC-32C of the rest (4 bytes), sequence number from 0 (4), then up to 256 KiB of the stream
+ *     stream    head, leases in grant order, records in revision order, end
+ *     head      "quorate-kv", format (1), current revision (8), compacted revision + 1 (8), number of cluster records (4),
+ *               and for each: length (4), the body of an `attributes` command
+ *     lease     3, id (8), TTL in seconds (8), renewedAt (8); its keys are recovered from the records
  *     record    1 (a version) or 2 (a tombstone), revision (8), sub (4), length of the body (4), body: mvccpb.KeyValue
- *     end       255, number of records (8), leases not included
+ *     end       255, number of records (8), not counting leases
  *
- * Integers are unsigned, most significant byte first. Records that compaction removed are omitted. The index and everything else
- * are rebuilt from the records.
+ * The format is the feature version that is needed to restore the snapshot (cluster/feature-version.ts). Format 1 has no leases.
+ * Integers are unsigned and big-endian. Compacted records are omitted, and the index is rebuilt from the records.
  */
 
 import { encodeUtf8Lossy } from "@quorate/raft/core";
@@ -26,13 +27,13 @@ import { type FrozenLeases, freezeLeases, leaseRecord } from "../leases/records.
 import type { MvccStore } from "../mvcc/mvcc.js";
 import { RecordCursor, type RecordView, recordBytes } from "../mvcc/records.js";
 
-/** The pieces are not a snapshot of this store, or one of a newer version. */
+/** The data is not a snapshot of this store, or it needs a newer build. */
 export class SnapshotError extends Error {
   override readonly name = "SnapshotError";
 }
 
-export const PIECE_BYTES = 256 * 1024;
-export const PIECE_HEAD_BYTES = 8;
+export const CHUNK_BYTES = 256 * 1024;
+export const CHUNK_HEAD_BYTES = 8;
 export const MAGIC = encodeUtf8Lossy("quorate-kv");
 export const VERSION_RECORD = 1;
 export const TOMBSTONE_RECORD = 2;
@@ -55,14 +56,14 @@ export function freeze(store: MvccStore, cluster: ClusterState): FrozenState {
   return { records: store.records.freeze(), currentRevision, compactedRevision, cluster: cluster.freeze(), leases };
 }
 
-/** The pieces, made on demand. */
-export function* snapshotPieces(state: FrozenState): Generator<Uint8Array, void, undefined> {
-  const cutter = new Cutter();
-  cutter.add(encodeHead(state));
-  yield* cutter.full();
+/** Produces the chunks lazily. */
+export function* snapshotChunks(state: FrozenState): Generator<Uint8Array, void, undefined> {
+  const chunker = new Chunker();
+  chunker.add(encodeHead(state));
+  yield* chunker.full();
   for (let place = 0; place < state.leases.ids.length; place += 1) {
-    cutter.add(leaseRecord(state.leases, place));
-    if (cutter.hasFull) yield* cutter.full();
+    chunker.add(leaseRecord(state.leases, place));
+    if (chunker.hasFull) yield* chunker.full();
   }
   const cursor = new RecordCursor();
   const head = new Uint8Array(RECORD_HEAD_BYTES);
@@ -77,17 +78,17 @@ export function* snapshotPieces(state: FrozenState): Generator<Uint8Array, void,
       if (cursor.isDead(state.compactedRevision)) continue;
       count += 1;
       putRecordHead(headView, cursor);
-      cutter.add(head);
-      cutter.add(cursor.bytes, cursor.bodyStart, cursor.bodyStart + cursor.bodyLength);
-      if (cutter.hasFull) yield* cutter.full();
+      chunker.add(head);
+      chunker.add(cursor.bytes, cursor.bodyStart, cursor.bodyStart + cursor.bodyLength);
+      if (chunker.hasFull) yield* chunker.full();
     }
   }
   const end = new WireWriter(9);
   end.byte(END);
   end.uint64(count);
-  cutter.add(end.finish());
-  yield* cutter.full();
-  yield* cutter.rest();
+  chunker.add(end.finish());
+  yield* chunker.full();
+  yield* chunker.rest();
 }
 
 function encodeHead(state: FrozenState): Uint8Array {
@@ -114,11 +115,11 @@ function putRecordHead(head: DataView, cursor: RecordCursor): void {
   head.setUint32(13, cursor.bodyLength);
 }
 
-/** Cuts a stream into pieces. */
-class Cutter {
+/** Splits a stream into chunks. */
+class Chunker {
   private readonly done: Uint8Array[] = [];
-  private piece = new Uint8Array(PIECE_BYTES);
-  private at = PIECE_HEAD_BYTES;
+  private chunk = new Uint8Array(CHUNK_BYTES);
+  private at = CHUNK_HEAD_BYTES;
   private sequence = 0;
 
   get hasFull(): boolean {
@@ -127,11 +128,11 @@ class Cutter {
 
   add(bytes: Uint8Array, start = 0, end = bytes.length): void {
     for (let from = start; from < end; ) {
-      const part = Math.min(end - from, PIECE_BYTES - this.at);
-      this.piece.set(part === bytes.length ? bytes : bytes.subarray(from, from + part), this.at);
+      const part = Math.min(end - from, CHUNK_BYTES - this.at);
+      this.chunk.set(part === bytes.length ? bytes : bytes.subarray(from, from + part), this.at);
       this.at += part;
       from += part;
-      if (this.at === PIECE_BYTES) this.close();
+      if (this.at === CHUNK_BYTES) this.close();
     }
   }
 
@@ -140,18 +141,18 @@ class Cutter {
   }
 
   *rest(): Generator<Uint8Array, void, undefined> {
-    if (this.at > PIECE_HEAD_BYTES) this.close();
+    if (this.at > CHUNK_HEAD_BYTES) this.close();
     yield* this.full();
   }
 
   private close(): void {
-    const piece = this.piece.subarray(0, this.at);
-    const view = new DataView(piece.buffer);
+    const chunk = this.chunk.subarray(0, this.at);
+    const view = new DataView(chunk.buffer);
     view.setUint32(4, this.sequence);
-    view.setUint32(0, crc32c(piece, 4));
+    view.setUint32(0, crc32c(chunk, 4));
     this.sequence += 1;
-    this.done.push(piece);
-    this.piece = new Uint8Array(PIECE_BYTES);
-    this.at = PIECE_HEAD_BYTES;
+    this.done.push(chunk);
+    this.chunk = new Uint8Array(CHUNK_BYTES);
+    this.at = CHUNK_HEAD_BYTES;
   }
 }

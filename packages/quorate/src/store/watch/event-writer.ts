@@ -8,14 +8,14 @@ import { varintSize, WireWriter } from "../../protocol/wire-format.js";
 import type { RecordCursor } from "../mvcc/records.js";
 import type { History } from "./history.js";
 
-/** Events are cut into pieces of about this size, each of which can be a response of its own that every client accepts. */
+/** Events are cut into chunks of about this size, each of which can be a response of its own that every client accepts. */
 const PIECE_BYTES = 1 << 20;
 
 /** The events of one batch, for watchers with the same interest. */
 export class EventWriter {
   private readonly pieces: Uint8Array[] = [];
   private writer: WireWriter | null = null;
-  /** The size of all pieces. */
+  /** The size of all chunks. */
   bytes = 0;
 
   /** Adds the record at `cursor`. `previous`: the version that it replaced, or null. */

@@ -10,7 +10,7 @@ export interface History {
   readonly compactedRevision: number;
 }
 
-/** Called after each applied batch, and when a snapshot was restored. Then `history` is another object, and may be far ahead. */
+/** Notified after each applied batch and after a snapshot restore. A restore passes a new `history`, which may be far ahead. */
 export interface HistoryObserver {
   changed(history: History): void;
 }
@@ -55,7 +55,7 @@ export class HistoryReader {
       this.offset = offset + recordBytes(cursor.bodyLength);
       this.revision = cursor.modRevision;
       this.sub = cursor.sub + 1;
-      // What is visible must not depend on how far tidying has come.
+      // The visible events must not depend on the progress of tidying.
       if (!cursor.isDead(compactedRevision)) return true;
     }
   }

@@ -1,11 +1,10 @@
 /**
- * Delivers the store's events to watchers: complete revisions, each once, in order. Pure and bounded: nothing is stored for a
- * watcher that is behind. It reads the records again, and if compaction has removed what it needs, it is told so.
+ * Delivers the store's events to watchers in complete revisions, exactly once and in order. Memory is bounded because nothing is
+ * buffered for a slow watcher: its events are read from the history again, or it is canceled if they were compacted.
  *
- * Two scans read the history (scan.ts). The front scan follows the latest revision, for all watchers that have seen everything
- * before it. The other scan serves watchers that are behind. It begins at the oldest revision that is needed, reads up to the
- * latest, and begins again. So one pass serves many watchers that return at the same time, and none waits for longer than two
- * passes.
+ * Two scans read the history (scan.ts). The front scan follows the latest revision, for all watchers that are caught up. The
+ * other scan serves lagging watchers: it starts at the oldest revision that one of them needs, reads up to the latest, and starts
+ * over. One pass thus serves many watchers that reconnect at the same time, and no watcher waits longer than two passes.
  */
 import type { History, HistoryObserver } from "./history.js";
 import { SCAN_LIMITS, Scan, type ScanLimits } from "./scan.js";
@@ -51,7 +50,7 @@ export class WatchHub implements HistoryObserver {
     placed(watcher).over = true;
   }
 
-  /** For a watcher whose listener did not accept its events: it can accept them now. */
+  /** Resumes delivery to a watcher whose listener had rejected events. */
   resume(watcher: Watcher): void {
     if (placed(watcher).place === null && !placed(watcher).over) this.enter(placed(watcher));
   }
@@ -62,7 +61,7 @@ export class WatchHub implements HistoryObserver {
     return watcher.startRevision <= currentRevision && this.front.hasGiven(placed(watcher), currentRevision);
   }
 
-  /** Works for a few milliseconds. False: everybody has received everything. */
+  /** Does a few milliseconds of work. Returns false when all watchers are caught up. */
   step(): boolean {
     const { history } = this;
     if (history === null) return false;

@@ -1,7 +1,6 @@
 /**
- * An interval tree of key ranges. It finds the ranges that contain a key in about log n steps. It is a binary search tree sorted
- * by the start of the ranges, in which each node knows the farthest end below it. It is balanced like a treap, with numbers that
- * are drawn the same way each time.
+ * An interval tree that finds the key ranges containing a key in about log n steps. It is a binary search tree ordered by range
+ * start, in which each node stores the largest range end in its subtree. It is balanced as a treap with deterministic priorities.
  */
 
 interface Node<Value> {

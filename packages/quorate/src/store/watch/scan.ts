@@ -1,7 +1,7 @@
 /**
- * One pass over the history for all watchers that take part. Events are collected for a few revisions, encoded once for all
- * watchers with the same interest, and delivered. Then it reads on. Watchers join between revisions, so they only see complete
- * ones.
+ * One pass over the history on behalf of many watchers. It collects the events of a few revisions, encodes them once per group of
+ * watchers with the same interest, delivers them, and continues. Watchers join only between revisions, so they never see a
+ * partial revision.
  */
 import { keyFromBytes } from "../../protocol/keys.js";
 import { RecordCursor } from "../mvcc/records.js";
@@ -93,7 +93,7 @@ export class Scan {
     }
   }
 
-  /** Reads on and delivers events, as far as one step goes. False: nothing left to deliver. */
+  /** Reads and delivers one step's worth of events. Returns false if nothing is left to deliver. */
   step(history: History): boolean {
     if (history !== this.history) this.turnTo(history);
     this.left = this.limits.stepWork;
@@ -122,7 +122,7 @@ export class Scan {
     this.midway = false;
   }
 
-  /** The history is another object, or the first one. What was collected from the old one is read again. */
+  /** Switches to the first history, or to a new one after a restore. Undelivered events are read again from it. */
   private turnTo(history: History): void {
     this.history = history;
     if (this.delivery === null) {
@@ -133,7 +133,7 @@ export class Scan {
     this.reader.seek(this.reading);
   }
 
-  /** False: deliver what was collected now, or there is nothing more. */
+  /** Returns false if the collected events must be delivered now, or if there are no more records. */
   private collect(history: History): boolean {
     if (this.isCompacted(history)) return false;
     this.skip(history);
@@ -166,8 +166,8 @@ export class Scan {
   }
 
   /**
-   * Adds watchers that wait for a revision up to this one. Nothing is collected, so their events begin with it. False: more
-   * watchers than one step may move.
+   * Activates the watchers that wait for this revision or an earlier one. No events are pending, so theirs start at this
+   * revision. Returns false if there are more watchers than one step may move.
    */
   private join(revision: number): boolean {
     if (this.touched.length === 0) this.given = Math.max(this.given, Math.min(this.reading, revision + 1));
@@ -197,7 +197,7 @@ export class Scan {
     while (this.bytes > this.limits.revisionBytes) this.refuseLargest();
   }
 
-  /** The events do not fit into memory. Tells the watchers that would get most of them. */
+  /** Cancels the watchers that would receive the most events of a revision that does not fit in memory. */
   private refuseLargest(): void {
     let largest: Group | null = null;
     for (const group of this.touched) if ((group.events?.bytes ?? 0) > (largest?.events?.bytes ?? 0)) largest = group;
@@ -232,7 +232,10 @@ export class Scan {
     this.given = reading;
   }
 
-  /** Ends watchers that need compacted events. True: something must be delivered first, or there are too many for one step. */
+  /**
+   * Cancels watchers that need compacted events. Returns true if events must be delivered first, or if there are too many
+   * watchers for one step.
+   */
   private isCompacted({ compactedRevision }: History): boolean {
     if (this.reading < compactedRevision) {
       if (this.touched.length > 0 && !this.midway) return true;
@@ -245,7 +248,7 @@ export class Scan {
     );
   }
 
-  /** False: there are more. */
+  /** Returns false if watchers remain for the next step. */
   private lose(from: WatcherIndex | WaitingList, isLost: () => boolean, compactedRevision: number): boolean {
     while (isLost()) {
       for (const watcher of from.take()) {

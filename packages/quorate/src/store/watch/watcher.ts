@@ -11,7 +11,7 @@ export interface Interest {
   readonly previous: boolean;
 }
 
-/** Sorts after every key, because keys have characters up to U+00FF. */
+/** Sorts after every key, because a key's characters are at most U+00FF. */
 const AFTER_ALL_KEYS = "\u0100";
 
 /** `rangeEnd` as in a request. Null: the range is empty. */
@@ -26,12 +26,12 @@ export function rangeOf(key: Uint8Array, rangeEnd: Uint8Array): Pick<Interest, "
 export interface EventBatch {
   /** With this batch, all events up to this revision have been delivered. */
   readonly revision: number;
-  /** The `events` of a WatchResponse. Each piece has complete events, and is about a mebibyte or one event. */
+  /** The `events` of a WatchResponse. Each chunk has complete events, and is about a mebibyte or one event. */
   readonly pieces: readonly Uint8Array[];
 }
 
 export interface WatchListener {
-  /** False: not accepted. The same events come again after `WatchHub.resume`. */
+  /** Returns false to reject the events. They are delivered again after `WatchHub.resume`. */
   events(batch: EventBatch): boolean;
   /** Events below this revision were compacted before the watcher received them. The watcher has ended. */
   compacted(revision: number): void;
