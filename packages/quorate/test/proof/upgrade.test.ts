@@ -3,17 +3,20 @@
  * versions of disk and wire formats meet in one cluster. Nothing that was acknowledged may be lost, and the whole history
  * must be linearizable.
  *
- * A second run has an alarm stand meanwhile, which the other build may not know.
+ * The other tests repeat this with an active alarm and with leases, which the other build may not know, and compare the two
+ * builds' state machines directly.
  *
  * OLD_PROGRAM names the other build's command line (`npm run test:upgrade` builds the commit before this one, and sets it).
  */
-import { fileURLToPath } from "node:url";
+import { fileURLToPath, pathToFileURL } from "node:url";
 import { Processes, until } from "@quorate/test-support";
+import fc from "fast-check";
 import { afterEach, expect, test } from "vitest";
-import { WireWriter } from "../../src/protocol/index.js";
+import { encodePutRequest, WireWriter } from "../../src/protocol/index.js";
 import { GrpcCode } from "../../src/server/index.js";
-import { AlarmType } from "../../src/store/index.js";
+import * as store from "../../src/store/index.js";
 import { type Answer, call, frame } from "../server/single.js";
+import { putRequest } from "../store/harness.js";
 import { connect } from "./etcd.js";
 import { History } from "./history.js";
 import { judge } from "./judge.js";
@@ -73,7 +76,7 @@ test.skipIf(OLD === "")("up and back again, one server after the other, under lo
 async function setAlarm(endpoint: string, action: "ACTIVATE" | "DEACTIVATE"): Promise<void> {
   const request = new WireWriter(8);
   request.int64Field(1, action === "ACTIVATE" ? 1 : 2);
-  request.int64Field(3, AlarmType.NOSPACE);
+  request.int64Field(3, store.AlarmType.NOSPACE);
   const port = Number(endpoint.split(":")[1]);
   await until(
     async () => (await call(port, "/etcdserverpb.Maintenance/Alarm", frame(request.finish()))).code === 0,
@@ -81,6 +84,28 @@ async function setAlarm(endpoint: string, action: "ACTIVATE" | "DEACTIVATE"): Pr
     60_000,
     200,
   );
+}
+
+/** Waits until this member lists exactly the alarm of `setAlarm` and rejects a write because of it. */
+async function untilAlarmed(client: ReturnType<typeof connect>): Promise<void> {
+  const observe = async (): Promise<unknown> => {
+    const { alarms } = await client.maintenance.alarm({ action: 0, memberID: 0, alarm: 0 });
+    if (alarms.length === 0) return "no alarm";
+    return {
+      alarms,
+      write: await client
+        .put("rejected")
+        .value("x")
+        .exec()
+        .then(() => "accepted", String),
+    };
+  };
+  await expect
+    .poll(observe, { timeout: 60_000, interval: 200 })
+    .toEqual({
+      alarms: [{ memberID: "0", alarm: expect.stringMatching(/nospace/i) }],
+      write: expect.stringContaining("database space exceeded"),
+    });
 }
 
 test.skipIf(OLD === "")(
@@ -133,6 +158,10 @@ test.skipIf(OLD === "")(
     const states = await Promise.all(clients.map(async (client) => await client.getAll().prefix("").strings()));
     expect(Object.keys(states[0] ?? {}).length).toBeGreaterThan(60);
     for (const state of states) expect(state).toEqual(states[0]);
+    // The other build has carried the alarm through its own log and snapshots.
+    for (const name of servers.names) await over(NEW, name);
+    expect(await write("forward")).toBe(0);
+    for (const client of clients) await untilAlarmed(client);
     for (const client of clients) client.close();
   },
 );
@@ -165,7 +194,7 @@ test.skipIf(OLD === "")("leases are granted once all members know them, and not 
 });
 
 test.skipIf(OLD === "")(
-  "leases survive an upgrade and a downgrade, and expire in a mixed cluster",
+  "leases and an active alarm survive an upgrade and a downgrade, and leases expire in a mixed cluster",
   { timeout: 600_000 },
   async (context) => {
     const servers = await Servers.make(processes, { words: ["--snapshot-entries", "20", "--trailing-entries", "5"] });
@@ -188,6 +217,7 @@ test.skipIf(OLD === "")(
         return true;
       });
     await putLeased("long", 3600);
+    await setAlarm(servers.endpoint("c"), "ACTIVATE");
     for (const program of [NEW, OLD]) {
       for (const name of servers.names) {
         await servers.kill(name);
@@ -199,7 +229,11 @@ test.skipIf(OLD === "")(
           await leader?.maintenance.moveLeader({ targetID: members.find((member) => member.name === name)?.ID ?? "0" });
           return servers.leader() === name;
         });
+        for (const client of clients) await untilAlarmed(client);
+        // The alarm blocks grants, so it is cleared for one. The next restart finds it active again, raised by this build.
+        await setAlarm(servers.endpoint(name), "DEACTIVATE");
         await putLeased("short", 2);
+        await setAlarm(servers.endpoint(name), "ACTIVATE");
         await eventually("the short lease to expire", async () => (await any.get("short").string()) === null);
         const states = await Promise.all(clients.map(async (client) => (await client.getAll().exec()).kvs));
         expect(states[0]?.map(({ key }) => key.toString())).toEqual(["long"]);
@@ -209,3 +243,57 @@ test.skipIf(OLD === "")(
     for (const client of [any, ...clients]) client.close();
   },
 );
+
+/** The other build's store. Its constant is missing if the build predates feature versions. */
+async function otherStore(): Promise<Pick<typeof store, "KvMachine"> & { readonly SUPPORTED_FEATURE_VERSION?: number }> {
+  return import(new URL("../store/index.js", pathToFileURL(OLD)).href);
+}
+
+function applyAll(machine: store.KvMachine, commands: readonly Uint8Array[]): readonly Uint8Array[] {
+  return machine.apply(commands.map((data, place) => ({ index: place + 1, term: 1, data })));
+}
+
+function restoreFrom(machine: store.KvMachine, source: store.KvMachine): store.KvMachine {
+  const chunks = [...source.snapshot()];
+  for (const [place, chunk] of chunks.entries()) machine.restore(chunk, place === chunks.length - 1);
+  return machine;
+}
+
+test.skipIf(OLD === "")(
+  "both builds derive the same snapshot from a log of cluster records, and exchange it",
+  async () => {
+    const other = await otherStore();
+    // Enough distinct ids to overflow the record table.
+    const memberId = fc.bigInt({ min: 0n, max: 300n });
+    const command = fc.oneof(
+      fc
+        .tuple(memberId, fc.constantFrom("NOSPACE", "CORRUPT"), fc.boolean())
+        .map(([id, type, isActive]) => store.alarmCommand({ memberId: id, type }, isActive)),
+      fc.record({ memberId, boot: fc.nat(), version: fc.integer({ min: 2, max: 9 }) }).map(store.announcementCommand),
+      memberId.map((id) =>
+        store.encodeCommand("attributes", store.encodeAttributes({ memberId: id, name: "m", clientUrls: [] })),
+      ),
+      fc.constantFrom("a", "b").map((key) => store.encodeCommand("put", encodePutRequest(putRequest({ key })))),
+    );
+    const bytesOf = (machine: store.KvMachine): string => Buffer.concat([...machine.snapshot()]).toString("base64");
+    fc.assert(
+      fc.property(fc.array(command, { maxLength: 800, size: "max" }), (commands) => {
+        const [ours, theirs] = [new store.KvMachine(), new other.KvMachine()];
+        expect(applyAll(ours, commands)).toEqual(applyAll(theirs, commands));
+        const passedOn = restoreFrom(new store.KvMachine(), restoreFrom(new other.KvMachine(), ours));
+        expect([bytesOf(theirs), bytesOf(passedOn)]).toEqual([bytesOf(ours), bytesOf(ours)]);
+        expect([passedOn.alarms, passedOn.announcements]).toEqual([ours.alarms, ours.announcements]);
+      }),
+      { seed: 21, numRuns: 12 },
+    );
+  },
+  600_000,
+);
+
+test.skipIf(OLD === "")("the other build refuses a snapshot of a feature version that it does not support", async (context) => {
+  const other = await otherStore();
+  if (other.SUPPORTED_FEATURE_VERSION === store.SUPPORTED_FEATURE_VERSION) context.skip("both builds support the same version");
+  const ours = new store.KvMachine();
+  applyAll(ours, [store.raiseFeatureVersionCommand(store.SUPPORTED_FEATURE_VERSION)]);
+  expect(() => restoreFrom(new other.KvMachine(), ours)).toThrow(`format ${store.SUPPORTED_FEATURE_VERSION}`);
+});
