@@ -73,6 +73,8 @@ export class WatchStream implements StreamListener {
     this.isFull = false;
     this.call.resume();
     for (const each of this.watchers.values()) each.resume();
+    // A progress request may be pending. If no watcher refused events meanwhile, nothing else would retry it.
+    this.service.ask(this);
   }
 
   ended(): void {

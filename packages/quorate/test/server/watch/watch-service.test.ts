@@ -1,7 +1,7 @@
 /** The Watch service without a network: periodic progress, limits, and streams that are full. */
 
 import { until } from "@quorate/test-support";
-import { expect, test } from "vitest";
+import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
 import type { Backend } from "../../../src/api/backend.js";
 import { type WatchOptions, WatchService } from "../../../src/api/watch/watch-service.js";
 import { decodeWatchResponse, encodeWatchRequest, type WatchCreateRequest } from "../../../src/protocol/index.js";
@@ -138,4 +138,118 @@ test("the parts of a long revision are sent as fast as they are read, and no pro
     () => "progress",
   );
   expect(keys()).toBe("created fragment a1 fragment a2 fragment a3 a4 -1");
+});
+
+describe("on a fake clock", () => {
+  beforeEach(() => void vi.useFakeTimers());
+  afterEach(() => void vi.useRealTimers());
+
+  const PROGRESS = encodeWatchRequest({ kind: "progress" });
+  /** More records than the hub reads in one step, followed by one event for the key "a". Returns that event's revision. */
+  function writeLongHistory(store: TestStore): number {
+    for (let block = 0; block < 100; block += 1) {
+      const keys = Array.from({ length: 100 }, (_, at) => `other/${at}`);
+      store.txn({ success: keys.map((key) => ({ kind: "put", request: putRequest({ key }) })) });
+    }
+    store.put({ key: "a", value: "1" });
+    return store.machine.currentRevision;
+  }
+
+  test("requested progress waits for the events of a lagging watcher", () => {
+    const { store, call } = open();
+    const last = writeLongHistory(store);
+    const one = call();
+    one.create({ key: "a", startRevision: 2 });
+    one.listener?.message(PROGRESS);
+    vi.runAllTimers();
+    expect(one.told.slice(1)).toEqual([`0@${last} PUT a=1@${last}`, `-1@${last}`]);
+  });
+
+  test("periodic progress waits for the events of a lagging watcher", () => {
+    const { service, store, call } = open({ progressIntervalMs: 100 });
+    const one = call();
+    one.create({ key: "a", progressNotify: true });
+    // The hub is too busy to reach this watcher before the interval has passed.
+    const step = vi.spyOn(service.hub, "step").mockReturnValue(false);
+    store.put({ key: "a", value: "1" });
+    vi.advanceTimersByTime(120);
+    step.mockRestore();
+    store.put({ key: "b" });
+    vi.advanceTimersByTime(10);
+    expect(one.told.slice(1)).toEqual(["0@4 PUT a=1@3", "0@4"]);
+  });
+
+  test("progress that was requested while the stream filled up follows the last fragment, without another write", () => {
+    const { store, call } = open();
+    const one = call();
+    one.create({ key: "a", rangeEnd: "b", fragment: true });
+    one.flows = false;
+    const value = "x".repeat(1 << 20);
+    store.txn({ success: ["a1", "a2"].map((key) => ({ kind: "put", request: putRequest({ key, value }) })) });
+    one.listener?.message(PROGRESS);
+    vi.runAllTimers();
+    one.flows = true;
+    one.listener?.drained();
+    vi.runAllTimers();
+    expect(one.told.flatMap((each) => each.match(/fragment|a\d|^-1@\d+/g) ?? [])).toEqual(["fragment", "a1", "a2", "-1@3"]);
+  });
+
+  test("no progress is reported while a watcher starts in the future", () => {
+    const one = open().call();
+    one.create({ key: "a", startRevision: 9 });
+    one.listener?.message(PROGRESS);
+    vi.runAllTimers();
+    expect(one.told).toEqual(["0@2 created"]);
+  });
+
+  test("a canceled watcher gets no more events", () => {
+    const { store, call } = open();
+    const one = call();
+    one.create({ key: "a" });
+    store.put({ key: "a" });
+    one.listener?.message(encodeWatchRequest({ kind: "cancel", watchId: 0n }));
+    vi.runAllTimers();
+    expect(one.told).toEqual(["0@2 created", "0@3 canceled"]);
+  });
+
+  test("the header of a response does not run ahead of the events that are still to come", () => {
+    const { store, call } = open();
+    for (const value of ["x".repeat(1 << 20), "y"]) store.put({ key: "a", value });
+    const one = call();
+    one.create({ key: "a", startRevision: 3 });
+    vi.runAllTimers();
+    expect(one.told.map((each) => each.split(" ")[0])).toEqual(["0@4", "0@3", "0@4"]);
+  });
+
+  test("events that a full stream refused arrive after it has drained", () => {
+    const { store, call } = open();
+    const one = call();
+    one.create({ key: "a" });
+    one.flows = false;
+    for (const value of ["x".repeat(1 << 20), "y"]) {
+      store.put({ key: "a", value });
+      vi.runAllTimers();
+    }
+    expect(one.told).toHaveLength(2);
+    one.flows = true;
+    one.listener?.drained();
+    vi.runAllTimers();
+    expect(one.told.slice(2)).toEqual(["0@4 PUT a=y@4"]);
+  });
+
+  test("two watchers of a stream never share an ID", () => {
+    const one = open().call();
+    for (const watchId of [1n, 1n, 0n, 0n]) one.create({ key: "a", watchId });
+    expect(one.told).toEqual(["1@2 created", expect.stringContaining("duplicate watch ID"), "0@2 created", "2@2 created"]);
+  });
+
+  test("a long revision is one response unless the client allows fragments", () => {
+    const { store, call } = open();
+    const one = call();
+    one.create({ key: "a", rangeEnd: "b" });
+    const value = "x".repeat(1 << 20);
+    store.txn({ success: ["a1", "a2"].map((key) => ({ kind: "put", request: putRequest({ key, value }) })) });
+    vi.runAllTimers();
+    expect(one.told.slice(1).map((each) => each.match(/fragment|a\d/g))).toEqual([["a1", "a2"]]);
+  });
 });
