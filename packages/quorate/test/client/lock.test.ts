@@ -182,7 +182,8 @@ describe.concurrent.each(WAYS)("%s", (_, reach) => {
     expect(await store.get(key)).toBe("no lease");
   });
 
-  test("timeoutMs: 0 takes a free lock, and leaves no key behind if the lock is held", async () => {
+  // In concurrent tests, `poll` needs the test's own `expect`: the global one loses track of the test when another one ends.
+  test("timeoutMs: 0 takes a free lock, and leaves no key behind if the lock is held", async ({ expect }) => {
     const { store, other } = reached;
     await using lock = await store.lock("try", { timeoutMs: 0 });
     await expect(other.lock("try", { timeoutMs: 0 })).rejects.toMatchObject({ code: "timeout", outcome: "not-executed" });
@@ -215,7 +216,7 @@ describe.concurrent.each(WAYS)("%s", (_, reach) => {
     await expect(store.lead("stopped", work, { signal: stop.signal })).rejects.toMatchObject({ outcome: "not-executed" });
   });
 
-  test("a waiter is not stranded if the holder's key is rewritten while it waits", async () => {
+  test("a waiter is not stranded if the holder's key is rewritten while it waits", async ({ expect }) => {
     const { store, other } = reached;
     const lock = await store.lock("stranded");
     const keys = async (): Promise<string[]> => (await store.list("stranded/", { includeLockKeys: true })).map(({ key }) => key);
