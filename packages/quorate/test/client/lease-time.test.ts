@@ -2,6 +2,7 @@
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import { Calls } from "../../src/client/calls.js";
 import { CallCode, CallError, type Channel, type ClientStream, type StreamListener } from "../../src/client/channel.js";
+import { Expiry, now as moment } from "../../src/client/expiry.js";
 import { type Lease, Leases } from "../../src/client/lease.js";
 import { WireWriter } from "../../src/protocol/index.js";
 
@@ -33,7 +34,11 @@ class Server implements Channel {
 
   grantDelayMs = 0;
 
-  unary(): Promise<Uint8Array> {
+  /** Called when a request to revoke the lease arrives. */
+  onRevoke = (): void => undefined;
+
+  unary(path: string): Promise<Uint8Array> {
+    if (path.endsWith("/LeaseRevoke")) this.onRevoke();
     vi.advanceTimersByTime(this.grantDelayMs);
     return Promise.resolve(answer(TTL_MS / 1000));
   }
@@ -166,4 +171,71 @@ test.each<[string, (signal: AbortSignal) => void]>([
   expect(lostAt).toBeNull();
   check(lease.signal);
   expect(lostAt).toBe(0);
+});
+
+test("the granted TTL counts, not the requested one", async () => {
+  await lease.release();
+  lease = await new Leases(new Calls(server)).grant({ ttlMs: 10 * TTL_MS });
+  vi.advanceTimersByTime(0.9 * TTL_MS);
+  expect(lease.signal.aborted).toBe(true);
+});
+
+test("a renewal counts with the TTL in its response", () => {
+  vi.advanceTimersByTime(3000);
+  server.streamNow.listener.message(answer(7));
+  vi.advanceTimersByTime(20_000);
+  expect(lostAt).toBe(3000 + 0.9 * 7000);
+});
+
+test("a keep-alive response that was not requested extends nothing", () => {
+  vi.advanceTimersByTime(3000);
+  server.streamNow.listener.message(answer(TTL_MS / 1000));
+  vi.advanceTimersByTime(2000);
+  server.streamNow.listener.message(answer(TTL_MS / 1000));
+  vi.advanceTimersByTime(20_000);
+  expect(lostAt).toBe(3000 + 0.9 * TTL_MS);
+});
+
+test("closing the store aborts its leases, including one whose grant is in flight", async () => {
+  const calls = new Calls(server);
+  const leases = new Leases(calls);
+  const [granted, inFlight] = [await leases.grant(), leases.grant()];
+  calls.beginToClose();
+  leases.lose();
+  expect([granted.signal.reason, (await inFlight).signal.reason]).toMatchObject([{ code: "closed" }, { code: "closed" }]);
+});
+
+test("release aborts the signal before it revokes the lease", async () => {
+  const aborted: boolean[] = [];
+  server.onRevoke = () => void aborted.push(lease.signal.aborted);
+  await lease.release();
+  expect(aborted).toEqual([true]);
+});
+
+test("a lease that may have expired is neither renewed nor revoked", () => {
+  const onRevoke = vi.fn<() => void>();
+  server.onRevoke = onRevoke;
+  const renewals = (): number[] => server.streams.flatMap((stream) => stream.renewals);
+  vi.advanceTimersByTime(0.9 * TTL_MS);
+  const before = renewals();
+  vi.advanceTimersByTime(20_000);
+  expect(renewals()).toEqual(before);
+  expect(onRevoke).not.toHaveBeenCalled();
+});
+
+test("setting the wall clock back does not extend a lease", () => {
+  vi.setSystemTime(Date.now() - 3_600_000);
+  vi.advanceTimersByTime(20_000);
+  expect(lostAt).toBe(0.9 * TTL_MS);
+});
+
+test("each of several deadlines fires on time, whatever happens to the others", () => {
+  const start = performance.now();
+  const fired: number[] = [];
+  const add = (ms: number): Expiry => new Expiry(moment(), ms, () => fired.push(performance.now() - start));
+  add(2500);
+  add(500);
+  add(1500).stop();
+  vi.advanceTimersByTime(20_000);
+  expect([fired, lostAt]).toEqual([[500, 2500], 0.9 * TTL_MS]);
 });

@@ -39,9 +39,15 @@ class Server implements Channel {
   streams = 0;
   #listener: StreamListener | null = null;
 
+  /** Runs once, between the execution of the next unary call and its response. */
+  duringNextCall: (() => Promise<unknown>) | null = null;
+
   async unary(path: string): Promise<Uint8Array> {
     const writer = this.#header(this.revision, this.statusMemberId);
     if (path.endsWith("/Status")) writer.bytesField(2, Buffer.from(this.version));
+    const during = this.duringNextCall;
+    this.duringNextCall = null;
+    await during?.();
     return writer.finish();
   }
 
@@ -293,4 +299,65 @@ test("a message that arrives slowly keeps its stream alive", async () => {
   expect(server.streams).toBe(1);
   // Progress requests that get no response become rare.
   expect(server.requests.filter((each) => each === "progress")).toHaveLength(18);
+});
+
+test("events of another cluster are not delivered, even on a stream that was already confirmed", async () => {
+  const seen = follow({ revision: 10 });
+  await server.send({ created: true });
+  server.clusterId = 2n;
+  await server.send({ events: ["a@11"] });
+  expect(seen).toMatchObject({ batches: [], error: { code: "compacted" } });
+});
+
+test("a slow consumer gets its buffered events before the error that ended the watch", async () => {
+  const watch = watches.follow(rangeOf(""), { revision: 10 });
+  void watch.next();
+  await server.send({ created: true });
+  await server.send({ events: ["a@11"] });
+  await server.send({ events: ["a@12"] });
+  await server.send({ canceled: "permission denied" });
+  expect((await watch.next()).value).toMatchObject([{ keyValue: { modRevision: 12 } }]);
+  await expect(watch.next()).rejects.toMatchObject({ code: "refused" });
+});
+
+test("progress from a server that may report it ahead of events is ignored", async () => {
+  server.version = "3.4.23";
+  follow({ revision: 10 });
+  await server.send({ created: true });
+  await vi.advanceTimersByTimeAsync(2000);
+  await server.send({ id: -1, revision: 101 });
+  expect(await server.reconnect()).toEqual(["create 0 from 11"]);
+});
+
+test("no progress is requested after the last attempt to learn the member's version has failed", async () => {
+  server.statusMemberId = 2n;
+  follow({ revision: 10 });
+  await server.send({ created: true });
+  await vi.advanceTimersByTimeAsync(10_000);
+  expect(server.requests).not.toContain("progress");
+});
+
+test("a watch moves to a new stream when its member loses the leader", async () => {
+  const seen = follow({ revision: 10 });
+  await server.send({ created: true });
+  await server.send({ canceled: "etcdserver: no leader" });
+  await vi.advanceTimersByTimeAsync(500);
+  expect([seen.error, server.streams, server.requests]).toEqual([null, 2, ["create 0 from 11"]]);
+});
+
+test("the check for a restore is repeated if its read fails", async () => {
+  vi.spyOn(calls, "pause").mockResolvedValue();
+  const seen = follow({ revision: 100, clusterId: 1n });
+  server.revision = 50;
+  server.duringNextCall = () => Promise.reject(new RefusedCall(CallCode.UNKNOWN, "something"));
+  await server.send({ created: true });
+  expect(seen.error).toMatchObject({ code: "compacted" });
+});
+
+test("an event that overtakes the check for a restore is not mistaken for one", async () => {
+  const seen = follow({ revision: 100, clusterId: 1n });
+  server.duringNextCall = () => server.send({ revision: 101, events: ["a@101"] });
+  await server.send({ created: true, revision: 50 });
+  await vi.advanceTimersByTimeAsync(100);
+  expect(seen).toEqual({ batches: ["a@101"], error: null });
 });

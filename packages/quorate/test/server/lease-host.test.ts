@@ -1,20 +1,31 @@
 /** The lease host renews leases through the log, and measures their time from the moment a renewal is applied. */
 import { RaftError, type RaftNode } from "@quorate/raft";
 import { until } from "@quorate/test-support";
-import { expect, test, vi } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
+import type { Backend } from "../../src/api/backend.js";
 import { FeatureGate } from "../../src/api/feature-gate.js";
 import { LeaseHost } from "../../src/api/leases/lease-host.js";
-import type { KvMachine } from "../../src/store/index.js";
+import { leaseRoutes } from "../../src/api/leases/routes.js";
+import { grantLease } from "../../src/api/locks/store-calls.js";
+import { type InnerCall, onBehalfOf } from "../../src/api/pipeline/inner-call.js";
+import { Lease } from "../../src/protocol/gen/lease_pb.js";
+import { IN_PROCESS } from "../../src/transport/context.js";
+import { CommandKind, type KvMachine } from "../../src/store/index.js";
+import { GrpcCode, GrpcError } from "../../src/transport/grpc/status.js";
 import { TestStore } from "../store/harness.js";
 
-/** A lease host on a fake node, some of whose methods are replaced by `overrides`. */
-function hostOf(store: TestStore, overrides: object): LeaseHost {
-  const node = {
+/** A fake node, some of whose methods are replaced by `overrides`. */
+function fakeNode(store: TestStore, overrides: object): RaftNode<KvMachine> {
+  return {
     status: () => ({ id: "a", boot: 3, role: "follower", currentTerm: 1, members: [] }),
     read: async (query: (machine: KvMachine) => unknown) => query(store.machine),
     propose: async (command: Uint8Array) => ({ result: store.command(command), index: 1, term: 1 }),
     ...overrides,
   } as unknown as RaftNode<KvMachine>;
+}
+
+function hostOf(store: TestStore, overrides: object): LeaseHost {
+  const node = fakeNode(store, overrides);
   return new LeaseHost(node, new FeatureGate(node, 0xan));
 }
 
@@ -70,4 +81,85 @@ test("a lease that is renewed while a long command holds up all reads has its fu
     host.stop();
     vi.useRealTimers();
   }
+});
+
+test("renewals that share a command each get their own TTL", async () => {
+  const store = new TestStore();
+  store.grant(1n, 60);
+  store.grant(3n, 5);
+  const { renewals } = hostOf(store, {});
+  const renewed = await Promise.all([1n, 2n, 3n].map((id) => new Promise((resolve) => renewals.renew(id, resolve))));
+  expect(renewed).toMatchObject([{ ttl: 60 }, { ttl: 0 }, { ttl: 5 }]);
+});
+
+test("a renewal that could not be committed is an error, not an expired lease", async () => {
+  const store = new TestStore();
+  store.grant(1n, 60);
+  const error = new Error("the node is closed");
+  const { renewals } = hostOf(store, { propose: () => Promise.reject(error) });
+  expect(await new Promise((resolve) => renewals.renew(1n, resolve))).toEqual({ error });
+});
+
+test("an expiry is proposed only for the term in which the lease's time was counted", async () => {
+  vi.useFakeTimers({ toFake: ["setInterval", "clearInterval", "performance"] });
+  const store = new TestStore();
+  store.grant(1n, 2);
+  const terms: unknown[] = [];
+  const host = hostOf(store, {
+    status: () => ({ id: "a", boot: 3, role: "leader", currentTerm: 7, members: [] }),
+    propose: async (command: Uint8Array, options?: { readonly onlyInTerm?: number }) => {
+      if (command[0] === CommandKind.leaseExpire) terms.push(options?.onlyInTerm);
+      return { result: store.command(command) };
+    },
+  });
+  host.start();
+  await vi.advanceTimersByTimeAsync(3000);
+  host.stop();
+  vi.useRealTimers();
+  expect(terms).toEqual([7]);
+});
+
+/** The Lease service of a member that has this node. */
+function leaseService(node: RaftNode<KvMachine>): InnerCall {
+  const backend = {
+    node,
+    leases: new LeaseHost(node, new FeatureGate(node, 0xan)),
+    space: { admit: async () => undefined },
+    origin: () => ({ clusterId: 1n, memberId: 2n, raftTerm: 1 }),
+    clusterId: 1n,
+    memberId: 2n,
+    term: 1,
+  };
+  const routes = leaseRoutes(() => backend as unknown as Backend, 2).map((each) => [each.path, each] as const);
+  return onBehalfOf({ path: "", caller: IN_PROCESS, metadata: {}, timeoutMs: null }, new Map(routes));
+}
+
+test.each(["leaseLeases", "leaseTimeToLive"] as const)("%s is not served by a member that is cut off", async (method) => {
+  const store = new TestStore();
+  const read = async (
+    query: (machine: KvMachine) => unknown,
+    { consistency }: { readonly consistency?: string },
+  ): Promise<unknown> => {
+    if (consistency !== "stale")
+      throw new RaftError("notLeader", "there is no leader", { outcome: "not-executed", retry: "now" });
+    return query(store.machine);
+  };
+  const service = leaseService(fakeNode(store, { read }));
+  await expect(service(Lease.method[method], new Uint8Array(0))).rejects.toThrow("no leader");
+});
+
+test("a grant is not proposed while a member may not support leases", async () => {
+  const store = new TestStore();
+  const service = leaseService(fakeNode(store, {}));
+  const usable = vi.spyOn(LeaseHost.prototype, "usable").mockRejectedValue(new GrpcError(GrpcCode.UNAVAILABLE, "too old"));
+  onTestFinished(() => usable.mockRestore());
+  await expect(grantLease(service, 10)).rejects.toThrow("too old");
+  expect(store.machine.leases.size).toBe(0);
+});
+
+test("a lease gets at least the minimum TTL", async () => {
+  const store = new TestStore();
+  store.grant(1n);
+  const id = await grantLease(leaseService(fakeNode(store, {})), 1);
+  expect(store.machine.leases.get(id)?.ttl).toBe(2);
 });

@@ -1,13 +1,21 @@
 /** The server's side of locks when the member is cut off, and when calls are given up at a bad moment. */
 import { setImmediate as turn } from "node:timers/promises";
 import { expect, test } from "vitest";
-import { CandidateQueue } from "../../src/api/locks/queue.js";
-import { decodeTxnRequest, isReadOnly, isSerializable } from "../../src/protocol/index.js";
+import { CandidateQueue, type Won } from "../../src/api/locks/queue.js";
+import { electionRoutes } from "../../src/api/locks/routes.js";
+import { onBehalfOf } from "../../src/api/pipeline/inner-call.js";
+import { Election } from "../../src/protocol/gen/election_pb.js";
+import { LeaseLeasesResponseSchema } from "../../src/protocol/gen/lease_pb.js";
+import { decodeRangeRequest, decodeTxnRequest, encodeRangeResponse, isReadOnly, isSerializable } from "../../src/protocol/index.js";
+import { encode } from "../../src/protocol/rpc.js";
+import { IN_PROCESS } from "../../src/transport/context.js";
+import type { Method } from "../../src/transport/grpc/router.js";
 import { decodeResult, encodeCommand, encodeResponseWithHeader, WatchHub } from "../../src/store/index.js";
 import { GrpcCode, GrpcError } from "../../src/transport/grpc/status.js";
 import { bytes, OPEN, TestStore } from "../store/harness.js";
 
 const ORIGIN = { clusterId: 1n, memberId: 2n, raftTerm: 3 };
+const CONTEXT = { path: "", caller: IN_PROCESS, metadata: {}, timeoutMs: null };
 
 class Member {
   readonly hub = new WatchHub(() => void turn().then(() => this.hub.step()));
@@ -15,18 +23,38 @@ class Member {
   isCutOff = false;
   /** Transactions that delete are executed after it. */
   beforeDeletions: Promise<void> = Promise.resolve();
-  readonly queue = new CandidateQueue((_method, request) => this.txn(request), this.hub);
+  /** Runs between a read-only transaction and its response. */
+  afterRead = (): void => undefined;
+  readonly routes = new Map<string, Method>([
+    ["/etcdserverpb.KV/Txn", { kind: "unary", handle: (request) => this.txn(request) }],
+    ["/etcdserverpb.KV/Range", { kind: "unary", handle: async (request) => this.range(request) }],
+    ["/etcdserverpb.Lease/LeaseLeases", { kind: "unary", handle: async () => this.leases() }],
+  ]);
+  readonly queue = new CandidateQueue(onBehalfOf(CONTEXT, this.routes), this.hub);
 
   constructor() {
-    for (const lease of [1n, 2n]) this.store.grant(lease);
+    for (const lease of [1n, 2n, 3n]) this.store.grant(lease);
   }
 
   get candidates(): string {
     return this.store.list({ key: "lock/", rangeEnd: OPEN });
   }
 
-  lock(lease: bigint, signal = new AbortController().signal): Promise<{ readonly revision: number }> {
+  lock(lease: bigint, signal = new AbortController().signal): Promise<Won> {
     return this.queue.win({ name: bytes("lock"), lease, value: bytes("") }, signal);
+  }
+
+  private range(message: Uint8Array): Uint8Array {
+    const request = decodeRangeRequest(message);
+    if (this.isCutOff && !request.serializable) throw new GrpcError(GrpcCode.UNAVAILABLE, "etcdserver: no leader");
+    const result = this.store.machine.range(request);
+    if (!result.ok) return expect.unreachable(result.fault.message);
+    return encodeRangeResponse(result.response, { ...ORIGIN, revision: result.revision });
+  }
+
+  private leases(): Uint8Array {
+    const leases = Array.from(this.store.machine.leases.all(), ({ id }) => ({ ID: id }));
+    return encode(LeaseLeasesResponseSchema, { leases });
   }
 
   private async txn(command: Uint8Array): Promise<Uint8Array> {
@@ -34,6 +62,7 @@ class Member {
     if (this.isCutOff && !isSerializable(request)) throw new GrpcError(GrpcCode.UNAVAILABLE, "etcdserver: no leader");
     if (isReadOnly(request)) {
       const answer = this.store.machine.answerTxn(request, ORIGIN);
+      this.afterRead();
       return "code" in answer ? expect.unreachable(answer.message) : answer;
     }
     if (request.success[0]?.kind === "deleteRange") await this.beforeDeletions;
@@ -79,4 +108,81 @@ test("a call that is given up takes nothing from the next one of the same lease"
   continueSending();
   await longReads();
   expect(member.candidates).toMatch(/^lock\/2=/);
+});
+
+/** The state of a call once the member has nothing left to do. */
+async function stateOf(call: Promise<Won>): Promise<string> {
+  const settled = call.then(
+    () => "holds",
+    (error: Error) => error.message,
+  );
+  return Promise.race([settled, longReads().then(() => "waits")]);
+}
+
+test("a waiter keeps waiting for the holder when the waiter before it cancels", async () => {
+  const member = new Member();
+  await member.lock(1n);
+  const stop = new AbortController();
+  const [second, third] = [member.lock(2n, stop.signal), member.lock(3n)];
+  await longReads();
+  stop.abort();
+  expect([await stateOf(second), await stateOf(third)]).toEqual(["context canceled", "waits"]);
+  member.store.revoke(1n);
+  expect(await stateOf(third)).toBe("holds");
+});
+
+test("a holder whose key was rewritten without its lease still blocks the lock", async () => {
+  const member = new Member();
+  await member.lock(1n);
+  member.store.put({ key: "lock/1" });
+  const stop = new AbortController();
+  expect(await stateOf(member.lock(2n, stop.signal))).toBe("waits");
+  stop.abort();
+});
+
+test("a canceled call does not release the lock of an earlier call with the same lease", async () => {
+  const member = new Member();
+  await member.lock(1n);
+  expect(await stateOf(member.lock(1n, AbortSignal.abort()))).toBe("context canceled");
+  await longReads();
+  expect(member.candidates).toMatch(/^lock\/1=/);
+});
+
+test("a release between a waiter's read and its watch is not missed", async () => {
+  const member = new Member();
+  await member.lock(1n);
+  member.afterRead = () => void member.store.revoke(1n);
+  expect(await stateOf(member.lock(2n))).toBe("holds");
+});
+
+test("a former leader can neither proclaim nor resign for a later term with the same key", async () => {
+  const member = new Member();
+  const former = await member.lock(1n);
+  await member.queue.withdraw(former);
+  const { revision } = await member.lock(1n);
+  await expect(member.queue.proclaim(former, bytes("stale"))).rejects.toThrow("election: not leader");
+  await member.queue.withdraw(former);
+  expect(member.candidates).toBe(`lock/1=@${revision}`);
+});
+
+/** The response of Election.Leader, as text. */
+async function leaderOf(member: Member): Promise<string> {
+  const call = onBehalfOf(CONTEXT, new Map(electionRoutes(member.routes, member.hub).map((each) => [each.path, each])));
+  const reply = await call(Election.method.leader, encode(Election.method.leader.input, { name: bytes("lock") }));
+  return Buffer.concat([reply].flat()).toString("latin1");
+}
+
+test("the leader is the oldest candidate, not older data or a younger candidate", async () => {
+  const member = new Member();
+  member.store.put({ key: "lock/data" });
+  await member.lock(2n);
+  member.store.put({ key: "lock/1", lease: 1n });
+  expect(await leaderOf(member)).toContain("lock/2");
+});
+
+test("a member that is cut off does not report the leader from its own copy", async () => {
+  const member = new Member();
+  await member.lock(1n);
+  member.isCutOff = true;
+  await expect(leaderOf(member)).rejects.toThrow("etcdserver: no leader");
 });

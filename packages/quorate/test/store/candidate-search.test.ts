@@ -27,6 +27,11 @@ function enter(store: TestStore, lease: bigint): number {
   return store.machine.currentRevision;
 }
 
+function recreate(store: TestStore, lease: bigint): void {
+  store.delete({ key: text(candidateKey(NAME, lease)) });
+  enter(store, lease);
+}
+
 function execute(store: TestStore, request: TxnRequest, omitsLeases: boolean): Decoded<TxnResponse> {
   const reply = store.machine.answerTxn(request, ORIGIN);
   if ("code" in reply) throw new Error(reply.message);
@@ -107,6 +112,33 @@ describe.each([
     const store = open();
     for (let id = 1000; id < 7400; id += 1) store.put({ key: `lock/${id}` });
     expect(search(store, (requests) => expect(requests).toBeLessThanOrEqual(omitsLeases ? 102 : 2))).toBe("next");
+  });
+
+  test("a candidate whose key is deleted and recreated during the search is out", () => {
+    const store = open();
+    store.put({ key: "lock/data" });
+    expect(search(store, () => recreate(store, SELF))).toBe("over");
+  });
+
+  test("a candidate whose key was deleted and recreated before the search is out", () => {
+    const store = open();
+    const steps = searchingTurn(NAME, candidateKey(NAME, SELF), enter(store, SELF));
+    recreate(store, SELF);
+    const question = steps.next().value as TxnRequest;
+    expect(steps.next(execute(store, question, omitsLeases)).value).toMatchObject({ is: "over" });
+  });
+
+  test("a key that becomes a candidate during the search is younger, and is ignored", () => {
+    const store = open();
+    store.put({ key: "lock/aa" });
+    expect(search(store, (requests) => void (requests === 2 && recreate(store, HOLDER)))).toBe("next");
+  });
+
+  test("the holder is found behind more data keys than one request can check", () => {
+    const store = open();
+    enter(store, HOLDER);
+    for (let id = 1000; id < 1200; id += 1) store.put({ key: `lock/${id}` });
+    expect(search(store)).toBe("waits for lock/aa");
   });
 });
 

@@ -120,3 +120,11 @@ describe("a lease keeper", () => {
     expect(watched.left(1n)).toBeLessThan(exact + 20_000 * 4);
   });
 });
+
+it("gives the full TTL to a lease that was renewed since the last check", () => {
+  const watched = new Watched();
+  watched.store.grant(1n, 10);
+  watched.run(5000);
+  watched.store.renew(1n);
+  expect(watched.left(1n)).toBe(10_000);
+});

@@ -107,6 +107,16 @@ function take(store: TestStore, each: Step): TestStore {
 }
 
 describe("leases and keys", () => {
+  it("stay apart once a key is rewritten with another lease or with none", () => {
+    const store = new TestStore();
+    for (const id of [1n, 2n]) store.grant(id);
+    for (const key of ["a", "b"]) store.put({ key, lease: 1n });
+    store.put({ key: "a", lease: 2n });
+    store.put({ key: "b" });
+    store.revoke(1n);
+    expect(store.list({ key: "a", rangeEnd: "c" })).toBe("a=@4 b=@5");
+  });
+
   it("agree on who belongs to whom, whatever happens", () => {
     fc.assert(
       fc.property(fc.array(step, { maxLength: 60 }), (steps) => {

@@ -1,0 +1,166 @@
+/** An in-memory store behind a `Channel`, for tests on a fake clock. A test can delay responses and withhold watch events. */
+import { expect } from "vitest";
+import type { Backend } from "../../src/api/backend.js";
+import { WatchService } from "../../src/api/watch/watch-service.js";
+import { Calls } from "../../src/client/calls.js";
+import type { Channel, ClientStream, StreamListener } from "../../src/client/channel.js";
+import { Leases } from "../../src/client/lease.js";
+import type { LockContext } from "../../src/client/recipes/lock-queue.js";
+import { Watches } from "../../src/client/watch/watches.js";
+import {
+  decodeRangeRequest,
+  decodeTxnRequest,
+  encodeRangeResponse,
+  isReadOnly,
+  WireReader,
+  WireWriter,
+  writeHeader,
+} from "../../src/protocol/index.js";
+import { decodeResult, encodeCommand, encodeResponseWithHeader } from "../../src/store/index.js";
+import { IN_PROCESS } from "../../src/transport/context.js";
+import { TestStore } from "../store/harness.js";
+
+const ORIGIN = { clusterId: 1n, memberId: 1n, raftTerm: 1 };
+export const TTL_MS = 600_000;
+
+export interface LeaseList {
+  readonly memberId: bigint;
+  readonly revision: number;
+  readonly ids: readonly bigint[];
+}
+
+/** `Calls.pause` uses node:timers/promises, which fake timers do not replace. */
+class FakeClockCalls extends Calls {
+  override pause(ms: number): Promise<void> {
+    return new Promise((resolve) => setTimeout(resolve, ms));
+  }
+}
+
+export class ScriptedCluster implements Channel {
+  readonly #watch = new WatchService(() => ({ ...ORIGIN, term: 1 }) as unknown as Backend);
+  readonly store = new TestStore({ observer: this.#watch.hub });
+  readonly calls: Calls = new FakeClockCalls(this);
+  readonly context: LockContext = {
+    calls: this.calls,
+    leases: new Leases(this.calls),
+    watches: new Watches(this.calls),
+    backgroundWatches: new Watches(this.calls, true),
+  };
+  /** Responses to LeaseLeases that precede the true ones. */
+  readonly staleLeaseLists: LeaseList[] = [];
+  /** Runs between the execution of a request and its response. `Txn` is a write, and `ReadTxn` a read-only transaction. */
+  beforeResponse: (method: string) => unknown = () => undefined;
+  dropsWatchResponses = false;
+  readonly #watchListeners = new Set<StreamListener>();
+  readonly #leases = new Set<bigint>();
+  #lastLease = 0n;
+
+  /** Lease IDs count from 1, so the first candidate for "lock" has the key "lock/1". */
+  grant(): bigint {
+    this.#lastLease += 1n;
+    this.#leases.add(this.#lastLease);
+    this.store.grant(this.#lastLease, TTL_MS / 1000);
+    return this.#lastLease;
+  }
+
+  revoke(id: bigint): void {
+    this.#leases.delete(id);
+    this.store.revoke(id);
+  }
+
+  reconnectWatches(): void {
+    this.dropsWatchResponses = false;
+    for (const listener of this.#watchListeners) listener.ended(null);
+  }
+
+  async unary(path: string, request: Uint8Array): Promise<Uint8Array> {
+    const name = path.slice(path.lastIndexOf("/") + 1);
+    const method = name === "Txn" && isReadOnly(decodeTxnRequest(request)) ? "ReadTxn" : name;
+    const response = this.#execute(method, request);
+    await this.beforeResponse(method);
+    return response;
+  }
+
+  /** Keep-alive requests get no response. */
+  stream(path: string, listener: StreamListener): ClientStream {
+    const ignore = (): void => undefined;
+    const flow = { pause: ignore, resume: ignore };
+    const method = this.#watch.routes().find((each) => each.path === path);
+    if (method?.kind !== "stream") return { ...flow, send: ignore, cancel: ignore };
+    this.#watchListeners.add(listener);
+    const server = method.open({
+      ...flow,
+      context: { path, caller: IN_PROCESS, metadata: {}, timeoutMs: null },
+      send: (reply) => {
+        const message = reply instanceof Uint8Array ? reply : Buffer.concat(reply);
+        if (!this.dropsWatchResponses) queueMicrotask(() => listener.message(message));
+        return true;
+      },
+      end: ignore,
+      fail: ignore,
+    });
+    const cancel = (): void => {
+      this.#watchListeners.delete(listener);
+      server.ended();
+    };
+    return { ...flow, send: (message) => server.message(message), cancel };
+  }
+
+  close(): void {}
+
+  #execute(method: string, request: Uint8Array): Uint8Array {
+    const { machine } = this.store;
+    switch (method) {
+      case "Txn": {
+        const result = decodeResult(this.store.command(encodeCommand("txn", request)));
+        return result.ok ? encodeResponseWithHeader(ORIGIN, result) : expect.unreachable(result.fault.message);
+      }
+      case "ReadTxn": {
+        const reply = machine.answerTxn(decodeTxnRequest(request), ORIGIN);
+        return "code" in reply ? expect.unreachable(reply.message) : reply;
+      }
+      case "Range": {
+        const result = machine.range(decodeRangeRequest(request));
+        if (!result.ok) return expect.unreachable(result.fault.message);
+        return encodeRangeResponse(result.response, { ...ORIGIN, revision: result.revision });
+      }
+      case "LeaseGrant":
+        return this.#leaseResponse(this.grant());
+      case "LeaseRevoke":
+        this.revoke(leaseIdOf(request));
+        return new Uint8Array(0);
+      case "LeaseTimeToLive":
+        return this.#leaseResponse(leaseIdOf(request));
+      case "LeaseLeases":
+        return encodeLeaseList(
+          this.staleLeaseLists.shift() ?? { memberId: 1n, revision: machine.currentRevision, ids: [...this.#leases] },
+        );
+      default:
+        throw new Error(`${method} is not implemented`);
+    }
+  }
+
+  #leaseResponse(id: bigint): Uint8Array {
+    const writer = new WireWriter();
+    writer.int64ExactField(2, id);
+    writer.int64Field(3, this.#leases.has(id) ? TTL_MS / 1000 : -1);
+    return writer.finish();
+  }
+}
+
+function leaseIdOf(request: Uint8Array): bigint {
+  const reader = new WireReader(request);
+  reader.tag();
+  return reader.int64Exact();
+}
+
+function encodeLeaseList({ memberId, revision, ids }: LeaseList): Uint8Array {
+  const writer = new WireWriter();
+  writeHeader(writer, { ...ORIGIN, memberId, revision });
+  for (const id of ids) {
+    const status = writer.beginMessage(2);
+    writer.int64ExactField(1, id);
+    writer.endMessage(status);
+  }
+  return writer.finish();
+}
