@@ -361,3 +361,13 @@ test("an event that overtakes the check for a restore is not mistaken for one", 
   await vi.advanceTimersByTimeAsync(100);
   expect(seen).toEqual({ batches: ["a@101"], error: null });
 });
+
+test("a watcher that overflowed asks for the rest once its consumer reads", async () => {
+  const watch = watches.follow(rangeOf(""), { revision: 10 });
+  void watch.next();
+  await server.send({ created: true });
+  await server.send({ events: ["a@11"] });
+  await server.send({ events: ["a@12"], valueBytes: 4 << 20 });
+  await watch.next();
+  expect(server.requests.at(-1)).toBe("create 0 from 13");
+});

@@ -9,8 +9,8 @@ import { leaseRoutes } from "../../src/api/leases/routes.js";
 import { grantLease } from "../../src/api/locks/store-calls.js";
 import { type InnerCall, onBehalfOf } from "../../src/api/pipeline/inner-call.js";
 import { Lease } from "../../src/protocol/gen/lease_pb.js";
-import { IN_PROCESS } from "../../src/transport/context.js";
 import { CommandKind, type KvMachine } from "../../src/store/index.js";
+import { IN_PROCESS } from "../../src/transport/context.js";
 import { GrpcCode, GrpcError } from "../../src/transport/grpc/status.js";
 import { TestStore } from "../store/harness.js";
 

@@ -6,11 +6,17 @@ import { electionRoutes } from "../../src/api/locks/routes.js";
 import { onBehalfOf } from "../../src/api/pipeline/inner-call.js";
 import { Election } from "../../src/protocol/gen/election_pb.js";
 import { LeaseLeasesResponseSchema } from "../../src/protocol/gen/lease_pb.js";
-import { decodeRangeRequest, decodeTxnRequest, encodeRangeResponse, isReadOnly, isSerializable } from "../../src/protocol/index.js";
+import {
+  decodeRangeRequest,
+  decodeTxnRequest,
+  encodeRangeResponse,
+  isReadOnly,
+  isSerializable,
+} from "../../src/protocol/index.js";
 import { encode } from "../../src/protocol/rpc.js";
+import { decodeResult, encodeCommand, encodeResponseWithHeader, WatchHub } from "../../src/store/index.js";
 import { IN_PROCESS } from "../../src/transport/context.js";
 import type { Method } from "../../src/transport/grpc/router.js";
-import { decodeResult, encodeCommand, encodeResponseWithHeader, WatchHub } from "../../src/store/index.js";
 import { GrpcCode, GrpcError } from "../../src/transport/grpc/status.js";
 import { bytes, OPEN, TestStore } from "../store/harness.js";
 

@@ -6,14 +6,16 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, test } from "vitest";
 import { edited } from "./program/edit.js";
-import { PACKAGE, ROOT } from "./program/house.js";
+import { PACKAGE, ROOT, STORE_PACKAGE } from "./program/house.js";
 import { reachedSources } from "./program/imports.js";
 import type { Mutant } from "./program/mutant.js";
 import { draw } from "./program/options.js";
 import { documentation } from "./program/report.js";
 import { readResults } from "./program/results.js";
 import type { Sandbox } from "./program/sandbox.js";
+import { STORE_MUTANTS } from "./program/store-table/index.js";
 import { MUTANTS } from "./program/table/index.js";
+import { provesBug } from "./program/test-runner.js";
 import { TIERS } from "./program/tiers.js";
 
 const packageFolder = join(ROOT, PACKAGE);
@@ -72,6 +74,32 @@ describe("the table of seeded bugs", () => {
 
   test("the page says what the results say; if not: npm run test:mutants -- --summarise", () => {
     expect(readFileSync(join(ROOT, "docs/internals/mutants.md"), "utf8")).toBe(documentation(MUTANTS, readResults(), TIERS));
+  });
+});
+
+describe("the store's table of seeded bugs", () => {
+  const read = (folder: string, file: string): string => readFileSync(join(ROOT, STORE_PACKAGE, folder, file), "utf8");
+
+  test("each bug applies to its file exactly once, and quotes no comment", () => {
+    for (const mutant of STORE_MUTANTS) {
+      expect.soft(() => edited(mutant, read("src", mutant.file))).not.toThrow();
+      expect.soft(mutant.find, mutant.id).not.toMatch(/\/[/*]/);
+    }
+  });
+
+  test("each bug names a test that exists", () => {
+    for (const { id, caughtBy } of STORE_MUTANTS)
+      expect.soft(read("test", caughtBy.file).includes(caughtBy.test ?? ""), `${id}: "${caughtBy.test}"`).toBe(true);
+  });
+
+  test("IDs are unique across both tables", () => {
+    const ids = [...MUTANTS, ...STORE_MUTANTS].map(({ id }) => id);
+    expect(ids.filter((id, place) => ids.indexOf(id) !== place)).toEqual([]);
+  });
+
+  test("a timeout or an outdated edit does not count as a catch", () => {
+    const failures = ["expected 1 to be 2", "ReferenceError: renamed is not defined", "Test timed out in 120000ms."];
+    expect(failures.map(provesBug)).toEqual([true, false, false]);
   });
 });
 

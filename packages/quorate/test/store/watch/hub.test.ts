@@ -6,9 +6,6 @@ import { OPEN, putRequest } from "../harness.js";
 import { act, Run } from "./random-run.js";
 import { World } from "./world.js";
 
-/** The seeded-bug program fixes the seed, so that its results are reproducible. */
-const SEED = process.env["PROPERTY_SEED"];
-
 describe("a watcher", () => {
   it("sees what happens after it began, and history from the revision that it names", () => {
     const world = new World();
@@ -152,6 +149,6 @@ it("gives every watcher every event once and in order, whatever is compacted, re
       for (const each of acts) run.do(each);
       expect(run.faults()).toEqual([]);
     }),
-    { numRuns: 400, ...(SEED !== undefined && { seed: Number(SEED) }) },
+    { numRuns: 400 },
   );
 });

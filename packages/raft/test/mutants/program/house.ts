@@ -8,3 +8,6 @@ export const ROOT: string = fileURLToPath(root);
 
 /** The package whose sources are edited, seen from the root. */
 export const PACKAGE = "packages/raft";
+
+/** The package of the store, the server and the client. */
+export const STORE_PACKAGE = "packages/quorate";

@@ -2,7 +2,7 @@
  * Mutation testing of the library: `npm run test:mutants`. Plants one seeded bug after the other (table/) in a copy of the
  * package and runs the tiers (tiers.ts) until one notices. The closing line counts the mutants that were killed, and those
  * that fail the run: an easy or medium one of a safety rule that survives, one that does not compile, and a tier that the
- * correct build does not pass.
+ * correct build does not pass. With `--store`, it plants the bugs of packages/quorate instead (store-run.ts).
  */
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -11,10 +11,12 @@ import { ROOT } from "./house.js";
 import { judge, type Result, runTier, type TierRun, tierRun } from "./judge.js";
 import { hashOfEverything, type Kept, loadKept } from "./kept.js";
 import type { Mutant } from "./mutant.js";
-import { type Options, readOptions, USAGE } from "./options.js";
+import { type Options, readOptions, readStoreOptions, USAGE } from "./options.js";
 import { documentation, mustDie } from "./report.js";
 import { readResults, writeResults } from "./results.js";
 import { type Sandbox, Sandboxes } from "./sandbox.js";
+import { runStoreMutants } from "./store-run.js";
+import { STORE_MUTANTS } from "./store-table/index.js";
 import { MUTANTS } from "./table/index.js";
 import { TIERS } from "./tiers.js";
 
@@ -22,13 +24,13 @@ const PAGE = join(ROOT, "docs/internals/mutants.md");
 
 const say = (line: string): void => console.log(line);
 
-function optionsOrExit(): Options {
+function optionsOrExit<T>(read: (arguments_: readonly string[]) => T): T {
   if (process.argv.includes("--help")) {
     say(USAGE);
     process.exit(0);
   }
   try {
-    return readOptions(process.argv.slice(2), MUTANTS);
+    return read(process.argv.slice(2));
   } catch (error) {
     console.error(`${error instanceof Error ? error.message : String(error)}\n\n${USAGE}`);
     process.exit(2);
@@ -81,13 +83,22 @@ function lineOf(mutant: Mutant, { fate, seconds: took }: Result): string {
 }
 
 async function main(): Promise<boolean> {
-  const options = optionsOrExit();
+  if (process.argv.includes("--store")) {
+    const options = optionsOrExit((given) => readStoreOptions(given, STORE_MUTANTS));
+    return withSandboxes("", (sandboxes) => runStoreMutants(options, sandboxes, say));
+  }
+  const options = optionsOrExit((given) => readOptions(given, MUTANTS));
   if (options.summarise) {
     writeFileSync(PAGE, documentation(MUTANTS, readResults(), TIERS));
     say("docs/internals/mutants.md is written from the last results");
     return true;
   }
   const kept = loadKept(hashOfEverything());
+  return withSandboxes("; --resume goes on from here", (sandboxes) => run(options, kept, sandboxes));
+}
+
+/** Removes the copies and ends their processes afterward, also on a signal. `hint` is printed in that case. */
+async function withSandboxes(hint: string, work: (sandboxes: Sandboxes) => Promise<boolean>): Promise<boolean> {
   const sandboxes = new Sandboxes();
   const clean = (): void => {
     endCommands();
@@ -96,12 +107,12 @@ async function main(): Promise<boolean> {
   for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"] as const) {
     process.once(signal, () => {
       clean();
-      say(`ended by ${signal}; --resume goes on from here`);
+      say(`ended by ${signal}${hint}`);
       process.exit(130);
     });
   }
   try {
-    return await run(options, kept, sandboxes);
+    return await work(sandboxes);
   } finally {
     clean();
   }

@@ -29,3 +29,17 @@ export interface Mutant {
   /** Why nothing kills it, for one that is known to survive; printed beside it. Not an excuse: easy and medium safety mutants must die. */
   readonly survives?: string;
 }
+
+/** A test file below packages/quorate/test. `test` selects the tests whose title contains it, for files that are slow. */
+export interface NamedTest {
+  readonly file: string;
+  readonly test?: string;
+}
+
+/** A seeded bug in the watch, lease or lock code. Its `file` is below packages/quorate/src. */
+export interface StoreMutant extends Edit {
+  /** The only tests that run for this bug. One of them must fail. */
+  readonly caughtBy: NamedTest;
+}
+
+export type Edit = Pick<Mutant, "id" | "title" | "file" | "find" | "replace">;

@@ -2,11 +2,13 @@
 import { spawnSync } from "node:child_process";
 import { parseArgs } from "node:util";
 import { ROOT } from "./house.js";
-import type { Mutant } from "./mutant.js";
+import type { Mutant, StoreMutant } from "./mutant.js";
 import { leavingOutGolden, TIERS, type Tier } from "./tiers.js";
 
 export const USAGE = `npm run test:mutants -- [options]
 
+  --store          the watch, lease and lock mutants of packages/quorate instead of the library's;
+                   goes with --only and --compile, and plants one at a time
   --only ID,ID     these mutants
   --rotate K       K mutants, drawn by the hash of the commit (or the day, where there is none): a few for every change
   --tier NAME,…    only these tiers: ${TIERS.map(({ name }) => name).join(", ")}
@@ -30,6 +32,27 @@ export interface Options {
   readonly resume: boolean;
   readonly updateDocs: boolean;
   readonly summarise: boolean;
+}
+
+export interface StoreOptions {
+  readonly mutants: readonly StoreMutant[];
+  readonly compile: boolean;
+}
+
+/** Parses a command line that contains `--store`. Throws if it is invalid. */
+export function readStoreOptions(arguments_: readonly string[], table: readonly StoreMutant[]): StoreOptions {
+  const { values } = parseArgs({
+    args: [...arguments_],
+    options: {
+      store: { type: "boolean" },
+      only: { type: "string" },
+      compile: { type: "boolean", default: false },
+    },
+  });
+  return {
+    mutants: values.only === undefined ? table : listed("--only", values.only, table, ({ id }) => id),
+    compile: values.compile,
+  };
 }
 
 /** Throws with the reason when the command line can't be meant. */

@@ -1,6 +1,7 @@
 /** docs/internals/mutants.md: what seeded bugs are for, and a summary of what kills them. */
 import type { Result } from "./judge.js";
 import type { Difficulty, Mutant } from "./mutant.js";
+import { STORE_MUTANTS } from "./store-table/index.js";
 import type { Tier } from "./tiers.js";
 
 const DIFFICULTIES: readonly Difficulty[] = ["easy", "medium", "hard"];
@@ -52,6 +53,47 @@ ${table(
 ## Survivors
 
 ${survivors.length === 0 ? "None." : survivors.map((mutant) => `- **${mutant.id}** (${mutant.difficulty}, ${mutant.kind}): ${mutant.title}. ${mutant.survives ?? "Not explained yet."}`).join("\n")}
+
+${storeSection()}`;
+}
+
+const STORE_AREAS = [
+  ["CE", "client leases: deadlines, renewals and abort signals"],
+  ["CW", "client watches: resuming, fragments, progress and restores"],
+  ["CL", "client locks, leadership and the `outcome` of calls"],
+  ["SW", "the watch hub and the Watch service"],
+  ["SL", "etcd's lock recipe, and the Lock and Election services"],
+  ["SX", "the lease table, lease expiry and the Lease service"],
+] as const;
+
+function storeSection(): string {
+  const rows = STORE_AREAS.map(([prefix, area]) => [
+    prefix,
+    area,
+    String(STORE_MUTANTS.filter(({ id }) => id.startsWith(prefix)).length),
+  ]);
+  return `## Watches, leases and locks
+
+Another ${STORE_MUTANTS.length} bugs break the safety conditions of watches, leases and locks in \`packages/quorate\`, in the client and in the
+server. The figures above do not include them.
+
+\`\`\`sh
+npm run test:mutants -- --store                   # all of them
+npm run test:mutants -- --store --only CL01,SW02  # only these
+npm run test:mutants -- --store --compile         # only type-check each edit
+\`\`\`
+
+${table(["ID prefix", "Code", "Bugs"], rows)}
+
+Each bug in [the store's table](../../packages/raft/test/mutants/program/store-table) names the test file that must catch it, and only that
+file runs. The program first checks that the named tests pass on the unmodified source. Any survivor fails the run. So does a bug that merely
+makes the test runner time out or keeps the file from loading, because that proves nothing about the test's assertions.
+
+To add a bug, give it an unused ID, a fragment of code that occurs once in the source file, and its replacement. Do not quote comments. If the
+test file is slow, set \`caughtBy.test\` to a part of the test's title. \`npm test\` fails if the fragment or the named test no longer exists.
+Then update this page with \`npm run test:mutants -- --summarise\`.
+
+The store's simulation catches [further bugs](../../packages/quorate/test/sim/bugs.ts), which this table does not repeat.
 `;
 }
 

@@ -2,13 +2,23 @@
  * A copy of the package in a temporary folder, in which one mutant after the other is planted. Installed packages are
  * linked, all but this repository's own: those must be the copy, or the tests would run what was not edited.
  */
-import { cpSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
+import {
+  cpSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  realpathSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { type Finished, runCommand } from "./command.js";
 import { edited } from "./edit.js";
-import { PACKAGE, ROOT } from "./house.js";
-import type { Mutant } from "./mutant.js";
+import { PACKAGE, ROOT, STORE_PACKAGE } from "./house.js";
+import type { Edit } from "./mutant.js";
 
 /** What the tests and the compiler need besides the package itself. */
 const ALSO = ["package.json", "tsconfig.base.json", "tsconfig.node.json", "vitest.config.ts", "scripts/count-reporter.ts"];
@@ -19,23 +29,25 @@ const OWN = new Set(["@quorate", "quorate", ".cache", ".vite", ".bin"]);
 export interface Sandbox {
   readonly folder: string;
   /** The source file of a mutant has the bug in it afterwards. */
-  plant(mutant: Mutant): void;
+  plant(mutant: Edit): void;
   /** Every file is as it was copied. */
   restore(): void;
-  compile(): Promise<Finished>;
+  /** `project`: a TypeScript project below the package. Default: the whole package. */
+  compile(project?: string): Promise<Finished>;
   /** Reads and removes a file that a command has written; null if it has not. */
   take(name: string): string | null;
 }
 
 export class Sandboxes {
-  readonly #folder = mkdtempSync(join(tmpdir(), "quorate-mutants-"));
+  readonly #folder = realpathSync(mkdtempSync(join(tmpdir(), "quorate-mutants-")));
   #made = 0;
 
-  make(): Sandbox {
+  /** `target`: the package in which mutants are planted. */
+  make(target = PACKAGE): Sandbox {
     this.#made += 1;
     const folder = join(this.#folder, `copy-${this.#made}`);
-    copyInto(folder);
-    return sandboxIn(folder);
+    copyInto(folder, target);
+    return sandboxIn(folder, target);
   }
 
   remove(): void {
@@ -43,17 +55,15 @@ export class Sandboxes {
   }
 }
 
-function copyInto(folder: string): void {
+function copyInto(folder: string, target: string): void {
   mkdirSync(join(folder, "scripts"), { recursive: true });
   for (const name of ALSO) cpSync(join(ROOT, name), join(folder, name));
   // What a mutant leaves unused is no mistake of its own.
   const options = join(folder, "tsconfig.base.json");
   writeFileSync(options, readFileSync(options, "utf8").replaceAll(/("noUnused\w+"): true/g, "$1: false"));
-  for (const name of ["package.json", "tsconfig.json", "src", "test"]) {
-    cpSync(join(ROOT, PACKAGE, name), join(folder, PACKAGE, name), {
-      recursive: true,
-      filter: (path) => !path.endsWith("/dist"),
-    });
+  for (const each of new Set([PACKAGE, target])) {
+    for (const name of ["package.json", "tsconfig.json", "src", "test"])
+      cpSync(join(ROOT, each, name), join(folder, each, name), { recursive: true, filter: (path) => !path.endsWith("/dist") });
   }
   const modules = join(folder, "node_modules");
   mkdirSync(join(modules, "@quorate"), { recursive: true });
@@ -62,9 +72,10 @@ function copyInto(folder: string): void {
   symlinkSync(join(folder, PACKAGE), join(modules, "@quorate/raft"));
   cpSync(join(ROOT, TEST_SUPPORT), join(folder, TEST_SUPPORT), { recursive: true });
   symlinkSync(join(folder, TEST_SUPPORT), join(modules, "@quorate/test-support"));
+  if (target === STORE_PACKAGE) symlinkSync(join(folder, target), join(modules, "quorate"));
 }
 
-function sandboxIn(folder: string): Sandbox {
+function sandboxIn(folder: string, target: string): Sandbox {
   let planted: { readonly path: string; readonly source: string } | null = null;
   const restore = (): void => {
     if (planted !== null) writeFileSync(planted.path, planted.source);
@@ -75,13 +86,13 @@ function sandboxIn(folder: string): Sandbox {
     restore,
     plant(mutant) {
       restore();
-      const path = join(folder, PACKAGE, "src", mutant.file);
+      const path = join(folder, target, "src", mutant.file);
       const source = readFileSync(path, "utf8");
       planted = { path, source };
       writeFileSync(path, edited(mutant, source));
     },
-    compile: () =>
-      runCommand([process.execPath, join(folder, "node_modules/typescript/bin/tsc"), "-b", PACKAGE], {
+    compile: (project = ".") =>
+      runCommand([process.execPath, join(folder, "node_modules/typescript/bin/tsc"), "-b", join(target, project)], {
         cwd: folder,
         env: {},
         deadlineMs: 180_000,

@@ -191,7 +191,7 @@ function asNumber(text: string | undefined): number | null {
 
 const LINE_CHARACTERS = 160;
 
-function firstLine(text: string): string {
+export function firstLine(text: string): string {
   const line = stripVTControlCharacters(text)
     .split("\n")
     .map((each) => each.trim())

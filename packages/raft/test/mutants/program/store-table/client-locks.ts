@@ -1,0 +1,182 @@
+/** A lock has one holder, who learns when it is lost. An outcome is reported only with proof. */
+import type { StoreMutant } from "../mutant.js";
+import { bugsIn } from "./bugs-in.js";
+
+export const CLIENT_LOCKS: readonly StoreMutant[] = [
+  ...bugsIn("client/recipes/lock-queue.ts", "client/lock-races.test.ts", [
+    {
+      id: "CL01",
+      title: "a candidate takes the lock as soon as its predecessor is gone",
+      find: "this.#remainingMs());\n        continue;",
+      replace: "this.#remainingMs());\n        return turn.header;",
+    },
+    {
+      id: "CL02",
+      title: "a waiter whose key was deleted takes the lock",
+      find: 'if (turn.is === "over") return null;',
+      replace: 'if (turn.is === "over") return turn.header;',
+    },
+    {
+      id: "CL03",
+      title: "a lock is returned although its lease expired during the last read",
+      find: "lease.check();",
+      replace: "",
+    },
+    {
+      id: "CL04",
+      title: "a holder's key that lost its lease does not block the lock",
+      find: "keys.find(({ lease }) => live.has(lease))",
+      replace: "undefined",
+    },
+    {
+      id: "CL05",
+      title: "the lease list of a lagging member is trusted",
+      find: "if (revision >= token)",
+      replace: "if (revision >= 0)",
+    },
+    {
+      id: "CL06",
+      title: "one member's revision vouches for another member's lease list",
+      find: "caughtUp.has(memberId)",
+      replace: "caughtUp.size > 0",
+    },
+    {
+      id: "CL07",
+      title: "a lease list is trusted because of its own header, which etcd fills in later",
+      find: "caughtUp.has(memberId)",
+      replace: "revision >= token",
+    },
+    {
+      id: "CL08",
+      title: "a caller that gives up stays in the queue",
+      find: "const released = lease.release();",
+      replace: "const released = Promise.resolve();",
+    },
+    {
+      id: "CL09",
+      title: "a holder does not watch its own key",
+      find: "void followOwnKey(this.#context, key, token, header, lease);",
+      replace: "",
+    },
+    {
+      id: "CL10",
+      title: "a holder waits for a read to confirm the deletion of its key",
+      find: 'if (change === "deleted") lease.lose("lost", KEY_DELETED);',
+      replace: "",
+    },
+    {
+      id: "CL11",
+      title: "a holder mistakes a recreated key for its own",
+      find: "own?.createRevision !== token",
+      replace: "own === undefined",
+    },
+    {
+      id: "CL12",
+      title: "a holder whose key lost its lease misses the revocation",
+      find: "isDetached = own?.lease !== lease.id;",
+      replace: "",
+    },
+    {
+      id: "CL13",
+      title: "a failed acquisition reports the outcome of its last request",
+      find: 'throw withOutcome(error, "not-executed");',
+      replace: "throw error;",
+    },
+  ]),
+  ...bugsIn("client/recipes/lock.ts", "client/lock-races.test.ts", [
+    {
+      id: "CL14",
+      title: "a function that outlived its lock is reported as successful",
+      find: "lock.check();",
+      replace: "",
+    },
+    {
+      id: "CL15",
+      title: "a function that outlived its lock is reported as not executed",
+      find: 'withOutcome(error, "executed")',
+      replace: 'withOutcome(error, "not-executed")',
+    },
+    {
+      id: "CL16",
+      title: "the lock is released while the function still runs",
+      find: "const result = await work(lock);",
+      replace: "const result = work(lock);",
+    },
+  ]),
+  ...bugsIn("client/recipes/lead.ts", "client/lock-races.test.ts", [
+    {
+      id: "CL17",
+      title: "the result of a deposed leader counts",
+      find: "return isLost(lock) ? null : { result };",
+      replace: "return { result };",
+    },
+    {
+      id: "CL18",
+      title: "the error of a deposed leader ends the campaign",
+      find: "if (isLost(lock) || signal?.aborted === true)",
+      replace: "if (signal?.aborted === true)",
+    },
+    {
+      id: "CL19",
+      title: "a leader's signal ignores the loss of the lock",
+      find: "link(lock.signal, signal)",
+      replace: "link(signal)",
+    },
+    {
+      id: "CL20",
+      title: "reading a leader's signal does not check the clock",
+      find: "checkClockOnRead(either.signal)",
+      replace: "either.signal",
+    },
+    {
+      id: "CL21",
+      title: "interrupted work is reported as not executed",
+      find: "hasRun = true;",
+      replace: "",
+    },
+  ]),
+  ...bugsIn("client/calls.ts", "client/outcome.test.ts", [
+    {
+      id: "CL22",
+      title: "a write with an unknown outcome is sent again",
+      find: '&& (kind !== "write" || outcome === "not-executed")',
+      replace: "",
+    },
+    {
+      id: "CL23",
+      title: "a rejected attempt hides that an earlier one may have been executed",
+      find: 'kind !== "read" && verdict.outcome !== "not-executed"',
+      replace: 'kind !== "read"',
+      caughtBy: { file: "client/outcome.test.ts", test: "a rejected attempt" },
+    },
+    {
+      id: "CL24",
+      title: "a write with a malformed response is reported as not executed",
+      find: 'kind === "read" ? "not-executed" : "unknown"',
+      replace: '"not-executed"',
+      caughtBy: { file: "client/outcome.test.ts", test: "is reported as" },
+    },
+  ]),
+  ...bugsIn("client/outcomes.ts", "client/outcome.test.ts", [
+    {
+      id: "CL25",
+      title: "a call without a status is reported as not executed",
+      find: '[noStatus, "unavailable", "unknown"',
+      replace: '[noStatus, "unavailable", "not-executed"',
+    },
+    {
+      id: "CL26",
+      title: "an unfamiliar error is reported as not executed",
+      find: 'outcome = "unknown", retry',
+      replace: 'outcome = "not-executed", retry',
+      caughtBy: { file: "client/outcome.test.ts", test: "is reported as" },
+    },
+    {
+      id: "CL27",
+      title: "a write that crossed etcd's quota is reported as not executed",
+      find: '"noSpace", "unknown"',
+      replace: '"noSpace", "not-executed"',
+      caughtBy: { file: "client/outcome.test.ts", test: "is reported as" },
+    },
+  ]),
+];

@@ -1,0 +1,17 @@
+/** The seeded bugs of packages/quorate. The store's simulation has others, in packages/quorate/test/sim/bugs.ts. */
+import type { StoreMutant } from "../mutant.js";
+import { CLIENT_LEASES } from "./client-leases.js";
+import { CLIENT_LOCKS } from "./client-locks.js";
+import { CLIENT_WATCHES } from "./client-watches.js";
+import { SERVER_LEASES } from "./server-leases.js";
+import { SERVER_LOCKS } from "./server-locks.js";
+import { SERVER_WATCHES } from "./server-watches.js";
+
+export const STORE_MUTANTS: readonly StoreMutant[] = [
+  ...CLIENT_LEASES,
+  ...CLIENT_WATCHES,
+  ...CLIENT_LOCKS,
+  ...SERVER_WATCHES,
+  ...SERVER_LOCKS,
+  ...SERVER_LEASES,
+];

@@ -1,0 +1,206 @@
+/** The server must send every event once, in order, and before any progress notification that covers it. */
+import type { StoreMutant } from "../mutant.js";
+import { bugsIn } from "./bugs-in.js";
+
+export const SERVER_WATCHES: readonly StoreMutant[] = [
+  ...bugsIn("api/watch/watch-stream.ts", "server/watch/watch-service.test.ts", [
+    {
+      id: "SW01",
+      title: "a periodic progress notification overtakes a lagging watcher's events",
+      find: "else if (!each.isCurrent) late = true;",
+      replace: "else if (!each.isCurrent && !each.isAsked) late = true;",
+      caughtBy: { file: "server/watch/watch-service.test.ts", test: "on a fake clock" },
+    },
+    {
+      id: "SW02",
+      title: "requested progress overtakes a lagging watcher's events",
+      find: "if (late) return false;",
+      replace: "",
+      caughtBy: { file: "server/watch/watch-service.test.ts", test: "on a fake clock" },
+    },
+    {
+      id: "SW03",
+      title: "progress is sent between the fragments of a revision",
+      find: "if (this.isFull) return false;",
+      replace: "",
+      caughtBy: { file: "server/watch/watch-service.test.ts", test: "on a fake clock" },
+    },
+    {
+      id: "SW04",
+      title: "progress is reported to a watcher that starts in the future",
+      find: "this.asked = false;\n        each.isAsked = false;",
+      replace: "each.isAsked = false;",
+      caughtBy: { file: "server/watch/watch-service.test.ts", test: "on a fake clock" },
+    },
+    {
+      id: "SW05",
+      title: "watchers do not resume when their stream has drained",
+      find: "for (const each of this.watchers.values()) each.resume();",
+      replace: "",
+      caughtBy: { file: "server/watch/watch-service.test.ts", test: "on a fake clock" },
+    },
+    {
+      id: "SW06",
+      title: "a canceled watcher still gets events",
+      find: "watcher.remove();",
+      replace: "",
+      caughtBy: { file: "server/watch/watch-service.test.ts", test: "on a fake clock" },
+    },
+    {
+      id: "SW07",
+      title: "a duplicate watch ID replaces the existing watcher",
+      find: "this.watchers.has(request.watchId) && request.watchId !== 0n",
+      replace: "request.watchId < 0n",
+      caughtBy: { file: "server/watch/watch-service.test.ts", test: "on a fake clock" },
+    },
+    {
+      id: "SW08",
+      title: "a generated watch ID collides with one that the client chose",
+      find: "while (this.watchers.has(this.nextId)) this.nextId += 1n;",
+      replace: "",
+      caughtBy: { file: "server/watch/watch-service.test.ts", test: "on a fake clock" },
+    },
+  ]),
+  ...bugsIn("api/watch/stream-watcher.ts", "server/watch/watch-service.test.ts", [
+    {
+      id: "SW09",
+      title: "events are dropped while the stream is full",
+      find: "if (stream.isFull) return false;",
+      replace: "if (stream.isFull) return true;",
+      caughtBy: { file: "server/watch/watch-service.test.ts", test: "on a fake clock" },
+    },
+    {
+      id: "SW10",
+      title: "fragments are not marked as such",
+      find: "place === last ? [] : [FRAGMENT]",
+      replace: "place <= last ? [] : [FRAGMENT]",
+      caughtBy: { file: "server/watch/watch-service.test.ts", test: "on a fake clock" },
+    },
+    {
+      id: "SW11",
+      title: "fragments that did not fit into the stream are lost",
+      find: "this.rest = rest.slice(sent);",
+      replace: "this.rest = [];",
+      caughtBy: { file: "server/watch/watch-service.test.ts", test: "on a fake clock" },
+    },
+    {
+      id: "SW12",
+      title: "a revision is fragmented for a client that did not allow it",
+      find: "!this.fragments || pieces.length === 1",
+      replace: "pieces.length === 1",
+      caughtBy: { file: "server/watch/watch-service.test.ts", test: "on a fake clock" },
+    },
+    {
+      id: "SW13",
+      title: "the header of historical events claims the current revision",
+      find: "this.service.header(revision)",
+      replace: "this.service.header(this.service.hub.currentRevision)",
+      caughtBy: { file: "server/watch/watch-service.test.ts", test: "on a fake clock" },
+    },
+    {
+      id: "SW14",
+      title: "a compacted watcher ends without the compacted revision",
+      find: "{ canceled: true, compacted: revision }",
+      replace: "{ canceled: true }",
+      caughtBy: { file: "server/watch/watch.test.ts" },
+    },
+  ]),
+  ...bugsIn("store/watch/hub.ts", "store/watch/interleavings.test.ts", [
+    {
+      id: "SW15",
+      title: "a watcher without a start revision gets the current revision's events",
+      find: "this.currentRevision + 1 : startRevision",
+      replace: "this.currentRevision : startRevision",
+    },
+    {
+      id: "SW16",
+      title: "a watcher in the catch-up scan counts as current",
+      find: "this.front.hasGiven(placed(watcher), currentRevision)",
+      replace: "(this.front.hasGiven(placed(watcher), currentRevision) || !this.behind.isEmpty)",
+    },
+    {
+      id: "SW17",
+      title: "a watcher that has ended can be resumed",
+      find: "&& !placed(watcher).over",
+      replace: "",
+    },
+  ]),
+  ...bugsIn("store/watch/scan.ts", "store/watch/interleavings.test.ts", [
+    {
+      id: "SW18",
+      title: "a watcher joins in the middle of a revision",
+      find: "this.midway ? this.reading + 1 : this.reading",
+      replace: "this.reading",
+    },
+    {
+      id: "SW19",
+      title: "a watcher joins a batch that began before its start",
+      find: "(full || this.waiting.first <= modRevision)",
+      replace: "full",
+    },
+    {
+      id: "SW20",
+      title: "a watcher joins a scan that has already read its first events",
+      find: "this.given === this.joinableFrom && this.delivery === null",
+      replace: "this.delivery === null",
+    },
+    {
+      id: "SW21",
+      title: "a watcher that has caught up gets its events again",
+      find: "watcher.next = this.given;\n      watcher.place = null;",
+      replace: "watcher.place = null;",
+    },
+    {
+      id: "SW22",
+      title: "events collected before a snapshot was installed are delivered twice",
+      find: "this.forget();\n      this.reading = this.given;",
+      replace: "this.reading = this.given;",
+    },
+    {
+      id: "SW23",
+      title: "an active watcher silently skips compacted events",
+      find: "if (this.reading < compactedRevision)",
+      replace: "if (this.reading < 0)",
+    },
+    {
+      id: "SW24",
+      title: "a waiting watcher silently skips a compacted revision",
+      find: "list.first < compactedRevision",
+      replace: "list.first < compactedRevision - 1",
+    },
+    {
+      id: "SW25",
+      title: "a watcher silently skips a revision that is too large",
+      find: "this.end(watcher);\n      watcher.listener.tooLarge(this.reading);",
+      replace: "",
+    },
+  ]),
+  ...bugsIn("store/watch/history.ts", "store/watch/interleavings.test.ts", [
+    {
+      id: "SW26",
+      title: "events of a partly applied command are delivered",
+      find: "if (cursor.modRevision > currentRevision) return false;",
+      replace: "",
+    },
+    {
+      id: "SW27",
+      title: "a reader keeps its position in a slab that was replaced",
+      find: "|| records.slabAt(this.place) !== this.slab",
+      replace: "",
+    },
+    {
+      id: "SW28",
+      title: "a reader that lost its slab repeats part of a revision",
+      find: "|| (probe.modRevision === revision && probe.sub < this.sub)",
+      replace: "",
+    },
+  ]),
+  ...bugsIn("store/watch/watcher-index.ts", "store/watch/interleavings.test.ts", [
+    {
+      id: "SW29",
+      title: "watchers with different filters share their events",
+      find: "a.puts === b.puts && a.deletes === b.deletes &&",
+      replace: "",
+    },
+  ]),
+];
