@@ -6,24 +6,36 @@ import { CountReporter } from "./scripts/count-reporter.ts";
 
 /** Slow files, which `npm test` leaves out. They run with `TESTS=all`, as in `.ci/run`, or when they are named on the command line. */
 const LONG = [
-  "examples/test/{nightly-job,on-disk,payment,simulate}.test.ts",
-  "packages/quorate/test/cli/{hold,offline,processes,simulate,supervisor}.test.ts",
-  "packages/quorate/test/client/{failures,held}.test.ts",
+  "examples/test/{feature-flags,many-groups,nightly-job,on-disk,payment,simulate}.test.ts",
+  "packages/quorate/test/cli/{check,hold,offline,processes,simulate,standard-output,supervisor}.test.ts",
+  "packages/quorate/test/client/{docs,failures,held,watch}.test.ts",
   "packages/quorate/test/open-server.test.ts",
   "packages/quorate/test/proof/**",
-  "packages/quorate/test/server/{beside-etcd,clients-etcdctl,clients-etcdctl-holding,clients-tls,peer-urls,waiting}.test.ts",
-  "packages/quorate/test/sim/**",
+  "packages/quorate/test/server/clients-{etcd3,etcdctl,etcdctl-holding,tls}.test.ts",
+  "packages/quorate/test/server/{beside-etcd,connection-limit,fuzz,grpc-busy-connection,overwriting}.test.ts",
+  "packages/quorate/test/server/{peer-urls,space,tls-port,waiting}.test.ts",
   "packages/quorate/test/server/watch/beside-etcd.test.ts",
+  "packages/quorate/test/sim/**",
   "packages/quorate/test/testing/{cluster,leftovers}.test.ts",
-  "packages/raft/test/check/{budget,html,objects}.test.ts",
+  "packages/quorate/test/transport/floods.test.ts",
+  "packages/raft/test/architecture/consumer.test.ts",
+  "packages/raft/test/check/{budget,html,objects,random}.test.ts",
+  "packages/raft/test/mutants/command.test.ts",
+  "packages/raft/test/platform/{recover,tls-node}.test.ts",
   "packages/raft/test/proof/{fifty-starts,killed-leader,order,repair,sigstop,stalled-disk,strace}.test.ts",
-  "packages/raft/test/platform/recover.test.ts",
+  "packages/raft/test/runtime/{bounds,snapshot-rests}.test.ts",
+  "packages/raft/test/runtime/group/sessions/table-random.test.ts",
+  "packages/raft/test/runtime/log/{disk-faults-cluster,disk-faults-log,log,log-damaged,log-history,log-reader}.test.ts",
   "packages/raft/test/runtime/offline/{disaster,recover-damaged}.test.ts",
+  "packages/raft/test/runtime/process/other-names.test.ts",
   "packages/raft/test/sim/{crash-points,groups,reference}/**",
-  "packages/raft/test/sim/{determinism,leases,long-commands,power,power-more,request-numbers}.test.ts",
+  "packages/raft/test/sim/{determinism,leases,long-commands,pauses,power,power-more,programs,request-numbers}.test.ts",
 ];
-/** These files leave no global state behind and start no processes, so they share workers and load each module only once. */
-const PURE = ["packages/raft/test/{check,core,runtime,sim}/**/*.test.ts", "packages/quorate/test/{protocol,store}/**/*.test.ts"];
+/** These files leave no global state, sockets or processes behind, so they share workers and load each module only once. */
+const PURE = [
+  "packages/raft/test/{architecture,check,core,runtime,sim}/**/*.test.ts",
+  "packages/quorate/test/{protocol,store}/**/*.test.ts",
+];
 const ALL = ["packages/*/test/**/*.test.ts", "examples/**/*.test.ts", "bench/**/*.test.ts"];
 const isAll = process.env["TESTS"] === "all" || process.argv.some((word) => word.endsWith(".test.ts"));
 /** Space-separated patterns of further files to leave out. Vitest's own `--exclude` does not apply to projects. */
