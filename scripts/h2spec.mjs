@@ -21,7 +21,7 @@ const server = createServer((socket) => {
     head: () => null,
     /** @param {import("../packages/quorate/dist/transport/index.js").Stream} stream */
     request: (stream) => {
-      const halfClosed = () => stream.answer(headers, Buffer.alloc(0), body, body.length, trailers);
+      const halfClosed = () => stream.respondWhole(headers, Buffer.alloc(0), body, body.length, trailers);
       stream.listener = { data: () => {}, halfClosed, drained: () => {}, closed: () => {} };
     },
     closed: () => {},
@@ -31,7 +31,7 @@ const server = createServer((socket) => {
     streamWindowBytes: 1024 * 1024,
     connectionWindowBytes: 16 * 1024 * 1024,
     idleMs: 60_000,
-    signOfLifeMs: 20_000,
+    pingTimeoutMs: 20_000,
   });
 });
 await new Promise((resolve) => server.listen(0, "127.0.0.1", () => resolve(null)));

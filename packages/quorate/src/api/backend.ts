@@ -10,9 +10,9 @@ export class Backend {
   readonly node: RaftNode<KvMachine>;
   readonly clusterId: bigint;
   readonly memberId: bigint;
-  /** Kept up to date by the node's events, so that answers need not read the whole status. */
+  /** Updated from the node's events, so that responses need not read the whole status. */
   term: number;
-  /** How many writes of clients ended with an error of the node. */
+  /** The number of client writes that failed with an error from the node. */
   failedProposals = 0;
   /** Runs long reads in steps. */
   readonly longReads = new LongReads();
@@ -34,7 +34,7 @@ export class Backend {
     this.leases = new LeaseHost(node, this.features);
   }
 
-  /** The fields of an answer's header besides the revision. */
+  /** The fields of a response header other than the revision. */
   origin(raftTerm = this.term): ResponseOrigin {
     return { clusterId: this.clusterId, memberId: this.memberId, raftTerm };
   }

@@ -22,8 +22,8 @@ export function faultError({ code, message }: StoreFault): GrpcError {
 }
 
 /**
- * The status for a node's error. It says that a write did not happen only if that is certain. If the outcome is unknown, the text
- * is one of etcd's timeouts, which its clients interpret as "may have happened".
+ * Translates a RaftError to a status, and returns other errors unchanged. The status implies that a write did not happen only if
+ * that is certain. An unknown outcome becomes one of etcd's timeout messages, which its clients interpret as "may have happened".
  */
 export function nodeError(error: unknown): unknown {
   if (!(error instanceof RaftError)) return error;
@@ -50,7 +50,7 @@ export function nodeError(error: unknown): unknown {
       );
     case "aborted":
       return new GrpcError(GrpcCode.CANCELLED, "context canceled");
-    // etcd remembers removed ids and answers the same for them.
+    // etcd returns the same error for removed and unknown members.
     case "formerMember":
     case "unknownMember":
       return new GrpcError(GrpcCode.NOT_FOUND, "etcdserver: member not found");

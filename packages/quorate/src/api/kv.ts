@@ -1,8 +1,9 @@
 /**
- * etcdserverpb.KV. A write is checked, put into the log unchanged, and answered with the result from this member's own store. A
- * read is answered from this member's store once that is recent enough. Any member will do, because nodes forward writes.
+ * etcdserverpb.KV. A write is validated and appended to the log as it arrived, and its response is the result of applying it on
+ * this member. A read is served from this member's store once that has caught up. Every member accepts writes, because followers
+ * forward them to the leader.
  *
- * Source: etcd's rpc.proto. The order of checks and the texts of errors are etcd's (server/etcdserver/api/v3rpc/key.go).
+ * Source: etcd's server/etcdserver/api/v3rpc/key.go, for the order of checks and the error messages.
  */
 import { RaftError } from "@quorate/raft";
 import { KV } from "../protocol/gen/kv_pb.js";
@@ -80,7 +81,7 @@ async function range(backend: Backend, bytes: Uint8Array, context: CallContext):
   const begun = await read(backend, context, request.serializable, (machine) =>
     begin(machine.answeringRange(request, backend.origin())),
   );
-  return answered("answer" in begun ? begun.answer : await backend.longReads.finish(begun.rest, deadline));
+  return orThrow("answer" in begun ? begun.answer : await backend.longReads.finish(begun.rest, deadline));
 }
 
 /** A transaction that can't write is a read, and needs no entry in the log. */
@@ -93,18 +94,18 @@ async function txn(backend: Backend, bytes: Uint8Array, context: CallContext): P
   const begun = await read(backend, context, isSerializable(request), (machine) =>
     begin(machine.answeringTxn(request, backend.origin())),
   );
-  return answered("answer" in begun ? begun.answer : await backend.longReads.finish(begun.rest, deadline));
+  return orThrow("answer" in begun ? begun.answer : await backend.longReads.finish(begun.rest, deadline));
 }
 
-function answered(answer: Reply | StoreFault): Reply {
-  if ("code" in answer) throw faultError(answer);
-  return answer;
+function orThrow(result: Reply | StoreFault): Reply {
+  if ("code" in result) throw faultError(result);
+  return result;
 }
 
-/** `physical`: answers when this member has freed the memory. */
+/** With `physical`, responds only after this member has freed the memory. */
 async function compact(backend: Backend, bytes: Uint8Array, context: CallContext): Promise<Uint8Array> {
   const request = decodeWith(decodeCompactionRequest, bytes);
-  const answer = await propose(backend, "compact", bytes, context);
+  const response = await propose(backend, "compact", bytes, context);
   if (request.physical) {
     try {
       await freeCompacted(backend.node);
@@ -113,5 +114,5 @@ async function compact(backend: Backend, bytes: Uint8Array, context: CallContext
       if (!(error instanceof RaftError)) throw error;
     }
   }
-  return answer;
+  return response;
 }

@@ -1,7 +1,7 @@
 /**
- * Runs long reads in steps of a few milliseconds, with time for the network in between. A leader that blocks the event loop for
- * longer than an election timeout would lose its leadership. Reads run one at a time, in order, because each unfinished answer
- * needs memory.
+ * Runs long reads in steps of a few milliseconds, yielding to I/O in between. A leader that blocked the event loop for longer
+ * than an election timeout would lose its leadership. Reads run one at a time, in order, because each unfinished response holds
+ * memory.
  */
 import type { Steps } from "../store/index.js";
 import { GrpcCode, GrpcError } from "../transport/grpc/status.js";

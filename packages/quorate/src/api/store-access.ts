@@ -7,7 +7,7 @@ import { faultError } from "./errors.js";
 /** etcd gives a request five seconds plus two election timeouts. */
 const REQUEST_TIMEOUT_MS = 7000;
 
-/** How long the node may take: as long as the client waits, but not longer than in etcd. */
+/** The timeout for a request to the node: the client's timeout, capped at etcd's. */
 export function timeoutOf(context: CallContext): number {
   const { timeoutMs } = context;
   return timeoutMs === null ? REQUEST_TIMEOUT_MS : Math.max(1, Math.min(timeoutMs, REQUEST_TIMEOUT_MS));

@@ -1,6 +1,6 @@
 /**
- * The parts of etcd's API that this server does not have (also listed in docs/reference/etcd-api.md). A client that uses one gets an
- * explanation, and the first time the operator gets a warning.
+ * The parts of etcd's API that this server does not implement (also listed in docs/reference/etcd-api.md). A client that uses one
+ * gets an explanation, and the operator gets a warning the first time.
  */
 
 import type { DescMethod } from "@bufbuild/protobuf";
@@ -39,12 +39,12 @@ export class UnsupportedApi {
     ];
   }
 
-  /** Null: the path does not belong to such a part. */
+  /** The response for an HTTP path of an unimplemented part, or null for any other path. */
   page(path: string): HttpResponse | null {
     const part = GATEWAY.test(path) ? "the JSON gateway" : VERSION_2.test(path) ? "version 2 of the API" : null;
     if (part === null) return null;
     const message = this.#refusal(part, path.slice(0, 100));
-    // In the form of errors from etcd's gateway.
+    // The error format of etcd's gateway.
     return jsonResponse(501, { error: message, code: GrpcCode.UNIMPLEMENTED, message });
   }
 

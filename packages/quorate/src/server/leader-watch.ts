@@ -4,7 +4,7 @@ import type { LeaderState } from "../api/index.js";
 
 export class LeaderWatch implements LeaderState {
   hasLeader = false;
-  /** How often another leader was seen, or one after there was none. */
+  /** The number of leader changes seen, including a leader's return after a time without one. */
   changes = 0;
   #timer: NodeJS.Timeout | null = null;
   readonly #patienceMs: number;
@@ -19,7 +19,7 @@ export class LeaderWatch implements LeaderState {
     this.#listeners.push(listener);
   }
 
-  /** The state of the node when its events begin. */
+  /** Sets the initial state, from the node's status at the time its events were subscribed to. */
   begin({ leader }: NodeStatus): void {
     if (leader !== null) this.#set(true);
   }

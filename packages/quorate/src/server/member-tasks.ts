@@ -9,8 +9,8 @@ const PUBLISH_RETRY_MS = 500;
 const REPLAY_CHECK_MS = 500;
 
 /**
- * Resolves when the node has replayed its log, or cannot do so. A stale read waits for exactly that. Watches do not go through
- * reads: one that was created earlier would start at an old revision and report old writes as new.
+ * Resolves when the node has replayed its log or has stopped, which is exactly what a stale read waits for. Watches do not wait
+ * on their own: a watch created during replay would start at an old revision and report old writes as new.
  */
 export async function untilReplayed(node: RaftNode<KvMachine>): Promise<void> {
   for (;;) {
@@ -38,7 +38,7 @@ export function follow(backend: Backend, leaders: LeaderWatch): Promise<string> 
   });
 }
 
-/** Publishes this member's address for clients in the cluster. Retries until it succeeds; nothing waits for it. */
+/** Publishes this member's client URLs to the cluster. Retries in the background until it succeeds. */
 export async function publish(backend: Backend, name: string, clientUrls: readonly string[], signal: AbortSignal): Promise<void> {
   const { node, memberId } = backend;
   const command = encodeCommand("attributes", encodeAttributes({ memberId, name, clientUrls }));

@@ -12,15 +12,15 @@ export function nodeOptions(options: ServerOptions, memory: MemoryPlan, observer
   const { snapshotLogBytes, maxTrailingBytes, maxPendingBytes, segmentBytes } = memory;
   return {
     snapshotLogBytes,
-    // Writes wait for a snapshot when the log reaches `maxLogBytes`. A snapshot must be due before that, even if the state is
-    // larger.
+    // Writes wait for a snapshot when the log reaches `maxLogBytes`, so a snapshot must start before that, even if the state is
+    // larger than the log.
     maxSnapshotLogBytes: Math.floor(memory.maxLogBytes / 2),
     maxTrailingBytes,
     maxPendingBytes,
     segmentBytes,
     ...shared,
     id: name,
-    stateMachine: () => new KvMachine({ mostMemoryBytes: memory.mostDataBytes, observer }),
+    stateMachine: () => new KvMachine({ mostMemoryBytes: memory.maxDataBytes, observer }),
     ...(listenPeer !== undefined && { listenAddress: listenPeer }),
     ...(peerAddress !== undefined && { address: peerAddress }),
     ...(peerTls !== undefined && { tls: peerTls }),

@@ -1,4 +1,6 @@
-/** The options of a server. Checks those that a node does not have or names differently. The node checks the rest. */
+/**
+ * The server's options. This file validates those that the Raft node lacks or names differently, and the node validates the rest.
+ */
 import { inspect } from "node:util";
 import type { Founder, PeerTlsOptions } from "@quorate/raft";
 import { checkAddress, checkName, checkOptionNames, invalid } from "@quorate/raft/runtime";
@@ -7,67 +9,88 @@ import { type ClientTlsOptions, checkTlsOptions, schemeOf } from "./tls/options.
 
 /** Options of `openServer`. */
 export interface ServerOptions {
-  /** This node's name: one of the founders, or a member that joins later. */
+  /** This member's name: one of the initial members in `cluster`, or a member that joins later. */
   readonly name: string;
   /**
-   * The initial members and their peer addresses, the same on every node. A peer address is host:port or a URL whose scheme
-   * matches `peerTls`, such as https://10.0.0.1:2380.
+   * The initial members and their peer addresses, which must be the same on every node. A peer address is host:port, or a URL
+   * whose scheme matches `peerTls`, such as https://10.0.0.1:2380.
    */
   readonly cluster: readonly Founder[];
-  /** See RaftNodeOptions.clusterToken. */
+  /** Part of the cluster ID, so that two clusters with the same member names never talk to each other. Default "". */
   readonly clusterToken?: string;
-  /** The directory for this node's data. Made if missing, used by one process at a time. */
+  /** The data directory. It is created if it does not exist, and only one process can use it at a time. */
   readonly directory: string;
-  /** host:port on which peers reach this node, if not at its address in `cluster`. */
+  /** The host:port at which peers reach this member. Defaults to its address in `cluster`. */
   readonly peerAddress?: string;
-  /** See RaftNodeOptions.join. */
+  /**
+   * If true, the member does not bootstrap a cluster, and waits to be added to an existing one. Defaults to true if `name` is not
+   * listed in `cluster`.
+   */
   readonly join?: boolean;
-  /** host:port on which to listen for peers, if it differs from the address at which they reach this node. */
+  /** The host:port to listen on for peers. Defaults to the address at which peers reach this member. */
   readonly listenPeer?: string;
-  /** host:port on which to listen for clients. Port 0 uses a free one; see `clientAddress`. Default 127.0.0.1:2379. */
+  /**
+   * The host:port to listen on for clients. With port 0, a free port is chosen and reported in `clientAddress`. Default
+   * 127.0.0.1:2379.
+   */
   readonly listenClient?: string;
-  /** TLS for clients. Default: none. */
+  /** Enables TLS for client connections. Disabled by default. */
   readonly clientTls?: ClientTlsOptions;
-  /** TLS between members; see RaftNodeOptions.tls. Default: none. */
+  /** Enables TLS between members (see RaftNodeOptions.tls). Disabled by default. */
   readonly peerTls?: PeerTlsOptions;
   /**
-   * The URL for clients that members publish. Default https:// or http:// and `clientAddress`. Required if that is every address
-   * of the machine.
+   * The client URL that this member advertises to the cluster. Defaults to `clientAddress` with http:// or https://. Required if
+   * `listenClient` is a wildcard address such as 0.0.0.0.
    */
   readonly advertiseClient?: string;
-  /** See RaftNodeOptions.leases. */
+  /**
+   * Enables leader leases, which let the leader serve linearizable reads without a round trip (see RaftNodeOptions.leases). This
+   * is unrelated to the leases that clients attach to keys. Default false.
+   */
   readonly leases?: boolean;
-  /** See RaftNodeOptions.priority. */
+  /**
+   * A leadership transfer without a named target chooses the voter with the highest priority (see RaftNodeOptions.priority). 0 to
+   * 100, default 1.
+   */
   readonly priority?: number;
+  /** The interval between the leader's heartbeats, at most half of `electionTimeoutMs`. Default 100. */
   readonly heartbeatIntervalMs?: number;
+  /** A follower starts an election after a random one to two of these timeouts without a leader. Default 1,000. */
   readonly electionTimeoutMs?: number;
+  /** The number of applied log entries that triggers a snapshot (see RaftNodeOptions.snapshotLogEntries). Default 100,000. */
   readonly snapshotLogEntries?: number;
+  /** The size of the applied log that triggers a snapshot. The default depends on the memory budget. */
   readonly snapshotLogBytes?: number;
+  /** The number of log entries kept before a snapshot, for followers that lag slightly. Default 10,000. */
   readonly trailingEntries?: number;
-  /** See RaftNodeOptions.snapshotBytesPerSecond. */
+  /** Limits the total rate at which this member, as leader, sends snapshots to followers. Unlimited by default. */
   readonly snapshotBytesPerSecond?: number;
+  /** The size of a log segment file. The default depends on the memory budget. */
   readonly segmentBytes?: number;
   /**
-   * Writes are refused when the data, including history, exceeds this many bytes. Default: what fits into this process's memory,
-   * at most 2 GiB.
+   * The storage quota. Writes are rejected while the data, including its history, exceeds this size. Defaults to what fits in
+   * this process's memory, up to 2 GiB.
    */
   readonly quotaBytes?: number;
   /**
-   * When history is compacted automatically. Null: never. Default: what is older than an hour, and more when space runs short.
+   * The automatic compaction policy, or null to disable it. By default, history older than an hour is compacted, and newer
+   * history too when the data approaches the quota.
    */
   readonly autoCompaction?: AutoCompaction | null;
-  /** How much memory this node may use, if less than the process, container and machine allow. */
+  /** Limits this member's memory budget. Defaults to the lowest of the process, container and machine limits. */
   readonly memoryBytes?: number;
   /**
    * The maximum number of client connections. Beyond it, gRPC connections are closed, while health checks and metrics are still
    * served. Default: derived from the limits on open files and memory, at most 65,536.
    */
   readonly maxConnections?: number;
-  /** How often an idle watch gets a progress notification, if it asked for them. At least 100. Default 600,000, as in etcd. */
+  /**
+   * The interval between progress notifications for an idle watch that requested them. At least 100. Default 600,000, as in etcd.
+   */
   readonly watchProgressNotifyIntervalMs?: number;
 }
 
-/** All options. The compiler reports a missing one. */
+/** Lists every option, so that the compiler reports one that is missing here. */
 const NAMES: { readonly [Name in keyof ServerOptions]-?: true } = {
   name: true,
   cluster: true,
@@ -111,7 +134,7 @@ const MIN_PROGRESS_INTERVAL_MS = 100;
 /** 500 hours. With its jitter, the interval must fit into a timer. */
 const MAX_PROGRESS_INTERVAL_MS = 1_800_000_000;
 
-/** Returns where to listen for clients. Throws before anything is changed. */
+/** Validates the options before anything is created, and returns the address to listen on for clients. */
 export function checkServerOptions(options: ServerOptions): ListenAddress {
   checkOptionNames("openServer", options, SERVER_OPTION_NAMES, NEEDED);
   const { name, listenClient = DEFAULT_LISTEN_CLIENT, advertiseClient } = options;

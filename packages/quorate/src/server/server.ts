@@ -1,7 +1,7 @@
 /// <reference lib="esnext.disposable" preserve="true" />
 /**
- * A whole server: a node with the key-value store as its state machine, and the client port. The client port is opened first,
- * because that changes nothing on disk: a server that can't have its port leaves no trace.
+ * Assembles a server: a Raft node with the key-value store as its state machine, the services, and the client port. The client
+ * port is bound first, so a server whose port is taken fails without writing anything to disk.
  */
 import { type OpenExtras, openRaftNode, type RaftNode } from "@quorate/raft";
 import {
@@ -34,7 +34,7 @@ import { clientHostOf, schemeOf } from "./tls/options.js";
 
 export interface QuorateServer extends AsyncDisposable {
   readonly node: RaftNode<KvMachine>;
-  /** host:port for clients. Empty if no port was opened for them. */
+  /** The host:port of the client port. Empty if the port is disabled. */
   readonly clientAddress: string;
   /** The services, for callers in this process. */
   readonly routes: Routes;
@@ -42,23 +42,23 @@ export interface QuorateServer extends AsyncDisposable {
   readonly endpoints: readonly Endpoint[];
   /** Resolves with the reason if the node fails or is removed from its cluster; otherwise never. */
   readonly failed: Promise<string>;
-  /** Gives running calls a moment to finish, and then closes everything. */
+  /** Gives in-flight calls a short grace period, and then closes the ports and the node. */
   close(): Promise<void>;
 }
 
 const GRACE_MS = 1000;
-/** After this many election timeouts without a leader, streams end whose clients require one, as in etcd. */
+/** As in etcd, streams that require a leader fail after this many election timeouts without one. */
 const NO_LEADER_TIMEOUTS = 3;
 const DEFAULT_ELECTION_MS = 1000;
 
 const DEFAULT_COMPACTION: AutoCompaction = { mode: "periodic", periodMs: 3_600_000 };
 
 export interface ServerExtras extends OpenExtras {
-  /** False: no /metrics, and the server starts sooner. */
+  /** If false, /metrics is not served, and the server starts faster. */
   readonly metrics?: boolean;
-  /** False: only callers in this process reach the services, and `clientAddress` is empty. */
+  /** If false, no client port is opened, and only in-process callers can reach the services. */
   readonly clientPort?: boolean;
-  /** Gets warnings for the operator that are not events of the node. Default: a warning of the process. */
+  /** Receives operator warnings other than the node's events. Defaults to `process.emitWarning`. */
   readonly warn?: (message: string) => void;
   /** Interceptors for every gRPC method and HTTP route, in addition to the built-in ones. */
   readonly interceptors?: readonly Interceptor[];
@@ -68,7 +68,7 @@ export async function openServer(options: ServerOptions, extras: ServerExtras = 
   const listenClient = checkServerOptions(options);
   const hasClientPort = extras.clientPort !== false;
   const memory = planMemory(Math.min(options.memoryBytes ?? Number.POSITIVE_INFINITY, availableMemory()));
-  checkFits(options.directory, memory.mostDataBytes);
+  checkFits(options.directory, memory.maxDataBytes);
   let backend: Backend | null = null;
   const electionTimeoutMs = options.electionTimeoutMs ?? DEFAULT_ELECTION_MS;
   const leaders = new LeaderWatch(NO_LEADER_TIMEOUTS * electionTimeoutMs);

@@ -78,7 +78,7 @@ test("answers that nobody reads do not fill the memory: those that have waited l
 test("a connection that stays silent is asked again and again whether somebody is there, not once", {
   timeout: 20_000,
 }, async () => {
-  const { port } = await open({ idleMs: 50, signOfLifeMs: 100 });
+  const { port } = await open({ idleMs: 50, pingTimeoutMs: 100 });
   const ANSWERED = 20;
   let asked = 0;
   const socket = tcpConnect(port, "127.0.0.1");
@@ -105,7 +105,7 @@ test("a connection that stays silent is asked again and again whether somebody i
 });
 
 test("an answer that lies unread while this process stood still counts as a sign of life", async () => {
-  const { port } = await open({ idleMs: 20, signOfLifeMs: 40 });
+  const { port } = await open({ idleMs: 20, pingTimeoutMs: 40 });
   const client = await RawClient.open(port);
   ends.push(() => void client.socket.destroy());
   const isPing = ({ type, flags }: { type: number; flags: number }): boolean => type === FrameType.PING && flags === 0;

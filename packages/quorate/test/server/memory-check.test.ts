@@ -50,7 +50,7 @@ test("the parts of the memory fit together, on small machines and large ones", (
     const plan = planMemory(available, 4000 * MB);
     // Data, a second copy of it in a snapshot, and the log.
     expect(2 * plan.quotaBytes + plan.maxLogBytes).toBeLessThan(available);
-    expect(plan.quotaBytes).toBeLessThan(plan.mostDataBytes);
+    expect(plan.quotaBytes).toBeLessThan(plan.maxDataBytes);
     // For a follower four times as much log may stay: writes must go on meanwhile.
     expect(4 * plan.snapshotLogBytes + plan.maxTrailingBytes).toBeLessThan(plan.maxLogBytes);
   }

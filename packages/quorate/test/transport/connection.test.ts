@@ -35,10 +35,10 @@ function open(answer: Uint8Array, pieceMs: number, idleMs: number): Opened {
     socket,
     {
       head: () => null,
-      request: (stream) => stream.answer(HEADERS, NOTHING, answer, answer.length, TRAILERS),
+      request: (stream) => stream.respondWhole(HEADERS, NOTHING, answer, answer.length, TRAILERS),
       closed: () => {},
     },
-    { maxConcurrentStreams: 10, streamWindowBytes: 65_535, connectionWindowBytes: 65_536, idleMs, signOfLifeMs: 60_000 },
+    { maxConcurrentStreams: 10, streamWindowBytes: 65_535, connectionWindowBytes: 65_536, idleMs, pingTimeoutMs: 60_000 },
   );
   const all = Buffer.concat([Buffer.from([0, Setting.INITIAL_WINDOW_SIZE]), number(2 ** 30)]);
   const request = new HeaderWriter().block([

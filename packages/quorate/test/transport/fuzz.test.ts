@@ -32,7 +32,7 @@ async function answerTo(chunks: readonly Uint8Array[]): Promise<Buffer> {
         open += 1;
         stream.listener = {
           data: () => {},
-          halfClosed: () => stream.answer(HEADERS, BODY, BODY, BODY.length, TRAILERS),
+          halfClosed: () => stream.respondWhole(HEADERS, BODY, BODY, BODY.length, TRAILERS),
           drained: () => {},
           closed: () => {
             open -= 1;
@@ -41,7 +41,7 @@ async function answerTo(chunks: readonly Uint8Array[]): Promise<Buffer> {
       },
       closed: () => {},
     },
-    { maxConcurrentStreams: 10, streamWindowBytes: 65_535, connectionWindowBytes: 65_536, idleMs: 60_000, signOfLifeMs: 20_000 },
+    { maxConcurrentStreams: 10, streamWindowBytes: 65_535, connectionWindowBytes: 65_536, idleMs: 60_000, pingTimeoutMs: 20_000 },
   );
   for (const chunk of chunks) {
     socket.push(Buffer.from(chunk));

@@ -163,7 +163,7 @@ describe("what the server writes", () => {
   ]);
   const trailers = new PreparedHeaders([{ name: "grpc-status", value: "0", isCommon: true }]);
   const write = (encoder: HeaderEncoder, headers: PreparedHeaders): Buffer => {
-    const into = Buffer.alloc(headers.mostBytes);
+    const into = Buffer.alloc(headers.maxBytes);
     return into.subarray(0, encoder.write(headers, into, 0));
   };
 

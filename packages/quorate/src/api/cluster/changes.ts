@@ -1,10 +1,10 @@
 /**
- * The calls of etcdserverpb.Cluster that change members: MemberAdd, MemberRemove, MemberUpdate, MemberPromote.
+ * The methods of etcdserverpb.Cluster that change membership: MemberAdd, MemberRemove, MemberUpdate and MemberPromote.
  *
- * Internally, every change of voters is a joint one, and a new voter is a learner until it has caught up. etcd's clients do not
- * see this. MemberAdd answers once the change is accepted, because the member is started only afterwards.
+ * Internally, every change of voters uses joint consensus, and a new voter is a learner until it has caught up. etcd's clients
+ * see neither. MemberAdd responds as soon as the change is accepted, because the new member is only started afterwards.
  *
- * Source: etcd's server/etcdserver/server.go and api/v3rpc, for what is refused and with which text.
+ * Source: etcd's server/etcdserver/server.go and api/v3rpc, for the checks and their error messages.
  */
 import { type MemberStatus, type NodeStatus, RaftError } from "@quorate/raft";
 import type {
@@ -22,9 +22,9 @@ import { isPermanentLearner } from "./members.js";
 import { PEER_TLS_FLAGS, schemeMismatch } from "./peer-url.js";
 import { shortageAfter } from "./safety.js";
 
-/** The part of a promotion's time in which the learner must catch up. The rest is for taking the change back. */
+/** The share of a promotion's timeout in which the learner must catch up. The rest is reserved for canceling the change. */
 const PROMOTION_SHARE = 0.6;
-/** How often to try again if another change came in between. */
+/** The number of attempts when a concurrent change interferes. */
 const ATTEMPTS = 3;
 
 const refusal = (code: number, text: string): GrpcError => new GrpcError(code, `etcdserver: ${text}`);
@@ -74,7 +74,7 @@ export async function add(call: Call, { peerURLs, isLearner }: MemberAddRequest)
     await call.membership.add({ address }, { ...options, learner: isLearner });
   });
   const added = call.backend.status().members.find((member) => member.address === address);
-  // Somebody removed it again before it could be shown.
+  // The member was removed again in the meantime.
   if (added === undefined) throw notFound();
   return added;
 }
@@ -84,7 +84,7 @@ export async function remove(call: Call, { ID: id }: MemberRemoveRequest): Promi
   const { name } = memberOf(node, id);
   mayRemove(node, name);
   const { staged } = node.configuration;
-  // It waits to become a voter, and nothing else was requested with it. That change is taken back first.
+  // If the only pending change is this member's promotion, cancel that first.
   if (staged?.promote.join() === name && staged.remove.length + staged.demote.length === 0)
     await call.membership.cancel({ expectedIndex: node.configuration.index, timeoutMs: call.leftMs });
   await call.membership.remove(name, { timeoutMs: call.leftMs });
@@ -117,7 +117,10 @@ export async function promote(call: Call, { ID: id }: MemberPromoteRequest): Pro
   }
 }
 
-/** The learner did not catch up and stays a learner. Throws that error, unless the change was committed at the last moment. */
+/**
+ * Cancels the promotion of a learner that did not catch up. Throws etcd's error for that, unless the promotion committed
+ * meanwhile.
+ */
 async function takeBack(call: Call): Promise<void> {
   try {
     await call.membership.cancel({ timeoutMs: call.leftMs });
@@ -146,7 +149,8 @@ function memberOf(node: NodeStatus, id: bigint): MemberStatus {
 }
 
 /**
- * A member has one address here. The text is etcd's, although etcd would accept several addresses, because clients compare it.
+ * Returns the host:port of the only peer URL. etcd accepts several URLs and this server does not, but it rejects them with etcd's
+ * message for invalid URLs, because clients compare messages.
  */
 function addressOf({ backend, warn }: Call, peerUrls: readonly string[]): string {
   const [text = "", ...more] = peerUrls;

@@ -1,6 +1,6 @@
 /**
- * The ids of members for etcd's clients: 64 bits, the incarnation of the member's data directory. Before an added member is heard
- * from, its directory is unknown. Until then, its id is derived from its address, which gives the same id on every node.
+ * Member IDs for etcd's clients. A member's ID is the 64-bit incarnation of its data directory. That is unknown until a newly
+ * added member first connects, so until then its ID is a hash of its address, which is the same on every node.
  */
 import type { MemberStatus } from "@quorate/raft";
 
@@ -9,7 +9,7 @@ const FNV_OFFSET = 0xcbf29ce484222325n;
 const FNV_PRIME = 0x100000001b3n;
 const MASK = 0xffffffffffffffffn;
 
-/** It was added and has not started yet. */
+/** Whether the member was added but has not started yet. */
 export function isUnheard({ incarnation }: MemberStatus): boolean {
   return incarnation === UNHEARD;
 }

@@ -1,7 +1,7 @@
 /**
- * Whether the remaining members can still decide when some leave, as far as this node is connected to them. A change that a
- * majority can't commit is not lost, but blocks the cluster until it can, so nobody should request one by mistake. A member that
- * is down may always leave, because no decision needs it.
+ * Checks that the remaining voters still form a quorum after some leave, judging by this node's connections. A change that no
+ * majority can commit stays pending and blocks the cluster, so it should not be requested by mistake. A member that is down may
+ * always leave, because no quorum depends on it.
  */
 import type { NodeStatus } from "@quorate/raft";
 
@@ -12,7 +12,7 @@ export interface Shortage {
   readonly needed: number;
 }
 
-/** Null: no shortage. `coming`: new voters, which have proved by catching up that they are up. */
+/** Returns null if a quorum remains. `coming` lists new voters, which count as up because they must catch up first. */
 export function shortageAfter(
   { voters, peers, id }: NodeStatus,
   leaving: readonly string[],

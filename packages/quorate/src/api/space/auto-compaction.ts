@@ -1,6 +1,6 @@
 /**
- * Automatic compaction of history, in etcd's two modes (server/etcdserver/api/v3compactor). Every member keeps track, but only
- * the leader compacts, so that a new leader continues where the last one was.
+ * Automatic compaction of history, in etcd's two modes (server/etcdserver/api/v3compactor). Only the leader compacts, but every
+ * member runs the schedule, so that a new leader continues where the previous one left off.
  */
 
 export type AutoCompaction =
@@ -16,7 +16,7 @@ export interface CompactionSchedule {
 }
 
 const HOUR_MS = 3_600_000;
-/** How many revisions are noted per period, or per hour if the period is longer. */
+/** How many times the revision is sampled per period, or per hour if the period is longer. */
 const NOTES = 10;
 const REVISION_INTERVAL_MS = 300_000;
 

@@ -1,9 +1,9 @@
 /**
- * Keeps this member's data within its quota. History is compacted when it is due (auto-compaction.ts), and earlier if space runs
- * short. If that is not enough, a write is refused, and the NOSPACE alarm is raised through the log. Then all members refuse
- * writes until somebody has made room and ended the alarm.
+ * Keeps this member's data within its quota. History is compacted on schedule (auto-compaction.ts), and earlier if space is low.
+ * If that is not enough, the write is rejected and the NOSPACE alarm is raised through the log. All members then reject writes
+ * until an operator has freed space and disarmed the alarm.
  *
- * Each member checks its own size and quota. What is applied never depends on either.
+ * Each member checks its own size and quota. Applying a command never depends on either.
  */
 import type { RaftNode } from "@quorate/raft";
 import { WarningLimiter } from "@quorate/raft/tls";
@@ -16,8 +16,8 @@ import { LogPressure } from "./log-pressure.js";
 
 const LOOK_EVERY_MS = 100;
 /**
- * Parts of the quota. When the data exceeds the first, old history is compacted. The second is how much of it stays, and the
- * third how much must have been written since the last time.
+ * Fractions of the quota. Early compaction starts when the data exceeds SHORT_PART, keeps KEPT_PART of history, and is repeated
+ * only after WRITTEN_PART more has been written.
  */
 const SHORT_PART = 1 / 2;
 const KEPT_PART = 1 / 8;
@@ -27,10 +27,10 @@ export interface SpaceOptions {
   readonly quotaBytes: number;
   /** Null: history is compacted only when a client asks for it. */
   readonly autoCompaction: AutoCompaction | null;
-  /** Writes wait when the log in memory exceeds the first; the second limits how many bytes may wait. */
+  /** Writes wait while the in-memory log exceeds `maxLogBytes`. At most `maxWaitingBytes` of writes may wait. */
   readonly maxLogBytes: number;
   readonly maxWaitingBytes: number;
-  /** Is told when history is compacted early, at most once a minute. */
+  /** Called when history is compacted early, at most once a minute. */
   readonly warn?: (message: string) => void;
 }
 
@@ -74,8 +74,8 @@ export class DataQuota {
   }
 
   /**
-   * Null: there is room for a write of about `bytes`. Otherwise resolves when there is, and rejects with etcd's error if there is
-   * none in time.
+   * Returns null if there is space for a write of about `bytes`. Otherwise returns a promise that resolves when there is, or
+   * rejects with etcd's error if no space is freed in time.
    */
   admit(bytes: number, timeoutMs: number): Promise<void> | null {
     const waiting = this.#pressure.pass(bytes, timeoutMs);
@@ -91,7 +91,7 @@ export class DataQuota {
 
   async #admit(bytes: number): Promise<void> {
     const facts = await this.#now(factsOf).catch(ignore);
-    // There is no state yet, or none any more. A proposal waits for it, or reports why it can't.
+    // The store does not exist yet, or the node has closed. The proposal will wait or report the error.
     if (facts === undefined) return;
     const { size, isFull } = facts;
     if (isFull) throw new GrpcError(GrpcCode.RESOURCE_EXHAUSTED, NO_SPACE.message);
@@ -121,7 +121,7 @@ export class DataQuota {
     return this.#schedule !== null && size > quotaBytes * SHORT_PART && size > this.#leftBytes + quotaBytes * WRITTEN_PART;
   }
 
-  /** After everything possible was freed. */
+  /** Frees as much as possible, and then checks whether `bytes` fit. */
   async #hasRoomFor(bytes: number): Promise<boolean> {
     await this.#making;
     await freeCompacted(this.#node);
@@ -133,8 +133,8 @@ export class DataQuota {
   }
 
   /**
-   * Compacts all but the newest history, which may use this part of the quota; 0: everything possible. Runs once at a time, and
-   * never throws.
+   * Compacts all history except the newest, which may take `keptPart` of the quota. Only one compaction runs at a time. Never
+   * rejects.
    */
   #makeRoom(keptPart: number): Promise<void> {
     this.#making ??= (async () => {

@@ -1,23 +1,23 @@
 /**
- * Writes wait while the log in memory is at its limit. It shrinks when the current snapshot is complete. Otherwise, on a small
- * machine, large values could come faster than the disk can write them.
+ * Backpressure for writes while the in-memory log is at its limit. The log shrinks when the current snapshot completes. Without
+ * this, large values could arrive faster than a small machine's disk can write them.
  */
-import { GrpcCode, GrpcError } from "../../transport/grpc/status.js";
+import { TOO_MANY_REQUESTS } from "../errors.js";
 
 const LOOK_EVERY_MS = 20;
 
 export class LogPressure {
-  readonly #mostBytes: number;
-  readonly #mostWaitingBytes: number;
+  readonly #maxBytes: number;
+  readonly #maxWaitingBytes: number;
   readonly #logBytes: () => number;
   /** The size of the log at the last check, and what was admitted since then. */
   #seenBytes = 0;
   #passedBytes = 0;
   #waitingBytes = 0;
 
-  constructor(mostBytes: number, mostWaitingBytes: number, logBytes: () => number) {
-    this.#mostBytes = mostBytes;
-    this.#mostWaitingBytes = mostWaitingBytes;
+  constructor(maxBytes: number, maxWaitingBytes: number, logBytes: () => number) {
+    this.#maxBytes = maxBytes;
+    this.#maxWaitingBytes = maxWaitingBytes;
     this.#logBytes = logBytes;
   }
 
@@ -37,7 +37,7 @@ export class LogPressure {
   }
 
   #isTooMuch(): boolean {
-    return this.#seenBytes + this.#passedBytes > this.#mostBytes;
+    return this.#seenBytes + this.#passedBytes > this.#maxBytes;
   }
 
   async #wait(bytes: number, timeoutMs: number): Promise<void> {
@@ -45,8 +45,8 @@ export class LogPressure {
     this.#waitingBytes += bytes;
     try {
       while (this.#isTooMuch()) {
-        if (this.#waitingBytes > this.#mostWaitingBytes || performance.now() > deadline)
-          throw new GrpcError(GrpcCode.RESOURCE_EXHAUSTED, "etcdserver: too many requests");
+        if (this.#waitingBytes > this.#maxWaitingBytes || performance.now() > deadline)
+          throw TOO_MANY_REQUESTS;
         await new Promise<void>((resolve) => {
           setTimeout(resolve, LOOK_EVERY_MS);
         });

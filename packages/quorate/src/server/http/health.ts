@@ -1,13 +1,13 @@
 /**
- * Health checks of this member for load balancers, orchestrators and people with curl: /health, and /livez and /readyz with a
- * path for each check.
+ * This member's health checks, for load balancers and orchestrators: /health, /livez and /readyz. The last two also have a
+ * subpath for each check.
  *
  * Source: etcd 3.6, server/etcdserver/api/etcdhttp/health.go, for paths, parameters, statuses and texts.
  */
 import { type Backend, nodeError } from "../../api/index.js";
 import { type HttpHandler, type HttpResponse, jsonResponse } from "../../transport/http/route.js";
 
-/** Shorter than the timeout of most probes, so that they get a reason. */
+/** Shorter than the timeout of most probes, so that a failing probe receives the reason. */
 const READ_TIMEOUT_MS = 2000;
 
 /** Resolves if the check passes, and rejects with the reason if not. */
@@ -48,7 +48,7 @@ const CHECKS: ReadonlyMap<string, ReadonlyMap<string, Check>> = new Map([
 export interface HealthTally {
   checked(type: string, name: string, passed: boolean): void;
   /** The result of /health as a whole. */
-  answered(healthy: boolean): void;
+  responded(healthy: boolean): void;
 }
 
 export function healthPages(backendNow: () => Backend, tally: HealthTally | null): [string, HttpHandler][] {
@@ -68,7 +68,7 @@ export function healthPages(backendNow: () => Backend, tally: HealthTally | null
   return pages;
 }
 
-/** A failure is always explained, a success only on request. */
+/** A failure always lists the checks. A success lists them only with `verbose`. */
 async function run(
   backendNow: () => Backend,
   tally: HealthTally | null,
@@ -93,15 +93,17 @@ async function run(
 
 async function health(backendNow: () => Backend, tally: HealthTally | null, query: URLSearchParams): Promise<HttpResponse> {
   const reason = await unhealthy(backendNow, query.getAll("exclude"), query.get("serializable") === "true");
-  tally?.answered(reason === "");
+  tally?.responded(reason === "");
   return jsonResponse(reason === "" ? 200 : 503, { health: reason === "" ? "true" : "false", reason });
 }
 
-/** Why the member is unhealthy, or "". `serializable` checks only this member, which may be cut off from the others. */
+/**
+ * Returns why the member is unhealthy, or "". With `serializable`, a member that is partitioned from the others is still healthy.
+ */
 async function unhealthy(backendNow: () => Backend, excludedAlarms: readonly string[], serializable: boolean): Promise<string> {
   try {
     const backend = backendNow();
-    // Without a state there are no alarms. The read below reports what is wrong.
+    // A node without a store has no alarms. The read below reports that failure.
     const alarms = await backend.node.read((machine) => machine.alarms, { consistency: "stale" }).catch(() => []);
     const alarm = alarms.find(({ type }) => !excludedAlarms.includes(type));
     if (alarm !== undefined) return `ALARM ${alarm.type}`;

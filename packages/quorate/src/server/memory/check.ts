@@ -8,12 +8,12 @@ import { RaftError } from "@quorate/raft";
 
 const SNAPSHOT = /^[0-9a-f]{16}-[0-9a-f]{16}(?:\.copy)?\.snapshot$/;
 
-export function checkFits(directory: string, mostBytes: number): void {
+export function checkFits(directory: string, maxBytes: number): void {
   const newest = newestSnapshot(join(directory, "snapshots"));
-  if (newest === null || newest.bytes <= mostBytes) return;
+  if (newest === null || newest.bytes <= maxBytes) return;
   throw new RaftError(
     "dataDirectory",
-    `${newest.path} has ${inMegabytes(newest.bytes)} of data, which is kept in memory, and this node has room for ${inMegabytes(mostBytes)}: ` +
+    `${newest.path} has ${inMegabytes(newest.bytes)} of data, which is kept in memory, and this node has room for ${inMegabytes(maxBytes)}: ` +
       "give it more memory (ulimit -d, systemd's LimitDATA, the container's limit, --memory-bytes)",
     { outcome: "not-executed", retry: "never" },
   );

@@ -1,14 +1,14 @@
-/** When Node.js collects garbage: early where memory is short, and later than it would by itself where there is enough. */
+/** Tunes garbage collection: earlier than V8's default when memory is tight, and later when there is plenty. */
 import { getHeapStatistics, setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
 
 const LOOK_EVERY_MS = 25;
 
 /**
- * Collects garbage whenever there are `bytes` more in buffers than after the last collection. Returns how to stop.
+ * Forces a collection whenever buffers have grown by `bytes` since the last one. Returns a function that stops this.
  *
- * Node.js does that late: it starts when there are 64 MB more, and allocates more until it has finished. If memory is short, the process
- * could be killed because of buffers that nobody uses.
+ * V8 starts collecting only after external memory has grown by 64 MB, and allocation continues until it has finished. With little
+ * memory, the process could be killed because of unreachable buffers.
  */
 export function collectEarly(bytes: number): () => void {
   setFlagsFromString("--expose-gc");
@@ -31,17 +31,17 @@ function isCallable(value: unknown): value is () => void {
 }
 
 const ADJUST_EVERY_MS = 1000;
-/** In percent. With less, Node.js may as well decide. */
+/** In percent. Below the last step, V8's default applies. */
 const GROWTH_STEPS = [200, 100, 50] as const;
 
 /** The flag is the same for the whole process, so all servers in it share this. */
 const growth = { percent: 0, servers: 0 };
 
 /**
- * Lets the heap grow by about `bytes` before all of it is looked through again. Returns how to stop.
+ * Lets the heap grow by about `bytes` between major collections. Returns a function that stops this.
  *
- * Node.js lets it grow by a part of what is in use. Where that is little, it looks through all of it once or twice a second under load,
- * and requests wait for 10 to 30 ms each time: with 64 clients, every hundredth put took twice as long.
+ * V8 lets the heap grow in proportion to its live size. With a small heap, that means one or two major collections per second
+ * under load, each pausing requests for 10 to 30 ms. With 64 clients, this doubled the p99 latency of puts.
  */
 export function collectLate(bytes: number, setFlag: (flag: string) => void = setFlagsFromString): () => void {
   // A value given on the command line is kept.
@@ -62,7 +62,7 @@ export function collectLate(bytes: number, setFlag: (flag: string) => void = set
   };
 }
 
-/** By how many percent a heap may grow, so that it is not much more than `bytes`. 0: as Node.js decides. */
+/** The growth percentage that keeps a heap of `used` bytes from growing by much more than `bytes`. 0 selects V8's default. */
 export function heapGrowth(used: number, bytes: number): number {
   return GROWTH_STEPS.find((step) => (used * step) / 100 <= bytes) ?? 0;
 }

@@ -9,21 +9,21 @@ import { getHeapStatistics } from "node:v8";
 import { cgroupMemoryLimit } from "./cgroup.js";
 
 const MEBIBYTE = 1024 * 1024;
-/** What the program needs without any data. */
+/** The memory that the process needs without any data. */
 const PROGRAM_BYTES = 120 * MEBIBYTE;
-/** Below this, unused buffers matter. */
+/** Below this much memory, uncollected buffers are a significant share. */
 const SMALL_BYTES = 1024 * MEBIBYTE;
 /** etcd's default. */
-const MOST_QUOTA_BYTES = 2048 * MEBIBYTE;
-/** What a client connection with TLS and a watch takes, rounded up. */
+const MAX_QUOTA_BYTES = 2048 * MEBIBYTE;
+/** The memory of a client connection with TLS and one watch, rounded up. */
 const CONNECTION_BYTES = 64 * 1024;
 const MIN_CONNECTIONS = 1000;
-/** As many as there can be calls. */
+/** Equal to the limit on concurrent calls. */
 const MAX_CONNECTIONS = 65_536;
 
 export interface MemoryPlan {
-  /** With more data than this, the node stops with an explanation. */
-  readonly mostDataBytes: number;
+  /** If the data exceeds this size, the node stops with an error. */
+  readonly maxDataBytes: number;
   readonly quotaBytes: number;
   readonly snapshotLogBytes: number;
   readonly maxTrailingBytes: number;
@@ -61,9 +61,9 @@ export function planMemory(available: number, heapLimit = getHeapStatistics().he
   const room = Math.max(available - PROGRAM_BYTES, available / 4);
   const share = (part: number, most: number): number => Math.floor(Math.min(room / part, most));
   return {
-    mostDataBytes: share(4 / 3, Number.POSITIVE_INFINITY),
+    maxDataBytes: share(4 / 3, Number.POSITIVE_INFINITY),
     // With small keys, about half of the data is the index and the leases, which are in the JavaScript heap.
-    quotaBytes: share(4, Math.min(MOST_QUOTA_BYTES, heapLimit / 2)),
+    quotaBytes: share(4, Math.min(MAX_QUOTA_BYTES, heapLimit / 2)),
     // Up to four times as much of the log may be kept for a follower that needs it. So maxLogBytes must be well above that, or
     // writes would stop.
     snapshotLogBytes: share(32, 64 * MEBIBYTE),

@@ -1,4 +1,4 @@
-/** Metrics whose values are kept elsewhere and read only when somebody asks for them. */
+/** Metrics whose values are kept elsewhere and read at scrape time. */
 import { Counter, Gauge, type Registry } from "prom-client";
 
 /** Labels with their value. */

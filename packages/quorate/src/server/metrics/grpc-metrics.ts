@@ -1,4 +1,4 @@
-/** Metrics of clients' calls, named as by go-grpc-prometheus and etcd. */
+/** gRPC metrics, with the names that go-grpc-prometheus and etcd use. */
 import type { Registry } from "prom-client";
 import { type CallCounts, LATENCY_BOUNDS, STATUS_CODES } from "../../transport/grpc/call-counts.js";
 import type { Method } from "../../transport/grpc/router.js";
@@ -95,8 +95,8 @@ function labelsOf(path: string, method: Method): MethodLabels {
 }
 
 /**
- * How long calls took, for methods that were called. Written here, because the registry's histograms look up labels for each
- * observation, which every call would have to pay for.
+ * Renders the latency histogram of each method that was called. prom-client's histograms are not used, because they look up
+ * labels for each observation, which would slow down every call.
  */
 export function latencyText(methods: Methods): string {
   const name = "grpc_server_handling_seconds";

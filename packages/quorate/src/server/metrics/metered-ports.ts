@@ -46,7 +46,8 @@ function meterFile(file: DiskFile, opened: string, meters: PortMeters): DiskFile
     path: file.path,
     read: (position, length, callback) => file.read(position, length, callback),
     write: (position, data, callback, inBackground) => file.write(position, data, callback, inBackground),
-    // Never blocks this thread, as a sync of the log may elsewhere: a server's follower answers clients meanwhile.
+    // Always asynchronous, although the node may otherwise sync its log on the main thread: a follower must keep serving clients
+    // during a sync.
     sync: (callback) => {
       const startedAt = performance.now();
       file.sync((error) => {

@@ -1,6 +1,6 @@
 /**
- * Measures the round trip to another member, including its process. It connects to the peer port, closes its side, and waits
- * until the member closes the other. This needs no message of the cluster, so it works between all versions.
+ * Measures the round-trip time to another member, including its event loop. The probe connects to the peer port, half-closes, and
+ * waits for the member to close its side. It uses no peer protocol message, so it works between all versions.
  */
 import { connect } from "node:net";
 

@@ -102,7 +102,7 @@ export class ServerMetrics implements HealthTally {
     });
   }
 
-  answered(healthy: boolean): void {
+  responded(healthy: boolean): void {
     (healthy ? this.#healthy : this.#unhealthy).inc();
   }
 

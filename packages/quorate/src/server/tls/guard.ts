@@ -1,12 +1,12 @@
 /**
- * Decides who may use the client port. Callers that may not still get an answer (refusal.ts), so that one without TLS or with a
- * wrong certificate reads what to do.
+ * Decides who may use the client port. Rejected callers still get a response (refusal.ts) that tells them how to fix their TLS
+ * settings.
  */
 import type { Socket } from "node:net";
 import { NO_CERTIFICATE, TLS_FIRST_BYTE, TlsAcceptor, type TlsCredentials, WarningLimiter } from "@quorate/raft/tls";
 import type { Routes } from "../../transport/grpc/router.js";
 import { GrpcCode, GrpcError } from "../../transport/grpc/status.js";
-import type { Answering, PortGuard } from "../../transport/port/client-port.js";
+import type { ProtocolServers, PortGuard } from "../../transport/port/client-port.js";
 import { type ClientTlsOptions, readCredentials } from "./options.js";
 import { refusalOf } from "./refusal.js";
 
@@ -15,12 +15,12 @@ export interface Guard extends PortGuard {
 }
 
 /**
- * gRPC clients only offer h2. Clients that offer both, like browsers, curl and Prometheus, want a page, and pages are in
- * HTTP/1.1.
+ * In order of preference. gRPC clients offer only h2. Clients that offer both, such as browsers, curl and Prometheus, want the
+ * HTTP routes, which are served over HTTP/1.1.
  */
 const PROTOCOLS = ["http/1.1", "h2"];
 
-/** Enough time to ask and to read the answer. */
+/** Enough time to send a request and read the response. */
 const REFUSED_FOR_MS = 5000;
 
 const NEEDS_TLS =
@@ -53,7 +53,7 @@ export function guardOf(
     : withTls({ credentials: readCredentials(tls, host), tls, routes, say, warn, refusedForMs });
 }
 
-/** A refused caller must not block others by staying. */
+/** A rejected caller must not hold a connection slot indefinitely. */
 function endAfter(milliseconds: number, socket: Socket): void {
   const timer = setTimeout(() => socket.destroy(), milliseconds).unref();
   socket.once("close", () => clearTimeout(timer));
@@ -92,9 +92,9 @@ function withTls({ credentials, tls, routes, say, warn, refusedForMs }: Parts): 
       "clients without TLS are served too: once all of them speak it, restart this server without that option (clientTls.optional)",
     );
   const plain = refusalOf(routes, new GrpcError(GrpcCode.FAILED_PRECONDITION, NEEDS_TLS), 400);
-  /** By objection. There are few different ones. */
-  const refusals = new Map<string, Answering>();
-  const refusalFor = (objection: string): Answering => {
+  /** Cached by reason. There are only a few distinct reasons. */
+  const refusals = new Map<string, ProtocolServers>();
+  const refusalFor = (objection: string): ProtocolServers => {
     const known = refusals.get(objection);
     if (known !== undefined) return known;
     const why = objection === NO_CERTIFICATE ? HOW_TO_SHOW : objection.replace(/^its /, "this client's ");

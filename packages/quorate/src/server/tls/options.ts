@@ -6,16 +6,19 @@ import type { ServerOptions } from "../options.js";
 
 /** TLS between a server and its clients. */
 export interface ClientTlsOptions {
-  /** PEM file with this node's certificate, followed by intermediate ones. It must name the hosts that clients use. */
+  /**
+   * PEM file with the server certificate, followed by any intermediate certificates. It must cover the host names that clients
+   * use.
+   */
   readonly certFile: string;
   /** PEM file with the certificate's private key. */
   readonly keyFile: string;
   /**
-   * PEM file with the authority of the clients' certificates. Only clients with one are served. Default: no certificate is
-   * required.
+   * PEM file with the CA that signs client certificates. If set, every client must present a certificate from this CA. By
+   * default, client certificates are not required.
    */
   readonly trustedCaFile?: string;
-  /** Also serves clients without TLS or without a certificate, while they switch to it. Default false. */
+  /** Also accepts plaintext clients and clients without a certificate, for use while migrating to TLS. Default false. */
   readonly optional?: boolean;
 }
 
@@ -32,7 +35,7 @@ export function clientHostOf({ advertiseClient }: ServerOptions, listening: List
   return URL.canParse(advertiseClient) ? { host: new URL(advertiseClient).hostname.replace(/^\[|\]$/g, "") } : {};
 }
 
-/** Reads the files of both ports, so that errors use the server's names for options and come before a port is opened. */
+/** Reads the client and peer TLS files early, so that errors use the server's option names and occur before a port is opened. */
 export function checkTlsOptions({ clientTls, peerTls, advertiseClient }: ServerOptions): void {
   if (clientTls !== undefined) {
     readCredentials(clientTls);

@@ -1,6 +1,6 @@
 /**
- * Answers every call and every page with the same sentence, for callers that a port must not serve. Otherwise they would only see
- * a closed connection.
+ * Responds to every gRPC call and HTTP request of a rejected caller with the same error. Otherwise the caller would only see a
+ * closed connection. These requests never reach the pipeline or any service.
  */
 import { createServer } from "node:http";
 import { TOO_MANY_REQUESTS } from "../../api/index.js";
@@ -8,13 +8,13 @@ import type { Method, Routes } from "../../transport/grpc/router.js";
 import { GrpcServer } from "../../transport/grpc/server.js";
 import type { GrpcError } from "../../transport/grpc/status.js";
 import { limitRequestTime } from "../../transport/http/slow-requests.js";
-import type { Answering } from "../../transport/port/client-port.js";
+import type { ProtocolServers } from "../../transport/port/client-port.js";
 
-/** Low limits, because these callers are strangers. */
+/** Low limits, because these callers are not authenticated. */
 const LIMITS = { maxConcurrentStreams: 64, maxCalls: 256, maxUnfinishedBytes: 4 * 1024 * 1024 };
 const REQUEST_TIMEOUT_MS = 10_000;
 
-export function refusalOf(routes: Routes, error: GrpcError, httpStatus: number): Answering {
+export function refusalOf(routes: Routes, error: GrpcError, httpStatus: number): ProtocolServers {
   const refuse = (): never => {
     throw error;
   };

@@ -15,7 +15,7 @@ export class CallCounts {
   bytesSent = 0;
   /** Finished calls by status code. */
   readonly ended: number[] = Array.from({ length: STATUS_CODES }, () => 0);
-  /** Finished calls by the first bound that their time does not exceed. The last place counts longer ones. */
+  /** Finished calls by latency bucket. The last element counts calls beyond the highest bound. */
   readonly latencies: number[] = Array.from({ length: LATENCY_BOUNDS.length + 1 }, () => 0);
   latencySeconds = 0;
 

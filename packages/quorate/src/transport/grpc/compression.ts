@@ -1,8 +1,8 @@
 /**
- * Compressed requests. Clients name the encoding in `grpc-encoding`, and mark each compressed message. Answers are never
+ * Request compression. Clients name the encoding in `grpc-encoding`, and flag each compressed message. Responses are never
  * compressed, which every client accepts.
  *
- * Source: "gRPC over HTTP2" and "gRPC Compression". The texts are those of Go's gRPC, which etcd uses.
+ * Source: "gRPC over HTTP2" and "gRPC Compression". The error messages are those of gRPC for Go.
  */
 import { gunzipSync } from "node:zlib";
 import { GrpcCode, GrpcError } from "./status.js";
@@ -20,7 +20,7 @@ export function refusalOfEncoding(encoding: string | undefined): GrpcError | nul
   return new GrpcError(GrpcCode.UNIMPLEMENTED, `grpc: Decompressor is not installed for grpc-encoding ${shown}`);
 }
 
-/** Unpacks a compressed message. A small one may expand to gigabytes, so it stops at `maxBytes`. */
+/** Decompresses a message. Stops at `maxBytes`, because a small message can expand to gigabytes. */
 export function decompress(message: Uint8Array, encoding: string | undefined, maxBytes: number): Uint8Array {
   if (encoding !== GZIP) throw new GrpcError(GrpcCode.INTERNAL, "grpc: compressed flag set with identity or empty encoding");
   try {

@@ -1,9 +1,9 @@
 /**
- * Deadlines of calls. One timer serves all of them, because a timer for each would cost more than most calls, which end long
- * before.
+ * Call deadlines. One timer serves all calls, because a timer per call would cost more than a typical call, which finishes long
+ * before its deadline.
  */
 
-/** Calls expire at most this much late. Clients have clocks of their own and give up first. */
+/** A call expires at most this late. Clients have their own timers, and give up first. */
 const STEP_MS = 20;
 
 export interface Expiring {

@@ -9,7 +9,7 @@ import { GrpcCode, GrpcError } from "./status.js";
 
 export const FRAME_HEADER_BYTES = 5;
 
-/** An answer: one message, whole or in consecutive pieces, so that they need not be joined. */
+/** A response message, either whole or as consecutive chunks, which saves joining them. */
 export type Reply = Uint8Array | readonly Uint8Array[];
 
 export function bytesOf(reply: Reply): number {
@@ -48,7 +48,7 @@ export class ReceiveBudget {
     if (refusal !== null) throw refusal;
   }
 
-  /** Null: there is room. */
+  /** Reserves the bytes and returns null, or returns the error if the budget is exhausted. */
   tryTake(bytes: number): GrpcError | null {
     if (this.usedBytes + bytes > this.limitBytes) {
       return new GrpcError(
@@ -87,7 +87,7 @@ export class FrameReader {
     this.#encoding = encoding;
   }
 
-  /** True in the middle of a message: a stream that ends here was cut short. */
+  /** True in the middle of a message: if the stream ends here, the message is truncated. */
   get midMessage(): boolean {
     return this.#heldBytes > 0;
   }

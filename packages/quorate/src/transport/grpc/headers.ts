@@ -1,4 +1,4 @@
-/** Headers and trailers of answers. Those of nearly all calls are prepared once. */
+/** Response headers and trailers. The common ones are encoded once. */
 import { type HeaderToSend, PreparedHeaders } from "../index.js";
 import { encodeGrpcMessage, type GrpcError } from "./status.js";
 
@@ -8,7 +8,7 @@ const CONTENT_TYPE: HeaderToSend = { name: "content-type", value: "application/g
 export const RESPONSE_HEADERS = new PreparedHeaders([STATUS_200, CONTENT_TYPE]);
 export const OK_TRAILERS = new PreparedHeaders([{ name: "grpc-status", value: "0", isCommon: true }]);
 
-/** Requests that are not gRPC get a plain HTTP answer, because they can't read trailers. */
+/** A request that is not gRPC gets a plain HTTP status, because its client cannot read trailers. */
 export const WRONG_METHOD = new PreparedHeaders([
   { name: ":status", value: "405" },
   { name: "allow", value: "POST" },
@@ -26,11 +26,11 @@ export function errorHeaders(error: GrpcError, more: readonly HeaderToSend[] = [
 }
 
 /** Encoding may make the text nine times as long, and it must fit into one frame of headers. */
-const MOST_MESSAGE_LENGTH = 1500;
+const MAX_MESSAGE_LENGTH = 1500;
 
 function statusOf({ code, message }: GrpcError): HeaderToSend[] {
   return [
     { name: "grpc-status", value: String(code) },
-    { name: "grpc-message", value: encodeGrpcMessage(message.slice(0, MOST_MESSAGE_LENGTH)) },
+    { name: "grpc-message", value: encodeGrpcMessage(message.slice(0, MAX_MESSAGE_LENGTH)) },
   ];
 }

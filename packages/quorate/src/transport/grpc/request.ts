@@ -1,4 +1,6 @@
-/** What the headers of a request say about a call. Computed once for all requests of a connection with the same headers. */
+/**
+ * The context of a call, parsed from its request headers. Requests on one connection with identical headers share one instance.
+ */
 
 import type { CallContext, Caller, Metadata } from "../context.js";
 import type { PreparedHeaders, RequestHeaders } from "../index.js";
@@ -20,7 +22,7 @@ export class GrpcRequest implements CallContext {
   readonly headerBytes: number;
   /** Null: no such method. */
   readonly served: ServedMethod | null;
-  /** The answer to requests that can never be served. `code` null: not gRPC. */
+  /** The response to a request that can never be served. `code` is null if the request is not gRPC. */
   readonly refusal: { readonly code: number | null; readonly headers: PreparedHeaders } | null;
   readonly #headers: RequestHeaders;
   #metadata: Metadata | null = null;

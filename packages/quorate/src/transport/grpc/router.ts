@@ -12,8 +12,8 @@ export type UnaryHandler = (request: Uint8Array, context: CallContext) => Reply 
 export interface StreamCall {
   readonly context: CallContext;
   /**
-   * Sends one message. False: much is waiting for the client; continue when `drained` is called. A client that does not read is
-   * disconnected at the next message after `maxStreamBufferBytes` are waiting.
+   * Sends one message. Returns false if the send buffer is full: stop sending until `drained` is called. If more than
+   * `maxStreamBufferBytes` are already buffered, the call is reset.
    */
   send(message: Reply): boolean;
   /** Ends the call with status OK. */

@@ -1,6 +1,6 @@
 /**
- * gRPC over HTTP/2, as far as the services need it. It takes sockets that speak HTTP/2, and calls the methods in `routes`. The
- * transport below limits what HTTP/2 may use, and this layer limits what calls may use.
+ * A gRPC server: it takes sockets that speak HTTP/2, and calls the methods in `routes`. The HTTP/2 layer limits the resources of
+ * connections, and this layer limits those of calls.
  *
  * Source: "gRPC over HTTP2" (requests, responses, requests that are not gRPC).
  */
@@ -15,10 +15,10 @@ import type { Method, Routes } from "./router.js";
 import { type CallHost, Session } from "./session.js";
 import { GrpcCode, GrpcError } from "./status.js";
 import type { OpenStream } from "./stream-call.js";
-import { UnreadAnswers } from "./unread.js";
+import { UnreadResponses } from "./unread.js";
 
 export interface GrpcLimits {
-  /** The largest request message. Default 2 MiB: etcd's 1.5 MiB for a request, and 512 KiB for its envelope. */
+  /** The maximum size of a request message. Default 2 MiB. */
   readonly maxReceiveBytes: number;
   /** Open calls on one connection. Default 4,096. */
   readonly maxConcurrentStreams: number;
@@ -29,13 +29,12 @@ export interface GrpcLimits {
   /** Bytes that may wait for the client of one streaming call. Beyond this, the call is reset. Default 16 MiB. */
   readonly maxStreamBufferBytes: number;
   /**
-   * Bytes of unary answers that wait for clients, on all connections. Beyond this, the call that has waited longest is reset.
-   * Default 1 GiB.
+   * Bytes of unread unary responses on all connections. Beyond this, the call that has waited longest is reset. Default 1 GiB.
    */
   readonly maxUnreadBytes: number;
-  /** After how much silence a client is pinged, and how long it may take to answer. Default 60,000 and 20,000. */
+  /** How long a client may be idle before it is pinged, and how long it then has to respond. Default 60,000 and 20,000. */
   readonly idleMs: number;
-  readonly signOfLifeMs: number;
+  readonly pingTimeoutMs: number;
 }
 
 export const DEFAULT_GRPC_LIMITS: GrpcLimits = {
@@ -46,7 +45,7 @@ export const DEFAULT_GRPC_LIMITS: GrpcLimits = {
   maxStreamBufferBytes: 16 * 1024 * 1024,
   maxUnreadBytes: 1024 * 1024 * 1024,
   idleMs: 60_000,
-  signOfLifeMs: 20_000,
+  pingTimeoutMs: 20_000,
 };
 
 export interface GrpcServerOptions {
@@ -58,7 +57,7 @@ export interface GrpcServerOptions {
   readonly overloadError?: GrpcError;
 }
 
-/** How much a client may send before it hears that it was read. Several requests of the largest size may be under way. */
+/** The flow-control windows. The connection's window lets several requests of the maximum size be in flight. */
 const CONNECTION_WINDOW_BYTES = 16 * 1024 * 1024;
 const STREAM_WINDOW_BYTES = 1024 * 1024;
 
@@ -90,7 +89,7 @@ export class GrpcServer {
       maxStreamBufferBytes: this.#limits.maxStreamBufferBytes,
       maxConcurrentStreams: this.#limits.maxConcurrentStreams,
       budget: new ReceiveBudget(this.#limits.maxUnfinishedBytes),
-      unread: new UnreadAnswers(this.#limits.maxUnreadBytes),
+      unread: new UnreadResponses(this.#limits.maxUnreadBytes),
       deadlines: new Deadlines(),
       streams: this.#streams,
       calls: 0,
@@ -115,7 +114,7 @@ export class GrpcServer {
       streamWindowBytes: STREAM_WINDOW_BYTES,
       connectionWindowBytes: CONNECTION_WINDOW_BYTES,
       idleMs: this.#limits.idleMs,
-      signOfLifeMs: this.#limits.signOfLifeMs,
+      pingTimeoutMs: this.#limits.pingTimeoutMs,
     });
     this.#connections.add(connection);
     if (this.#isStopping) connection.leave();

@@ -10,7 +10,7 @@ import type { ServedMethod } from "./server.js";
 import type { GrpcError } from "./status.js";
 import { OpenStream } from "./stream-call.js";
 import { UnaryCall } from "./unary-call.js";
-import type { UnreadAnswers } from "./unread.js";
+import type { UnreadResponses } from "./unread.js";
 
 /** Shared by all calls of a server. */
 export interface CallHost {
@@ -20,7 +20,7 @@ export interface CallHost {
   readonly maxStreamBufferBytes: number;
   readonly maxConcurrentStreams: number;
   readonly budget: ReceiveBudget;
-  readonly unread: UnreadAnswers;
+  readonly unread: UnreadResponses;
   readonly deadlines: Deadlines;
   readonly streams: Set<OpenStream>;
   /** Calls on all connections. */
@@ -56,7 +56,7 @@ export class Session implements RequestListener<GrpcRequest> {
       return;
     }
     if (served === null) return;
-    // A client may cancel calls faster than they end. Cancelled ones count too, or there would be no limit.
+    // Canceled calls count until their handlers finish. Otherwise a client could exceed any limit by canceling calls quickly.
     const error = this.#calls < 2 * this.host.maxConcurrentStreams ? this.#admit(request) : this.host.overloadError;
     if (error !== null) {
       served.counts.refuse(error.code);

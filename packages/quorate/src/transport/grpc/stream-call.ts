@@ -1,6 +1,6 @@
 /**
- * A streaming call: any number of messages in both directions. (In server streaming, the client sends one.) Both directions have
- * flow control: `pause` stops reading, and `send` reports when enough is waiting.
+ * A streaming call: any number of messages in both directions (in server streaming, the client sends one). Both directions have
+ * backpressure: `pause` stops reading, and `send` returns false when the send buffer is full.
  */
 
 import { mappedError } from "../context.js";
@@ -56,7 +56,7 @@ export class OpenStream implements StreamCall, Http2Listener, Expiring {
     if (this.#isOver) return false;
     if (!this.#hasHeaders) this.#stream.respond(RESPONSE_HEADERS);
     this.#hasHeaders = true;
-    // A single message may be larger, because the client has had no time to read it.
+    // Checked before the write, so that a single message may exceed the limit: the client has had no time to read it.
     if (this.#stream.waitingBytes > this.#session.host.maxStreamBufferBytes) {
       // The status would come after everything that the client does not read, so the stream is reset instead.
       this.#isOver = true;

@@ -1,6 +1,6 @@
 /**
- * A unary call, the hot path of the server. It needs two objects (this one and its stream) and no timer. The answer is one write
- * to the connection's buffer.
+ * A unary call, the hot path of the server. It needs two objects (this one and its stream) and no timer. The response is one
+ * write to the connection's buffer.
  *
  * The handler runs as soon as the message is complete, without waiting for the client's half-close. Anything the client sends
  * after its message is ignored.
@@ -17,7 +17,7 @@ import type { UnaryMethod } from "./router.js";
 import type { Session } from "./session.js";
 import { GrpcCode, GrpcError, statusFor } from "./status.js";
 
-type Phase = "receiving" | "working" | "answered";
+type Phase = "receiving" | "working" | "responded";
 
 export class UnaryCall implements StreamListener, Expiring {
   readonly expiresAt: number;
@@ -71,17 +71,17 @@ export class UnaryCall implements StreamListener, Expiring {
     this.#fail(new GrpcError(GrpcCode.DEADLINE_EXCEEDED, "context deadline exceeded"));
   }
 
-  /** The stream has ended, on either side. A later answer is dropped. */
+  /** Either side has ended the stream. A later response is dropped. */
   closed(): void {
-    if (this.#phase !== "answered") this.#counts.end(GrpcCode.CANCELLED, this.#startedAt);
-    this.#phase = "answered";
+    if (this.#phase !== "responded") this.#counts.end(GrpcCode.CANCELLED, this.#startedAt);
+    this.#phase = "responded";
     this.#release();
     this.#session.host.unread.remove(this);
     this.#isClosed = true;
     if (!this.#isHandling) this.#session.callEnded(this.#request);
   }
 
-  /** Too much is waiting for clients that do not read, and this answer has waited longest. */
+  /** Too many unread responses are buffered, and this one has waited longest. */
   cutOff(): void {
     this.#stream.reset(ErrorCode.ENHANCE_YOUR_CALM);
   }
@@ -100,9 +100,9 @@ export class UnaryCall implements StreamListener, Expiring {
     if (reply instanceof Promise) {
       this.#isHandling = true;
       reply.then(
-        (answer) => {
+        (response) => {
           this.#handled();
-          this.#answer(answer);
+          this.#respond(response);
         },
         (error: unknown) => {
           this.#handled();
@@ -110,7 +110,7 @@ export class UnaryCall implements StreamListener, Expiring {
         },
       );
     } else {
-      this.#answer(reply);
+      this.#respond(reply);
     }
   }
 
@@ -119,20 +119,20 @@ export class UnaryCall implements StreamListener, Expiring {
     if (this.#isClosed) this.#session.callEnded(this.#request);
   }
 
-  #answer(reply: Reply): void {
-    if (this.#phase === "answered") return;
-    this.#phase = "answered";
+  #respond(reply: Reply): void {
+    if (this.#phase === "responded") return;
+    this.#phase = "responded";
     this.#release();
     const bytes = bytesOf(reply);
     this.#counts.sent(bytes);
     this.#counts.end(GrpcCode.OK, this.#startedAt);
-    this.#stream.answer(RESPONSE_HEADERS, prefixOf(bytes), reply, bytes, OK_TRAILERS);
+    this.#stream.respondWhole(RESPONSE_HEADERS, prefixOf(bytes), reply, bytes, OK_TRAILERS);
     if (this.#stream.waitingBytes > 0) this.#session.host.unread.add(this, reply);
   }
 
   #fail(error: unknown): void {
-    if (this.#phase === "answered") return;
-    this.#phase = "answered";
+    if (this.#phase === "responded") return;
+    this.#phase = "responded";
     this.#release();
     const status = statusFor(mappedError(this.#method, error, this.#request));
     this.#counts.end(status.code, this.#startedAt);

@@ -1,6 +1,6 @@
 /**
- * Limits the memory for answers that clients have not read. Beyond the limit, the call that has waited longest is reset: nobody
- * seems to read it, and new calls are not refused because of it.
+ * Limits the memory held by responses that clients have not read. Beyond the limit, the call that has waited longest is reset:
+ * its client is probably not reading, and it should not cause new calls to be rejected.
  */
 import type { Reply } from "./frame.js";
 
@@ -12,7 +12,7 @@ export interface Waiting {
   cutOff(): void;
 }
 
-export class UnreadAnswers {
+export class UnreadResponses {
   readonly #limitBytes: number;
   readonly #waiting = new Map<Waiting, number>();
   #bytes = 0;
@@ -21,7 +21,7 @@ export class UnreadAnswers {
     this.#limitBytes = limitBytes;
   }
 
-  /** An answer could not be sent at once. A single answer may be larger than the limit. */
+  /** Tracks a response that could not be sent at once. A single response may exceed the limit. */
   add(call: Waiting, reply: Reply): void {
     let bytes = 0;
     for (const piece of reply instanceof Uint8Array ? [reply] : reply) {
@@ -36,7 +36,7 @@ export class UnreadAnswers {
     this.#waiting.set(call, bytes);
   }
 
-  /** The answer was sent or dropped. */
+  /** The response was sent or dropped. */
   remove(call: Waiting): void {
     const bytes = this.#waiting.get(call);
     if (bytes === undefined) return;

@@ -1,11 +1,11 @@
 /**
- * Ends HTTP/1.1 connections with a request that does not become complete in time. Node's server does this only for sockets that
- * it accepted itself, and the client port passes accepted ones to it.
+ * Closes HTTP/1.1 connections whose request does not complete in time. Node's server does this only for sockets that it accepted
+ * itself, but the client port hands it sockets that are already accepted.
  */
 import type { Server } from "node:http";
 import type { Duplex } from "node:stream";
 
-const ANSWER = "HTTP/1.1 408 Request Timeout\r\nConnection: close\r\n\r\n";
+const TIMEOUT_RESPONSE = "HTTP/1.1 408 Request Timeout\r\nConnection: close\r\n\r\n";
 
 export function limitRequestTime(server: Server, timeoutMs: number): void {
   const timers = new Map<Duplex, NodeJS.Timeout>();
@@ -13,7 +13,7 @@ export function limitRequestTime(server: Server, timeoutMs: number): void {
     clearTimeout(timers.get(socket));
     if (socket.destroyed) return;
     const expired = (): void => {
-      socket.end(ANSWER);
+      socket.end(TIMEOUT_RESPONSE);
       socket.destroy();
     };
     timers.set(socket, setTimeout(expired, timeoutMs).unref());

@@ -1,9 +1,9 @@
 /**
- * The server side of an HTTP/2 connection on any socket. It answers the peer's frames as RFC 9113 requires, and passes requests
- * to the layer above, without knowing what they mean.
+ * The server side of an HTTP/2 connection on any socket. It handles the peer's frames as RFC 9113 requires, and passes requests
+ * to the layer above without interpreting them.
  *
- * A peer can only make it use a limited amount of memory. Flow control limits data, `maxConcurrentStreams` limits requests, and
- * reading stops if a peer does not take the answers.
+ * Its memory use is bounded: flow control limits data, `maxConcurrentStreams` limits requests, and reading stops if the peer does
+ * not read its responses.
  */
 import type { Duplex } from "node:stream";
 import { type FrameListener, FrameReader } from "./frame-reader.js";
@@ -36,32 +36,32 @@ import { Stream, type StreamOwner } from "./stream.js";
 
 export interface ConnectionOptions extends KeepAliveOptions {
   readonly maxConcurrentStreams: number;
-  /** How much a client may send before it hears that it was read, on one stream and on all. */
+  /** The flow-control windows for receiving, per stream and per connection. */
   readonly streamWindowBytes: number;
   readonly connectionWindowBytes: number;
 }
 
 /**
- * The layer above. `Head`: what it derives from a request's headers. It is kept and passed again for requests with the same
- * headers.
+ * The layer above. `Head` is what it parses from a request's headers. That value is cached, and reused for requests with
+ * identical headers.
  */
 export interface RequestListener<Head> {
   head(headers: RequestHeaders): Head;
-  /** Answers at once, or sets the stream's listener. */
+  /** Must either respond immediately or set the stream's listener. */
   request(stream: Stream, head: Head): void;
   /** The connection and all its streams are over. */
   closed(): void;
 }
 
-/** For one request, as RFC 9113 counts them. */
+/** The maximum size of a request's header list, as RFC 9113 measures it. */
 const MAX_HEADER_LIST_BYTES = 64 * 1024;
-/** Longer ones are not worth remembering. */
+/** Larger header lists are not cached. */
 const MAX_KNOWN_BYTES = 4096;
-/** If this much waits for a peer, reading from it stops. */
+/** Reading from a peer stops while this much output is buffered for it. */
 const MAX_WAITING_BYTES = 1024 * 1024;
-/** A new window costs as much for this many streams as one frame that requests nothing. */
+/** For flood detection, resizing the windows of this many streams counts as one idle frame. */
 const STREAMS_PER_IDLE_FRAME = 32;
-/** How long the final frames have to arrive. */
+/** How long to wait for the final frames to be delivered. */
 const GOAWAY_MS = 1000;
 
 const MAX_STREAM_ID = 2 ** 31 - 1;
@@ -94,10 +94,10 @@ export class Connection<Head> implements StreamOwner, FrameListener, Watched {
   readonly #endedHere = new EndedStreams();
   readonly #idleFrames = new IdleFrames();
   #block: HeaderBlock | null = null;
-  /** How much the client may still send on all streams, and how much was read and not announced. */
+  /** The connection's receive window, and the consumed bytes that no WINDOW_UPDATE has returned yet. */
   #receiveWindow: number;
   #readBytes = 0;
-  /** Later requests are not answered, and the client sends them elsewhere. */
+  /** Set once GOAWAY is sent. Later requests are ignored, and the client retries them elsewhere. */
   #isLeaving = false;
   #isOver = false;
   #isReading = true;
@@ -143,7 +143,7 @@ export class Connection<Head> implements StreamOwner, FrameListener, Watched {
     this.#close(stream);
   }
 
-  answered(stream: Stream): void {
+  responded(stream: Stream): void {
     if (stream.isRequestComplete) this.#close(stream);
     else this.#lingering.add(stream);
   }
@@ -164,7 +164,7 @@ export class Connection<Head> implements StreamOwner, FrameListener, Watched {
     }
   }
 
-  // Pings the peer, for the check for silent ones.
+  // Sends a keepalive ping.
 
   ask(): void {
     this.sender.output.release();
@@ -190,7 +190,8 @@ export class Connection<Head> implements StreamOwner, FrameListener, Watched {
   }
 
   #flowing(): void {
-    // A peer that reads a long answer slowly may be silent meanwhile, and gets a ping only after what is before it.
+    // Reading counts as activity: a peer that slowly reads a long response may send nothing, and a ping would queue behind that
+    // response.
     this.receivedAt = performance.now();
     if (!this.#isReading) {
       this.#isReading = true;
@@ -255,7 +256,7 @@ export class Connection<Head> implements StreamOwner, FrameListener, Watched {
     const bytes = end - start;
     if (frameBytes > bytes) this.consumed(stream, frameBytes - bytes);
     stream.missingBytes -= bytes;
-    if (stream.isAnswered) this.consumed(stream, bytes);
+    if (stream.hasResponded) this.consumed(stream, bytes);
     else if (bytes > 0) stream.received(buffer.subarray(start, end));
     if (isLast) this.#complete(stream);
   }
@@ -271,13 +272,16 @@ export class Connection<Head> implements StreamOwner, FrameListener, Watched {
     this.sender.number(FrameType.RST_STREAM, streamId, ErrorCode.STREAM_CLOSED);
   }
 
-  /** The client could not know yet that the stream was over. */
+  /**
+   * Whether frames on the stream must be ignored, because the client may have sent them before it learned that the stream was
+   * closed.
+   */
   #isIgnored(streamId: number): boolean {
     return this.#endedHere.has(streamId) || this.#isLeaving;
   }
 
   #checkOpened(streamId: number): void {
-    // Streams after the GOAWAY get no answer.
+    // Streams opened after the GOAWAY get no response.
     const lastStreamId = this.#isLeaving ? MAX_STREAM_ID : this.#lastStreamId;
     if (streamId === 0 || streamId % 2 === 0 || streamId > lastStreamId) {
       throw protocolError(`a frame belongs to stream ${streamId}, which was never opened`);
@@ -290,7 +294,7 @@ export class Connection<Head> implements StreamOwner, FrameListener, Watched {
       return;
     }
     stream.completed();
-    if (stream.isAnswered) this.#close(stream);
+    if (stream.hasResponded) this.#close(stream);
   }
 
   #headers(buffer: Buffer, frameStart: number, frameEnd: number, flags: number, streamId: number): void {

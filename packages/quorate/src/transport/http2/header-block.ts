@@ -4,10 +4,10 @@
  */
 import { ConnectionError, ErrorCode } from "./frames.js";
 
-/** Compressed. */
-const MOST_BYTES = 64 * 1024;
+/** The maximum size of a block before decompression. */
+const MAX_BYTES = 64 * 1024;
 /** Frames may be empty, so their number needs a limit too. */
-const MOST_FRAMES = 64;
+const MAX_FRAMES = 64;
 
 export class HeaderBlock {
   readonly streamId: number;
@@ -23,10 +23,10 @@ export class HeaderBlock {
 
   add(part: Buffer): void {
     this.#bytes += part.length;
-    if (this.#bytes > MOST_BYTES || this.#parts.length === MOST_FRAMES) {
+    if (this.#bytes > MAX_BYTES || this.#parts.length === MAX_FRAMES) {
       throw new ConnectionError(
         ErrorCode.ENHANCE_YOUR_CALM,
-        `a header block has more than ${MOST_BYTES} bytes, or than ${MOST_FRAMES} frames`,
+        `a header block has more than ${MAX_BYTES} bytes, or than ${MAX_FRAMES} frames`,
       );
     }
     this.#parts.push(Buffer.from(part));

@@ -1,10 +1,10 @@
-/** Pings a silent peer, and closes the connection if it does not answer. */
+/** Pings an idle peer, and closes the connection if it does not respond. */
 
 export interface KeepAliveOptions {
   /** The peer is pinged after this much silence. */
   readonly idleMs: number;
-  /** How long it has to send anything. */
-  readonly signOfLifeMs: number;
+  /** How long the peer has to send any frame after the ping. */
+  readonly pingTimeoutMs: number;
 }
 
 export interface Watched {
@@ -37,22 +37,22 @@ export class KeepAlive {
   }
 
   look(): void {
-    // Timers run before sockets are read, so after a pause of this process, the answer may have arrived without being read.
-    if (this.#isUnanswered) setImmediate(decide, this);
+    // Timers run before sockets are read, so after a pause of this process, the response may have arrived but not been read yet.
+    if (this.#isPingPending) setImmediate(decide, this);
     else this.decide();
   }
 
-  get #isUnanswered(): boolean {
+  get #isPingPending(): boolean {
     return this.#askedAt !== null && this.#peer.receivedAt < this.#askedAt;
   }
 
   decide(): void {
     if (this.#isStopped) return;
-    if (this.#isUnanswered) {
+    if (this.#isPingPending) {
       this.#peer.giveUp();
       return;
     }
-    const { idleMs, signOfLifeMs } = this.#options;
+    const { idleMs, pingTimeoutMs } = this.#options;
     const silentMs = performance.now() - this.#peer.receivedAt;
     this.#askedAt = null;
     if (silentMs < idleMs) {
@@ -61,7 +61,7 @@ export class KeepAlive {
     }
     this.#askedAt = performance.now();
     this.#peer.ask();
-    this.#timer = this.#wait(signOfLifeMs);
+    this.#timer = this.#wait(pingTimeoutMs);
   }
 }
 

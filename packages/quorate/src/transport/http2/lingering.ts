@@ -1,6 +1,6 @@
 /**
- * Streams that were answered while the client may still be sending. Most clients are about to end their side. The others are
- * reset after a moment, because some clients lose the answer if a reset arrives together with it.
+ * Streams whose response is complete while the client may still be sending. Most clients are about to close their side. The other
+ * streams are reset after a delay, because some clients discard a response that arrives together with a reset.
  */
 import type { Stream } from "./stream.js";
 

@@ -5,9 +5,9 @@
 import type { Duplex } from "node:stream";
 
 /** Buffers have the size of recent output, within these bounds. */
-const LEAST_BUFFER_BYTES = 4096;
-const MOST_BUFFER_BYTES = 128 * 1024;
-/** The socket may hold this much unread data, plus frames that must be sent. */
+const MIN_BUFFER_BYTES = 4096;
+const MAX_BUFFER_BYTES = 128 * 1024;
+/** The socket's high-water mark. Frames that must be sent may exceed it. */
 const ENOUGH_WAITING_BYTES = 128 * 1024;
 
 const NONE = Buffer.alloc(0);
@@ -36,7 +36,7 @@ export class Output {
     return this.#socket.writableLength;
   }
 
-  /** Makes room for this many bytes at `at`. They are sent at the end of this turn. */
+  /** Reserves this many bytes at `at`. They are sent at the end of the current event loop turn. */
   reserve(bytes: number): void {
     if (this.buffer.length - this.at < bytes) this.#renew(bytes);
     if (this.#isScheduled) return;
@@ -75,11 +75,11 @@ export class Output {
 
   /** Unsent bytes are copied to the new buffer, because a copy costs less than a separate write. */
   #renew(bytes: number): void {
-    if (this.at - this.#sent + bytes > MOST_BUFFER_BYTES) this.flush();
+    if (this.at - this.#sent + bytes > MAX_BUFFER_BYTES) this.flush();
     const unsent = this.buffer.subarray(this.#sent, this.at);
     const wanted = Math.min(
-      Math.max((unsent.length + bytes) * 2, this.#lastTurnBytes * 4, LEAST_BUFFER_BYTES),
-      MOST_BUFFER_BYTES,
+      Math.max((unsent.length + bytes) * 2, this.#lastTurnBytes * 4, MIN_BUFFER_BYTES),
+      MAX_BUFFER_BYTES,
     );
     this.buffer = Buffer.allocUnsafeSlow(Math.max(wanted, unsent.length + bytes));
     this.buffer.set(unsent);

@@ -7,7 +7,7 @@ export class RequestHeaders {
   readonly bytes: number;
   readonly method: string = "";
   readonly path: string = "";
-  /** As sent by the client. Some of etcd's clients send a URL, or the name of their list of addresses. */
+  /** Not validated, because some clients send a URL or a resolver name. */
   readonly authority: string = "";
   /** Infinity: not given. */
   readonly contentLength: number = Number.POSITIVE_INFINITY;
@@ -58,7 +58,7 @@ export function areTrailers(fields: readonly HeaderField[]): boolean {
   return fields.every(({ kind }) => kind === FieldKind.ORDINARY || kind === FieldKind.CONTENT_LENGTH);
 }
 
-/** Clients send few different requests, again and again. */
+/** Clients repeat a small number of distinct header lists. */
 const KNOWN_REQUESTS = 8;
 
 /** Remembers what was derived from the last few lists of headers, for requests with exactly the same field objects. */

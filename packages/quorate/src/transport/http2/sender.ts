@@ -1,6 +1,6 @@
 /**
- * Sends the data of a connection within the peer's windows. What can be sent at once is written in one go. Other data waits with
- * its stream, and waiting streams take turns, one frame each.
+ * Sends a connection's data within the peer's flow-control windows. Whatever fits is written at once. The rest is queued on its
+ * stream, and queued streams are served round-robin, one frame at a time.
  */
 import type { Duplex } from "node:stream";
 import {
@@ -16,7 +16,7 @@ import { HeaderEncoder, type PreparedHeaders } from "./hpack/encoder.js";
 import { Output } from "./output.js";
 import type { Stream } from "./stream.js";
 
-/** After this much, other connections have their turn. */
+/** After sending this much, the sender yields to other connections. */
 const TURN_BYTES = 1024 * 1024;
 
 export type Body = Uint8Array | readonly Uint8Array[];
@@ -24,9 +24,9 @@ export type Body = Uint8Array | readonly Uint8Array[];
 export class Sender {
   readonly output: Output;
   readonly encoder = new HeaderEncoder();
-  /** How much the peer accepts on all streams together. */
+  /** The connection's send window. */
   window = DEFAULT_WINDOW_BYTES;
-  /** How much it accepts on a new stream. */
+  /** The initial send window of a stream. */
   initialWindow = DEFAULT_WINDOW_BYTES;
   readonly #waiting = new Set<Stream>();
   #isSending = false;
@@ -37,15 +37,15 @@ export class Sender {
 
   headers(stream: Stream, headers: PreparedHeaders, isLast: boolean): void {
     const { output } = this;
-    output.reserve(FRAME_HEADER_BYTES + headers.mostBytes);
+    output.reserve(FRAME_HEADER_BYTES + headers.maxBytes);
     output.at = this.#writeHeaders(stream.id, headers, isLast);
   }
 
   /**
-   * Sends a complete answer. `false`: it can't be sent at once, and nothing was done. The data begins with `prefix`, which is
-   * copied.
+   * Sends a complete response, or returns false without sending anything if it does not fit at once. The data starts with
+   * `prefix`, which is copied.
    */
-  answer(
+  respondWhole(
     stream: Stream,
     headers: PreparedHeaders,
     prefix: Uint8Array,
@@ -56,7 +56,7 @@ export class Sender {
     const length = prefix.length + bodyBytes;
     if (length > DEFAULT_FRAME_BYTES || length > this.window || length > stream.sendWindow || this.output.isBlocked) return false;
     const { output } = this;
-    output.reserve(3 * FRAME_HEADER_BYTES + headers.mostBytes + length + trailers.mostBytes);
+    output.reserve(3 * FRAME_HEADER_BYTES + headers.maxBytes + length + trailers.maxBytes);
     output.at = this.#writeHeaders(stream.id, headers, false);
     const { buffer } = output;
     let at = writeFrameHeader(buffer, output.at, length, FrameType.DATA, 0, stream.id);

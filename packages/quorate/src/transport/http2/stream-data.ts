@@ -1,13 +1,13 @@
-/** Waiting data of one stream: to be sent, or to be read by the layer above. */
+/** The buffered data of one stream: not yet sent, or not yet read by the layer above. */
 
 const NO_BYTES = new Uint8Array(0);
-/** How many empty places may be at the front of the queue before it is shortened. */
-const MOST_EMPTY_PLACES = 64;
+/** How many consumed slots may be at the front of the queue before it is compacted. */
+const MAX_EMPTY_PLACES = 64;
 
-/** Data that is sent in portions of any size. Pieces are not copied, and are released when they are sent. */
+/** A queue of data to send, from which any number of bytes can be taken. Chunks are not copied, and are released once sent. */
 export class UnsentData {
   #pieces: Uint8Array[] = [];
-  /** The first piece that is not sent completely, and how much of it was. */
+  /** The first chunk that is not completely sent, and how many of its bytes are. */
   #first = 0;
   #sentOfFirst = 0;
 
@@ -15,7 +15,7 @@ export class UnsentData {
     this.#pieces.push(piece);
   }
 
-  /** How many places the queue has in memory. */
+  /** The number of slots that the queue occupies. */
   get places(): number {
     return this.#pieces.length;
   }
@@ -36,18 +36,18 @@ export class UnsentData {
     }
     if (this.#first === this.#pieces.length) this.#pieces = [];
     // Without this, the queue of a stream that always has data would grow without end.
-    else if (this.#first >= MOST_EMPTY_PLACES && this.#first * 2 >= this.#pieces.length) this.#pieces.splice(0, this.#first);
+    else if (this.#first >= MAX_EMPTY_PLACES && this.#first * 2 >= this.#pieces.length) this.#pieces.splice(0, this.#first);
     else return;
     this.#first = 0;
   }
 }
 
-const LEAST_BLOCK_BYTES = 256;
-const MOST_BLOCK_BYTES = 16 * 1024;
+const MIN_BLOCK_BYTES = 256;
+const MAX_BLOCK_BYTES = 16 * 1024;
 
 /**
- * Data that arrived while nobody read. It is copied into blocks, because a client may send single bytes, and each piece alone
- * needs far more memory.
+ * Data that arrived while the stream was paused. It is copied into blocks, because a client may send one byte per frame, and
+ * keeping each chunk would take far more memory.
  */
 export class HeldData {
   readonly #blocks: Uint8Array[] = [];
@@ -59,8 +59,8 @@ export class HeldData {
     for (let at = 0; at < piece.length; ) {
       const last = this.#blocks.at(-1);
       if (last === undefined || this.#usedBytes === last.length) {
-        const wanted = Math.max(piece.length - at, this.bytes, LEAST_BLOCK_BYTES);
-        this.#blocks.push(new Uint8Array(Math.min(wanted, MOST_BLOCK_BYTES)));
+        const wanted = Math.max(piece.length - at, this.bytes, MIN_BLOCK_BYTES);
+        this.#blocks.push(new Uint8Array(Math.min(wanted, MAX_BLOCK_BYTES)));
         this.#usedBytes = 0;
         continue;
       }

@@ -1,4 +1,4 @@
-/** A request and its answer, as the layer above sees it. */
+/** A request and its response, as the layer above sees them. */
 import type { PreparedHeaders } from "./hpack/encoder.js";
 import type { Body, Sender } from "./sender.js";
 import { HeldData, UnsentData } from "./stream-data.js";
@@ -9,7 +9,7 @@ export interface StreamListener {
   data(bytes: Uint8Array): void;
   /** The request is complete. */
   halfClosed(): void;
-  /** Called when little is waiting, after `write` reported that enough is. */
+  /** Called when the send buffer has drained after `write` returned false. */
   drained(): void;
   /** The stream is over, whoever ended it. Called exactly once, last. */
   closed(): void;
@@ -21,29 +21,29 @@ export interface StreamOwner {
   /** When the peer last sent anything, or accepted data that had waited (`performance.now()`). */
   readonly receivedAt: number;
   reset(stream: Stream, code: number): void;
-  /** The answer is complete. */
-  answered(stream: Stream): void;
-  /** Data was read, so the peer may send as much again. Null: the stream is over. */
+  /** The response is complete. */
+  responded(stream: Stream): void;
+  /** Returns consumed bytes to the peer's flow-control windows. `stream` is null if it is already closed. */
   consumed(stream: Stream | null, bytes: number): void;
 }
 
-/** If more than this is waiting, `write` returns false. */
+/** The high-water mark: `write` returns false while more than this is buffered. */
 const ENOUGH_WAITING_BYTES = 16 * 1024;
 
 export class Stream {
   readonly id: number;
   readonly connection: StreamOwner;
   listener: StreamListener | null = null;
-  /** How much the client accepts on this stream. */
+  /** The stream's send window. */
   sendWindow: number;
-  /** How much the client may still send, and how much was read and not announced. */
+  /** The stream's receive window, and the consumed bytes that no WINDOW_UPDATE has returned yet. */
   receiveWindow: number;
   readBytes = 0;
-  /** How many announced bytes are missing. Infinity: none were announced. */
+  /** The bytes of content-length that have not arrived yet. Infinity without that header. */
   missingBytes: number;
   isRequestComplete = false;
-  /** The answer is complete, or the stream is gone. */
-  isAnswered = false;
+  /** The response is complete, or the stream is closed. */
+  hasResponded = false;
   /** Data that waits to be sent. */
   waitingBytes = 0;
   #unsent: UnsentData | null = null;
@@ -62,23 +62,23 @@ export class Stream {
     this.missingBytes = announcedBytes;
   }
 
-  /** Sends headers. Data follows, and trailers end the answer. */
+  /** Sends headers. Data follows, and trailers end the response. */
   respond(headers: PreparedHeaders): void {
-    if (!this.isAnswered) this.connection.sender.headers(this, headers, false);
+    if (!this.hasResponded) this.connection.sender.headers(this, headers, false);
   }
 
-  /** Sends headers and ends the answer. */
+  /** Sends headers and ends the response. */
   respondOnly(headers: PreparedHeaders): void {
-    if (this.isAnswered) return;
+    if (this.hasResponded) return;
     this.connection.sender.headers(this, headers, true);
-    this.#answered();
+    this.#responded();
   }
 
   /** Sends headers, data and trailers. `prefix` is copied and may be reused at once. `body` must not change. */
-  answer(headers: PreparedHeaders, prefix: Uint8Array, body: Body, bodyBytes: number, trailers: PreparedHeaders): void {
-    if (this.isAnswered) return;
-    if (this.connection.sender.answer(this, headers, prefix, body, bodyBytes, trailers)) {
-      this.#answered();
+  respondWhole(headers: PreparedHeaders, prefix: Uint8Array, body: Body, bodyBytes: number, trailers: PreparedHeaders): void {
+    if (this.hasResponded) return;
+    if (this.connection.sender.respondWhole(this, headers, prefix, body, bodyBytes, trailers)) {
+      this.#responded();
       return;
     }
     this.respond(headers);
@@ -86,9 +86,9 @@ export class Stream {
     this.write(prefix, body, bodyBytes);
   }
 
-  /** Sends data. False: enough is waiting; `drained` is called when little is. */
+  /** Sends data. Returns false if the send buffer is full: `drained` is called when it is not any more. */
   write(prefix: Uint8Array, body: Body, bodyBytes: number): boolean {
-    if (this.isAnswered) return false;
+    if (this.hasResponded) return false;
     this.#unsent ??= new UnsentData();
     this.#unsent.add(new Uint8Array(prefix));
     if (body instanceof Uint8Array) this.#unsent.add(body);
@@ -102,7 +102,7 @@ export class Stream {
 
   /** Sends trailers after all data. */
   finish(trailers: PreparedHeaders): void {
-    if (this.isAnswered) return;
+    if (this.hasResponded) return;
     this.#trailers = trailers;
     if (this.waitingBytes === 0) this.allSent();
   }
@@ -140,14 +140,14 @@ export class Stream {
 
   /** For the sender: no data is waiting. */
   allSent(): void {
-    if (this.#trailers === null || this.isAnswered) return;
+    if (this.#trailers === null || this.hasResponded) return;
     this.connection.sender.headers(this, this.#trailers, true);
-    this.#answered();
+    this.#responded();
   }
 
-  #answered(): void {
-    this.isAnswered = true;
-    this.connection.answered(this);
+  #responded(): void {
+    this.hasResponded = true;
+    this.connection.responded(this);
   }
 
   /** For the connection: data has arrived. */
@@ -175,7 +175,7 @@ export class Stream {
 
   /** For the connection: the stream is over. */
   closed(): void {
-    this.isAnswered = true;
+    this.hasResponded = true;
     this.#unsent = null;
     this.waitingBytes = 0;
     if (this.#held !== null) this.connection.consumed(null, this.#held.bytes);

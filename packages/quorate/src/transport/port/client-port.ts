@@ -11,7 +11,7 @@ import { ConnectionLimit } from "./connection-limit.js";
 import { holdUntil } from "./early-clients.js";
 
 /** The handlers of a connection. */
-export interface Answering {
+export interface ProtocolServers {
   readonly grpc: GrpcServer;
   readonly http: HttpServer;
 }
@@ -19,11 +19,14 @@ export interface Answering {
 /** Sees each new connection before the port does. */
 export interface PortGuard {
   /**
-   * Calls `speak` with the socket for the protocols, which may be inside TLS. `refusal` answers callers that the port must not
-   * serve.
+   * Calls `speak` with the socket to serve, which may be a TLS socket. If the caller is rejected, `refusal` has the servers that
+   * respond to it.
    */
-  accept(socket: Socket, speak: (inner: Socket, refusal: Answering | null) => void): void;
-  /** Sees the first bytes of a connection given to `speak`. True: it has answered, and the port ignores the connection. */
+  accept(socket: Socket, speak: (inner: Socket, refusal: ProtocolServers | null) => void): void;
+  /**
+   * Inspects the first bytes of a connection given to `speak`. Returns true if the guard has rejected it, so the port must ignore
+   * it.
+   */
   refuses(socket: Socket, first: Uint8Array): boolean;
 }
 
@@ -155,7 +158,7 @@ export class ClientPort {
     );
   }
 
-  #recognize(connection: Socket, socket: Socket, { grpc, http }: Answering, isAdmitted: boolean): void {
+  #recognize(connection: Socket, socket: Socket, { grpc, http }: ProtocolServers, isAdmitted: boolean): void {
     recordCertificate(socket);
     let first: Buffer = Buffer.alloc(0);
     const peek = () => {

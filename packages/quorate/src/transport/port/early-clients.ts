@@ -1,15 +1,18 @@
 /**
- * gRPC clients that connect before the member can serve. They get no answer until then, so that they treat the connection as not
+ * Holds gRPC connections until the member is ready. The server sends nothing meanwhile, so clients treat the connection as not
  * ready and call another member.
  */
 import type { Socket } from "node:net";
 
-/** A client that gets no answer sends at most this much: its preface, and requests within the initial windows. */
-const MOST_HELD_BYTES = 1024 * 1024;
+/**
+ * Before the server's first frame, a client can send only its preface and requests within the initial windows, which is less than
+ * this.
+ */
+const MAX_HELD_BYTES = 1024 * 1024;
 
 /**
- * Calls `adopt` once `ready` has resolved, if the client is still there. `first`: the bytes already read. The rest is read too,
- * because otherwise the end of the connection would go unnoticed, and clients that try again would fill the port.
+ * Calls `adopt` once `ready` has resolved, if the client is still connected. `first` has the bytes already read. The socket keeps
+ * being read, because a disconnect would otherwise go unnoticed, and retrying clients would exhaust the connection limit.
  */
 export function holdUntil(ready: Promise<void>, socket: Socket, first: Buffer, adopt: () => void): void {
   const held = [first];
@@ -19,7 +22,7 @@ export function holdUntil(ready: Promise<void>, socket: Socket, first: Buffer, a
     if (more === null) return;
     held.push(more);
     heldBytes += more.length;
-    if (heldBytes > MOST_HELD_BYTES) socket.destroy();
+    if (heldBytes > MAX_HELD_BYTES) socket.destroy();
   };
   const gone = (): void => void socket.destroy();
   socket.on("readable", read).on("end", gone);

@@ -1,4 +1,4 @@
-/** The node's side of protocol.ts: the members as JSON, and changes with lines of progress. */
+/** The server side of protocol.ts: lists the members, and streams the progress of a membership change. */
 import { type MembershipProgress, type MembershipResult, type NewMember, type NodeStatus, RaftError } from "@quorate/raft";
 import { z } from "zod";
 import {
@@ -45,9 +45,9 @@ export async function changeMembers(backend: Backend, request: HttpRequest, { me
 }
 
 /**
- * Any web page in a browser on this machine could post here, and a member that it adds would get all data. A page can't post JSON
- * without a preflight request, which is refused. If it uses a host name of its own that now points to this machine, the browser
- * sends its origin.
+ * Guards against cross-site requests. Any web page in a browser on this machine could otherwise add a member, which would receive
+ * all data. A cross-origin JSON POST needs a CORS preflight, which this server rejects. After DNS rebinding no preflight is
+ * needed, but the browser still sends an Origin header.
  */
 function isFromWebPage(headers: Metadata): boolean {
   const type = metadataValue(headers, "content-type")?.split(";", 1)[0]?.trim().toLowerCase();

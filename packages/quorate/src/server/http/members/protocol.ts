@@ -1,10 +1,10 @@
 /**
- * The protocol between `quorate member` and a node: JSON over plain HTTP on the client port. It carries more than etcd's API can,
- * above all how far a learner has come. Both sides validate what they read.
+ * The protocol between `quorate member` and a node: JSON over HTTP on the client port. It carries information that etcd's API
+ * lacks, above all a learner's replication progress. Both sides validate what they read.
  *
- * `GET /quorate/v1/members` answers with a `MembersView`. `POST /quorate/v1/members/change` takes a `ChangeRequest` and answers
- * with lines: any number of `progress`, and then `done` or `error`. Any node will do. Only the leader knows how far a learner has
- * come, so the view names the leader.
+ * `GET /quorate/v1/members` returns a `MembersView`. `POST /quorate/v1/members/change` takes a `ChangeRequest` and streams JSON
+ * lines: any number of `progress`, and then `done` or `error`. Every node accepts both requests. Only the leader knows a
+ * learner's progress, so the view names the leader.
  */
 import { z } from "zod";
 
@@ -16,25 +16,25 @@ const memberView = z.object({
   /** Hexadecimal, as etcd's clients show it. */
   id: z.string(),
   address: z.string(),
-  /** The address with the scheme that the answering node uses. Earlier versions do not send it. */
+  /** The address with the responding node's scheme. Earlier versions do not send it. */
   peerUrl: z.string().optional(),
   clientUrls: names,
-  /** False: it was added and has not been heard from. */
+  /** False if the member was added but has never connected. */
   started: z.boolean(),
   voter: z.boolean(),
   leader: z.boolean(),
-  /** To the node that answers. True for that node itself. */
+  /** Whether the member is connected to the responding node. True for that node itself. */
   connected: z.boolean(),
-  /** How far its log is. Null unless the answering node leads. */
+  /** The last log index known to be replicated to the member. Null unless the responding node is the leader. */
   matchIndex: index.nullable(),
 });
 
 const membersView = z.object({
   clusterId: z.string(),
-  /** The name and the state of the node that answers. */
+  /** The name and the state of the responding node. */
   answeredBy: z.string(),
   state: z.string(),
-  /** What it waits for if part of its log is lost. */
+  /** What the node is waiting for, if it has lost part of its log. */
   recovering: z.string().nullable().optional(),
   leader: z.object({ name: z.string(), clientUrls: names }).nullable(),
   lastLogIndex: index,
@@ -72,7 +72,7 @@ const progress = z.object({
   joint: z.boolean(),
   /** Names, or addresses of members without a known name. */
   waitingFor: names,
-  /** Why a member that answers can't be added. */
+  /** Why a reachable member cannot be added. */
   obstacles: names.optional(),
   catchingUp: z.array(
     z.object({ name: z.string(), matchIndex: index.nullable(), lastLogIndex: index, receivesSnapshot: z.boolean() }),
@@ -92,12 +92,12 @@ export type ChangeRequest = Readonly<z.infer<typeof changeRequest>>;
 export type ChangeProgress = Readonly<z.infer<typeof progress>>;
 export type ChangeLine = Readonly<z.infer<typeof changeLine>>;
 
-/** Null: not such an answer. */
+/** Returns null if the text is not a valid view. */
 export function parseMembersView(text: string): MembersView | null {
   return parsed(membersView, text);
 }
 
-/** Null: not such a line. */
+/** Returns null if the text is not a valid line. */
 export function parseChangeLine(text: string): ChangeLine | null {
   return parsed(changeLine, text);
 }

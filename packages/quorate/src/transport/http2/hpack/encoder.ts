@@ -1,6 +1,6 @@
 /**
- * Encodes headers. A server sends nearly the same headers in every answer, so they are prepared once, and frequent ones are added
- * to the connection's table. Then each takes one byte.
+ * Encodes headers. A server sends nearly the same headers in every response, so they are prepared once, and common ones are added
+ * to the connection's dynamic table, after which each takes one byte.
  */
 import { FIELD_OVERHEAD_BYTES } from "./field.js";
 import { DEFAULT_TABLE_BYTES, STATIC_TABLE } from "./tables.js";
@@ -13,7 +13,7 @@ const EMPTY_TABLE = 0x20;
 export interface HeaderToSend {
   readonly name: string;
   readonly value: string;
-  /** Used in many answers, so worth a place in the connection's table. Not for texts that depend on a request. */
+  /** The header is in many responses, so it is worth a dynamic table entry. Not for values that depend on the request. */
   readonly isCommon?: boolean;
 }
 
@@ -32,20 +32,18 @@ const commonFields = new Map<string, PreparedField>();
 
 export class PreparedHeaders {
   readonly fields: readonly PreparedField[];
-  /** The largest size they can have. */
-  readonly mostBytes: number;
+  /** An upper bound of the encoded size. */
+  readonly maxBytes: number;
 
   constructor(headers: readonly HeaderToSend[]) {
     this.fields = headers.map((header) => (header.isCommon === true ? prepareCommon(header) : prepare(header)));
-    this.mostBytes = this.fields.reduce((sum, { literal }) => sum + literal.length, 1);
+    this.maxBytes = this.fields.reduce((sum, { literal }) => sum + literal.length, 1);
   }
 }
 
 /** The encoder of a connection. */
 export class HeaderEncoder {
-  /**
-   * The content of the peer's table, the latest last. Nothing ever leaves it, because there is room for everything that is added.
-   */
+  /** Mirrors the peer's dynamic table, newest last. Nothing is ever evicted, because a field is only added if it fits. */
   readonly #kept: PreparedField[] = [];
   #keptBytes = 0;
   #usesTable = true;
@@ -59,7 +57,7 @@ export class HeaderEncoder {
     this.#mustEmptyTable = true;
   }
 
-  /** Writes at most `headers.mostBytes`. Returns where they end. */
+  /** Writes at most `headers.maxBytes`. Returns where they end. */
   write(headers: PreparedHeaders, into: Buffer, start: number): number {
     let at = start;
     if (this.#mustEmptyTable) {
@@ -118,14 +116,14 @@ function text(value: string): Buffer {
 
 /** `flags`: the bits of the first byte outside of `mask`. */
 export function encodeInteger(value: number, mask: number, flags: number): Buffer {
-  const bytes = Buffer.alloc(MOST_INTEGER_BYTES);
+  const bytes = Buffer.alloc(MAX_INTEGER_BYTES);
   return bytes.subarray(0, writeInteger(value, mask, flags, bytes, 0));
 }
 
 /** For a safe integer. */
-const MOST_INTEGER_BYTES = 9;
+const MAX_INTEGER_BYTES = 9;
 
-/** Writes the same to a buffer and returns where it ends. Source: RFC 7541, section 5.1. */
+/** Like `encodeInteger`, but writes to a buffer and returns the end offset. Source: RFC 7541, section 5.1. */
 function writeInteger(value: number, mask: number, flags: number, into: Buffer, start: number): number {
   if (value < mask) {
     into[start] = flags | value;
