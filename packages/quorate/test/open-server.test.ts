@@ -104,7 +104,7 @@ test("while a server opens its data /health answers, and gRPC clients hear nothi
 test.each<[string, Partial<ServerOptions>, string]>([
   ["a name that is empty", { name: "" }, 'name is ""'],
   ["an address for clients without a port", { listenClient: "localhost" }, 'listenClient is "localhost": write it as host:port'],
-  ["every address, without one to tell clients", { listenClient: "0.0.0.0:0" }, "say with advertiseClient at which URL"],
+  ["every address, without one to tell clients", { listenClient: "0.0.0.0:0" }, "set advertiseClient to the URL"],
   ["an address for peers without a port", { listenPeer: "10.0.0.1" }, 'listenPeer is "10.0.0.1": write it as host:port'],
   [
     "a misspelled option",

@@ -12,12 +12,12 @@ export async function listen(port: ClientPort, { host, port: wanted }: ListenAdd
   } catch (error) {
     const code = (error as NodeJS.ErrnoException).code ?? "";
     const reasons: Readonly<Record<string, string>> = {
-      EADDRINUSE: "another process listens there; stop it, or choose another address with listenClient",
-      EADDRNOTAVAIL: "this machine has no such address; choose one of its own with listenClient",
+      EADDRINUSE: "the address is already in use; stop the other process, or choose another address with listenClient",
+      EADDRNOTAVAIL: "this machine has no such address; choose a local address with listenClient",
       EACCES: "permission denied; choose a port above 1023 with listenClient",
     };
     const reason = reasons[code] ?? (error as Error).message;
-    throw new RaftError("address", `clients can't be served at ${written}:${wanted}: ${reason}`, {
+    throw new RaftError("address", `cannot listen for clients on ${written}:${wanted}: ${reason}`, {
       outcome: "not-executed",
       retry: "never",
       cause: error,

@@ -140,7 +140,7 @@ export function checkServerOptions(options: ServerOptions): ListenAddress {
   const { name, listenClient = DEFAULT_LISTEN_CLIENT, advertiseClient } = options;
   checkName("name", name);
   if (typeof options.directory !== "string")
-    throw invalid('directory is missing: say where this node keeps its data, like "data/a"');
+    throw invalid('directory is missing: set it to the data directory of this node, such as "data/a"');
   checkTlsOptions(options);
   checkRange("maxConnections", options.maxConnections, 1, 2 ** 31 - 1);
   checkRange(
@@ -152,7 +152,7 @@ export function checkServerOptions(options: ServerOptions): ListenAddress {
   const { peerAddress, listenPeer } = withoutPeerSchemes(options);
   if (peerAddress !== undefined) checkAddress("peerAddress", peerAddress);
   if (listenPeer !== undefined) checkAddress("listenPeer", listenPeer);
-  if (typeof listenClient !== "string") throw invalid("listenClient must be a text, like 127.0.0.1:2379");
+  if (typeof listenClient !== "string") throw invalid("listenClient must be a string, such as 127.0.0.1:2379");
   const [, host = "", digits] = /^(\[[0-9a-fA-F:.]+\]|[^:[\]\s]+):(\d{1,5})$/.exec(listenClient) ?? [];
   const port = Number(digits ?? Number.NaN);
   if (!(port <= 65_535))
@@ -160,7 +160,7 @@ export function checkServerOptions(options: ServerOptions): ListenAddress {
   const bare = host.replace(/^\[|\]$/g, "");
   if (advertiseClient === undefined && EVERY_ADDRESS.has(bare))
     throw invalid(
-      `listenClient is "${listenClient}", which is every address of this machine: say with advertiseClient at which URL clients reach this node, like ${schemeOf(options)}10.0.0.1:2379`,
+      `listenClient is "${listenClient}", which is a wildcard address: set advertiseClient to the URL at which clients reach this node, such as ${schemeOf(options)}10.0.0.1:2379`,
     );
   return { host: bare, port };
 }

@@ -173,7 +173,7 @@ describe("quorate member, with real nodes", () => {
       () => "b to be missed",
     );
     await expect(run([endpoint], { kind: "remove", names: ["a"] }).code).rejects.toThrow(
-      /^a can't leave now: of the voters that would stay \(b\) 1 are needed, and a is connected to none: start the others/,
+      /^a can't leave now: a quorum of the remaining voters \(b\) is 1, but a is connected to none: start the others/,
     );
   });
 
@@ -190,7 +190,7 @@ describe("quorate member, with real nodes", () => {
     expect(await ask("/change")).toBe("405 /quorate/v1/members/change takes POST, not GET");
     expect(await ask("/change", { method: "POST", body: "x" })).toBe("400 the request is not JSON");
     expect(await ask("/change", { method: "POST", body: `{"change":{"kind":"grow"},"timeoutMs":1}` })).toMatch(
-      /^400 the request is none: /,
+      /^400 invalid request: /,
     );
     expect(await ask("/change", { method: "POST", body: "x".repeat(65_537) })).toMatch(/^413 /);
     expect(await ask("/other")).toMatch(/^404 /);

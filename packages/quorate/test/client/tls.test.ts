@@ -81,9 +81,7 @@ describe.skipIf(!hasOpenssl)("connect", () => {
   });
 
   test("says what to do when one side speaks TLS and the other does not", async () => {
-    expect(await failure(`http://${await start(server)}`)).toMatch(
-      /^this server speaks TLS: write https:\/\/ before its address/,
-    );
+    expect(await failure(`http://${await start(server)}`)).toMatch(/^this server requires TLS: use an https:\/\/ address/);
     const plain = await openSingle(true, {}, { warn: () => undefined });
     open.add(plain);
     expect(await failure(`https://127.0.0.1:${plain.port}`)).toMatch(/it does not speak TLS: write http:\/\/ before its address/);
@@ -91,9 +89,7 @@ describe.skipIf(!hasOpenssl)("connect", () => {
 
   test("without a certificate, where one is asked for, it hears so; replaced files are taken up for new connections", async () => {
     const address = await start(server, true);
-    expect(await failure(address, { trustedCaFile: ours.certFile })).toMatch(
-      /^this server serves clients that show a certificate/,
-    );
+    expect(await failure(address, { trustedCaFile: ours.certFile })).toMatch(/^this server requires a client certificate/);
     const stranger = folder.authority("strangers").issue("stranger");
     const shown = { ...stranger, trustedCaFile: ours.certFile };
     await using store = connect({ endpoints: address, tls: shown });

@@ -59,7 +59,7 @@ describe.skipIf(!hasOpenssl)("through TLS", () => {
       for (const shown of [null, stranger]) {
         const refused = etcdctl(program, shown, ["put", name, "two"]);
         expect(refused.status).not.toBe(0);
-        expect(String(refused.stderr)).toMatch(/this server serves clients that show a certificate from its authority/);
+        expect(String(refused.stderr)).toMatch(/this server requires a client certificate signed by its trusted CA/);
       }
       expect(etcdctl(program, client, ["get", name])).toMatchObject({ stdout: `${name}\none\n` });
     },
@@ -73,7 +73,7 @@ describe.skipIf(!hasOpenssl)("through TLS", () => {
     for (const { certFile, keyFile } of [{ certFile: "", keyFile: "" }, stranger])
       expect(use(certFile, keyFile)).toMatchObject({
         status: 1,
-        stderr: expect.stringContaining("this server serves clients that show a certificate from its authority"),
+        stderr: expect.stringContaining("this server requires a client certificate signed by its trusted CA"),
       });
   });
 

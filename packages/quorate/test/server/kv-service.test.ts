@@ -276,7 +276,7 @@ test("a member that is not founded yet says Unavailable within the client's dead
     const status = await call(lonely.port, "/etcdserverpb.Maintenance/Status", frame(EMPTY));
     expect([status.code, status.text]).toEqual([
       GrpcCode.UNAVAILABLE,
-      "the cluster begins once all its founders are up at the same time; not connected: other0, other1",
+      "the cluster bootstraps once all initial members are running at the same time; not connected: other0, other1",
     ]);
     const moved = await call(lonely.port, "/etcdserverpb.Maintenance/MoveLeader", frame(EMPTY));
     expect([moved.code, moved.text]).toEqual([GrpcCode.FAILED_PRECONDITION, "etcdserver: not leader"]);

@@ -145,7 +145,7 @@ test("a voter is added before it runs: listed without a name, and not a second o
     "can only promote a learner member",
   );
   expect((await ask("MemberUpdate", request({ id: unstarted.id, urls: ["http://127.0.0.1:1"] }))).text).toBe(
-    "etcdserver: a member that has not started is known by its address alone: remove it, and add it at the other one",
+    "etcdserver: a member that has not started is identified only by its address: remove it, and add it with the new address",
   );
   expect((await done("MemberRemove", request({ id: unstarted.id }))).second.map(({ name }) => name)).toEqual(["a"]);
   expect(await list()).toHaveLength(1);

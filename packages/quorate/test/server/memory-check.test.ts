@@ -24,7 +24,7 @@ test("a snapshot that can't be held in memory is named before the node opens, wi
     }
     checkFits(directory, 300 * MB);
     expect(() => checkFits(directory, 200 * MB)).toThrow(
-      /snapshot has 300 MB of data, which is kept in memory, and this node has room for 200 MB: give it more memory/,
+      /snapshot has 300 MB of data, which must fit in memory, but this node can hold only 200 MB: give it more memory/,
     );
   } finally {
     rmSync(directory, { recursive: true, force: true });

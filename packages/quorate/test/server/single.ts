@@ -56,7 +56,8 @@ export async function openSingle(
  */
 export async function introduced({ server }: Single): Promise<void> {
   await until(
-    () => server.node.read(({ members }) => members.size === 2, { consistency: "stale" }),
+    () =>
+      server.node.read(({ members, announcements }) => members.size === 1 && announcements.size === 1, { consistency: "stale" }),
     () => "the server to introduce itself",
   );
 }

@@ -122,13 +122,13 @@ describe.skipIf(!hasOpenssl)("a port with TLS", () => {
     const port = await start({ clientTls: forAll });
     expect(await range(`http://127.0.0.1:${port}`)).toMatchObject({
       status: "9",
-      message: expect.stringMatching(/^this server speaks TLS: write https:\/\/ before its address/),
+      message: expect.stringMatching(/^this server requires TLS: use an https:\/\/ address/),
     });
     expect(await page("http", port, "/health")).toMatchObject({
       status: 400,
-      text: expect.stringMatching(/^this server speaks TLS/),
+      text: expect.stringMatching(/^this server requires TLS/),
     });
-    expect(warnings).toEqual(["a client at 127.0.0.1 is refused: it speaks without TLS"]);
+    expect(warnings).toEqual(["a client at 127.0.0.1 is refused: it does not use TLS"]);
   });
 
   test("warns of a certificate that does not name the host that clients are told", async () => {
@@ -171,7 +171,7 @@ describe.skipIf(!hasOpenssl)("a port that asks for certificates", () => {
     expect(await range(url, client)).toEqual({ status: "0", message: "" });
     expect(await page("https", port, "/health", client)).toMatchObject({ status: 200 });
     const strangers: readonly (readonly [Certificate | undefined, string])[] = [
-      [undefined, "give one (quorate and etcdctl: --cert client.crt --key client.key)"],
+      [undefined, "provide one (quorate and etcdctl: --cert client.crt --key client.key)"],
       [folder.authority("theirs").issue("stranger"), "this client's certificate does not come from an authority"],
       [ours.issue("late", { isExpired: true }), "this client's certificate has expired"],
       [server, "this client's certificate is not for this use"],
@@ -179,7 +179,7 @@ describe.skipIf(!hasOpenssl)("a port that asks for certificates", () => {
     for (const [stranger, why] of strangers)
       expect(await range(url, stranger)).toMatchObject({
         status: "16",
-        message: expect.stringContaining(`this server serves clients that show a certificate from its authority: ${why}`),
+        message: expect.stringContaining(`this server requires a client certificate signed by its trusted CA: ${why}`),
       });
     expect(await page("https", port, "/metrics")).toMatchObject({ status: 403 });
     expect(warnings).toEqual([
@@ -250,7 +250,7 @@ test.skipIf(!hasOpenssl)("whoever is refused can't stay, and so keep others out"
   const session = connect(`http://127.0.0.1:${number}`);
   session.on("error", () => undefined);
   await new Promise((resolve) => session.once("close", resolve));
-  expect(warnings).toEqual(["a client at 127.0.0.1 is refused: it speaks without TLS"]);
+  expect(warnings).toEqual(["a client at 127.0.0.1 is refused: it does not use TLS"]);
   guard.stop();
   await port.stop(0);
 });
@@ -282,7 +282,7 @@ describe.skipIf(!hasOpenssl)("a port without TLS", () => {
       message: expect.stringMatching(/wrong version number/),
     });
     expect(warnings).toEqual([
-      expect.stringMatching(/^a client at 127\.0\.0\.1 speaks TLS, and this port does not: write http:\/\/ for it/),
+      expect.stringMatching(/^a client at 127\.0\.0\.1 uses TLS, but this port does not: give the client an http:\/\/ address/),
     ]);
   });
 });

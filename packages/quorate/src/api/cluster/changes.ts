@@ -99,7 +99,7 @@ export async function update(call: Call, { ID: id, peerURLs }: MemberUpdateReque
   if (isUnheard(member) && member.name === member.address)
     throw refusal(
       GrpcCode.FAILED_PRECONDITION,
-      "a member that has not started is known by its address alone: remove it, and add it at the other one",
+      "a member that has not started is identified only by its address: remove it, and add it with the new address",
     );
   await call.membership.readdress(member.name, address, { timeoutMs: call.leftMs, waitFor: "committed" });
 }

@@ -30,7 +30,7 @@ export async function status(backend: Backend): Promise<MessageInitShape<typeof 
     leader === undefined ? NO_LEADER.message : "",
     ...node.obstacles.filter((each) => each !== node.recovering),
     ...store.alarms.map(alarmText),
-    node.state === "joining" ? "joining: this node is no member yet, it waits until a leader takes it in" : "",
+    node.state === "joining" ? "joining: this node is not a member yet, and is waiting to be added to the cluster" : "",
     // A member that has lost entries responds as usual, but neither votes nor leads. The status must show that.
     node.recovering === null ? "" : `recovering: ${node.recovering}`,
   ];
@@ -55,5 +55,5 @@ function bootstrapText({ peers, obstacles }: NodeStatus): string {
   if (obstacles.length > 0) return obstacles.join("; ");
   const missing = peers.filter(({ connected }) => !connected).map(({ name }) => name);
   const who = missing.length === 0 ? "" : `; not connected: ${missing.join(", ")}`;
-  return `the cluster begins once all its founders are up at the same time${who}`;
+  return `the cluster bootstraps once all initial members are running at the same time${who}`;
 }

@@ -26,7 +26,7 @@ export function logUnexpectedErrors(warn: (message: string) => void): Intercepto
 /** Translates errors of the Raft node to etcd's statuses, so that handlers need not catch them. */
 export const mapNodeErrors: Interceptor = (endpoint) => withErrorMapper(endpoint, nodeError);
 
-const STARTING_OVER_HTTP = new GrpcError(GrpcCode.UNAVAILABLE, "the node is starting: ask again in a moment");
+const STARTING_OVER_HTTP = new GrpcError(GrpcCode.UNAVAILABLE, "the node is starting: try again in a moment");
 
 /** Rejects requests until the member has opened its node. */
 export function requireStarted(hasStarted: () => boolean): Interceptor {

@@ -45,8 +45,7 @@ export class LogPressure {
     this.#waitingBytes += bytes;
     try {
       while (this.#isTooMuch()) {
-        if (this.#waitingBytes > this.#maxWaitingBytes || performance.now() > deadline)
-          throw TOO_MANY_REQUESTS;
+        if (this.#waitingBytes > this.#maxWaitingBytes || performance.now() > deadline) throw TOO_MANY_REQUESTS;
         await new Promise<void>((resolve) => {
           setTimeout(resolve, LOOK_EVERY_MS);
         });

@@ -13,7 +13,7 @@ export function checkFits(directory: string, maxBytes: number): void {
   if (newest === null || newest.bytes <= maxBytes) return;
   throw new RaftError(
     "dataDirectory",
-    `${newest.path} has ${inMegabytes(newest.bytes)} of data, which is kept in memory, and this node has room for ${inMegabytes(maxBytes)}: ` +
+    `${newest.path} has ${inMegabytes(newest.bytes)} of data, which must fit in memory, but this node can hold only ${inMegabytes(maxBytes)}: ` +
       "give it more memory (ulimit -d, systemd's LimitDATA, the container's limit, --memory-bytes)",
     { outcome: "not-executed", retry: "never" },
   );

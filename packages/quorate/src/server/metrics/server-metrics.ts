@@ -73,8 +73,8 @@ export class ServerMetrics implements HealthTally {
       registers,
     });
     this.#probe = new PeerProbe((name, seconds) => roundTrips.observe({ To: this.#idOf(name) }, seconds));
-    this.#healthy = new Counter({ name: "etcd_server_health_success", help: "Answers of /health that said so.", registers });
-    this.#unhealthy = new Counter({ name: "etcd_server_health_failures", help: "Answers of /health that did not.", registers });
+    this.#healthy = new Counter({ name: "etcd_server_health_success", help: "Successful /health checks.", registers });
+    this.#unhealthy = new Counter({ name: "etcd_server_health_failures", help: "Failed /health checks.", registers });
     const labelNames = ["type", "name"] as const;
     this.#check = new Gauge({ name: "etcd_server_healthcheck", help: "The last result of each check.", labelNames, registers });
     this.#checks = new Counter({
@@ -148,7 +148,7 @@ export class ServerMetrics implements HealthTally {
     ]);
     gauge("etcd_disk_wal_write_bytes_total", "Bytes written to the write-ahead log.", ({ node }) => node.log.bytes);
     gauge("etcd_mvcc_db_total_size_in_bytes", "Memory that the store takes.", ({ store }) => store?.size ?? null);
-    gauge("etcd_mvcc_db_total_size_in_use_in_bytes", "Memory of that which holds data.", ({ store }) => store?.inUse ?? null);
+    gauge("etcd_mvcc_db_total_size_in_use_in_bytes", "Bytes of the store that hold data.", ({ store }) => store?.inUse ?? null);
     gauge(
       "etcd_server_quota_backend_bytes",
       "Size of the store beyond which writes are refused.",
@@ -158,13 +158,17 @@ export class ServerMetrics implements HealthTally {
     gauge("etcd_debugging_mvcc_compact_revision", "The revision of the last compaction.", ({ store }) =>
       store === null ? null : Math.max(0, store.compacted),
     );
-    gaugeOf(this.#registry, "etcd_server_version", "The version of etcd that this member speaks as.", ["server_version"], () => [
-      [{ server_version: API_VERSION }, 1],
-    ]);
+    gaugeOf(
+      this.#registry,
+      "etcd_server_version",
+      "The etcd API version that this member implements.",
+      ["server_version"],
+      () => [[{ server_version: API_VERSION }, 1]],
+    );
     gaugeOf(
       this.#registry,
       "etcd_cluster_version",
-      "The version of etcd that the cluster speaks as.",
+      "The etcd API version that the cluster implements.",
       ["cluster_version"],
       () => [[{ cluster_version: API_VERSION.replace(/\.\d+$/, "") }, 1]],
     );

@@ -6,7 +6,7 @@ import type { Socket } from "node:net";
 import { NO_CERTIFICATE, TLS_FIRST_BYTE, TlsAcceptor, type TlsCredentials, WarningLimiter } from "@quorate/raft/tls";
 import type { Routes } from "../../transport/grpc/router.js";
 import { GrpcCode, GrpcError } from "../../transport/grpc/status.js";
-import type { ProtocolServers, PortGuard } from "../../transport/port/client-port.js";
+import type { PortGuard, ProtocolServers } from "../../transport/port/client-port.js";
 import { type ClientTlsOptions, readCredentials } from "./options.js";
 import { refusalOf } from "./refusal.js";
 
@@ -24,11 +24,11 @@ const PROTOCOLS = ["http/1.1", "h2"];
 const REFUSED_FOR_MS = 5000;
 
 const NEEDS_TLS =
-  "this server speaks TLS: write https:// before its address, and name the authority of its certificate (quorate and etcdctl: --cacert ca.crt)";
-const NEEDS_CERTIFICATE = "this server serves clients that show a certificate from its authority";
-const HOW_TO_SHOW = "give one (quorate and etcdctl: --cert client.crt --key client.key)";
+  "this server requires TLS: use an https:// address, and specify the CA that signed its certificate (quorate and etcdctl: --cacert ca.crt)";
+const NEEDS_CERTIFICATE = "this server requires a client certificate signed by its trusted CA";
+const HOW_TO_SHOW = "provide one (quorate and etcdctl: --cert client.crt --key client.key)";
 const HAS_NO_TLS =
-  "speaks TLS, and this port does not: write http:// for it, or start the server with a certificate (--cert-file and --key-file, clientTls in a program)";
+  "uses TLS, but this port does not: give the client an http:// address, or start the server with a certificate (--cert-file and --key-file, clientTls in a program)";
 
 export interface GuardOptions {
   /** Where clients reach this server, if known. Its certificate should name this host. */
@@ -89,7 +89,7 @@ function withTls({ credentials, tls, routes, say, warn, refusedForMs }: Parts): 
   const acceptor = new TlsAcceptor({ credentials, asksForCertificate: tls.trustedCaFile !== undefined, protocols: PROTOCOLS });
   if (tls.optional === true)
     warn(
-      "clients without TLS are served too: once all of them speak it, restart this server without that option (clientTls.optional)",
+      "clients without TLS are accepted too: once all clients use TLS, restart this server without that option (clientTls.optional)",
     );
   const plain = refusalOf(routes, new GrpcError(GrpcCode.FAILED_PRECONDITION, NEEDS_TLS), 400);
   /** Cached by reason. There are only a few distinct reasons. */
@@ -113,7 +113,7 @@ function withTls({ credentials, tls, routes, say, warn, refusedForMs }: Parts): 
         },
         plain() {
           if (tls.optional === true) return speak(socket, null);
-          say(socket, "is refused: it speaks without TLS");
+          say(socket, "is refused: it does not use TLS");
           endAfter(refusedForMs, socket);
           speak(socket, plain);
         },

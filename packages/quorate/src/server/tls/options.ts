@@ -1,8 +1,7 @@
 /** The TLS options of a server. Options and files are checked before anything is opened. */
 import { checkOptionNames, invalid } from "@quorate/raft/runtime";
 import { TlsCredentials } from "@quorate/raft/tls";
-import type { ListenAddress } from "../options.js";
-import type { ServerOptions } from "../options.js";
+import type { ListenAddress, ServerOptions } from "../options.js";
 
 /** TLS between a server and its clients. */
 export interface ClientTlsOptions {

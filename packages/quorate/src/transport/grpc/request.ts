@@ -61,7 +61,7 @@ export class GrpcRequest implements CallContext {
 
 const BAD_TIMEOUT = new GrpcError(
   GrpcCode.INTERNAL,
-  "malformed grpc-timeout: it is at most eight digits and one of H, M, S, m, u, n",
+  "malformed grpc-timeout: expected at most eight digits followed by one of H, M, S, m, u, n",
 );
 
 function refusing(error: GrpcError): GrpcRequest["refusal"] {

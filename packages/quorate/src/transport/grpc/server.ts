@@ -18,7 +18,7 @@ import type { OpenStream } from "./stream-call.js";
 import { UnreadResponses } from "./unread.js";
 
 export interface GrpcLimits {
-  /** The maximum size of a request message. Default 2 MiB. */
+  /** The maximum size of a request message. Default 2 MiB, as in etcd: 1.5 MiB for the request and 512 KiB of overhead. */
   readonly maxReceiveBytes: number;
   /** Open calls on one connection. Default 4,096. */
   readonly maxConcurrentStreams: number;

@@ -77,10 +77,7 @@ export class Output {
   #renew(bytes: number): void {
     if (this.at - this.#sent + bytes > MAX_BUFFER_BYTES) this.flush();
     const unsent = this.buffer.subarray(this.#sent, this.at);
-    const wanted = Math.min(
-      Math.max((unsent.length + bytes) * 2, this.#lastTurnBytes * 4, MIN_BUFFER_BYTES),
-      MAX_BUFFER_BYTES,
-    );
+    const wanted = Math.min(Math.max((unsent.length + bytes) * 2, this.#lastTurnBytes * 4, MIN_BUFFER_BYTES), MAX_BUFFER_BYTES);
     this.buffer = Buffer.allocUnsafeSlow(Math.max(wanted, unsent.length + bytes));
     this.buffer.set(unsent);
     this.at = unsent.length;

@@ -36,9 +36,9 @@ export async function listMembers(backend: Backend): Promise<HttpResponse> {
 
 export async function changeMembers(backend: Backend, request: HttpRequest, { metadata }: CallContext): Promise<HttpResponse> {
   if (isFromWebPage(metadata))
-    return textResponse(403, "a web page may not change the members: this takes application/json, and no Origin");
+    return textResponse(403, "web pages may not change the membership: send Content-Type application/json and no Origin header");
   const body = await request.readBody(MAX_REQUEST_BYTES);
-  if (body === null) return textResponse(413, `a request has at most ${MAX_REQUEST_BYTES} bytes`);
+  if (body === null) return textResponse(413, `the request body exceeds the limit of ${MAX_REQUEST_BYTES} bytes`);
   const asked = parseRequest(body);
   if (typeof asked === "string") return textResponse(400, asked);
   return { status: 200, type: "application/x-ndjson", body: changeWithProgress(backend, asked) };
@@ -104,7 +104,7 @@ function changeWithProgress(backend: Backend, asked: ChangeRequest): StreamedBod
   return async (write, signal) => {
     const say = (line: ChangeLine): void => write(`${JSON.stringify(line)}\n`);
     try {
-      const objection = schemeSentence(backend, asked.change) ?? shortageSentence(backend.status(), asked.change);
+      const objection = schemeObjection(backend, asked.change) ?? quorumObjection(backend.status(), asked.change);
       if (objection !== null) throw new RaftError("invalidArgument", objection, { outcome: "not-executed", retry: "never" });
       const { configurationIndex } = await make(backend, asked, signal, (progress) =>
         say({ progress: withSnapshots(progress, backend.status()) }),
@@ -127,7 +127,7 @@ function parseRequest(body: string): ChangeRequest | string {
   }
   const parsed = changeRequest.safeParse(value);
   if (parsed.success) return parsed.data;
-  return `the request is none: ${z.prettifyError(parsed.error).replaceAll(/\s*\n\s*/g, " ")}`;
+  return `invalid request: ${z.prettifyError(parsed.error).replaceAll(/\s*\n\s*/g, " ")}`;
 }
 
 function make(
@@ -176,18 +176,18 @@ function withSnapshots(
   };
 }
 
-function schemeSentence({ peerTls }: Backend, wanted: WantedMemberChange): string | null {
+function schemeObjection({ peerTls }: Backend, wanted: WantedMemberChange): string | null {
   const added = wanted.kind === "add" ? wanted.members : wanted.kind === "replace" ? wanted.add : [];
   const urls = added.flatMap(({ scheme, address }) => (scheme === undefined ? [] : [`${scheme}://${address}`]));
   return urls.map((url) => schemeMismatch(url, peerTls, PEER_TLS_FLAGS)).find((mismatch) => mismatch !== null) ?? null;
 }
 
-function shortageSentence(node: NodeStatus, wanted: WantedMemberChange): string | null {
+function quorumObjection(node: NodeStatus, wanted: WantedMemberChange): string | null {
   const leaving =
     wanted.kind === "remove" || wanted.kind === "demote" ? wanted.names : wanted.kind === "replace" ? wanted.remove : [];
   const coming = wanted.kind === "replace" ? wanted.add.map(({ name, address }) => name ?? address) : [];
   const shortage = shortageAfter(node, leaving, coming);
   if (shortage === null || shortage.staying.length === 0) return null;
   const { staying, up, needed } = shortage;
-  return `${leaving.join(", ")} can't leave now: of the voters that would stay (${staying.join(", ")}) ${needed} are needed, and ${node.id} is connected to ${up.length === 0 ? "none" : `${up.join(", ")} alone`}: start the others, or remove first those that are gone for good`;
+  return `${leaving.join(", ")} can't leave now: a quorum of the remaining voters (${staying.join(", ")}) is ${needed}, but ${node.id} is connected to ${up.length === 0 ? "none" : `only ${up.join(", ")}`}: start the others, or first remove those that are permanently down`;
 }
