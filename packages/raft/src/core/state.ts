@@ -132,7 +132,7 @@ export class RaftState {
   leaderId: MemberId | null = null;
   /** The known leader of currentTerm. It is kept until the term ends, to detect a second leader. */
   leaderOfTerm: MemberId | null = null;
-  /** What the voters have answered so far; only while this server is a candidate or pre-candidate. */
+  /** The votes received so far. Null unless this server is a candidate or pre-candidate. */
   votes: Map<MemberId, boolean> | null = null;
   leadership: Leadership | null = null;
 

@@ -1,10 +1,10 @@
 /**
- * The cluster's id: a hash of the sorted founder names, a token, and for how long leases are given, so that every founder finds the
- * same one without talking, and two clusters that were founded differently never exchange a message. 128-bit FNV-1a: it tells mistakes
- * apart, it is no secret.
+ * The cluster ID is a hash of the initial members' sorted names, a token and the lease duration. Every initial member computes
+ * the same ID without communicating, and clusters that were bootstrapped differently reject each other. The hash is 128-bit
+ * FNV-1a, which catches misconfiguration but provides no security.
  *
- * A leader counts on what its followers promise by their own election timeout, also on what they promised before they started again.
- * One that has a shorter one would break the lease: so it is not of this cluster.
+ * The lease duration is included because a leader relies on its followers' election timeouts, even across their restarts. A node
+ * with a shorter timeout would break the lease, so it must not be accepted into the cluster.
  */
 
 const OFFSET_BASIS = 0x6c62272e07bb014262b821756295c58dn;
@@ -12,7 +12,7 @@ const PRIME = 0x0000000001000000000000000000013bn;
 const MASK = (1n << 128n) - 1n;
 const USUAL_LEASE_MS = 1000;
 
-/** `leaseMs`: the election timeout, where leases are used; otherwise 0, and each node may have its own. */
+/** `leaseMs` is the election timeout if leases are enabled. Otherwise it is 0, and nodes may use different timeouts. */
 export function clusterIdOf(founderNames: readonly string[], token: string, leaseMs = 0): Uint8Array {
   let hash = OFFSET_BASIS;
   const add = (unit: number): void => {
@@ -20,10 +20,11 @@ export function clusterIdOf(founderNames: readonly string[], token: string, leas
   };
   for (const text of [...[...founderNames].sort(), "", token]) {
     for (let at = 0; at < text.length; at += 1) add(text.charCodeAt(at));
-    // Between two names: a unit that no text has.
+    // Separate the names with a code unit that cannot occur in a text.
     add(0xffff);
   }
-  // What does not end with the end of a text: no list of names and token gives the same. The usual timeout was never named in an id.
+  // Use a suffix that no list of names and token can produce. The default timeout is left out, because existing IDs do not
+  // include it.
   const units = leaseMs === USUAL_LEASE_MS ? [0xffff] : [0xffff, leaseMs & 0xffff, leaseMs >> 16];
   if (leaseMs > 0) for (const unit of units) add(unit);
   const bytes = new Uint8Array(16);

@@ -5,11 +5,11 @@
 
 const POLYNOMIAL = 0x82f63b78;
 
-/** From here on a DataView is worth its making. */
+/** The input size from which creating a DataView pays off. */
 const LONG_BYTES = 64;
 const STEP_BYTES = 16;
 
-/** TABLES[k * 256 + b]: what byte b does to the checksum when k more bytes follow it in the step. */
+/** TABLES[k * 256 + b] is the contribution of byte b to the checksum when k more bytes follow it in the step. */
 const TABLES = buildTables();
 
 function buildTables(): Int32Array {
@@ -26,8 +26,8 @@ function buildTables(): Int32Array {
   return tables;
 }
 
-// Everything is written out, without functions for a byte or a place in the table: while a process is young, or has little to do, an
-// engine calls each of them, and then the checksums of one small command would be half of all calls that are made for it.
+// The code below is inlined by hand. Until V8 has optimized it, as in a new or idle process, helper calls for each byte would
+// account for half of all function calls made for a small command.
 
 /** The checksum of `bytes[start, end)` as an unsigned 32-bit integer; `seed` is the checksum of what came before it, signed or not. */
 export function crc32c(bytes: Uint8Array, start = 0, end = bytes.length, seed = 0): number {
@@ -40,8 +40,8 @@ export function crc32c(bytes: Uint8Array, start = 0, end = bytes.length, seed = 
 }
 
 /**
- * The same for callers that have a view of the bytes already: four are read at once, which is several times as fast. The result is signed:
- * for every other unsigned one the engine would have to make an object.
+ * Like `crc32c`, for callers that already have a DataView. Reading four bytes at a time is several times faster. The result is
+ * signed, because V8 would box half of all unsigned values.
  */
 export function crc32cOfView(view: DataView, start: number, end: number, seed = 0): number {
   const t = TABLES;
@@ -52,7 +52,7 @@ export function crc32cOfView(view: DataView, start: number, end: number, seed = 
     const second = view.getInt32(at + 4, true);
     const third = view.getInt32(at + 8, true);
     const fourth = view.getInt32(at + 12, true);
-    // The first word comes last: only it has to wait for the step before.
+    // Combine the first word last, because only it depends on the previous step.
     crc =
       (t[fourth >>> 24] as number) ^
       (t[256 + ((fourth >>> 16) & 255)] as number) ^
@@ -83,9 +83,9 @@ export function crc32cOfView(view: DataView, start: number, end: number, seed = 
   return ~crc;
 }
 
-/** Lengths have fewer bits. */
+/** Every length fits in this many bits. */
 const LENGTH_BITS = 31;
-/** Four tables for each bit of a length: what so many zero bytes after it do to each byte of a checksum. */
+/** Four tables for each bit of a length. They give the effect of appending that many zero bytes on each byte of a checksum. */
 let zeros: Int32Array | null = null;
 
 function buildZeros(): Int32Array {
@@ -94,7 +94,7 @@ function buildZeros(): Int32Array {
     const value = (place & 255) << (8 * (place >>> 8));
     built[place] = (value >>> 8) ^ (TABLES[value & 255] as number);
   }
-  // Twice as many are as many, twice.
+  // Appending 2n zeros is the same as appending n zeros twice.
   for (let place = 1024; place < built.length; place += 1)
     built[place] = afterZeros(built, (place & ~1023) - 1024, built[place - 1024] as number);
   return built;
@@ -109,7 +109,7 @@ function afterZeros(t: Int32Array, at: number, crc: number): number {
   );
 }
 
-/** The checksum of two pieces joined, from the checksum of each and the length of the second. Signed, as from `crc32cOfView`. */
+/** The checksum of two concatenated inputs, from their checksums and the second one's length. Signed, as from `crc32cOfView`. */
 export function joinedCrc32c(first: number, second: number, secondLength: number): number {
   zeros ??= buildZeros();
   let crc = first | 0;

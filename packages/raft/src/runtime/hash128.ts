@@ -1,9 +1,9 @@
 /**
- * A hash of 128 bits: MurmurHash3 in its variant for 32-bit arithmetic (x86_128), whose inventor, Austin Appleby, has given it to
- * the public domain. In plain JavaScript it is faster than a checksum with tables, and the same in a browser.
+ * The 128-bit MurmurHash3 variant for 32-bit arithmetic (x86_128), which its author, Austin Appleby, placed in the public domain.
+ * In plain JavaScript it is faster than a table-driven checksum, and it also runs in browsers.
  *
- * It tells bytes apart that differ by accident, however few and wherever. It is no secret and no defence against somebody who
- * looks for two files with one hash: a peer that lies can do worse.
+ * It detects accidental differences of any size, but is not collision resistant. That is acceptable, because a malicious peer
+ * could do worse.
  */
 
 const C1 = 0x239b961b;
@@ -30,7 +30,7 @@ export function hash128(bytes: Uint8Array, seed = 0): Uint8Array {
     h4 ^= scatter(view.getInt32(at + 12, true), C4, 18, C1);
     h4 = (Math.imul((rotate(h4, 13) + h1) | 0, 5) + 0x32ac3b17) | 0;
   }
-  // The rest, as if zeros followed: nothing mixes the four words any more, so a word of zeros changes nothing.
+  // Pad the tail with zeros. The four words are no longer mixed with each other, so a zero word has no effect.
   const rest = new DataView(new ArrayBuffer(HASH_BYTES));
   for (let at = whole; at < bytes.length; at += 1) rest.setUint8(at - whole, bytes[at] ?? 0);
   h1 ^= scatter(rest.getInt32(0, true), C1, 15, C2);
@@ -57,7 +57,7 @@ function finish(a: number, b: number, c: number, d: number): Uint8Array {
   return new Uint8Array(hash.buffer);
 }
 
-/** Every bit that goes in changes half of those that come out. */
+/** Makes each input bit flip about half of the output bits. */
 function avalanche(word: number): number {
   let mixed = word ^ (word >>> 16);
   mixed = Math.imul(mixed, 0x85ebca6b);

@@ -1,6 +1,7 @@
 /**
- * @quorate/raft/runtime: the node without a platform. `openHost` opens one on any four ports, callback style; `createNodeApi`
- * puts promises around it. Programs on Node.js import `openRaftNode` from @quorate/raft instead.
+ * @quorate/raft/runtime: the platform-independent node. `openHost` opens a node on any implementation of the four ports, with a
+ * callback API, and `createNodeApi` wraps it in promises. Node.js programs should import `openRaftNode` from @quorate/raft
+ * instead.
  */
 import { createNodeApi } from "./api/node-api.js";
 import { createHostApi } from "./api/raft-host.js";

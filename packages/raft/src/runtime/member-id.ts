@@ -1,7 +1,7 @@
 /**
- * The identity of a member: its name and 64 random bits made with its data directory, joined as `name#0123456789abcdef`.
- * A node that lost its disk comes back with other bits, so nobody takes it for the one that voted and acknowledged
- * (dissertation section 3.8). Names may hold any character, so the last `#` is the one that counts.
+ * A member's ID is its name and its incarnation, joined as `name#0123456789abcdef`. The incarnation is 64 random bits generated
+ * with the data directory. A node that loses its disk gets a new one, so it is never mistaken for the member that voted and
+ * acknowledged entries (dissertation section 3.8). Names may contain any character, so the ID is split at the last `#`.
  */
 import type { MemberId } from "../core/types.js";
 import type { Hello } from "./ports.js";
@@ -23,7 +23,7 @@ export function memberName(id: MemberId): string {
 
 const known = new WeakMap<Hello, MemberId>();
 
-/** Who says this. The same hello comes with every payload of a connection, so it is worked out once. */
+/** The member ID in a hello. It is cached, because the same hello accompanies every payload of a connection. */
 export function memberOf(hello: Hello): MemberId {
   const before = known.get(hello);
   if (before !== undefined) return before;

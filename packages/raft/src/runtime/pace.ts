@@ -1,11 +1,11 @@
 /**
- * Work that nobody waits for, such as writing a snapshot, is done in pieces with rests between them. Without rests, commands take several
- * times as long while it goes on.
+ * Throttles background work, such as writing a snapshot, by pausing between chunks. Without the pauses, commands take several
+ * times as long while the work runs.
  */
 import type { Micros } from "../core/types.js";
 import type { Clock } from "./ports.js";
 
-/** Timers are no finer. */
+/** The resolution of timers. */
 const LEAST_MICROS = 1000;
 
 export class Pace {
@@ -13,12 +13,12 @@ export class Pace {
   readonly #restFactor: number;
   readonly #isUrgent: () => boolean;
   #begun: Micros;
-  /** Since the last rest. */
+  /** The time worked since the last pause. */
   #worked: Micros = 0;
-  /** Goes on before the rest is over; null: it does not rest. */
+  /** Ends the current pause early. Null if there is no pause. */
   #wake: (() => void) | null = null;
 
-  /** It rests `restFactor` times as long as it works. */
+  /** Pauses last `restFactor` times as long as the work before them. */
   constructor(clock: Clock, restFactor: number, isUrgent: () => boolean) {
     this.#clock = clock;
     this.#restFactor = restFactor;
@@ -26,12 +26,12 @@ export class Pace {
     this.#begun = clock.now();
   }
 
-  /** A piece begins now: what was done since the last one does not count. */
+  /** Starts timing a chunk. The time since the previous chunk does not count as work. */
   begin(): void {
     this.#begun = this.#clock.now();
   }
 
-  /** Calls `next` when it is time for the next piece: at once, or after a rest. */
+  /** Calls `next` when the next chunk may start, either immediately or after a pause. */
   rest(next: () => void): void {
     const now = this.#clock.now();
     this.#worked += now - this.#begun;
@@ -50,7 +50,7 @@ export class Pace {
     };
   }
 
-  /** It has become urgent: a rest ends now. */
+  /** Ends the current pause, because the work has become urgent. */
   hurry(): void {
     this.#wake?.();
   }

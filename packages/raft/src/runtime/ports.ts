@@ -1,9 +1,9 @@
 /**
- * The four ports: everything that is not deterministic reaches the runtime through these and nothing else.
+ * The four ports are the runtime's only sources of nondeterminism.
  *
- * They are callback style. A port completes an operation by calling back, and the callback may come *before the call
- * returns* or any time later, but never twice. No promise is involved, so that a virtual implementation can stop the
- * world between any two effects and replay it from a seed. The real ones are in platform/, the virtual ones in sim/.
+ * They use callbacks. A callback is called exactly once, either *before the call returns* or at any later time. There are no
+ * promises, so a virtual implementation can stop between any two effects, and replay a run from a seed. The real ports are in
+ * platform/, and the virtual ones in sim/.
  */
 import type { Micros } from "../core/types.js";
 
@@ -29,14 +29,14 @@ export interface Random {
   nextUint32(): number;
 }
 
-/** Codes that the runtime tells apart; anything else is `OTHER`. */
+/** The error codes that the runtime distinguishes. Any other code is `OTHER`. */
 export type DiskErrorCode = "ENOENT" | "EEXIST" | "ENOSPC" | "EIO" | "EACCES" | "EROFS" | "ENOTDIR" | "OTHER";
 
 /** An operation on the disk failed. */
 export class DiskError extends Error {
   override readonly name = "DiskError";
   readonly code: DiskErrorCode;
-  /** The operation, as the system calls it: open, read, write, fdatasync, rename … */
+  /** The name of the system call, such as open, read, write, fdatasync or rename. */
   readonly operation: string;
   readonly path: string;
   constructor(code: DiskErrorCode, operation: string, path: string, detail: string) {
@@ -49,22 +49,22 @@ export class DiskError extends Error {
 
 /** Called once, when an operation on the disk has succeeded or failed. */
 export type DiskCallback = (error: DiskError | null) => void;
-/** The same for operations that give something. */
+/** Like `DiskCallback`, for operations that return a result. */
 export type DiskResult<T> = (error: DiskError | null, result: T | null) => void;
 
-/** An open file. At most one `write` or `sync` is under way at a time; reads may overlap. */
+/** An open file. At most one `write` or `sync` is in flight at a time. Reads may overlap. */
 export interface DiskFile {
   readonly path: string;
   /** Up to `length` bytes from `position`; fewer only at the end of the file (the port loops over short reads). */
   read(position: number, length: number, callback: DiskResult<Uint8Array>): void;
   /**
-   * All of `data` at `position`; a partial write is continued by the port. May only be in the page cache afterwards. `inBackground`: nobody
-   * waits for it, and it must not hold up this thread.
+   * Writes all of `data` at `position`, continuing after partial writes. The data may reach only the page cache. With
+   * `inBackground`, the write is not urgent and must not block this thread.
    */
   write(position: number, data: Uint8Array, callback: DiskCallback, inBackground?: boolean): void;
   /**
-   * fdatasync: when it succeeds, everything written to this file before the call is durable. `mayBlock`: nothing else need go on in this
-   * process until then; a port that is quicker that way may make use of it.
+   * Like fdatasync: on success, everything written to this file before the call is durable. With `mayBlock`, the port may block
+   * the process until the sync completes, if that is faster.
    */
   sync(callback: DiskCallback, mayBlock?: boolean): void;
   truncate(length: number, callback: DiskCallback): void;
@@ -77,103 +77,112 @@ export interface DiskFile {
  * only after `syncDirectory` of the folder that holds it.
  */
 export interface Disk {
-  /** Where this is, for messages to people. */
+  /** The directory's location, for error messages. */
   readonly location: string;
   /** `create` fails with EEXIST; `read` and `write` with ENOENT. */
   open(path: string, mode: "read" | "write" | "create", callback: DiskResult<DiskFile>): void;
   /** Names in a folder, sorted by code unit. */
   list(path: string, callback: DiskResult<readonly string[]>): void;
-  /** With all parents; no error when it is there. */
+  /** Creates a directory and its parents. Succeeds if it already exists. */
   makeDirectory(path: string, callback: DiskCallback): void;
   rename(from: string, to: string, callback: DiskCallback): void;
   remove(path: string, callback: DiskCallback): void;
   syncDirectory(path: string, callback: DiskCallback): void;
-  /** Takes the directory for this process, or says who has it (EEXIST). Held until `unlock` or the end of the process. */
+  /**
+   * Locks the directory for this process, or fails with EEXIST and names the holder. The lock lasts until `unlock` or process
+   * exit.
+   */
   lock(callback: DiskCallback): void;
   unlock(callback: DiskCallback): void;
 }
 
-/** Two connections to each peer: bulk never delays heartbeats. */
+/** Each peer has two connections, so that bulk data never delays heartbeats. */
 export type Channel = "main" | "bulk";
 
-/** Where a peer is to be found. */
+/** A peer's name and address. */
 export interface PeerAddress {
-  /** Unique within a cluster. Or the address, if the name is not known yet: any process that answers there. */
+  /**
+   * The peer's name, which is unique within a cluster. If the name is not known yet, this is the address, and any process there
+   * is accepted.
+   */
   readonly name: string;
   /** host:port */
   readonly address: string;
 }
 
 /**
- * What each side says first on a connection (fields and versions in docs/internals/wire-format.md). The transport carries it and
- * shows it to `TransportHandler.greet`; it does not understand it.
+ * The handshake message that each side sends first (see docs/internals/wire-format.md for fields and versions). The transport
+ * passes it to `TransportHandler.greet` without interpreting it.
  */
 export interface Hello {
   /** Sixteen bytes. */
   readonly clusterId: Uint8Array;
   readonly name: string;
-  /** 64 random bits made with the data directory. */
+  /** 64 random bits generated with the data directory. */
   readonly incarnation: bigint;
-  /** How often this node has started; durable before it is said. */
+  /** How many times this node has started. It is made durable before it is sent. */
   readonly boot: number;
-  /** Founding: the incarnation recorded for each founder's name; empty later. Sorted by name. */
+  /** During bootstrap, the incarnation recorded for each initial member, sorted by name. Empty later. */
   readonly founders: readonly { readonly name: string; readonly incarnation: bigint }[];
 }
 
-/** What the other side of a connection said, and which version of the protocol the two agreed on. */
+/** A peer's hello, and the negotiated protocol version. */
 export interface PeerHello extends Hello {
   readonly version: number;
 }
 
 /**
- * The network. Each node dials every peer once a channel and sends only on the connections it dialled itself; the
- * accepting side only answers the handshake. So a link can fail in one direction, and there is no tie to break.
+ * The network port. Each node dials every peer once per channel, and sends only on connections that it dialed. The accepting side
+ * only responds to the handshake. A link can therefore fail in one direction, and simultaneous dials need no tie-break.
  */
 export interface Transport {
   /**
-   * Asks whether the address can be had, without keeping it. A node asks this before it writes anything, so that one that
-   * can't listen leaves its directory as it was. Not there: the answer is yes.
+   * Checks that the address can be bound, without keeping it. A node calls this before writing anything, so that a failure leaves
+   * its directory unchanged. If the method is absent, the check passes.
    */
   check?(callback: (error: Error | null) => void): void;
-  /** Begins to listen and to answer. Calls `handler.failed` if the address can't be had. */
+  /** Starts listening. Calls `handler.failed` if the address cannot be bound. */
   start(handler: TransportHandler): void;
   /** The peers to keep connections to; replaces the earlier list. Never contains this node. */
   setPeers(peers: readonly PeerAddress[]): void;
   /**
-   * Queues one payload (at most `maxFrameBytes`) for a peer. False: dropped, because there is no connection or its
-   * queue is full. Nothing leaves before `flush`. The bytes must not be changed afterwards.
+   * Queues a payload of at most `maxFrameBytes` for a peer. Returns false if it was dropped, because there is no connection or
+   * the queue is full. Nothing is sent before `flush`. The bytes must not be modified afterwards.
    */
   send(peer: string, channel: Channel, payload: Uint8Array): boolean;
-  /** Hands everything queued to the system, one write a connection. Called once at the end of a turn. */
+  /** Sends everything queued, with one write per connection. Called once at the end of a turn. */
   flush(): void;
   /** True when bytes were read from any connection since the last call: more input may be waiting. */
   takeReadActivity(): boolean;
   close(callback: () => void): void;
 }
 
-/** What a transport tells its node. */
+/** The callbacks from a transport to its node. */
 export interface TransportHandler {
-  /** The address is ours and peers can connect. Called once after `start`, unless `failed` is. */
+  /** The address is bound and peers can connect. Called once after `start`, unless `failed` is called instead. */
   listening(): void;
-  /** Our own hello, asked for at each handshake. */
+  /** Returns this node's hello. Called for each handshake. */
   hello(): Hello;
-  /** A peer's hello. Null: welcome. Otherwise the reason it is refused, sent to it in plain words. */
+  /** Checks a peer's hello. Returns null to accept it, or a human-readable reason, which is sent to the peer. */
   greet(hello: PeerHello, direction: "dialled" | "accepted"): string | null;
-  /** A dialled connection is open and greeted: `send` works now. */
+  /** A dialed connection has completed its handshake, and is ready for `send`. */
   opened(peer: string, channel: Channel, hello: PeerHello): void;
-  /** A dialled connection ended, or could not be made. `refused`: the system said that nobody listens there. */
+  /** A dialed connection has closed, or could not be established. `refused` is true if nothing was listening at the address. */
   closed(peer: string, channel: Channel, reason: string, refused: boolean): void;
-  /** The peer's process has said nothing for an election timeout, or has no such group; the connection is there. Only where processes are watched. */
+  /**
+   * The peer is connected, but has been silent for an election timeout or does not host this group. Called only if peer processes
+   * are monitored.
+   */
   silent?(peer: string): void;
-  /** A payload arrived on an accepted connection whose hello was welcome. */
+  /** A payload arrived on an incoming connection whose hello was accepted. */
   received(hello: PeerHello, channel: Channel, payload: Uint8Array): void;
-  /** Something a person should know: rubbish from a stranger, a newer version, a refusal by a peer. */
+  /** Reports something that an operator should know, such as invalid input, a version mismatch or a refusal by a peer. */
   warning(message: string): void;
-  /** The transport can't go on (address in use …). */
+  /** The transport has failed permanently, for example because its address is in use. */
   failed(error: Error): void;
 }
 
-/** The four ports through which a node reaches the world. */
+/** The four ports through which a node performs all I/O. */
 export interface Ports {
   readonly clock: Clock;
   readonly random: Random;

@@ -1,8 +1,8 @@
 /**
- * Straight-line code over callback ports. Opening a log or writing a snapshot is a long sequence of disk operations;
- * written with callbacks it can't be read, written with promises it can't be replayed. A task is a generator that yields
- * operations; each resumes it when it completes, also when that happens at once. No queue, no promise, no timer:
- * the order of effects is exactly the order of the code and of the ports' callbacks.
+ * Sequential code over callback ports. Opening a log or writing a snapshot takes a long series of disk operations. Callbacks would make
+ * that unreadable, and promises would make it impossible to replay. A task is a generator that yields operations, each of which resumes
+ * it on completion, even synchronously. There are no queues, promises or timers, so only the code and the ports' callbacks determine the
+ * order of effects.
  *
  * ```ts
  * runTask(function* () {
@@ -13,7 +13,7 @@
  * }, (error, bytes) => { … });
  * ```
  */
-/** An operation: it is started with a callback and calls it once with an error or a result. */
+/** An asynchronous operation, which calls its callback once with an error or a result. */
 export type Operation = (done: (error: Error | null, result: unknown) => void) => void;
 
 /** A piece of work made of operations, with a result of type T. */
@@ -34,7 +34,10 @@ interface Completed {
   readonly value: unknown;
 }
 
-/** Runs a task to its end; `finished` is called once, with the error that ended it, or kept it from beginning, or with its result. */
+/**
+ * Runs a task to completion. `finished` is called once, with its result or with any error, including one thrown while creating
+ * the task.
+ */
 export function runTask<T>(body: () => Task<T>, finished: (error: Error | null, result: T | null) => void): void {
   let task: Task<T>;
   try {
@@ -42,7 +45,7 @@ export function runTask<T>(body: () => Task<T>, finished: (error: Error | null, 
   } catch (thrown) {
     return finished(asError(thrown), null);
   }
-  // Operations that complete at once are taken in a loop, not by recursion, so a long task can't overflow the stack.
+  // Synchronous completions are handled in a loop, not by recursion, so that a long task cannot overflow the stack.
   const drive = (error: Error | null, value: unknown): void => {
     for (let completed: Completed | null = { error, value }; completed !== null; ) {
       let step: IteratorResult<Operation, T>;
@@ -69,7 +72,7 @@ export function asError(thrown: unknown): Error {
   return thrown instanceof Error ? thrown : new Error(String(thrown));
 }
 
-/** Runs tasks one after the other, in the order in which they come. */
+/** Runs tasks one at a time, in submission order. */
 export class OneByOne {
   readonly #waiting: (() => void)[] = [];
   isBusy = false;
@@ -91,7 +94,10 @@ export class OneByOne {
   }
 }
 
-/** Runs several tasks, at most `most` of them at a time, and gives their results in order. The first error ends it when the rest has ended. */
+/**
+ * Runs tasks with at most `most` in flight, and returns their results in order. The first error is thrown once the other tasks
+ * have finished.
+ */
 export function* together<T>(bodies: readonly (() => Task<T>)[], most = 16): Task<readonly T[]> {
   const results: T[] = [];
   const left = bodies.entries();

@@ -62,7 +62,7 @@ export class AdminRequests<Machine extends StateMachine> {
     instance.clock.asNode(() => instance.host.stepDown());
   }
 
-  /** Stops a node as SIGTERM does: a leader hands over first. The node starts again later. */
+  /** Stops a node as SIGTERM does, so a leader first transfers leadership. The node restarts later. */
   close(member: Member<Machine>, down: Micros): void {
     const { cluster, coverage, report, scheduler, complain } = this.#options;
     const { instance, name } = member;

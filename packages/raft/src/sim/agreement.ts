@@ -9,9 +9,9 @@ import type { ApplyOrderChecker } from "./apply-order-checker.js";
 import type { Cluster, Member } from "./cluster.js";
 
 /**
- * True if all members of the leader's configuration are up, one leads, and all have applied the same log. Also checks "No change
- * is left half done" (docs/internals/invariants.md): the configuration is not joint and, if all members are up, no change is
- * staged.
+ * True if all members of the leader's configuration are up, one leads, and all have applied the same log. Also checks
+ * "No change is left half done" (docs/internals/invariants.md): the configuration is not joint and, if all members are up, no
+ * change is staged.
  */
 export function agree<Machine extends StateMachine>(
   cluster: Cluster<Machine>,

@@ -199,7 +199,7 @@ export interface Plan {
    * Each node's election timeout, as a percentage of the one in `options`. Defaults to 100 for all nodes, which leases require.
    */
   readonly patience?: readonly number[];
-  /** For each node, its priority when leadership is handed over. */
+  /** Each node's priority as the target of a leadership transfer. */
   readonly priorities: readonly number[];
   readonly clients: PlannedClients;
   /** How long faults are injected, at most. */

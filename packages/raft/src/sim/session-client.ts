@@ -23,7 +23,7 @@ export interface SessionWrite {
   readonly done: (result: ProposeResult) => void;
   readonly refused: (error: RaftError | null) => void;
   readonly unknown: () => void;
-  /** Called in addition to `unknown` when a node reports that the command was executed but no longer has the answer. */
+  /** Called in addition to `unknown` when a node reports that the command was executed but its result is no longer stored. */
   readonly executed: () => void;
 }
 

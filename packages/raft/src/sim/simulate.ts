@@ -1,5 +1,5 @@
 /**
- * The simulator as a tool: runs a workload through many seeds, makes what it finds small, and describes it in a few lines.
+ * Runs a workload with many seeds, shrinks the first failure, and describes it in a few lines.
  *
  *   const result = simulate({ workload: myWorkload, seeds: 200 });
  *   if (result.failure !== null) throw new Error(result.failure.timeline.join("\n"));

@@ -24,7 +24,7 @@ interface NodeMemory {
 export interface SituationsOptions<Machine extends StateMachine> {
   readonly coverage: Coverage;
   readonly cluster: () => Cluster<Machine>;
-  /** Whether a node is cut off from a majority now. */
+  /** Whether a node is currently partitioned from a majority. */
   readonly isCutOff: (name: string) => boolean;
   /** State machines keep their state on disk, so snapshot files are rare. */
   readonly isOnDisk: boolean;

@@ -13,7 +13,7 @@ import { type Model, type Simplified, unknownFunction } from "./model.js";
 
 /** The holder of the mutex, or null if it is free. */
 export interface MutexState {
-  /** The owner as text. Null: nobody. */
+  /** The owner's name, or null if the mutex is free. */
   readonly owner: string | null;
 }
 

@@ -47,7 +47,7 @@ export function refused(operation: Operation): boolean {
   return operation.return !== null && operation.f === "cas" && operation.output === false;
 }
 
-/** An open operation whose effect was observed before that time. Its answer stays unknown. */
+/** Closes an open operation whose effect was observed before `before`. Its result stays unknown. */
 export function closeUntold(operation: Operation, before: number): Operation {
   return { ...operation, output: null, return: before };
 }

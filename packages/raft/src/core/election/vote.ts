@@ -27,7 +27,8 @@ function refusalOfVote(state: RaftState, ballot: Ballot): VoteRefusal | null {
   if (bound !== null) return bound;
   // A damaged log cannot show whether the candidate has every entry that this server helped to commit.
   if (state.repair !== null) return "recovering";
-  // A server without a configuration votes for nobody. Any other may vote for a candidate outside its configuration (dissertation section 4.1).
+  // A server without a configuration never votes. Any other server may vote for a candidate outside its configuration
+  // (dissertation section 4.1).
   if (configurationOf(state).voters.length === 0) return "noConfiguration";
   // A repeated request from the same candidate is granted again, because the first response may have been lost.
   if (kind === "vote" && state.votedFor !== null && state.votedFor !== candidate) return "votedForOther";

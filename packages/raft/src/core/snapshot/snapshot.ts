@@ -189,7 +189,7 @@ export function snapshotRejected(state: RaftState, lastIncludedIndex: Index, las
   answerSender(state, receiving, "rejected", 0);
 }
 
-/** Once the term has changed, the sender is no longer the leader and gets no answer. */
+/** Once the term has changed, the sender is no longer the leader and gets no response. */
 function answerSender(
   state: RaftState,
   receiving: Receiving,

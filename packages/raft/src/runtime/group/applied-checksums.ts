@@ -1,17 +1,17 @@
 /**
- * Checksums of what was applied, block by block of the log, so that a leader and its followers notice when their logs are not the
- * same although both believe in them: memory that failed, a bug, a file that was tampered with. A follower tells its leader
- * each block that it has applied as a whole; the leader compares it with its own and says where the two first differ.
+ * Detects logs that have diverged without any checksum failing, because of a memory fault, a bug or an edited file. A follower
+ * sends the leader a checksum for each block of entries that it has applied. The leader compares it with its own, and reports the
+ * first block that differs.
  *
- * Blocks begin at fixed indexes, so nothing has to be remembered over restarts and snapshots: who came in the middle of
- * one says nothing of it.
+ * Blocks start at fixed indexes, so no state has to survive restarts or snapshots. A node that starts in the middle of a block
+ * skips it.
  */
 import type { Entry, EntryType, Index } from "../../core/types.js";
 import { crc32cOfView, joinedCrc32c } from "../crc32c.js";
 
 /** Entries in a block, a power of two; part of the protocol. */
 export const BLOCK_ENTRIES = 256;
-/** Blocks that are remembered: a follower may be this far behind and still be compared. */
+/** The number of block checksums retained, which limits how far a follower can lag and still be compared. */
 export const REMEMBERED_BLOCKS = 64;
 const CODES: Readonly<Record<EntryType, number>> = { noop: 0, command: 1, configuration: 2, session: 3 };
 const HIGH = 2 ** 32;
@@ -25,20 +25,22 @@ export interface AppliedBlock {
 
 export class AppliedChecksums {
   readonly #blocks = new Map<Index, number>();
-  /** What is hashed of an entry besides its data. */
+  /** The entry fields that are hashed in addition to its data. */
   readonly #head = new DataView(new ArrayBuffer(HEAD_BYTES));
   #next: Index = 0;
-  /** In an array, so that the engine always sees the same kind of number. With a field it compiled `add` again after every few batches. */
+  /** A typed array keeps the number's representation stable. With a plain field, V8 deoptimized `add` every few batches. */
   readonly #checksum = new Int32Array(1);
 
-  /** Takes what was applied, in order. Returns the blocks that are complete with it. */
+  /** Adds applied entries, in order. Returns the blocks that they complete. */
   add(entries: readonly Entry[]): readonly AppliedBlock[] {
     const complete: AppliedBlock[] = [];
-    // Entries that came together share a buffer, and a view of it: to make one for each would cost more than to look at a small command.
+    // Entries that arrived together share a buffer, so reuse its view. Creating a view per entry would cost more than hashing a
+    // small command.
     let view: DataView = this.#head;
     for (const entry of entries) {
       const { index, term, type, data, checksum: known } = entry;
-      // The machine might change the data. A follower that is sent it later must then get a valid frame, so the checksum is computed again.
+      // The state machine might modify the data. Drop the cached checksum, so that a frame sent to a follower later is still
+      // valid.
       entry.checksum = null;
       const place = (index - 1) & (BLOCK_ENTRIES - 1);
       if (place === 0) this.#checksum[0] = 0;
@@ -62,7 +64,7 @@ export class AppliedChecksums {
     return complete;
   }
 
-  /** Null where this node has no whole block to compare with. */
+  /** Returns null if this node has no complete block to compare with. */
   differs({ through, checksum }: AppliedBlock): boolean | null {
     const own = this.#blocks.get(through);
     return own === undefined ? null : own !== checksum;

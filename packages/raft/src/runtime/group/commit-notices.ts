@@ -13,27 +13,30 @@ import type { MemberId, Micros } from "../../core/types.js";
 const MOST_MICROS = 2000;
 
 export class CommitNotices {
-  /** Of this turn, and of the one before. */
+  /** The notices from this turn, and from the previous one. */
   #fresh = new Map<MemberId, Envelope>();
   #due = new Map<MemberId, Envelope>();
-  /** They wait for this node's own disk. */
+  /** When the notices started waiting for the local sync. */
   #heldSince: Micros | null = null;
 
   get isEmpty(): boolean {
     return this.#fresh.size === 0 && this.#due.size === 0;
   }
 
-  /** They go with the next turn, and that is to come soon. */
+  /** True if notices are waiting for the next turn, which should then be scheduled promptly. */
   get waitForTurn(): boolean {
     return this.#heldSince === null && !this.isEmpty;
   }
 
-  /** When they go, even if the disk is not ready. */
+  /** When the notices are sent even if the sync has not completed. */
   get deadline(): Micros {
     return this.#heldSince === null ? Number.MAX_SAFE_INTEGER : this.#heldSince + MOST_MICROS;
   }
 
-  /** True: the message only says what is committed, and waits. One with entries for the same follower takes its place. */
+  /**
+   * Returns true, and holds the message, if it carries only a commit index. A message with entries for the same follower
+   * supersedes it.
+   */
   holds(envelope: Envelope): boolean {
     const { to, message } = envelope;
     if (message.type !== "AppendEntries") return false;
@@ -47,7 +50,7 @@ export class CommitNotices {
     return true;
   }
 
-  /** At the end of a turn: those that have waited long enough. `hasCallers`: somebody waits for a command on this node. */
+  /** Returns the notices that are due at the end of a turn. `hasCallers` is true if a local caller is waiting for a command. */
   takeDue(raft: Raft, hasCallers: boolean, now: Micros): readonly Envelope[] {
     if (raft.role !== "leader") {
       // The new leader tells the others what is committed.
@@ -66,7 +69,7 @@ export class CommitNotices {
   }
 }
 
-/** Not while somebody is to hear that it has left: the core counts what it has handed over as said. */
+/** Never delay while a removed member is being notified, because the core treats every message that it has output as sent. */
 function isAheadOfDisk({ durableIndex, commitIndex, reachable, configuration }: Raft): boolean {
   return durableIndex < commitIndex && reachable.length === configuration.members.length;
 }

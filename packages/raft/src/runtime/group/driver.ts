@@ -1,10 +1,10 @@
 /**
- * The driver: it makes one group's core go. It feeds the core what happens, takes what the core asks for, and hands it to
- * the four ports; it holds no protocol rule of its own.
+ * The driver runs one group's core. It feeds the core its inputs, and passes the core's output to the four ports. It contains no
+ * protocol rules.
  *
- * A turn: whatever happened since the last one has been fed in (messages, completions, proposals). `#turn` then takes the
- * core's output until there is none: persists, sends, applies, settles; and flushes the network once. So everything that
- * arrives in one turn of the event loop shares one write, one sync and one packet.
+ * Messages, I/O completions and proposals are fed in as they occur. `#turn` then drains the core's output: it persists, sends,
+ * applies and settles, and finally flushes the network once. Everything that arrives in one turn of the event loop therefore
+ * shares one write, one sync and one packet.
  */
 
 import type { ChangeResponse, Message } from "../../core/message.js";
@@ -26,7 +26,7 @@ import type { SnapshotWork } from "./snapshots/snapshot-work.js";
 import type { Transfers, TransferWish } from "./transfers.js";
 import { causeOf } from "./user-code.js";
 
-/** Sends a message to a member. False: it was dropped, nothing of it will arrive. */
+/** Sends a message to a member. Returns false if the message was dropped and will certainly not arrive. */
 export type SendMessage = (to: MemberId, message: Message) => boolean;
 
 export interface DriverParts<Machine extends StateMachine> {
@@ -38,29 +38,32 @@ export interface DriverParts<Machine extends StateMachine> {
   readonly transfers: Transfers;
   readonly send: SendMessage;
   readonly flush: () => void;
-  /** True when bytes were read from the network since it was last asked. */
+  /** Returns true if data has been read from the network since the last call. */
   readonly takeReadActivity: () => boolean;
-  /** The machine is given these entries next, and might change their data. */
+  /** Called before the state machine receives these entries, because it might modify their data. */
   readonly onApplying?: (entries: readonly Entry[]) => void;
   readonly publish: (event: NodeEvent) => void;
-  /** The node can't go on. */
+  /** Stops the node after a fatal error. */
   readonly fail: (reason: string, cause?: unknown) => void;
-  /** The leader's answer to a change of the members that was handed to it; or that it never left. */
+  /** Callbacks for a forwarded membership change: the leader responded, or the request could not be sent. */
   readonly changeAnswered: (response: ChangeResponse) => void;
   readonly changeNotSent: (requestId: number) => void;
-  /** Above every number that an earlier life of this node can have used. */
+  /** Greater than every request ID that this node can have used before it restarted. */
   readonly firstRequestId: number;
-  /** Why requests may wait in vain, for their errors. */
+  /** A known reason why requests may not complete, to include in their errors. */
   readonly obstacle?: () => string | null;
   readonly heartbeatMicros: Micros;
   readonly electionMicros: Micros;
 }
 
-/** Poll phases that are let run before time is told to the core after a pause (rule: late is not dead). */
+/** After a pause, the maximum number of poll phases spent reading the network before timers fire (rule: late is not dead). */
 const MAX_POLL_PHASES = 16;
-/** Ten thousand commands that wait are looked at once in a millisecond, so that it takes no more than a tenth of the time or so. */
+/**
+ * Throttles the scan for expired proposals. Ten thousand pending commands are scanned once per millisecond, which takes about a
+ * tenth of the time.
+ */
 const LOOKED_AT_PER_MICRO = 10;
-/** Entries applied in one turn before the network is looked at again. */
+/** The number of entries applied in one turn before the network is polled again. */
 const APPLIED_PER_TURN = 4096;
 
 export class Driver<Machine extends StateMachine> implements GroupLogHandler {
@@ -71,27 +74,27 @@ export class Driver<Machine extends StateMachine> implements GroupLogHandler {
   #snapshots: SnapshotWork | null = null;
   #scheduled = false;
   #running = false;
-  /** What an input leaves to be done is taken before the turn ends. */
+  /** True while the output is being drained. Inputs that arrive meanwhile are handled in the same turn. */
   #draining = false;
   readonly #notices = new CommitNotices();
   #stopped = false;
   #timer: TimerHandle | null = null;
   #timerAt: Micros = Number.MAX_SAFE_INTEGER;
-  /** Up to here the core was told of pauses. */
+  /** Pauses up to this time have been reported to the core. */
   #excusedUntil: Micros = 0;
   #coreDeadline: Micros | null = null;
   #nextRequestId: number;
-  /** The log waits for space; see onError. */
+  /** Set while the log is waiting for disk space; see onError. */
   #outOfSpace: string | null = null;
-  /** The leader changed in this turn, or stays after all: what waits for one may go. */
+  /** True if the leader changed or was confirmed in this turn, so that requests waiting for a leader can proceed. */
   #leaderNews = false;
-  /** Committed entries that the machine was not given yet. The core bounds them (`maxUnappliedEntries`). */
+  /** Committed entries not yet passed to the state machine. The core limits them with `maxUnappliedEntries`. */
   #backlog: readonly Entry[] = [];
   /** The batch that the machine applies in steps. */
   #applying: readonly Entry[] = [];
   readonly #settle: AppliedCallback;
   readonly #dispatcher: ProposalDispatcher;
-  /** Shared by the commands that came since the last turn, but for the first. */
+  /** The start time shared by the commands proposed since the last turn, except the first. */
   #proposalMoment: Moment | null = null;
 
   /** Called at the end of each turn, for code that waits for a state of the core. */
@@ -112,7 +115,7 @@ export class Driver<Machine extends StateMachine> implements GroupLogHandler {
     });
   }
 
-  /** The log and the snapshots report to the driver, so they are made after it. */
+  /** The log and the snapshots report to the driver, so they are created after it. */
   start(log: GroupLog, snapshots: SnapshotWork): void {
     this.#log = log;
     this.#snapshots = snapshots;
@@ -125,7 +128,7 @@ export class Driver<Machine extends StateMachine> implements GroupLogHandler {
     this.#timer = null;
   }
 
-  /** Runs a turn once the present one has read what there is to read. Calling it again changes nothing. */
+  /** Schedules a turn for after the pending I/O has been read. Repeated calls have no effect. */
   schedule(): void {
     if (this.#scheduled || this.#stopped) return;
     this.#scheduled = true;
@@ -135,15 +138,18 @@ export class Driver<Machine extends StateMachine> implements GroupLogHandler {
     });
   }
 
-  // ---- What happens ----
+  // ---- Inputs ----
 
   received(from: MemberId, message: Message): void {
     this.#raft.receive(this.#clock.now(), from, message);
-    // The last acknowledgement of a command changes nothing that anybody need hear of.
+    // The last acknowledgement of a command usually produces no output, and needs no turn.
     if (message.type !== "AppendEntriesResponse" || this.#raft.hasOutput || this.afterTurn !== null) this.schedule();
   }
 
-  /** When a command that is proposed now begins to wait. The first one since the last turn is exact, the others count from the next turn. */
+  /**
+   * The time from which a new proposal's timeout runs. It is exact for the first proposal since the last turn. Later ones use the
+   * time of the next turn.
+   */
   get proposalMoment(): Moment {
     if (this.#proposalMoment !== null) return this.#proposalMoment;
     const time = this.#clock.now();
@@ -161,21 +167,21 @@ export class Driver<Machine extends StateMachine> implements GroupLogHandler {
     this.schedule();
   }
 
-  /** The index from which a read may be answered by the lease; null: there is none. See `leaseHolds`. */
+  /** The read index under the lease, or null if there is no lease. See `leaseHolds`. */
   readByLease(): Index | null {
     const index = this.#raft.readByLease(this.#clock.now(), this.#parts.reads.takeNumber());
     if (this.#raft.hasOutput) this.schedule();
     return index;
   }
 
-  /** Whether it still runs, now that the state was looked at. */
+  /** Whether the lease is still valid after the state has been read. */
   leaseHolds(): boolean {
     const holds = this.#raft.leaseHolds(this.#clock.now());
     if (this.#raft.hasOutput) this.schedule();
     return holds;
   }
 
-  /** Asks for leadership to move: of this node's core, or of the leader. */
+  /** Requests a leadership transfer, from the local core or from the leader. */
   transfer(wish: TransferWish): void {
     this.#parts.transfers.ask(this.#raft, this.#clock.now(), wish, () => this.newRequestId());
     this.schedule();
@@ -193,18 +199,18 @@ export class Driver<Machine extends StateMachine> implements GroupLogHandler {
     this.tell((raft, now) => raft.peerConnected(now, member));
   }
 
-  /** Anything else that the core is to be told. */
+  /** Passes any other input to the core. */
   tell(input: (raft: Raft, now: Micros) => void): void {
     input(this.#raft, this.#clock.now());
     this.schedule();
   }
 
-  /** Who leads, and in which term: the same leader in a later term may have lost what it was asked before. */
+  /** Identifies the leader and its term. The term matters because a re-elected leader may have lost earlier requests. */
   get leadership(): string {
     return `${this.#raft.currentTerm} ${this.#raft.leaderId ?? ""}`;
   }
 
-  /** Requests are numbered from here on: the numbers before may have been used by a life that the disk has forgotten. */
+  /** Continues request IDs from `first`, because lower ones may have been used before a disk rollback. */
   renumberFrom(first: number): void {
     this.#nextRequestId = first;
     this.#parts.reads.numberFrom(first);
@@ -216,7 +222,7 @@ export class Driver<Machine extends StateMachine> implements GroupLogHandler {
     return requestId;
   }
 
-  /** What the disk said when there was no space for the log; null: it takes what is written. */
+  /** The disk's error message while there is no space for the log, otherwise null. */
   get outOfSpace(): string | null {
     return this.#outOfSpace;
   }
@@ -247,7 +253,7 @@ export class Driver<Machine extends StateMachine> implements GroupLogHandler {
   #turn(): void {
     if (this.#stopped || this.#running) return;
     this.#running = true;
-    // The program may have worked for long between two commands, and none may time out early.
+    // Refresh the time, because the program may have run for long between two proposals and none may time out early.
     if (this.#proposalMoment !== null) this.#proposalMoment.time = this.#clock.now();
     this.#proposalMoment = null;
     try {
@@ -267,14 +273,14 @@ export class Driver<Machine extends StateMachine> implements GroupLogHandler {
   }
 
   /**
-   * Takes output until there is none. What other members wait for goes first; they work on it while the machine applies. That is the
-   * long part: past a share of it, the rest waits for the next turn.
+   * Drains the core's output. Messages go first, so that other members work while the state machine applies entries. Applying is
+   * the slow part, so entries beyond a limit wait for the next turn.
    */
   #drain(): void {
     let applied = 0;
     for (;;) {
       const output = this.#raft.take();
-      // Before the output is handled: if that installs a snapshot, these must not be applied after it.
+      // Queue these first. If handling the output installs a snapshot, they must not be applied after it.
       if (output.committed.length > 0)
         this.#backlog = this.#backlog.length === 0 ? output.committed : this.#backlog.concat(output.committed);
       this.#draining = true;
@@ -315,19 +321,20 @@ export class Driver<Machine extends StateMachine> implements GroupLogHandler {
       if (event.type === "snapshotDropped") this.#snapshots?.dropPartial();
       this.#parts.transfers.happened(event);
     }
-    // Sending and the own write run side by side (dissertation 10.2.1), and the others' work begins first; what must wait for
-    // the write is not among these messages, the core holds it.
+    // Replication runs in parallel with the local write (dissertation 10.2.1), and starts first. The core holds back any message
+    // that depends on the write.
     for (const envelope of output.messages) if (!this.#notices.holds(envelope)) this.#sendOut(envelope);
     if (output.persist !== null) {
       if (output.messages.length > 0) this.#parts.flush();
-      // A follower has nothing better to do than to wait for its disk. A leader is to notice that the disk stands still.
+      // A follower may block on the sync, because it has nothing else to do. A leader must not, so that it can detect a stalled
+      // disk.
       this.#log?.append(output.persist, this.#raft.role === "follower");
     }
     for (const response of output.changeResponses) this.#parts.changeAnswered(response);
     for (const response of output.proposeResponses) this.#dispatcher.answered(response);
     for (const read of output.readsReady) this.#parts.reads.confirmed(read.id, read.index);
     for (const id of output.readsFailed) this.#parts.reads.failed(id);
-    // In every turn: a snapshot that was installed since the last one stands for entries that are never applied here.
+    // Check on every turn, because an installed snapshot advances the applied index without applying any entries.
     if (!this.#parts.host.isBusy) this.#parts.reads.applied(this.#raft.lastApplied);
     for (const request of output.snapshotReads) this.#snapshots?.readPiece(request);
     for (const request of output.snapshotWrites) this.#snapshots?.writePiece(request);
@@ -351,7 +358,7 @@ export class Driver<Machine extends StateMachine> implements GroupLogHandler {
     } else if (message.type === "InstallSnapshot") {
       this.#raft.snapshotChunkLost(this.#clock.now(), to);
     } else if (this.#raft.transferTarget === to) {
-      // A member that can't be reached can't take over.
+      // Tell the core, so that it does not transfer leadership to an unreachable member.
       this.#raft.peerUnreachable(this.#clock.now(), to);
     } else if (message.type === "AppendEntries" && this.#raft.progress.get(to)?.state === "replicate") {
       this.#raft.peerUnreachable(this.#clock.now(), to);
@@ -359,8 +366,8 @@ export class Driver<Machine extends StateMachine> implements GroupLogHandler {
   }
 
   /**
-   * A snapshot is taken at the very entry that makes it due, not where a batch happens to end. So all nodes take theirs at the same
-   * places, and a new leader can go on with a transfer that the last one began.
+   * Applies the backlog, splitting a batch at exactly the entry that makes a snapshot due. All nodes therefore take snapshots at
+   * the same indexes, which lets a new leader resume a snapshot transfer.
    */
   #applyBacklog(): void {
     const { host } = this.#parts;
@@ -376,7 +383,7 @@ export class Driver<Machine extends StateMachine> implements GroupLogHandler {
     }
   }
 
-  /** The next step of a long batch: one a turn, so that messages and timers are handled in between. */
+  /** Runs the next step of a long batch. Only one step runs per turn, so that messages and timers are handled in between. */
   #applyNext(): void {
     this.schedule();
     if (!this.#parts.host.applyNext()) return;
@@ -392,7 +399,7 @@ export class Driver<Machine extends StateMachine> implements GroupLogHandler {
     this.#parts.reads.applied(last.index);
   }
 
-  /** A snapshot from the leader took the state's place, and stands for all that was committed here. */
+  /** A snapshot from the leader has replaced the state, and covers every entry in the backlog. */
   stateReplaced(): void {
     this.#applying = [];
     this.#backlog = [];
@@ -413,13 +420,14 @@ export class Driver<Machine extends StateMachine> implements GroupLogHandler {
     if (this.#stopped) return;
     const { proposals, reads } = this.#parts;
     let at = this.#coreDeadline ?? Number.MAX_SAFE_INTEGER;
-    // To find those whose time is over is to look at all of them: where many wait, a few are told a few milliseconds late.
+    // Finding expired proposals requires a full scan, so scans are throttled. With many pending, some time out a few milliseconds
+    // late.
     const nextLook = Math.max(proposals.nextExpiry, this.#clock.now() + Math.floor(proposals.count / LOOKED_AT_PER_MICRO));
     at = Math.min(at, nextLook, reads.nextExpiry, this.#parts.transfers.nextExpiry, this.#notices.deadline);
     if (proposals.hasWaiting) at = Math.min(at, this.#clock.now() + this.#parts.heartbeatMicros);
     if (reads.hasAsked || reads.hasUnasked) at = Math.min(at, this.#clock.now() + this.#parts.electionMicros / 2);
     if (this.#timer !== null) {
-      // An earlier timer that fires for nothing is cheaper than setting one every turn.
+      // Letting an earlier timer fire needlessly is cheaper than resetting it on every turn.
       if (this.#timerAt <= at) return;
       this.#clock.clearTimer(this.#timer);
     }
@@ -428,16 +436,17 @@ export class Driver<Machine extends StateMachine> implements GroupLogHandler {
   }
 
   /**
-   * Late is not dead (docs/internals/rules.md): what has arrived is read before time is told to the core, all of it by those who wait for a leader. A
-   * leader's heartbeats are due on time; after a pause it takes one look, and may find that it leads no more.
+   * Late is not dead (docs/internals/rules.md): messages that have arrived are read before the core's timers fire. A node that is
+   * waiting for a leader reads all of them. A leader must send its heartbeats on time, so after a pause it polls only once, which
+   * may show that it was deposed.
    */
   #onTimer(at: Micros): void {
     this.#timer = null;
     this.#timerAt = Number.MAX_SAFE_INTEGER;
     if (this.#stopped) return;
     const now = this.#clock.now();
-    // A turn between a late timer and the passing of time sets another one for the same deadline. Were the pause counted twice, a leader
-    // that is late again and again would never find that nobody answers it.
+    // A turn that runs between a late timer and `advance` sets another timer for the same deadline. Count the pause only once.
+    // Otherwise a leader that is repeatedly late would never notice that it has lost its quorum.
     const late = now - Math.max(at, this.#excusedUntil);
     const wasPaused = late > this.#parts.heartbeatMicros / 2;
     if (wasPaused) {
@@ -450,7 +459,10 @@ export class Driver<Machine extends StateMachine> implements GroupLogHandler {
     else this.#passTime();
   }
 
-  /** To another one that may be faster. An only voter stays: nobody else can lead, and without it nothing goes on until it has campaigned again. */
+  /**
+   * Steps down in favor of a member that may be faster. A sole voter keeps leading, because no other member can, and stepping
+   * down would only stall the cluster.
+   */
   #giveWay(reason: string): void {
     this.tell((raft, now) => {
       const { voters, votersOutgoing } = raft.configuration;

@@ -1,11 +1,11 @@
 /**
- * What a node keeps beside the data of a machine that keeps itself on disk: how far the log is applied, the configuration there,
- * and the sessions. The machine stores these records without reading them, in the transaction that changes its data, so that
- * after a crash they always say of which index the data is.
+ * The metadata that a node stores in an on-disk state machine: the applied index, the configuration at that index, and the
+ * sessions. The machine stores these opaque records in the same transaction as its own data, so after a crash they always
+ * identify the index that the data reflects.
  *
- * Records: `checkpoint` (version u8, cluster id, incarnation u64, index u64, term u64, index of the configuration u64, the
- * configuration, cluster time: time u64, term u64, beginning u64), and `session/<id>` for each session (table-codec.ts). A
- * transaction writes the checkpoint and the sessions that it changed.
+ * The `checkpoint` record holds version u8, cluster id, incarnation u64, index u64, term u64, the configuration's index u64, the
+ * configuration, and the cluster time (time u64, term u64, start of the term u64). Each session has a `session/<id>` record
+ * (table-codec.ts). A transaction writes the checkpoint and the sessions that it changed.
  */
 import { ByteReader, ByteWriter, DecodeError, decoding } from "../../core/bytes.js";
 import { NO_CONFIGURATION } from "../../core/membership/configuration.js";
@@ -21,13 +21,13 @@ const VERSION = 1;
 const CHECKPOINT = "checkpoint";
 const SESSION = "session/";
 
-/** Whose data it is. */
+/** The node that the data belongs to. */
 export interface CheckpointOwner {
   readonly clusterId: Uint8Array;
   readonly incarnation: bigint;
 }
 
-/** What a durable machine holds at a start. */
+/** The state that an on-disk state machine holds at startup. */
 export interface Checkpoint {
   readonly metadata: SnapshotMetadata;
   readonly sessions: SessionTable;
@@ -35,7 +35,7 @@ export interface Checkpoint {
 
 const sessionKey = (id: Index): string => `${SESSION}${id}`;
 
-/** All records for a state that replaces another, whose sessions are named. */
+/** All records needed to replace the stored state, given the IDs of the sessions stored so far. */
 export function recordsOf(
   owner: CheckpointOwner,
   metadata: SnapshotMetadata,
@@ -49,7 +49,7 @@ export function recordsOf(
   return [...gone, ...sessions, checkpointRecord(owner, metadata, table)];
 }
 
-/** The records that differ since this was last asked. */
+/** The records that have changed since the last call. */
 export function changedRecords(owner: CheckpointOwner, metadata: SnapshotMetadata, table: SessionTable): KeptRecord[] {
   const sessions = table.takeChanged().map((id) => sessionRecord(table, id));
   return [...sessions, checkpointRecord(owner, metadata, table)];
@@ -71,13 +71,13 @@ function checkpointRecord(owner: CheckpointOwner, metadata: SnapshotMetadata, ta
   writer.u64(metadata.lastIncludedIndex);
   writer.u64(metadata.lastIncludedTerm);
   writer.u64(metadata.configurationIndex);
-  // A member that was just taken in may not know any configuration yet.
+  // A member that has just joined may not know any configuration yet.
   writer.blob(metadata.configuration.voters.length === 0 ? EMPTY_BYTES : encodeConfiguration(metadata.configuration));
   clusterTime.write(writer, table);
   return { key: CHECKPOINT, value: writer.finish() };
 }
 
-/** What the records of a machine say; null for one that is new. Throws when they can't be this node's. */
+/** Decodes a state machine's records. Returns null for a new machine, and throws if the records belong to another node. */
 export function readCheckpoint(owner: CheckpointOwner, records: Iterable<KeptRecord>): Checkpoint | null {
   const table = new SessionTable();
   const sessions = new Map<Index, Uint8Array>();
@@ -89,7 +89,7 @@ export function readCheckpoint(owner: CheckpointOwner, records: Iterable<KeptRec
       else if (key.startsWith(SESSION)) sessions.set(Number(key.slice(SESSION.length)), value);
       else throw new DecodeError(`holds a record "${key}", which no node has given it`);
     }
-    // In the order in which they were opened, as in a table that was never stored.
+    // Insert sessions in the order in which they were opened, so that the table matches one that was never stored.
     for (const id of [...sessions.keys()].sort((a, b) => a - b))
       readSession(new ByteReader(sessions.get(id) ?? new Uint8Array(0)), table);
     if (metadata === null && sessions.size > 0) throw new DecodeError("holds sessions and no checkpoint");

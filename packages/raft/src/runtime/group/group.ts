@@ -1,6 +1,7 @@
 /**
- * A group as it is in this process: core, state machine and log, wired (start-group.ts), and what happens to it from its opening to its
- * end. Directory, connections and clock are its process's (process/host-process.ts), which it may share with other groups.
+ * The local replica of one Raft group, from opening to shutdown. start-group.ts wires up its core, state machine and log. The
+ * data directory, connections and clock belong to the host process (process/host-process.ts), and may be shared with other
+ * groups.
  */
 import { InvariantViolation } from "../../core/invariants.js";
 import type { Configuration } from "../../core/membership/configuration.js";
@@ -31,30 +32,33 @@ import { type LoadedState, StateLoader } from "./state-loader.js";
 import { recoveringIn, statusOf } from "./status.js";
 import { Transfers } from "./transfers.js";
 
-/** How long a node that was removed stays, so that its last words arrive. */
+/** How long a removed node keeps running, so that its last messages are delivered. */
 const LAST_WORDS_HEARTBEATS = 3;
 const MAX_OBSTACLES = 8;
-/** Events after which others are to be reached than before. */
+/** Events that change which peers the node must connect to. */
 const REACHES_OTHERS: ReadonlySet<NodeEvent["type"]> = new Set([
   "configurationChanged",
   "configurationCommitted",
   "farewellEnded",
   "roleChanged",
 ]);
-/** Events after which a change of the members may be done, or its next step due. */
+/** Events that may complete a membership change, or make its next step due. */
 const CONCERNS_MEMBERS: ReadonlySet<NodeEvent["type"]> = new Set([...REACHES_OTHERS, "leaderChanged", "catchUpRound"]);
 
 export interface GroupParts<Machine extends StateMachine> {
-  /** Default: the first group, which every process has. */
+  /** The group number. Defaults to the first group, which every process has. */
   readonly number?: number;
-  /** The members that it began with, the same everywhere. Null: those that found the cluster (process/founding.ts). */
+  /**
+   * The group's initial configuration, which must be the same on every node. Null means the cluster's initial members
+   * (process/founding.ts).
+   */
   readonly founding?: Configuration | null;
   readonly newMachine: () => Machine;
-  /** For tools that watch the core itself; the core must be one all the same. */
+  /** Lets tools substitute an instrumented core, which must behave like `Raft`. */
   readonly newRaft?: ((start: RaftStart) => Raft) | undefined;
 }
 
-/** A group as it is in this process, with callbacks in place of promises. */
+/** The local replica of a Raft group, with a callback interface. */
 export class Group<Machine extends StateMachine = StateMachine> {
   readonly number: number;
   readonly founding: Configuration | null;
@@ -65,34 +69,34 @@ export class Group<Machine extends StateMachine = StateMachine> {
   /** @internal */
   readonly newRaft: (start: RaftStart) => Raft;
   /**
-   * A process that leaves one of its groups keeps that group's log and votes as long as the group exists: nobody can delete them
-   * alone. So it may come back as who it was.
+   * True if a removed member may rejoin under its old ID. This is safe with multiple groups, because a process keeps a group's
+   * log and votes for as long as the group exists, and they cannot be deleted separately.
    */
   readonly mayReturn: boolean;
   readonly proposals = new Proposals(() => this.obstacle);
   readonly reads = new Reads();
   readonly transfers = new Transfers();
   readonly events = new EventStream();
-  /** Called when the node closes or fails, and then forgotten. */
+  /** Callbacks that run once, when the node closes or fails. */
   readonly whenStopped = new Set<() => void>();
   /** @internal */
   readonly loader: StateLoader<Machine>;
   /** Null until the directory is open. */
   storage: NodeStorage | null = null;
   failure: string | null = null;
-  /** What was thrown, where that is why the node has failed. */
+  /** The thrown value, if an exception caused the failure. */
   failureCause: unknown = undefined;
-  /** Null until the group takes part. */
+  /** Null until the group has started. */
   #started: StartedGroup<Machine> | null = null;
   #state: NodeStatus["state"] = "founding";
   #loaded: LoadedState<Machine> | null = null;
   #opened: ((error: Error | null) => void) | null = null;
   /**
-   * Warnings since this node last knew a leader: why it can't serve now, and what to do. So a later question (`status()`, the error of a
-   * request) learns the same as a listener to the events. The newest is last.
+   * The warnings since this node last knew a leader, oldest first. They explain why it cannot serve and what to do. They are kept
+   * so that `status()` and request errors report the same reasons as the event stream.
    */
   #obstacles: readonly string[] = [];
-  /** What peers said of themselves before this node took part, by name. */
+  /** Notes that peers sent before this group started, by peer name. */
   readonly #earlyNotes = new Map<string, { readonly from: MemberId; readonly note: PeerLog }>();
   /** A listener that sees every event as it happens, for tools that run in the same thread. */
   onEvent: ((event: NodeEvent) => void) | null = null;
@@ -130,20 +134,23 @@ export class Group<Machine extends StateMachine = StateMachine> {
     return raft.configuration.members.some(({ id }) => id === raft.id) ? "running" : "joining";
   }
 
-  /** Running or joining. Asked for every command, so it does not look through the members as `state` does. */
+  /** True while running or joining. This is checked for every command, so unlike `state` it does not scan the members. */
   get isUp(): boolean {
     return this.#state === "running";
   }
 
   // ---- Starting ----
 
-  /** The order of trust: the directory, the log and the newest snapshot that is whole; only then the process speaks for it. */
+  /**
+   * Validates the directory, the log and the newest intact snapshot, in that order. Only then does the process contact peers for
+   * this group.
+   */
   open(done: (error: Error | null) => void): void {
     this.#opened = done;
     runTask(
       () => this.#load(),
       (error, loaded) => {
-        // Closed meanwhile, with the process that this group is in.
+        // The group's process was closed in the meantime.
         if (this.#state === "closed") return this.#openedTooLate();
         if (loaded === null) return this.#openFailed(error ?? new Error("the data directory could not be opened"));
         try {
@@ -169,7 +176,7 @@ export class Group<Machine extends StateMachine = StateMachine> {
     this.#closeDirectory(() => opened?.(refusal));
   }
 
-  /** @internal Peers can reach it: it is open, although it may still wait for its founders. */
+  /** @internal The group is open and reachable, although it may still be waiting for the other initial members. */
   listening(): void {
     const opened = this.#opened;
     this.#opened = null;
@@ -186,7 +193,7 @@ export class Group<Machine extends StateMachine = StateMachine> {
     this.close(() => opened?.(asDataDirectoryError(error)));
   }
 
-  /** @internal Takes part from now on. `founding`: who the members are where no snapshot says it. */
+  /** @internal Starts the core. `founding` is the configuration to use if no snapshot provides one. */
   start(founding: Configuration): void {
     const { storage } = this;
     const loaded = this.#loaded;
@@ -203,7 +210,7 @@ export class Group<Machine extends StateMachine = StateMachine> {
 
   // ---- Other processes ----
 
-  /** @internal A connection to another process is open; or was, when this group began. */
+  /** @internal A connection to another process has opened, or was already open when this group started. */
   connected(name: string, member: MemberId): void {
     this.#started?.notes.connected(name, member);
   }
@@ -217,7 +224,7 @@ export class Group<Machine extends StateMachine = StateMachine> {
   /** @internal */
   received(hello: PeerHello, payload: GroupPayload): void {
     if (this.#started !== null) return this.#started.notes.received(hello, payload);
-    // Said by a founder that was ready before this node.
+    // This comes from an initial member that was ready before this node.
     if (payload.kind === "peerLog" && this.options.cluster.some(({ name }) => name === hello.name))
       this.#earlyNotes.set(hello.name, { from: memberOf(hello), note: payload.peerLog });
   }
@@ -245,7 +252,7 @@ export class Group<Machine extends StateMachine = StateMachine> {
     return [...new Set(outOfSpace === null ? this.#obstacles : [...this.#obstacles, outOfSpace])];
   }
 
-  /** Why requests can't be served now, and what to do; null: nothing is known that a person should see to. */
+  /** Why requests cannot be served, and what to do about it. Null if no known problem needs an operator's attention. */
   get obstacle(): string | null {
     const started = this.#started;
     const recovering = started === null ? null : recoveringIn(started.raft);
@@ -258,7 +265,7 @@ export class Group<Machine extends StateMachine = StateMachine> {
 
   #toldRecovery: string | null = null;
 
-  /** A warning, when something new is known of it. */
+  /** Emits a warning when the recovery status has changed. */
   #tellRecovery(): void {
     const recovering = this.#started === null ? null : recoveringIn(this.#started.raft);
     if (recovering === null || recovering === this.#toldRecovery) return;
@@ -287,7 +294,10 @@ export class Group<Machine extends StateMachine = StateMachine> {
     if (event.type === "configurationCommitted") started?.removal.note();
   }
 
-  /** A leader ignores requests whose numbers it has seen, and late answers to a forgotten life must answer nothing. */
+  /**
+   * Skips ahead in the request IDs after a disk rollback. A leader ignores IDs that it has seen, and late responses to forgotten
+   * requests must not match new ones.
+   */
   #renumber(): void {
     this.storage?.skipForgottenBoots((error, boot) => {
       if (error === null) this.#started?.driver.renumberFrom(firstRequestOf(boot));
@@ -298,15 +308,16 @@ export class Group<Machine extends StateMachine = StateMachine> {
   // ---- Ending ----
 
   /**
-   * No member any more: says so, and stops, once what it still has to say has arrived. That takes a moment, because a connection
-   * that is closed with something unread on it takes along what the other side has not read yet: the word to campaign was lost.
-   * One of many groups goes on without a vote.
+   * Reports this node's removal, and stops it after a short delay. Closing a connection that has unread data resets it, which
+   * could discard the TimeoutNow that the peer has not read yet. In a process with multiple groups, the group keeps running
+   * without a vote.
    */
   leave(configurationIndex: number): void {
     this.clock.setImmediate(() => {
       if (this.#state !== "running") return;
       this.#started?.membership.left(configurationIndex);
-      // At once: an only founder that lost its disk and started again would go on acknowledging commands that no other member has.
+      // Do this immediately. Otherwise a sole initial member that restarted with an empty disk would keep acknowledging commands
+      // that no other member has.
       this.#started?.driver.tell((raft, now) => raft.dismiss(now));
       if (this.mayReturn) return;
       const stays = LAST_WORDS_HEARTBEATS * this.options.heartbeatIntervalMs * 1000;
@@ -323,15 +334,16 @@ export class Group<Machine extends StateMachine = StateMachine> {
     this.#stop("removed", reason, () => this.onFailure?.(reason));
   }
 
-  /** @internal The process has no network, or can't have the address. */
+  /** @internal The process's transport failed, or could not bind its address. */
   networkFailed(error: RaftError): void {
     if (this.#opened !== null) this.#openFailed(error);
     else this.fail(error.message);
   }
 
-  /** Something happened that this node can't go on from. It says nothing more to anybody, and settles all requests. */
+  /** Stops the node after a fatal error. It sends no more messages, and settles all pending requests. */
   fail(reason: string, cause?: unknown): void {
-    // A node that hands over before it closes runs on until then: a machine that missed an entry must be given none after it.
+    // A closing node keeps running during its leadership transfer. Stop it now, because a state machine that failed on one entry
+    // must not be given the next.
     if (this.#state === "closed" && this.#endHandOver !== null) {
       this.publish({ type: "failed", reason });
       return this.#endHandOver();
@@ -341,7 +353,7 @@ export class Group<Machine extends StateMachine = StateMachine> {
     this.failure = reason;
     this.failureCause = cause;
     this.publish({ type: "failed", reason });
-    // It may fail before it listens: what is committed is applied at once.
+    // The node can fail before it listens, because committed entries are applied immediately.
     const opened = this.#opened;
     this.#opened = null;
     const failure = `the node has failed: ${reason}`;
@@ -355,12 +367,12 @@ export class Group<Machine extends StateMachine = StateMachine> {
     this.#started?.driver.tell((raft, now) => raft.role === "leader" && raft.stepDown(now, "this node was told to step down"));
   }
 
-  /** Called when the directory and the address are free; null: nothing is being closed. */
+  /** Callbacks to run once the directory and the address are released. Null unless the node is shutting down. */
   #ending: (() => void)[] | null = null;
 
   /**
-   * Nothing new is taken from now on. A leader hands over before it goes, unless it is not to. `done` is called when the directory and
-   * the address are free, also when this node is being closed already, or has failed a moment ago.
+   * Stops accepting requests and closes the node. With `handsOver`, a leader first transfers leadership. `done` is called once
+   * the directory and the address are released, even if the node was already closing or has just failed.
    */
   close(done: () => void, handsOver = false): void {
     const hasStopped = this.#state === "failed" || this.#state === "removed";
@@ -381,7 +393,7 @@ export class Group<Machine extends StateMachine = StateMachine> {
     else stop();
   }
 
-  /** Not null: this node is closed, and still hands over. */
+  /** Set while this node is closed but still transferring leadership. */
   #endHandOver: (() => void) | null = null;
 
   #closeDirectory(done: () => void): void {
@@ -412,7 +424,7 @@ export class Group<Machine extends StateMachine = StateMachine> {
   }
 }
 
-/** What the disk gave back is whole, piece by piece, and can't be. */
+/** The error for stored data whose parts are individually valid, but inconsistent with each other. */
 function asContradiction(thrown: unknown, location: string): Error {
   if (!(thrown instanceof InvariantViolation)) return asError(thrown);
   return new RaftError("dataDirectory", `${location} contradicts itself (${thrown.message}). ${REMEDY}`, {

@@ -1,7 +1,7 @@
 /**
- * A leader that is about to stop hands over first, to the best voter, so that nobody has to wait for an election timeout. It stays until
- * the new leader is known, because its own vote may be needed, and until what its callers wait for is settled; but at most an election
- * timeout, and never longer than people wait for a process to stop.
+ * Transfers leadership to the best voter before a leader stops, so that the cluster need not wait for an election timeout. The
+ * node keeps running until the new leader is known, because its vote may be needed, and until its pending requests are settled.
+ * It waits at most an election timeout, capped so that shutdown stays prompt.
  */
 import type { StateMachine } from "../api/state-machine.js";
 import type { Group } from "./group.js";
@@ -9,7 +9,10 @@ import type { StartedGroup } from "./start-group.js";
 
 const MOST_MICROS = 5_000_000;
 
-/** Calls `done` once: at once when there is nothing to hand over or nobody to hand it to. Returns how to end it before its time; null when it has ended. */
+/**
+ * Calls `done` exactly once, immediately if there is nothing to transfer or no target. Returns a function that aborts the wait,
+ * or null if it has already finished.
+ */
 export function handOver(
   { clock, proposals, options }: Group,
   { raft, driver }: StartedGroup<StateMachine>,

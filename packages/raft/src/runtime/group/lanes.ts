@@ -1,11 +1,11 @@
 /**
- * Commands that wait to be handed on, a lane for each caller (`ProposeOptions.caller`), so that one who floods the node delays
- * itself and nobody else: lanes are served in turn, one command each. Within a lane the order is that of the calls.
+ * Queues pending commands in one lane per caller (`ProposeOptions.caller`). Lanes are served round-robin, one command at a time,
+ * so a caller that floods the node delays only itself. Each lane preserves call order.
  */
 import { type Proposal, ProposalList } from "./proposal.js";
 
 export class Lanes {
-  /** None is empty. The first one is served first. */
+  /** The non-empty lanes, in the order in which they are served. */
   readonly #lanes = new Map<string, ProposalList>();
   #calls = 0;
 
@@ -28,9 +28,9 @@ export class Lanes {
     return lane;
   }
 
-  /** Back to where they were in their lanes; also when several requests come back, in whatever order. */
+  /** Returns proposals to their original positions in their lanes, even if several requests come back out of order. */
   putBack(proposals: readonly Proposal[]): void {
-    // Those of one caller are in order, so each is found a place close to that of the one before.
+    // Each caller's proposals are in order, so the search for a position continues from the previous one.
     const before = new Map<string, Proposal | null>();
     for (const proposal of proposals) {
       const { caller, call } = proposal;
@@ -43,13 +43,16 @@ export class Lanes {
     }
   }
 
-  /** The next ones, all of one type, at most `maxBytes` of commands (at least one) and `maxCount`; they are the taker's now. */
+  /**
+   * Removes and returns the next proposals, all of one type. Takes up to `maxCount` proposals and `maxBytes` of commands, but at
+   * least one.
+   */
   take(maxCount: number, maxBytes: number): Proposal[] {
     const taken: Proposal[] = [];
     const lanes = [...this.#lanes.values()];
     const entryType = lanes[0]?.first?.entryType;
     let bytes = 0;
-    // A round gives each lane its turn; lanes whose next command can't come along have had theirs.
+    // Each round visits every lane once. A lane drops out when its next command does not fit the batch.
     while (lanes.length > 0) {
       let left = 0;
       for (const lane of lanes) {
@@ -69,13 +72,13 @@ export class Lanes {
         lanes[left] = lane;
         left += 1;
       }
-      // A slow call, and one lane alone comes here for each of its commands.
+      // Setting `length` is slow, and with a single lane this runs for every command.
       if (left < lanes.length) lanes.length = left;
     }
     return taken;
   }
 
-  /** The next time lanes whose command could not come along go first, and then the lane whose turn it is. */
+  /** Reorders the lanes for the next batch. Lanes whose command did not fit go first, followed by the lane whose turn it is. */
   #endTurn(caller: string, entryType: Proposal["entryType"] | undefined): void {
     const lanes = [...this.#lanes];
     const at = lanes.findIndex(([each]) => each === caller);

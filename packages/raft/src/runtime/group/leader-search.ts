@@ -1,6 +1,7 @@
 /**
- * All members may have moved, so that the addresses in the log lead nowhere. A group that knows no leader for a while therefore looks
- * elsewhere too: where the options have the founders, and where other members say that somebody is (moved-members.ts).
+ * Searches for peers when the addresses in the log may all be stale, because every member has moved. After some time without a
+ * leader, a group also tries the initial members' addresses from the options, and addresses that other members report
+ * (moved-members.ts).
  */
 import { quorumValue } from "../../core/membership/quorum.js";
 import type { Raft } from "../../core/raft.js";
@@ -8,9 +9,9 @@ import type { MemberId } from "../../core/types.js";
 import type { TimerHandle } from "../ports.js";
 import type { Group } from "./group.js";
 
-/** After so many election timeouts without a leader other places are tried: longer than an ordinary election takes. */
+/** The number of election timeouts without a leader before other addresses are tried. This is longer than a normal election. */
 const SEARCH_TIMEOUTS = 2;
-/** … and after so many a person is told. */
+/** The number of election timeouts without a leader before a warning is emitted. */
 const REPORT_TIMEOUTS = 5;
 
 export class LeaderSearch {
@@ -60,7 +61,10 @@ export class LeaderSearch {
     });
   }
 
-  /** Says who can't be reached, where it is looked for, and what to do; unless enough voters are reached to elect a leader. */
+  /**
+   * Warns which members are unreachable, at which addresses, and what to do. Stays silent if enough voters are reachable to elect
+   * a leader.
+   */
   #reportMissing(): void {
     const { options, hostProcess } = this.#group;
     const { peers } = hostProcess;

@@ -1,8 +1,8 @@
 /**
- * The state machine and what is done to it: applying, and being frozen into a snapshot. It is user code: whatever it throws
- * is caught here, once, and fails the node, because on equal input it would throw on every node.
+ * Hosts the user's state machine, applying entries and capturing snapshots. Any exception from the machine is caught here and
+ * fails the node, because the same input would make it throw on every node.
  *
- * Beside it stands the session table: it changes with the same entries, and is frozen and replaced together with the machine.
+ * The session table is updated by the same entries, and is captured and restored together with the machine.
  */
 import type { SnapshotMetadata } from "../../core/output.js";
 import type { Entry, Index, Term } from "../../core/types.js";
@@ -12,10 +12,10 @@ import { type SessionReply, type SessionStep, SessionTable } from "./sessions/ta
 import { freezeSessions } from "./sessions/table-codec.js";
 import { checkIterable, checkPiece, checkResults, guard, guardApply, StateMachineFailure } from "./user-code.js";
 
-/** Called for every entry that was applied, with the machine's result for commands, or what became of a session's request. */
+/** Called for every applied entry, with the command's result or the outcome of a session request. */
 export type AppliedCallback = (index: Index, term: Term, result: Uint8Array | undefined, reply: SessionReply | undefined) => void;
 
-/** Whose a piece of a snapshot is. Those of the sessions come first. */
+/** What a snapshot chunk belongs to. Session chunks come first. */
 export type SnapshotPart = "sessions" | "machine";
 
 export interface SnapshotPiece {
@@ -23,17 +23,17 @@ export interface SnapshotPiece {
   readonly bytes: Uint8Array;
 }
 
-/** For a machine that keeps itself on disk: what is in force up to an index, and whose it is. */
+/** For an on-disk state machine: the snapshot metadata at an index, and the owner of the data. */
 export interface DurableContext {
   readonly owner: CheckpointOwner;
   metadataAt(index: Index, term: Term): SnapshotMetadata;
 }
 
-/** Entries that are applied together, and what of them is for the machine. */
+/** Entries that are applied together, and the commands among them. */
 interface Batch {
   readonly entries: readonly Entry[];
   readonly commands: readonly CommittedEntry[];
-  /** What the sessions make of theirs. */
+  /** The session table's decision for each session entry. */
   readonly requests: ReadonlyMap<Index, SessionStep> | null;
 }
 
@@ -42,7 +42,7 @@ interface Work {
   readonly batch: Batch;
   readonly steps: Iterator<unknown, Results, undefined>;
   readonly applied: AppliedCallback;
-  /** Ends the transaction of a machine that keeps itself on disk. */
+  /** Commits the transaction of an on-disk state machine. */
   readonly commit: (() => void) | null;
 }
 
@@ -50,14 +50,14 @@ export class MachineHost<Machine extends StateMachine> {
   readonly #context: DurableContext | null;
   #machine: Machine;
   #sessions: SessionTable;
-  /** Command bytes applied since the last snapshot, and the entry count: what the snapshot policy looks at. */
+  /** The command bytes and entries applied since the last snapshot, which drive the snapshot policy. */
   bytesSinceSnapshot = 0;
   entriesSinceSnapshot = 0;
-  /** Pieces of another state come in, for a machine that keeps itself on disk: then no transaction stays open. */
+  /** True while an on-disk state machine is receiving a snapshot. No transaction may stay open during that time. */
   isRestoring = false;
   #work: Work | null = null;
 
-  /** `context`: only for a machine that keeps itself on disk. */
+  /** `context` is needed only for an on-disk state machine. */
   constructor(machine: Machine, sessions: SessionTable = new SessionTable(), context: DurableContext | null = null) {
     this.#machine = machine;
     this.#sessions = sessions;
@@ -65,7 +65,7 @@ export class MachineHost<Machine extends StateMachine> {
     if (this.durable !== null) sessions.watchChanges();
   }
 
-  /** The machine's own storage; null: it lives in memory. */
+  /** The storage of an on-disk state machine, or null for an in-memory one. */
   get durable(): DurableStorage | null {
     return this.#context === null ? null : (this.#machine.durable ?? null);
   }
@@ -78,7 +78,7 @@ export class MachineHost<Machine extends StateMachine> {
     return this.#machine;
   }
 
-  /** Puts a machine in place that was restored from a snapshot. */
+  /** Swaps in a state machine that was restored from a snapshot. */
   replace(machine: Machine, sessions: SessionTable): void {
     this.#machine = machine;
     Object.assign(sessions.counts, this.#sessions.counts);
@@ -87,7 +87,7 @@ export class MachineHost<Machine extends StateMachine> {
     this.countAnew();
   }
 
-  /** A durable machine's state is replaced where it is, in one transaction with what the node keeps beside it. */
+  /** Replaces an on-disk machine's state in place, in one transaction with the node's metadata. */
   replaceDurable(metadata: SnapshotMetadata, sessions: SessionTable, lastPiece: () => void): void {
     const { durable } = this;
     if (durable === null || this.#context === null) return;
@@ -101,12 +101,12 @@ export class MachineHost<Machine extends StateMachine> {
     this.replace(this.#machine, sessions);
   }
 
-  /** A batch is applied in part: nobody may look at the machine or take a snapshot of it. */
+  /** True while a batch is partly applied. The machine must not be read or snapshotted during that time. */
   get isBusy(): boolean {
     return this.#work !== null;
   }
 
-  /** Applies a batch. False: the machine does it in steps, and `applyNext` does the next one. */
+  /** Applies a batch. Returns false if the machine applies it in steps, in which case `applyNext` continues it. */
   apply(entries: readonly Entry[], applied: AppliedCallback): boolean {
     const { durable } = this;
     const context = this.#context;
@@ -122,7 +122,7 @@ export class MachineHost<Machine extends StateMachine> {
         guard("the end of durable.beginTransaction", () => commit?.(records())),
       );
     }
-    // Nobody is told before the transaction is in force.
+    // Results are reported only after the transaction has committed.
     const outcomes: Parameters<AppliedCallback>[] = [];
     inTransaction(durable, () => {
       const batch = this.#sort(entries);
@@ -133,7 +133,7 @@ export class MachineHost<Machine extends StateMachine> {
     return true;
   }
 
-  /** Does the next step of the batch under way. True: it was the last one. */
+  /** Runs the next step of the batch in progress. Returns true if it was the last. */
   applyNext(): boolean {
     const work = this.#work;
     if (work === null) return true;
@@ -184,13 +184,13 @@ export class MachineHost<Machine extends StateMachine> {
     return { entries, commands, requests };
   }
 
-  /** What was applied up to now is taken care of. */
+  /** Resets the counters of the snapshot policy. */
   countAnew(): void {
     this.bytesSinceSnapshot = 0;
     this.entriesSinceSnapshot = 0;
   }
 
-  /** Freezes the sessions and the state, at one index; the pieces are pulled later. */
+  /** Captures the sessions and the state at one index. The chunks are produced lazily. */
   freeze(): Iterator<SnapshotPiece> {
     const sessions = freezeSessions(this.#sessions);
     const machine = guard("snapshot", () => checkIterable("snapshot", this.#machine.snapshot())[Symbol.iterator]());
@@ -205,7 +205,7 @@ export class MachineHost<Machine extends StateMachine> {
 function end({ batch, applied, commit }: Pick<Work, "batch" | "applied" | "commit">, results: Results): void {
   if (commit === null) return tell(batch, results, applied);
   const outcomes: Parameters<AppliedCallback>[] = [];
-  // The sessions keep their results, which the transaction holds too.
+  // Record the results in the sessions now, so that the transaction stores them too.
   tell(batch, results, (...outcome) => outcomes.push(outcome));
   commit();
   for (const outcome of outcomes) applied(...outcome);
@@ -222,7 +222,10 @@ function tell({ entries, requests }: Batch, results: Results, applied: AppliedCa
   }
 }
 
-/** The machine must have called the body, and must not go on as if it had stored what it has not. */
+/**
+ * Runs `body` in a transaction. Checks that the machine called it, and did not carry on as if a failed transaction had been
+ * stored.
+ */
 function inTransaction(durable: DurableStorage, body: () => readonly KeptRecord[]): void {
   let ran = 0;
   guard("durable.transaction", () =>

@@ -21,7 +21,7 @@ import type { Moved } from "./moved-members.js";
 import { notExecuted, unknownOutcome } from "./proposals.js";
 import { type Settle, settleNow } from "./requests.js";
 
-/** What is asked for, in names. Lists that are left out are empty. */
+/** A requested change, in terms of member names. Omitted lists are empty. */
 export type WantedChange =
   | {
       readonly kind: "members";
@@ -34,24 +34,24 @@ export type WantedChange =
   | { readonly kind: "cancel" }
   | { readonly kind: "readdress"; readonly name: string; readonly address: string }
   | { readonly kind: "leases"; readonly on: boolean }
-  /** Nothing: waits until whatever is under way is done. */
+  /** Changes nothing, and waits for the change in progress to finish. */
   | { readonly kind: "wait" };
 
 interface Pending {
   readonly wanted: WantedChange;
   readonly settle: Settle<MembershipResult>;
   readonly onProgress: ((progress: MembershipProgress) => void) | null;
-  /** Its first configuration is enough. */
+  /** If true, the request completes once the change's first configuration is committed. */
   readonly untilCommitted: boolean;
   readonly timer: TimerHandle;
-  /** Handed to the leader under this number, and not answered yet. */
+  /** The ID under which the change was forwarded to the leader, until it responds. */
   requestId: number | null;
-  /** Which leader, in which term. */
+  /** The leader and term that the change was sent to. */
   askedOf: string;
-  /** Where it was appended; 0: not known. */
+  /** The index of the change's entry, or 0 if unknown. */
   index: Index;
   term: Term;
-  /** That very entry was seen to be committed. */
+  /** True once that exact entry is known to be committed. */
   isCommitted: boolean;
 }
 
@@ -59,17 +59,17 @@ export interface MembershipParts {
   readonly group: Pick<Group, "clock" | "leader" | "mayReturn" | "warning">;
   readonly raft: Raft;
   readonly driver: Pick<Driver<StateMachine>, "leadership" | "newRequestId" | "tell">;
-  /** Who is at the other end of the connection that was dialled to this member. */
+  /** The ID of the node that answered at this member's address. */
   readonly connectedAs: (member: MemberRecord) => MemberId | null;
-  /** Members that are not where the log has them, and are reached where they say. */
+  /** Members that are reachable at an address they announced, which differs from the one in the log. */
   readonly moved: () => readonly Moved[];
 }
 
 const PROGRESS_MICROS = 500_000;
-/** Peers whose word is remembered; many more than a cluster has. */
+/** The maximum number of peers whose reports are remembered. This is far above any cluster size. */
 const MAX_PEERS = 64;
 
-/** The id under which a member stands that nobody has heard yet. */
+/** The placeholder ID of a member that has not connected yet. */
 export function placeholderId(name: string): MemberId {
   return `${name}${UNHEARD}`;
 }
@@ -78,17 +78,17 @@ export class MembershipWork {
   readonly #parts: MembershipParts;
   readonly #pending = new Set<Pending>();
   #progressTimer: TimerHandle | null = null;
-  /** What each peer said last: whether it was a member before. */
+  /** Whether each peer last reported having been a member before. */
   readonly #wereMembers = new Map<MemberId, boolean>();
   readonly #warned = new Set<MemberId>();
-  /** Who answers where a new member is waited for, and can't be taken in: why not. By the new member's name. */
+  /** Why the node that answers at a new member's address cannot be admitted, by the new member's name. */
   readonly #obstacles = new Map<string, string>();
 
   constructor(parts: MembershipParts) {
     this.#parts = parts;
   }
 
-  /** Returns how to stop waiting; the change itself goes on. Null: it was refused at once. */
+  /** Returns a function that stops waiting without cancelling the change, or null if the change was refused immediately. */
   submit(
     wanted: WantedChange,
     expectedIndex: Index | null,
@@ -125,7 +125,7 @@ export class MembershipWork {
     pending.requestId = null;
     if ("refusal" in outcome) {
       const { group, raft } = this.#parts;
-      // A member that has moved may have seen to it first.
+      // A member that has moved may already have had its address updated.
       if (outcome.refusal !== "nothingToDo" || pending.wanted.kind !== "readdress")
         return this.#finish(pending, refusalError(outcome.refusal, group.leader()));
       return this.#finish(pending, null, { configurationIndex: raft.configurationAt(raft.commitIndex).index });
@@ -140,12 +140,12 @@ export class MembershipWork {
     this.consider();
   }
 
-  /** It never left this node. */
+  /** The request could not be sent. */
   notSent(requestId: number): void {
     for (const pending of this.#pending) if (pending.requestId === requestId) this.#placed(pending, { refusal: "notLeader" });
   }
 
-  /** What was handed to the leader that is gone may be in its log, or not. */
+  /** A change that was forwarded to the lost leader may or may not be in its log. */
   leaderLost(): void {
     const { leadership } = this.#parts.driver;
     for (const pending of this.#pending)
@@ -153,7 +153,7 @@ export class MembershipWork {
         this.#finish(pending, unknownOutcome("leadershipLost", LEADER_LOST, this.#parts.group.leader()));
   }
 
-  /** The configuration at this index is committed, as somebody else knows: it leaves this node out. */
+  /** A peer reports that the committed configuration at this index excludes this node. */
   left(configurationIndex: Index): void {
     const { configuration, configurationIndex: newest } = this.#parts.raft;
     for (const pending of this.#pending)
@@ -161,7 +161,7 @@ export class MembershipWork {
         this.#finish(pending, null, { configurationIndex });
   }
 
-  /** Whether a peer has been a member before, by its own word. */
+  /** Records a peer's report of whether it has been a member before. */
   heardPast(id: MemberId, wasMember: boolean): void {
     this.#wereMembers.delete(id);
     this.#wereMembers.set(id, wasMember);
@@ -170,16 +170,16 @@ export class MembershipWork {
     this.consider();
   }
 
-  /** Something was committed. Until the leader has committed an entry of its term, it can make no step. */
+  /** Called when the commit index advances. A leader cannot take a step until it has committed an entry in its term. */
   committed(): void {
     const { raft, moved } = this.#parts;
     if (raft.role !== "leader") return;
     if (raft.configuration.members.some(({ id }) => isPlaceholder(id)) || moved().length > 0) this.consider();
   }
 
-  /** Something about configurations, connections or the leader has changed. */
+  /** Re-evaluates pending changes after the configuration, a connection or the leader has changed. */
   consider(): void {
-    // What a member said before it was one is no longer so.
+    // A peer's report from before it became a member is out of date.
     const { raft } = this.#parts;
     for (const { id } of raft.configurationAt(raft.commitIndex).configuration.members) this.#wereMembers.delete(id);
     this.#identify();
@@ -195,13 +195,14 @@ export class MembershipWork {
     const { configuration, configurationIndex, commitIndex } = raft;
     const { index, term } = pending;
     if (commitIndex < index) return;
-    // Null: a snapshot stands for it, or for what took its place; or it was seen there before, and is compacted since.
+    // Null if the index has been compacted. The snapshot may cover this entry or one that replaced it, unless the entry was seen
+    // committed earlier.
     const there = raft.termAt(index);
     if (index > 0 && there !== null && there !== term)
       return this.#finish(pending, notExecuted("notLeader", NOT_COMMITTED, this.#parts.group.leader()));
     if (index > 0 && there !== null) pending.isCommitted = true;
     if (pending.isCommitted && pending.untilCommitted) return this.#finish(pending, null, { configurationIndex: index });
-    // Nothing is left to be done: then this is how it ended.
+    // Once no further step is pending, the current configuration is the change's outcome.
     if (commitIndex < configurationIndex || isJoint(configuration) || configuration.staged !== null) return;
     const doneAt = this.#doneAt(pending);
     if (doneAt !== null) return this.#finish(pending, null, { configurationIndex: doneAt });
@@ -224,23 +225,23 @@ export class MembershipWork {
   }
 
   /**
-   * The newest configuration by which all of it is done. It need not be the newest of all: several may have been committed here at once, and
-   * the last of them have undone this one.
+   * The latest configuration that fully reflects the change. It may not be the current one, because several can commit at once
+   * and a later one may have undone this change.
    */
   #doneAt({ index, wanted }: Pending): Index | null {
     const { raft } = this.#parts;
     for (let at = raft.configurationAt(raft.commitIndex); ; at = raft.configurationAt(at.index - 1)) {
       const { configuration } = at;
       if (!isJoint(configuration) && configuration.staged === null && isDone(configuration, wanted)) return at.index;
-      // Those before it are not known any more where its entry is not.
+      // If the change's entry has been compacted, the earlier configurations are no longer known.
       if (at.index <= index || raft.termAt(index) === null) return null;
     }
   }
 
   /**
-   * The leader gives a member that was added by name or address the id that its handshake showed. One that has been a member
-   * before is not taken in: removed members need new ids (rule: a removed member returns as a new one). A log alone is no sign of it: the leader before may
-   * have begun to take it in, and have been deposed before that was committed.
+   * On the leader, replaces the placeholder ID of a member that was added by name or address with the ID from its handshake. A
+   * former member is not admitted (rule: a removed member returns as a new one). Having a log does not make a node a former
+   * member, because a previous leader may have started admitting it and been deposed before that committed.
    */
   #identify(): void {
     const { group, raft, driver, connectedAs } = this.#parts;
@@ -279,7 +280,10 @@ export class MembershipWork {
     }
   }
 
-  /** One after the other, as each is committed. One whose new address is still another member's in the log waits until that has moved. */
+  /**
+   * Records moved members' addresses, one committed change at a time. A member waits if the log still assigns its new address to
+   * another member.
+   */
   #readdress(): void {
     const { raft, driver, moved } = this.#parts;
     if (raft.role !== "leader") return;
@@ -327,11 +331,11 @@ export class MembershipWork {
   }
 }
 
-/** How far the change that is under way has come, as this node knows it. */
+/** The progress of the change in flight, as far as this node knows. */
 function progressOf(raft: Raft, obstacles: ReadonlyMap<string, string>): MembershipProgress {
   const { configuration, configurationIndex, commitIndex, lastLogIndex } = raft;
   const promote = configuration.staged?.promote ?? [];
-  // A learner that never started holds nothing up.
+  // A learner that never started does not block anything.
   const waitingFor = configuration.members.filter(({ id }) => isPlaceholder(id) && promote.includes(id)).map(({ name }) => name);
   const catchingUp = promote.map((id) => ({
     name: memberName(id),
@@ -348,7 +352,7 @@ function progressOf(raft: Raft, obstacles: ReadonlyMap<string, string>): Members
   };
 }
 
-/** From names to ids, by the configuration that this node knows. */
+/** Resolves names to IDs, using this node's configuration. */
 function resolve(
   { members }: Configuration,
   wanted: Exclude<WantedChange, { readonly kind: "wait" }>,
@@ -378,7 +382,7 @@ function resolve(
   }
 }
 
-/** Nobody has heard it yet; without a name it is known by its address until it says one. */
+/** The record for a new member that has not connected yet. Without a name, it is identified by its address until it connects. */
 function recordOf({ name, address, incarnation }: NewMember): MemberRecord {
   const known = name ?? address;
   const id = incarnation === undefined ? placeholderId(known) : memberId(known, BigInt(`0x${incarnation}`));

@@ -1,4 +1,4 @@
-/** Sends a group's messages. Followers that are equally far get the same entries: they are encoded once, and the same bytes go to each. */
+/** Sends a group's messages. Followers at the same position receive the same entries, which are encoded only once. */
 import type { AppendEntries, Message } from "../../core/message.js";
 import type { MemberId } from "../../core/types.js";
 import type { Peers } from "../process/peers.js";
@@ -17,9 +17,9 @@ export class MessageSender {
     this.#flush = flush;
   }
 
-  /** False: it was dropped, nothing of it will arrive. */
+  /** Returns false if the message was dropped and will certainly not arrive. */
   send(to: MemberId, message: Message): boolean {
-    // Pieces of snapshots go on the second connection, so that they never delay a heartbeat.
+    // Snapshot chunks use the bulk connection, so that they never delay a heartbeat.
     const channel = message.type === "InstallSnapshot" ? "bulk" : "main";
     const name = this.#peers.wayTo(to, channel);
     return name !== null && this.#peers.send(name, this.#encode(message), channel);
@@ -39,7 +39,7 @@ export class MessageSender {
   }
 }
 
-/** Two logs that agree on the index and the term of an entry agree on all before it (Log Matching), and these are of one. */
+/** Both messages come from the same log, so by Log Matching it is enough to compare indexes and terms. */
 function sameAppend(one: AppendEntries, other: AppendEntries): boolean {
   return (
     one.term === other.term &&

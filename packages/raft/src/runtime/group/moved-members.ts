@@ -1,11 +1,12 @@
 /**
- * Members that were started at another address than the log lists, one or all of them, as after a move to another network.
+ * Tracks members that have started at a different address from the one in the log, for example after a move to another network.
  *
- * A member says so itself, first thing on every connection that it opens. Nobody else can tell: a person may have put its next
- * address into the log before the move, so being found elsewhere is no sign. A member that reaches it there tells the others, which may not
- * know where to look. Once the leader reaches it there, it puts the address into the log.
+ * A member announces its own move on every connection that it opens. No other node can infer a move, because an operator may have
+ * put the member's future address into the log in advance. A peer that reaches the member at the new address tells the others.
+ * Once the leader reaches it there, the leader records the address in the log.
  *
- * An address that was heard is only ever dialled. The handshake shows who answers, and messages are for that member alone.
+ * An announced address is used only for dialing. The handshake identifies the node that answers, and messages go only to the
+ * intended member.
  */
 import type { Raft } from "../../core/raft.js";
 import type { MemberId } from "../../core/types.js";
@@ -23,7 +24,7 @@ export interface Moved {
 
 interface Claim {
   readonly address: string;
-  /** Where the log had the member when it said so. If that has changed since, somebody decided later than the member did. */
+  /** The member's address in the log when it announced its move. If that has changed since, the later change takes precedence. */
   readonly from: string;
 }
 
@@ -33,9 +34,9 @@ export class MovedMembers {
   readonly #group: Group;
   readonly #peers: Peers;
   readonly #raft: Raft;
-  /** What members say of themselves, this one included. */
+  /** The addresses that members, including this one, have announced for themselves. */
   readonly #claims = new Map<MemberId, Claim>();
-  /** What others say of members that they reach. */
+  /** The addresses at which other peers report reaching a member. */
   readonly #hints = new Map<MemberId, string>();
 
   constructor(group: Group, raft: Raft) {
@@ -52,12 +53,12 @@ export class MovedMembers {
     return this.#raft.configuration.members.find(({ id }) => id === member)?.address ?? null;
   }
 
-  /** Where members may be that are not where the log has them. */
+  /** Candidate addresses for members that may have moved. */
   get places(): readonly PeerAddress[] {
     return [...this.#hints].map(([id, address]) => ({ name: memberName(id), address }));
   }
 
-  /** Returns whether there is a new place to look at. */
+  /** Records an announcement. Returns true if it adds an address to try. */
   heard(from: MemberId, { id, address }: Moved): boolean {
     const listed = this.#listed(id);
     if (listed === null) return false;
@@ -73,14 +74,14 @@ export class MovedMembers {
     return isNew;
   }
 
-  /** A connection was opened: to somebody who can be told, and perhaps to a member that moved. */
+  /** A connection has opened. The peer needs to hear about known moves, and may itself be a member that has moved. */
   opened(peer: string, member: MemberId): void {
     this.#forget();
     for (const moved of this.#vouchedFor) this.#tell(peer, moved);
     this.#tellOf(member);
   }
 
-  /** Everybody, that member too: if it leads, it needs to hear that it is reached. */
+  /** Tells every peer, including the member itself. If that member leads, it needs confirmation that its new address works. */
   #tellOf(member: MemberId): void {
     const moved = this.#vouchedFor.find(({ id }) => id === member);
     if (moved !== undefined) for (const { name } of this.#peers.connected) this.#tell(name, moved);
@@ -90,16 +91,19 @@ export class MovedMembers {
     if (this.#peers.speaks(peer, MOVED_SINCE)) this.#peers.send(peer, encodeNote(this.#group.number, { kind: "moved", moved }));
   }
 
-  /** This node itself, and those that it reaches where they say that they are. */
+  /** The moves that this node can confirm: its own, and those of members that it has reached at their announced addresses. */
   get #vouchedFor(): readonly Moved[] {
     return [...this.#claims]
       .filter(([id, { address }]) => id === this.#raft.id || this.#peers.reachedAt(id) === address)
       .map(([id, { address }]) => ({ id, address }));
   }
 
-  /** What a leader is to put into the log. Of itself it takes another member's word: it can't know how it is reached. */
+  /**
+   * The moves that a leader should record in the log. It needs a peer to confirm its own move, because it cannot test its own
+   * address.
+   */
   get due(): readonly Moved[] {
-    // Asked at every commit.
+    // Fast path, because this runs on every commit.
     if (this.#claims.size === 0) return NOBODY;
     this.#forget();
     const raft = this.#raft;
@@ -107,7 +111,7 @@ export class MovedMembers {
     return this.#vouchedFor.filter(({ id, address }) => id !== raft.id || isAlone || this.#hints.get(id) === address);
   }
 
-  /** The log has the address, or another one than when it was said; or it lists the member no more. */
+  /** Forgets a move once the log has the new address, has changed the address otherwise, or no longer lists the member. */
   #forget(): void {
     for (const [id, { address, from }] of this.#claims) {
       const listed = this.#listed(id);

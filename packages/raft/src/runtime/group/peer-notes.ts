@@ -1,6 +1,6 @@
 /**
- * What a group says to other processes beside the core's messages, and hears from them: how far its log goes, who has moved or was
- * removed, and what was applied. It also says which processes it wants to reach.
+ * The notes that a group exchanges with peers in addition to Raft messages: its log position, moved and removed members, and
+ * checksums of applied entries. This file also decides which peers the group connects to.
  */
 import { isPlaceholder, type MemberRecord } from "../../core/membership/configuration.js";
 import type { Entry, MemberId } from "../../core/types.js";
@@ -21,16 +21,16 @@ interface PeerNotesParts extends Pick<StartedGroup<StateMachine>, "raft" | "driv
 export class PeerNotes {
   readonly #parts: PeerNotesParts;
   readonly #checksums = new AppliedChecksums();
-  /** Followers of which it was said that they differ. */
+  /** Followers whose divergence has already been reported. */
   readonly #differing = new Set<string>();
-  /** What was applied here, and the leader has not been told. */
+  /** Checksums of applied blocks that have not been sent to the leader yet. */
   #untold: readonly AppliedBlock[] = [];
 
   constructor(parts: PeerNotesParts) {
     this.#parts = parts;
   }
 
-  /** Says whom the group wants to reach, and where. */
+  /** Tells the process which peers this group needs, and their addresses. */
   look(): void {
     const { group, raft, search, moved } = this.#parts;
     const { reachable } = raft;
@@ -39,7 +39,7 @@ export class PeerNotes {
     group.hostProcess.peers.look(group.number, reachable, isLost ? [...group.options.cluster, ...moved.places] : []);
   }
 
-  /** A connection to another process is open; or was, when this group began. */
+  /** A connection to another process has opened, or was already open when this group started. */
   connected(name: string, member: MemberId): void {
     const { group, raft, driver, removal, moved, membership } = this.#parts;
     const peerLog = {
@@ -57,7 +57,7 @@ export class PeerNotes {
     membership.consider();
   }
 
-  /** The leader that should have told them that they have left may have left with them. */
+  /** Notifies connected non-members of their removal. The leader that should have told them may have been removed too. */
   tellStrangers(): void {
     for (const { member } of this.#parts.group.hostProcess.peers.connected) this.#tellStranger(member);
   }
@@ -68,7 +68,7 @@ export class PeerNotes {
     const way = peers.wayTo(member, "main");
     if (way === null) return;
     const { configuration, index } = raft.configurationAt(raft.commitIndex);
-    // One that was added by its name or address, and is not known by its id yet, is still to be taken in.
+    // A member that was added by name or address, and still has a placeholder ID, is waiting to be admitted.
     const isListed = (record: MemberRecord): boolean =>
       record.id === member ||
       (isPlaceholder(record.id) && [record.name, record.address].some((name) => peers.connectedAs(name) === member));
@@ -111,8 +111,9 @@ export class PeerNotes {
   }
 
   /**
-   * One of the first members, another one in each group, asks for votes as soon as somebody is there: so a new group need not wait for a
-   * timeout, and a thousand that start together don't all have three candidates at once. If somebody leads, nothing comes of it.
+   * One initial member, which varies by group, campaigns as soon as a peer connects. A new group then need not wait for an
+   * election timeout, and a thousand groups that start together do not each have three candidates. This has no effect if there is
+   * already a leader.
    */
   #leadFirst(): void {
     const { group, raft, driver } = this.#parts;
@@ -121,14 +122,17 @@ export class PeerNotes {
       driver.tell((core, now) => core.campaign(now));
   }
 
-  /** Followers tell their leader what they apply, with the next message that goes there: on its own it would wake up the leader once more. */
+  /**
+   * Checksums the applied entries. A follower sends the checksums with its next message to the leader, to avoid waking the leader
+   * separately.
+   */
   applying(entries: readonly Entry[]): void {
     const blocks = this.#checksums.add(entries);
     if (blocks.length > 0 && this.#parts.raft.role !== "leader")
       this.#untold = [...this.#untold, ...blocks].slice(-REMEMBERED_BLOCKS);
   }
 
-  /** A message is about to go to this member. */
+  /** Sends any pending checksums ahead of a message to this member. */
   tellApplied(to: MemberId): void {
     const { group, raft } = this.#parts;
     if (this.#untold.length === 0 || to !== raft.leaderId) return;

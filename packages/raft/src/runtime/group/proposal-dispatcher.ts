@@ -1,4 +1,4 @@
-/** Hands commands that wait to this node's core while it leads, and to the leader otherwise; and takes the answers. */
+/** Proposes pending commands to the local core if it leads, or forwards them to the leader, and handles the responses. */
 import type { ProposeResponse } from "../../core/message.js";
 import type { Raft } from "../../core/raft.js";
 import type { ProposeRefusal } from "../../core/replication/log-append.js";
@@ -7,17 +7,18 @@ import type { Clock } from "../ports.js";
 import type { Proposal } from "./proposal.js";
 import { notExecuted, type Proposals } from "./proposals.js";
 
-/** Commands that are handed to the leader in one message. */
+/** The maximum number of commands forwarded in one message. */
 const BATCH_COUNT = 4096;
 const BATCH_BYTES = 1024 * 1024;
 /**
- * A leader takes in so many in one turn: while the followers work for these it sees to the next ones. And a turn is short enough for
- * heartbeats to be on time where the processor is shared with many. Each turn wakes up all followers, so fewer would cost more than they save.
+ * The maximum number of commands that a leader appends per turn. The limit lets followers work on one batch while the leader
+ * prepares the next, and keeps turns short enough for timely heartbeats on a busy machine. A lower limit would cost more than it
+ * saves, because each turn wakes every follower.
  */
 const MOST_A_TURN = 1024;
 /**
- * So much may be on its way to the leader without an answer: what this node acknowledges goes the same way, and behind all that may
- * wait here it would come too late for the leader. An answer that does not come within an election timeout is lost.
+ * The maximum bytes of forwarded commands awaiting a response. Acknowledgements share the connection, and would reach the leader
+ * too late if they queued behind every pending command. A response is considered lost after an election timeout.
  */
 const HANDED_ON_BYTES = 8 * 1024 * 1024;
 
@@ -26,7 +27,7 @@ export interface DispatcherParts {
   readonly clock: Clock;
   readonly proposals: Proposals;
   readonly electionMicros: Micros;
-  /** Who leads, and in which term. */
+  /** Identifies the leader and its term. */
   readonly leadership: () => string;
   readonly newRequestId: () => number;
   readonly schedule: () => void;
@@ -34,14 +35,14 @@ export interface DispatcherParts {
 
 export class ProposalDispatcher {
   readonly #parts: DispatcherParts;
-  /** Nothing can be handed on now: there is no connection to the leader, or it does not lead. Until there is news. */
+  /** True while commands cannot be forwarded, because the leader is unreachable or no longer leads. `unblock` clears it. */
   #isBlocked = false;
 
   constructor(parts: DispatcherParts) {
     this.#parts = parts;
   }
 
-  /** Something has changed, so it is worth another try. */
+  /** Retries forwarding after the leader or a connection has changed. */
   unblock(): void {
     this.#isBlocked = false;
   }
@@ -96,23 +97,23 @@ export class ProposalDispatcher {
     proposals.putBack(proposals.takeForwarded(requestId));
   }
 
-  /** The leader's answer to what was handed on. */
+  /** Handles the leader's response to forwarded commands. */
   answered({ requestId, firstIndex, entryTerm, refusal }: ProposeResponse): void {
     const { raft, proposals, schedule } = this.#parts;
-    // There is room for more.
+    // The response freed capacity for more commands.
     if (proposals.hasWaiting) schedule();
     const batch = proposals.takeForwarded(requestId);
     if (batch.length === 0) return;
     if (refusal !== null) return this.#refused(batch, refusal);
     proposals.placed(batch, firstIndex, entryTerm);
-    // Applied before its place was known (the answer came late): it is decided, but the result is gone.
+    // If the response came late, some entries were applied before their index was known, and their results are lost.
     const already = Math.min(raft.lastApplied, firstIndex + batch.length - 1);
     if (already >= firstIndex) proposals.skippedTo(already);
   }
 
   #refused(batch: readonly Proposal[], refusal: ProposeRefusal): void {
     const { proposals, schedule } = this.#parts;
-    // While leadership moves commands are held, not failed: until there is another leader, or the old one goes on.
+    // During a leadership change, commands are held until there is a new leader or the old one resumes.
     if (refusal === "notLeader" || refusal === "transferring") {
       this.#isBlocked = true;
       proposals.putBack(batch);
@@ -125,7 +126,7 @@ export class ProposalDispatcher {
         ),
       );
     } else {
-      // All were refused together, and only the largest is too large for certain: the others go again without it.
+      // The whole batch was refused, but only its largest command is certainly too large. Retry the others without it.
       const largest = batch.reduce((most, { command }) => Math.max(most, command.length), 0);
       const isLargest = ({ command }: Proposal): boolean => command.length === largest;
       proposals.refuse(

@@ -1,12 +1,12 @@
-/** One command that somebody waits for, and lists of them. */
+/** A pending command, and linked lists of pending commands. */
 import type { Index, Micros, ProposedType, Term } from "../../core/types.js";
 import type { RaftError } from "../api/errors.js";
 import type { ProposeResult } from "../api/node.js";
 import type { SessionReply } from "./sessions/table.js";
 
 /**
- * What a session's request came to is told beside the place at which it stands. `waiter` is whatever was given with the proposal, for a
- * function that settles many.
+ * Settles a proposal with its log position and, for a session request, the outcome. `waiter` is the value passed with the
+ * proposal, so that one function can settle many proposals.
  */
 export type SettleProposal = (
   error: RaftError | null,
@@ -15,34 +15,40 @@ export type SettleProposal = (
   waiter?: unknown,
 ) => void;
 
-/** When callers began to wait. Commands that come together share one, because reading the clock for each would cost too much. */
+/**
+ * The time at which callers started waiting. Commands that arrive together share one, because reading the clock for each is too
+ * expensive.
+ */
 export interface Moment {
   time: Micros;
 }
 
 export interface Proposal {
   readonly entryType: ProposedType;
-  /** In whose name; "" is everybody who gives none. */
+  /** The caller's name, or "" for all unnamed callers. */
   readonly caller: string;
   readonly command: Uint8Array;
   readonly since: Moment;
   readonly timeout: Micros;
   readonly settle: SettleProposal;
   readonly waiter: unknown;
-  /** Only this node may append it, as the leader of this term. 0: any leader may. */
+  /** If not 0, only this node may append the command, and only as leader of this term. */
   readonly onlyInTerm: Term;
-  /** `waiting`: for a leader. `forwarded`: handed to the leader, place not known. `placed`: at (index, term). */
+  /** `waiting` for a leader, `forwarded` to the leader with no index yet, or `placed` in the log at (index, term). */
   state: "waiting" | "forwarded" | "placed" | "settled";
   index: Index;
   term: Term;
-  /** Which call it came with, in their order; set when it is taken in. */
+  /** The sequence number of the call, assigned when the proposal is accepted. */
   call: number;
   /** Its neighbours in the list that it is in. */
   previous: Proposal | null;
   next: Proposal | null;
 }
 
-/** Thousands are made in every turn, so all have one shape and are written out: a spread object costs ten times as much. */
+/**
+ * Thousands of proposals are created per turn, so they all have one shape and use a plain literal. Object spread is ten times
+ * slower.
+ */
 export function createProposal(
   entryType: ProposedType,
   caller: string,
@@ -76,9 +82,9 @@ export function expiryOf({ since, timeout }: Proposal): Micros {
 }
 
 /**
- * Linked through the proposals themselves, so that nothing is made for an entry of the list, and any of them can leave at once: when
- * nobody leads for a while, thousands of callers give up one by one, and to look for each among all the others would stop the
- * node for minutes. A proposal is in one list at most.
+ * An intrusive doubly linked list, which allocates nothing per element and removes any element in constant time. Without a
+ * leader, thousands of callers time out one by one, and a linear search for each would stall the node for minutes. A proposal is
+ * in at most one list.
  */
 export class ProposalList {
   #first: Proposal | null = null;
@@ -96,7 +102,7 @@ export class ProposalList {
     this.insertAfter(this.#last, proposal);
   }
 
-  /** Null: before all others. */
+  /** Inserts at the front if `previous` is null. */
   insertAfter(previous: Proposal | null, proposal: Proposal): void {
     const next = previous === null ? this.#first : previous.next;
     proposal.previous = previous;
@@ -107,7 +113,7 @@ export class ProposalList {
     else next.previous = proposal;
   }
 
-  /** Nothing happens if it is in no list. */
+  /** Has no effect if the proposal is not in a list. */
   remove(proposal: Proposal): void {
     const { previous, next } = proposal;
     if (previous === null && this.#first !== proposal) return;
@@ -115,7 +121,7 @@ export class ProposalList {
     else previous.next = next;
     if (next === null) this.#last = previous;
     else next.previous = previous;
-    // What has left must keep nothing alive, least of all the whole list.
+    // Clear the links, so that a removed proposal does not keep the whole list alive.
     proposal.previous = null;
     proposal.next = null;
   }

@@ -1,7 +1,7 @@
 /**
- * Commands that somebody waits for. A proposal is settled by what this node itself applies at the (index, term) where a
- * leader appended it, never by hope: if that very entry is applied, the result is its; if another entry is applied at that
- * index, it was never committed and never will be; if neither is known in time, the outcome is unknown.
+ * Tracks pending commands. A proposal is settled by the entry that this node applies at the index where a leader appended it. If
+ * that entry has the proposal's term, its result is the proposal's result. If it has another term, the proposal was not committed
+ * and never will be. If no entry is applied there before the deadline, the outcome is unknown.
  */
 import type { Index, MemberId, Micros, Term } from "../../core/types.js";
 import { type LeaderHint, RaftError } from "../api/errors.js";
@@ -11,23 +11,23 @@ import { Lanes } from "./lanes.js";
 import { expiryOf, type Proposal, ProposalList } from "./proposal.js";
 import type { SessionReply } from "./sessions/table.js";
 
-/** What most often is behind a deadline that went by. */
+/** A hint at the most common cause of a timeout. */
 export const WHO_IS_UP = "Is a majority of the members up, and at the very first start all founders?";
-/** After these the same node gives no other answer. */
+/** Error codes for which a retry on the same node would fail again. */
 const FINAL: ReadonlySet<string> = new Set(["tooLarge", "closed", "failed"]);
-/** Handed to a leader, in one request, whose answer is not here yet. */
+/** Proposals that were forwarded to a leader in one request, and await its response. */
 interface Forwarded {
   readonly proposals: Proposal[];
   readonly to: MemberId;
-  /** Which leader, and in which term. */
+  /** The leader and term that the request was sent to. */
   readonly leadership: string;
   readonly at: Micros;
   readonly bytes: number;
-  /** Its answer is not waited for any longer than this: it does not lead any more. */
+  /** When to stop waiting for the response, once the recipient no longer leads. */
   until: Micros;
 }
 
-/** Commands, and their bytes. */
+/** A number of commands, and their total size. */
 export interface Held {
   readonly count: number;
   readonly bytes: number;
@@ -63,24 +63,24 @@ export function unknownOutcome(
 
 export class Proposals {
   readonly #obstacle: () => string | null;
-  /** Not handed to anybody yet. */
+  /** Proposals that have been neither appended nor forwarded. */
   readonly #waiting = new Lanes();
   readonly #forwarded = new Map<number, Forwarded>();
-  /** In the order of their indexes. Several may have the same one, of different terms. */
+  /** Appended proposals, in index order. Proposals from different terms may share an index. */
   readonly #placed = new ProposalList();
-  /** The one that was placed last, if it is still there: the next one's place is close to it. */
+  /** The most recently placed proposal, if it is still pending. The search for the next position starts there. */
   #lastPlaced: Proposal | null = null;
   #count = 0;
   #bytes = 0;
-  /** Those that are meant for one term, in any state. */
+  /** Proposals that are restricted to one term, in any state. */
   readonly #bound = new Set<Proposal>();
-  /** What callers with a name have here, in any state. */
+  /** The pending commands of each named caller, in any state. */
   readonly #callers = new Map<string, Held>();
   readonly #room = new PayloadRoom();
-  /** No proposal expires before. */
+  /** No proposal expires before this time. */
   #nextExpiry: Micros = Number.MAX_SAFE_INTEGER;
 
-  /** `obstacle`: why commands may wait in vain, for their errors. */
+  /** `obstacle` returns a known reason why commands may not complete, to include in their errors. */
   constructor(obstacle: () => string | null = () => null) {
     this.#obstacle = obstacle;
   }
@@ -98,7 +98,7 @@ export class Proposals {
     return this.#nextExpiry;
   }
 
-  /** Many in one buffer: to make one for each would cost as much as all else that is done for a small command. */
+  /** Copies a command into a shared buffer. Allocating a buffer per command would double the cost of a small command. */
   copy(command: Uint8Array): Uint8Array {
     return this.#room.copy(command, 0, command.length);
   }
@@ -110,7 +110,7 @@ export class Proposals {
     this.#nextExpiry = Math.min(this.#nextExpiry, expiryOf(proposal));
   }
 
-  /** How much of what is here is this caller's. */
+  /** The number and size of this caller's pending commands. */
   heldBy(caller: string): Held {
     return this.#callers.get(caller) ?? NOTHING;
   }
@@ -124,7 +124,10 @@ export class Proposals {
     else this.#callers.set(caller, { count: count + by, bytes: bytes + by * command.length });
   }
 
-  /** Refuses those that wait and were meant for another term. `ledTerm`: the one in which this node leads and appends now; 0: none. */
+  /**
+   * Refuses waiting proposals that are restricted to another term. `ledTerm` is the term in which this node can currently append
+   * as leader, or 0.
+   */
   refuseOtherTerms(ledTerm: Term): void {
     for (const proposal of this.#bound) {
       if (proposal.state !== "waiting" || proposal.onlyInTerm === ledTerm) continue;
@@ -134,12 +137,15 @@ export class Proposals {
     }
   }
 
-  /** Those that wait, callers in turn, all of one type, at most `maxBytes` of commands (at least one) and `maxCount`; they are the taker's now. */
+  /**
+   * Removes and returns waiting proposals of one type, round-robin by caller. Takes up to `maxCount` proposals and `maxBytes` of
+   * commands, but at least one.
+   */
   takeWaiting(maxCount: number, maxBytes: number): Proposal[] {
     return this.#waiting.take(maxCount, maxBytes);
   }
 
-  /** It never left this node, or was refused: back to the front of those that wait, unless its caller has been told meanwhile. */
+  /** Requeues proposals that were refused or could not be sent, unless they have been settled in the meantime. */
   putBack(proposals: readonly Proposal[]): void {
     const open = proposals.filter(({ state }) => state !== "settled");
     for (const proposal of open) proposal.state = "waiting";
@@ -152,21 +158,21 @@ export class Proposals {
     this.#forwarded.set(requestId, { proposals, to, leadership, at, bytes, until: NEVER });
   }
 
-  /** Bytes of commands that were handed to this member since then and that it has not answered yet. */
+  /** The bytes of commands forwarded to this member since `since` that still await a response. */
   unansweredBy(member: MemberId, since: Micros): number {
     let sum = 0;
     for (const { to, at, bytes } of this.#forwarded.values()) if (to === member && at >= since) sum += bytes;
     return sum;
   }
 
-  /** The proposals of a request that was handed on; forgets the request. */
+  /** Removes a forwarded request, and returns its proposals. */
   takeForwarded(requestId: number): Proposal[] {
     const proposals = this.#forwarded.get(requestId)?.proposals ?? [];
     this.#forwarded.delete(requestId);
     return proposals;
   }
 
-  /** The leader appended them one after the other from `firstIndex` on. */
+  /** Records that the leader appended the proposals consecutively, starting at `firstIndex`. */
   placed(proposals: readonly Proposal[], firstIndex: Index, term: Term): void {
     let before = this.#lastPlaced;
     while (before !== null && before.index > firstIndex) before = before.previous;
@@ -194,7 +200,7 @@ export class Proposals {
     this.#placed.remove(proposal);
   }
 
-  /** An entry was applied here: settles what was proposed at its index. */
+  /** Settles the proposals at the index of an applied entry. */
   applied(index: Index, term: Term, result: Uint8Array | undefined, reply?: SessionReply): void {
     for (let proposal = this.#placedAt(index); proposal !== null; proposal = this.#placedAt(index)) {
       this.#forgetPlace(proposal);
@@ -208,14 +214,14 @@ export class Proposals {
     }
   }
 
-  /** Entries are applied in order, so it is the first one, or none. */
+  /** Entries are applied in order, so only the first proposal can match. */
   #placedAt(index: Index): Proposal | null {
     let proposal = this.#placed.first;
     while (proposal !== null && proposal.index < index) proposal = proposal.next;
     return proposal?.index === index ? proposal : null;
   }
 
-  /** A snapshot replaced everything up to `index`: what was proposed there is decided, but how is not known here. */
+  /** A snapshot has replaced the log up to `index`. Proposals in that range are decided, but this node cannot tell how. */
   skippedTo(index: Index): void {
     for (let proposal = this.#placed.first; proposal !== null && proposal.index <= index; proposal = this.#placed.first) {
       this.#forgetPlace(proposal);
@@ -232,14 +238,14 @@ export class Proposals {
   }
 
   /**
-   * Another leads, or nobody. What was handed to the one before, and never placed, may or may not be in its log; but it may still
-   * say so (it is most often there, when leadership was handed over), so its answer is waited for until then. What was handed to
-   * `leadership`, the present leader in its present term, goes on.
+   * Handles a leader change. Commands forwarded to the old leader may or may not be in its log. It is usually still running after
+   * a leadership transfer, so its responses are awaited until `until`. Requests sent to `leadership`, the current leader and
+   * term, are unaffected.
    */
   leaderLost(leadership: string, until: Micros): void {
     for (const forwarded of this.#forwarded.values())
       if (forwarded.leadership === leadership) {
-        // Also when it had not been heard for a while, and leads on.
+        // This also covers a leader that was silent for a while but still leads.
         forwarded.until = NEVER;
       } else if (forwarded.until === NEVER) {
         forwarded.until = until;
@@ -247,7 +253,7 @@ export class Proposals {
       }
   }
 
-  /** No answer of this member will come any more: the connection is lost. */
+  /** The connection to this member was lost, so no more responses will arrive from it. */
   memberLost(member: MemberId): void {
     this.#loseForwarded(({ to }) => to === member);
   }
@@ -269,7 +275,7 @@ export class Proposals {
     for (const proposal of proposals) this.#settle(proposal, error, null);
   }
 
-  /** Settles one early, because its caller gave up. What has not left this node will not be executed. */
+  /** Settles a proposal whose caller has given up. A command that has not left this node will not be executed. */
   abandon(proposal: Proposal, code: "timeout" | "aborted"): void {
     const why = code === "timeout" ? "timeoutMs went by" : "the signal was aborted";
     const hint = code === "timeout" ? `. ${this.#obstacle() ?? WHO_IS_UP}` : "";
@@ -278,7 +284,7 @@ export class Proposals {
         ? notExecuted(code, `${why} before a leader took the command; it was not executed${hint}`)
         : unknownOutcome(code, `${why}; the command may still be executed${hint}`);
     if (proposal.state === "waiting") this.#waiting.remove(proposal);
-    // A follower may be sent a snapshot for an hour before anything is applied there: what nobody waits for is not kept for so long.
+    // Forget it now. A follower that is receiving a snapshot may apply nothing for an hour.
     if (proposal.state === "placed") this.#forgetPlace(proposal);
     this.#settle(proposal, error, null);
   }
@@ -298,7 +304,7 @@ export class Proposals {
     this.#each(look);
     this.#nextExpiry = earliest;
     for (const proposal of expired) this.abandon(proposal, "timeout");
-    // A request whose answer got lost is forgotten with the last of its proposals.
+    // A request whose response was lost is forgotten once its last proposal is settled.
     for (const [requestId, { proposals }] of this.#forwarded) {
       if (proposals.every((proposal) => proposal.state === "settled")) this.#forwarded.delete(requestId);
     }

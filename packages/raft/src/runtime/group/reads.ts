@@ -1,14 +1,14 @@
 /**
- * Reads that wait: first for a leader, then for its confirmation of a read index, then for this node to have applied that
- * index. All linearizable reads of one turn share one question to the core, under one number. A question that got lost is
- * asked again under a new number (reads change nothing, so asking twice is safe; a number is never used twice).
+ * Tracks pending reads. A read waits for a leader, then for a confirmed read index, and then until this node has applied that
+ * index. All linearizable reads of one turn share one request to the core. A lost request is retried under a new ID, which is
+ * safe because reads have no side effects.
  */
 import type { Index, Micros } from "../../core/types.js";
 import type { RaftError } from "../api/errors.js";
 
 export interface Read {
   readonly expiresAt: Micros;
-  /** Called with null when the state machine may be looked at now, otherwise with the reason why not. */
+  /** Called with null once the state machine may be read, or with an error. */
   readonly settle: (error: RaftError | null) => void;
   settled: boolean;
 }
@@ -24,12 +24,12 @@ interface Waiting {
 }
 
 export class Reads {
-  /** Linearizable, and not yet asked for. */
+  /** Linearizable reads for which no read index has been requested yet. */
   #unasked: Read[] = [];
   readonly #asked = new Map<number, Question>();
-  /** Confirmed, or asked for with `atLeast`: waiting until `index` is applied. */
+  /** Reads that are confirmed or use `atLeast`, and wait until `index` is applied. */
   #waiting: Waiting[] = [];
-  /** Set before the first question; see `numberFrom`. */
+  /** Set before the first request; see `numberFrom`. */
   #nextId = 0;
   #count = 0;
   #nextExpiry: Micros = Number.MAX_SAFE_INTEGER;
@@ -47,7 +47,7 @@ export class Reads {
     return this.#asked.size > 0;
   }
 
-  /** `atLeast`: the index that must be applied before; null: the read is linearizable. */
+  /** `atLeast` is the index that must be applied first, or null for a linearizable read. */
   add(read: Read, atLeast: Index | null): void {
     this.#count += 1;
     if (read.expiresAt < this.#nextExpiry) this.#nextExpiry = read.expiresAt;
@@ -56,21 +56,21 @@ export class Reads {
   }
 
   /**
-   * The numbers of this life begin here, above those of every life before: an answer to a question of an earlier life may
-   * come late, and must not be taken for the answer to a question of this one.
+   * Sets the first request ID, which must exceed all IDs used before the restart. Otherwise a late response to an old request
+   * could be mistaken for the response to a new one.
    */
   numberFrom(first: number): void {
     this.#nextId = first;
   }
 
-  /** A number for a question that is asked outside of `ask`. */
+  /** Allocates an ID for a request made outside `ask`. */
   takeNumber(): number {
     const id = this.#nextId;
     this.#nextId += 1;
     return id;
   }
 
-  /** Asks for all that are unasked, with one new number. */
+  /** Requests one read index for all new reads, under a fresh ID. */
   ask(now: Micros, question: (id: number) => "accepted" | "notLeader" | "overloaded"): void {
     this.#unasked = this.#unasked.filter((read) => !read.settled);
     if (this.#unasked.length === 0) return;
@@ -87,7 +87,7 @@ export class Reads {
     this.#waiting.push({ index, reads: question.reads });
   }
 
-  /** The core gave the question up: it is asked again as soon as there is a leader. */
+  /** The core abandoned the request. It is retried as soon as there is a leader. */
   failed(id: number): void {
     const question = this.#asked.get(id);
     if (question === undefined) return;
@@ -95,7 +95,7 @@ export class Reads {
     this.#unasked.push(...question.reads);
   }
 
-  /** Questions older than `age` are taken as lost, and asked again under other numbers. Returns theirs. */
+  /** Treats requests older than `age` as lost, and queues their reads for a retry. Returns the abandoned IDs. */
   retry(now: Micros, age: Micros): readonly number[] {
     const lost: number[] = [];
     for (const [id, question] of this.#asked) {
@@ -107,7 +107,7 @@ export class Reads {
     return lost;
   }
 
-  /** Everything up to `index` is applied: answers those that waited for it. */
+  /** Completes the reads that were waiting for `index` or a lower index to be applied. */
   applied(index: Index): void {
     if (this.#waiting.length === 0) return;
     const ready = this.#waiting.filter((each) => each.index <= index);
@@ -146,7 +146,7 @@ export class Reads {
     for (const { reads } of this.#waiting) for (const read of reads) look(read);
   }
 
-  /** `error` null: the state machine may be looked at now. Does nothing if the read was settled before. */
+  /** Settles a read, unless it is already settled. A null `error` means that the state machine may be read now. */
   settle(read: Read, error: RaftError | null): void {
     if (read.settled) return;
     read.settled = true;

@@ -1,6 +1,6 @@
 /**
- * Whether this node was ever a member, and whether the others have removed it. Its log can forget both, with the entries that
- * said so; then a note on the disk remembers the first, and any member that reports the second is believed.
+ * Determines whether this node was ever a member, and whether it has been removed. Compaction can erase both facts from its log.
+ * The node therefore records its membership on disk, and trusts any member that reports its removal.
  */
 import type { Raft } from "../../core/raft.js";
 import type { Index } from "../../core/types.js";
@@ -17,16 +17,16 @@ export class RemovalDetection {
     this.#group = group;
     this.#raft = raft;
     this.#storage = storage;
-    // A removed member of one of many groups may come back under its old id (group.ts): there is nothing to remember.
+    // With multiple groups, a removed member may rejoin under its old ID (group.ts), so there is nothing to record.
     this.#takenInAt = group.mayReturn ? null : storage.takenInAt;
     this.note();
   }
 
-  /** The index of a committed configuration by which it was a member, whether or not the log still knows it; null: there was none. */
+  /** The index of a committed configuration that listed this node, even if it has been compacted. Null if there was none. */
   get memberAt(): Index | null {
     const known = this.#raft.memberAt ?? this.#takenInAt;
     if (known !== null) return known;
-    // Founders are members from the beginning.
+    // Initial members belong to the configuration at index 0.
     return this.#group.hostProcess.isFounder && this.#raft.currentTerm > 0 ? 0 : null;
   }
 
@@ -34,23 +34,23 @@ export class RemovalDetection {
     return !this.#group.mayReturn && this.memberAt !== null;
   }
 
-  /** A node that joined notes it once it is a member. To be called at each configuration that is committed. */
+  /** Records on disk that a joining node has become a member. Call it for every committed configuration. */
   note(): void {
     const { mayReturn, hostProcess } = this.#group;
     const index = this.#raft.memberAt;
     if (mayReturn || this.#takenInAt !== null || hostProcess.isFounder || index === null) return;
     this.#takenInAt = index;
-    // A disk without space is no reason to stop: it is tried again with the next configuration, or at the next start.
+    // A full disk is not fatal here. The write is retried with the next configuration, or at the next startup.
     this.#storage.recordTakenIn(index, (error) => {
       if (error !== null) this.#takenInAt = null;
     });
   }
 
-  /** Somebody says that a configuration that is committed does not list this node. True: it was removed. */
+  /** Handles a peer's report that a committed configuration excludes this node. Returns true if the node was removed. */
   isRemovedBy(configurationIndex: Index): boolean {
     const raft = this.#raft;
-    // It may have gone down just before it could stop, and its log may have forgotten since that it was a member. Or its log has lost
-    // the entry that took it in, and the member that says this does not know yet that it is committed.
+    // The node may have crashed just before stopping, and its log may no longer show that it was a member. Or its log may have
+    // lost the entry that added it, which the reporting member does not yet know to be committed.
     const isForgotten =
       !this.#group.mayReturn &&
       !raft.configuration.members.some(({ id }) => id === raft.id) &&

@@ -1,10 +1,9 @@
 /**
- * What callers ask of a node, callback style: whether it may be asked now, its limits and deadlines, and where it goes. The
- * node API (node-api.ts) and the simulator's clients both come through here, so what the simulator proves of limits and
- * outcomes holds for programs.
+ * The callback-style request layer: availability checks, limits, deadlines and routing. The node API (node-api.ts) and the
+ * simulator's clients both use it, so the limits and outcomes that the simulator tests are the ones that programs get.
  *
- * Every `settle` is called exactly once: before the call returns (a refusal), by the driver, by the deadline, or when the
- * node is closed or fails. What is returned gives the request up; null: it was settled at once.
+ * Every `settle` is called exactly once: synchronously on a refusal, by the driver, at the deadline, or when the node closes or
+ * fails. Each function returns a way to abandon the request, or null if it was settled synchronously.
  */
 import type { Index, Micros, Term } from "../../core/types.js";
 import { RaftError } from "../api/errors.js";
@@ -22,17 +21,17 @@ import type { Read } from "./reads.js";
 import { type TransferWish, transferRefused } from "./transfers.js";
 
 const DEFAULT_TIMEOUT_MS = 5000;
-/** A new member may have much to catch up with. */
+/** The default is long, because a new member may have a lot to catch up on. */
 const DEFAULT_CHANGE_TIMEOUT_MS = 60_000;
 const MAX_TIMEOUT_MS = 86_400_000;
 const MAX_CALLER_LENGTH = 256;
 
-/** Told once what came of a request: its result, or the reason why there is none. */
+/** Called once with a request's result or error. */
 export type Settle<T> = (error: RaftError | null, result: T | null) => void;
 
 export type GiveUp = (code: "aborted") => void;
 
-/** Settles a request before it has gone anywhere. */
+/** Settles a request that was never submitted. */
 export function settleNow<T>(settle: Settle<T>, error: RaftError | null, result: T | null = null): null {
   settle(error, result);
   return null;
@@ -52,7 +51,7 @@ export function submitProposal(
   return (code) => node.proposals.abandon(proposal, code);
 }
 
-/** Why a command can't be taken in now; null when it can. */
+/** The reason to refuse a command, or null if it can be accepted. */
 export function refuseProposal(
   node: Group,
   command: Uint8Array,
@@ -69,8 +68,9 @@ export function refuseProposal(
 }
 
 /**
- * Takes in a command that `refuseProposal` has nothing against. It is copied, because it stays in the log and may be sent to a slow follower long after
- * its caller has used the buffer again. The copy is no Buffer either: followers read plain bytes, and a machine must be shown the same everywhere.
+ * Accepts a command that passed `refuseProposal`. The command is copied, because it stays in the log and may be sent to a slow
+ * follower long after the caller has reused its buffer. The copy is a plain Uint8Array, not a Buffer, so that state machines see
+ * the same type on every node.
  */
 export function acceptProposal(
   node: Group,
@@ -86,7 +86,7 @@ export function acceptProposal(
   return add(node, createProposal("command", caller, copy, since, micros(timeoutMs), settle, waiter, onlyInTerm));
 }
 
-/** Hands a session's request in, whose size and deadline were looked at by the session; for sessions only. */
+/** Submits a session request. The session has already checked its size and deadline. */
 export function submitSessionRequest(
   node: Group,
   request: Uint8Array,
@@ -110,7 +110,7 @@ function add(node: Group, proposal: Proposal): Proposal {
   return proposal;
 }
 
-/** The result is the machine, at a moment that satisfies the consistency. */
+/** Settles with the state machine, at a moment when it satisfies the requested consistency. */
 export function submitRead<Machine extends StateMachine>(
   node: Group<Machine>,
   consistency: Exclude<Consistency, "lease">,
@@ -127,7 +127,7 @@ export function submitRead<Machine extends StateMachine>(
   // With a full disk a sole voter cannot persist its vote, and so cannot commit its log. What it has applied stays readable.
   const replayIndex = running === null || running.driver.outOfSpace !== null ? 0 : running.replayIndex;
   const atLeast = wanted === null ? null : Math.max(wanted, replayIndex);
-  // While a batch is applied in steps the state is that of no moment: then all reads wait for its end.
+  // While a batch is partly applied, the state is inconsistent, so all reads wait for the batch to finish.
   const isThere = running !== null && !running.host.isBusy;
   if (isThere && atLeast !== null && atLeast <= running.raft.lastApplied) return settleNow(settle, null, running.host.machine);
   if (reads.count >= options.maxPendingReads)
@@ -150,14 +150,14 @@ export function submitRead<Machine extends StateMachine>(
   return () => reads.settle(read, notExecuted("aborted", "the signal was aborted before the read was confirmed"));
 }
 
-/** What a query gave. */
+/** The result of a query. */
 export interface Answer<T> {
   readonly value: T;
 }
 
 /**
- * Asks for a read and looks at the machine. With a lease nobody is asked, but the clock is looked at twice: when the read begins
- * and again when the answer is there; if the lease is over by then, the read is made in the usual way.
+ * Runs a query against the state machine. A lease read needs no round trip, but checks the lease both before and after the query.
+ * If the lease has expired by then, the read is repeated with ReadIndex.
  */
 export function submitQuery<Machine extends StateMachine, T>(
   node: Group<Machine>,
@@ -193,7 +193,7 @@ export function submitQuery<Machine extends StateMachine, T>(
 
 const MAX_TRANSFERS = 64;
 
-/** Asks that leadership move to the member of this name, or to the best. The result is the name of the new leader. */
+/** Requests a leadership transfer to the named member, or to the best voter. The result is the new leader's name. */
 export function submitTransfer(
   node: Group,
   to: string | null,
@@ -221,11 +221,11 @@ export interface SubmitChangeOptions {
   readonly expectedIndex: Index | null;
   readonly timeoutMs: number | undefined;
   readonly onProgress: ((progress: MembershipProgress) => void) | null;
-  /** Its first configuration is enough. */
+  /** If true, the request completes once the change's first configuration is committed. */
   readonly untilCommitted: boolean;
 }
 
-/** Asks for a change of the members. Giving up ends the waiting, not the change. */
+/** Requests a membership change. Abandoning the request stops the wait, but not the change. */
 export function submitChange(
   node: Group,
   wanted: WantedChange,
@@ -246,7 +246,7 @@ function notFounded({ obstacle }: Group): RaftError {
   return notExecuted("notLeader", `the cluster is not founded yet: ${obstacle ?? "all founders must be up once"}`);
 }
 
-/** Names, addresses and incarnations of what is asked for. */
+/** Validates the names, addresses and incarnations in a change. */
 function checkChange(wanted: WantedChange): RaftError | null {
   try {
     if (wanted.kind === "readdress") {
@@ -268,7 +268,7 @@ function checkChange(wanted: WantedChange): RaftError | null {
   }
 }
 
-/** Until the cluster is founded there is no driver to look at deadlines. */
+/** Enforces deadlines until the cluster has bootstrapped, because there is no driver yet. */
 function expireUndriven(node: Group, at: Micros): void {
   const { clock, proposals, reads, whenStopped } = node;
   const timer = clock.setTimer(at, () => {
@@ -277,17 +277,17 @@ function expireUndriven(node: Group, at: Micros): void {
     proposals.expire(now);
     reads.expire(now, () => readTimedOut(node.obstacle));
   });
-  // It would keep the process of a closed node alive.
+  // A pending timer would keep the process alive after the node has closed.
   const stop = (): void => clock.clearTimer(timer);
   whenStopped.add(stop);
 }
 
-/** A read that could not be confirmed in time was not made. */
+/** The error for a read that was not confirmed before its deadline. */
 export function readTimedOut(obstacle: string | null): RaftError {
   return notExecuted("timeout", `timeoutMs went by before the read could be answered. ${obstacle ?? WHO_IS_UP}`);
 }
 
-/** Why nothing can be asked of this node now; null when it can. */
+/** Why this node cannot accept requests, or null if it can. */
 function unavailable(node: Group): RaftError | null {
   if (node.isUp) return null;
   const { state } = node;
@@ -322,7 +322,7 @@ function refuseMore({ options, proposals, running }: Group, command: Uint8Array,
   if (proposals.count > 0 && proposals.bytes + command.length > options.maxPendingBytes)
     return notExecuted("overloaded", `${proposals.bytes} bytes of commands wait already (maxPendingBytes): try again shortly`);
   if (caller === "") return null;
-  // A caller with a name has at most as much as is still free, so one who floods the node leaves room for all others.
+  // A named caller may use only as much capacity as is still free, so one that floods the node leaves space for the others.
   const { count, bytes } = proposals.heldBy(caller);
   const leavesRoom = count <= options.maxPendingProposals - proposals.count && bytes <= options.maxPendingBytes - proposals.bytes;
   if (count === 0 || leavesRoom) return null;
@@ -342,7 +342,7 @@ export function checkTimeout(timeoutMs: number | undefined): RaftError | null {
   return invalid(`timeoutMs is ${timeoutMs}: it must be above 0 and at most ${MAX_TIMEOUT_MS}`);
 }
 
-/** Without types any word may come here. */
+/** JavaScript callers can pass any value here. */
 function checkAtLeast(consistency: Consistency, atLeast: Index): RaftError | null {
   if (typeof consistency === "object") return checkIndex("atLeast", atLeast);
   return invalid(`consistency is "${consistency}": it must be "linearizable", "lease", "stale" or { atLeast: index }`);
@@ -361,7 +361,9 @@ function micros(timeoutMs: number | undefined): Micros {
   return Math.round((timeoutMs ?? DEFAULT_TIMEOUT_MS) * 1000);
 }
 
-/** A settling without result and error can't be; if it ever is, the caller is told that nothing is known. */
+/**
+ * The error for a request settled with neither a result nor an error. This should never happen, and reports an unknown outcome.
+ */
 export function unexplained(): RaftError {
   return new RaftError("failed", "the request was settled without a reason", { outcome: "unknown", retry: "now" });
 }

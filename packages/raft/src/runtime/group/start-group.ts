@@ -1,4 +1,4 @@
-/** Builds what makes a group go, out of what its part of the directory gave back, and ties it together. */
+/** Creates and wires up a group's running components, from the state loaded from disk. */
 import type { Configuration } from "../../core/membership/configuration.js";
 import { isSoleVoter } from "../../core/membership/quorum.js";
 import type { Raft } from "../../core/raft.js";
@@ -19,7 +19,10 @@ import { RemovalDetection } from "./removal-detection.js";
 import { createSnapshotWork, metadataAt, type SnapshotWork } from "./snapshots/snapshot-work.js";
 import { type LoadedState, reconcile } from "./state-loader.js";
 
-/** Numbers of requests never repeat: each start has so many of its own, and so many starts fit into a safe integer. */
+/**
+ * Each boot gets its own range of request IDs, so that IDs never repeat. The number of boots is limited to keep the IDs safe
+ * integers.
+ */
 const REQUESTS_A_BOOT = 2 ** 32;
 const BOOTS = 2 ** 20;
 
@@ -27,7 +30,7 @@ export function firstRequestOf(boot: number): number {
   return (boot % BOOTS) * REQUESTS_A_BOOT + 1;
 }
 
-/** What makes a group go. Until the cluster is founded, there is none of it. */
+/** A group's running components. They do not exist until the cluster has bootstrapped. */
 export interface StartedGroup<Machine extends StateMachine> {
   readonly raft: Raft;
   readonly driver: Driver<Machine>;

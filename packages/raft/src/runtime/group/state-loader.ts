@@ -1,6 +1,6 @@
 /**
- * How a group comes by what it knew when it stopped: a new state machine is given the newest state that is whole. A machine that keeps
- * itself on disk is opened before that, because the log is judged by what it holds.
+ * Restores a group's state at startup, by loading the newest intact state into a new state machine. An on-disk state machine is
+ * opened first, because the log is validated against its applied index.
  */
 import type { Configuration } from "../../core/membership/configuration.js";
 import { decodeConfiguration } from "../../core/membership/configuration-codec.js";
@@ -20,21 +20,21 @@ import { restoreFrom } from "./snapshots/restore.js";
 import { positionOf } from "./snapshots/snapshot-file.js";
 import { checkIterable, guard } from "./user-code.js";
 
-/** What the directory gave back. */
+/** The state loaded from the data directory. */
 export interface LoadedState<Machine> {
   readonly machine: Machine;
   readonly sessions: SessionTable;
-  /** What the machine stands for; null: nothing. */
+  /** The log position and configuration that the state machine reflects. Null if it is empty. */
   readonly snapshot: SnapshotMetadata | null;
   readonly recovered: RecoveredGroup;
-  /** Whose a checkpoint of the machine must be; null: the machine lives in memory. */
+  /** The required owner of the state machine's checkpoint. Null for an in-memory state machine. */
   readonly owner: CheckpointOwner | null;
 }
 
 export class StateLoader<Machine extends StateMachine> implements StoredGroup {
   readonly number: number;
   readonly #group: Group<Machine>;
-  /** The first one, until it is handed over. */
+  /** The initial state machine, until it is passed to the group. */
   #machine: Machine | null = null;
   #durable: DurableStorage | null = null;
   #isClosed = false;
@@ -44,9 +44,9 @@ export class StateLoader<Machine extends StateMachine> implements StoredGroup {
     this.#group = group;
   }
 
-  /** Also made by `openMachine`: user code may throw, which must keep this group alone from being opened. */
+  /** Creates the state machine. `openMachine` calls this too, because an exception in user code must fail only this group. */
   makeMachine(): Machine {
-    // One that is closed already would be opened for good; and without what it holds the log could not be judged.
+    // Storage opened after the close would never be closed, and the log cannot be validated without it.
     if (this.#isClosed) throw closedMeanwhile();
     if (this.#machine === null) {
       this.#machine = this.#group.newMachine();
@@ -90,11 +90,11 @@ export class StateLoader<Machine extends StateMachine> implements StoredGroup {
     const { clock, hostProcess } = this.#group;
     const { files, snapshot, checkpoint, incarnation } = storage;
     const machine = this.makeMachine();
-    // A snapshot may take its place later: then nobody must keep it.
+    // Drop the reference, so that the machine can be collected if a snapshot replaces it.
     this.#machine = null;
     const owner = this.#durable === null ? null : { clusterId: hostProcess.clusterId, incarnation };
     const recovered = storage.takeRecovered();
-    // What a durable machine holds by itself is as good as a snapshot, and often newer.
+    // An on-disk state machine's own checkpoint is equivalent to a snapshot, and often newer.
     if (checkpoint !== null && checkpoint.metadata.lastIncludedIndex >= (snapshot?.lastIncludedIndex ?? 0))
       return { machine, sessions: checkpoint.sessions, snapshot: checkpoint.metadata, recovered, owner };
     if (snapshot === null) return { machine, sessions: new SessionTable(), snapshot, recovered, owner };
@@ -109,7 +109,7 @@ export class StateLoader<Machine extends StateMachine> implements StoredGroup {
     return { machine, sessions, snapshot, recovered, owner };
   }
 
-  /** Closes the machine's own storage. `warn`: user code failed when nothing can be made of it any more. */
+  /** Closes the state machine's storage. Errors from user code go to `warn`, because it is too late to act on them. */
   close(warn: (message: string) => void): void {
     const durable = this.#durable;
     this.#durable = null;
@@ -132,7 +132,7 @@ function newestConfiguration({ entries }: RecoveredGroup, known: Configuration |
   return newest === undefined ? known : decodeConfiguration(newest.data);
 }
 
-/** What the core starts from. A snapshot may be newer than the log: then the log restarts after it. */
+/** Builds the core's start state. If the snapshot is newer than the log, the log restarts after it. */
 export function reconcile(
   snapshot: SnapshotMetadata | null,
   recovered: RecoveredGroup,
@@ -144,8 +144,8 @@ export function reconcile(
     return { hardState: recovered.hardState, snapshot: none, logStart: start, entries, logReset: false };
   }
   const at = snapshot.lastIncludedIndex;
-  // A snapshot may be on the disk before the term that its leader brought. Then nothing of that term was ever said by this
-  // node (votes and answers wait for the log), so it takes the term without a vote.
+  // A snapshot can reach the disk before its leader's term does. The node has then sent nothing in that term, because votes and
+  // responses wait for the log, so it can adopt the term without a vote.
   const hardState =
     snapshot.lastIncludedTerm > recovered.hardState.currentTerm
       ? { ...recovered.hardState, currentTerm: snapshot.lastIncludedTerm, votedFor: null }

@@ -1,4 +1,4 @@
-/** What a node says of itself when it is asked: one picture of the whole, taken at one moment. */
+/** Builds a node's status, as a consistent view taken at one moment. */
 
 import { isPlaceholder } from "../../core/membership/configuration.js";
 import { isJoint, isLearner, isVoter } from "../../core/membership/quorum.js";
@@ -18,7 +18,7 @@ export function statusOf(group: Group): NodeStatus {
   const now = group.clock.now();
   const { voters, learners, members } = membersOf(raft);
   const { sessions, counts } = group.running?.host.sessions ?? new SessionTable();
-  // A directory that was begun with an address that nobody can reach goes on.
+  // A directory that was created with an unreachable address keeps working.
   const wrong = unreachableIn(options);
   return {
     id: options.id,
@@ -59,7 +59,7 @@ function millisecondsBetween(from: Micros | null, to: Micros | null): number | n
   return from === null || to === null ? null : Math.max(0, to - from) / 1000;
 }
 
-/** What a node that has lost entries waits for, in words; null: it is whole. */
+/** Describes what a recovering node is waiting for. Null if its log is intact. */
 export function recoveringIn({ recovering, configuration, id }: Raft): string | null {
   if (recovering === null) return null;
   const { lost, answers } = recovering;
@@ -95,9 +95,9 @@ function membersOf(raft: Raft | null): Pick<NodeStatus, "voters" | "learners" | 
 
 function peersOf({ number, options, hostProcess: { peers } }: Group, raft: Raft | null): readonly PeerStatus[] {
   const isListed = (id: MemberId): boolean => raft?.configuration.members.some((member) => member.id === id) === true;
-  // Members first: which of them is dialled by its address only, because another stood there before, is nobody's concern.
+  // List members first. That a member is dialed only by address, because it replaced another there, is an internal detail.
   const members = (raft?.reachable ?? []).filter(({ id }) => !isPlaceholder(id) || isListed(id));
-  // Others that are dialled may be of other groups.
+  // Other dialed peers may belong to other groups.
   const dialled = number === GROUP ? peers.dialled : [];
   const others = dialled.filter(({ address }) => members.every((member) => member.address !== address));
   return [...members, ...others.map((peer) => ({ ...peer, id: null }))]

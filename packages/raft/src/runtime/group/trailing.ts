@@ -1,9 +1,10 @@
 /**
- * How much of the log is kept behind a snapshot, for followers that are a little late. The window is bounded in entries and in
- * bytes: a follower that is further behind, however long it was dead, gets a snapshot.
+ * Decides how much of the log to retain behind a snapshot, for followers that lag slightly. The window is bounded in entries and
+ * bytes. A follower that is further behind receives a snapshot, however long it has been down.
  *
- * For one that is there and on its way the log may stay longer, within a bound of its own. Otherwise a busy cluster with a large
- * state would send a new member one snapshot after the other: each time it has one, the entries after it would be gone.
+ * The log may be retained for longer, up to a separate bound, for a responsive follower that is catching up. Otherwise a busy
+ * cluster with a large state would send a new member snapshots forever, because the entries after each would be gone by the time
+ * it was installed.
  */
 import type { Raft } from "../../core/raft.js";
 import type { Index, Micros } from "../../core/types.js";
@@ -12,18 +13,18 @@ import type { NodeOptions } from "../api/options.js";
 type TrailingLimits = Pick<NodeOptions, "trailingEntries" | "maxTrailingBytes">;
 type WaitingLimits = TrailingLimits & Pick<NodeOptions, "snapshotLogEntries" | "snapshotLogBytes">;
 
-/** So many times what is usually applied between two snapshots may stay for followers that need it. */
+/** The log retained for followers that are catching up, as a multiple of the usual snapshot interval. */
 export const MOST_WAITS = 4;
 
-/** As compactionPoint; but what a follower that was heard since then still needs stays longer. */
+/** Like `compactionPoint`, but also retains the entries that a recently responsive follower still needs. */
 export function patientCompactionPoint(raft: Raft, durableIndex: Index, limits: WaitingLimits, heardSince: Micros): Index {
   const usual = compactionPoint(raft, durableIndex, limits);
   let needed = usual;
   for (const { matchIndex, snapshot, lastContact, unreachable } of raft.progress.values()) {
-    // A transfer goes on after a lost connection; of anybody else that means that nothing is on its way.
+    // A snapshot transfer resumes after a reconnect. Any other unreachable follower is not catching up.
     if (unreachable && snapshot === null) continue;
     const from = snapshot?.lastIncludedIndex ?? matchIndex;
-    // Nothing is known of it yet; or what it needs is gone already, and it will be sent the newest snapshot.
+    // The follower's position is unknown, or it needs compacted entries and will get the newest snapshot anyway.
     if (from === 0 || from < raft.logStart.index) continue;
     if (lastContact >= heardSince) needed = Math.min(needed, from);
   }
@@ -35,7 +36,7 @@ export function patientCompactionPoint(raft: Raft, durableIndex: Index, limits: 
   return Math.min(usual, Math.max(needed, longest));
 }
 
-/** Up to where the log may go, once everything up to `durableIndex` is durable without it. */
+/** The index up to which the log may be compacted, once the state up to `durableIndex` is durable. */
 export function compactionPoint(raft: Raft, durableIndex: Index, { trailingEntries, maxTrailingBytes }: TrailingLimits): Index {
   const least = Math.max(raft.logStart.index, durableIndex - trailingEntries);
   let bytes = 0;

@@ -1,6 +1,6 @@
 /**
- * Requests to move leadership, and what becomes of them. The core tells by events: a new leader fulfils them, a
- * refusal or the end of the handing over ends them; after `timeoutMs` nobody knows.
+ * Tracks leadership transfer requests through the core's events. A new leader fulfills a request, and a refusal or an aborted
+ * transfer fails it. After `timeoutMs`, the outcome is unknown.
  */
 import type { RaftEvent } from "../../core/event.js";
 import type { Raft } from "../../core/raft.js";
@@ -14,21 +14,21 @@ export interface TransferWish {
   /** Null: the best. */
   readonly to: MemberId | null;
   readonly expiresAt: Micros;
-  /** With the new leader, or with the reason why there is none. */
+  /** Called with the new leader, or with an error. */
   readonly settle: Settle<MemberId>;
 }
 
 interface Pending extends TransferWish {
-  /** Who led when it was wished, in which term. */
+  /** The leader and term at the time of the request. */
   readonly from: MemberId;
   readonly term: Term;
-  /** Null: this node led. */
+  /** The ID of the forwarded request, or null if this node was the leader. */
   readonly requestId: number | null;
 }
 
 type Refusal = Extract<RaftEvent, { type: "transferAnswered" }>["refusal"];
 
-/** Each with what the caller should know. */
+/** The error to report for each refusal. */
 const REFUSALS: { readonly [Name in Exclude<Refusal, "self">]: readonly [RaftErrorCode, string] } = {
   notLeader: ["notLeader", "no leader is known that could hand over"],
   transferInProgress: ["transferring", "leadership is being handed over already: wait for its end"],
@@ -59,7 +59,7 @@ export class Transfers {
     return this.#pending.reduce((earliest, { expiresAt }) => Math.min(earliest, expiresAt), Number.MAX_SAFE_INTEGER);
   }
 
-  /** Asks this node's core, or the leader by way of it. */
+  /** Submits the request to the local core, which forwards it if another node leads. */
   ask(raft: Raft, now: Micros, wish: TransferWish, newRequestId: () => number): void {
     const { leaderId: from, currentTerm: term } = raft;
     if (from === null) return wish.settle(transferRefused("notLeader"), null);
@@ -75,12 +75,12 @@ export class Transfers {
     }
   }
 
-  /** The request could not leave this node. */
+  /** The request could not be sent. */
   dropped(requestId: number): void {
     this.#end((pending) => pending.requestId === requestId, "notLeader");
   }
 
-  /** What the core tells may settle some of them. */
+  /** Settles the requests that this event decides. */
   happened(event: RaftEvent): void {
     if (this.#pending.length === 0) return;
     if (event.type === "leaderChanged") this.#leaderChanged(event.leader, event.term);

@@ -1,6 +1,6 @@
 /**
- * Calls into the state machine, which is the user's code. Whatever it throws, or returns by mistake, fails the node with an error that says what and
- * where: on equal input it would do the same on every node, so going on would only let the nodes drift apart.
+ * Wraps calls into the user's state machine. An exception or an invalid return value fails the node, with an error that says what
+ * happened and where. The same input would fail on every node, and continuing would only let the nodes diverge.
  */
 import type { Entry } from "../../core/types.js";
 import type { CommittedEntry, Results } from "../api/state-machine.js";
@@ -13,12 +13,12 @@ export class StateMachineFailure extends Error {
   }
 }
 
-/** What the user threw, with its stack, behind an error that was made of it; or the error itself. */
+/** Unwraps the value that user code threw, with its stack. Returns any other error unchanged. */
 export function causeOf(error: unknown): unknown {
   return error instanceof StateMachineFailure ? error.cause : error;
 }
 
-/** Calls the method `what`, which must be done when it returns. */
+/** Calls the method `what`, which must complete synchronously. */
 export function guard<T>(what: string, body: () => T): T {
   let value: T;
   try {
@@ -41,7 +41,7 @@ export function guardApply<T>(what: string, entries: readonly Entry[], commands:
   }
 }
 
-/** Results that are none are not handed out: a caller would take them for an answer. */
+/** Rejects invalid results, which a caller would otherwise mistake for real ones. */
 export function checkResults(results: unknown, entries: readonly Entry[], commands: readonly CommittedEntry[]): Results {
   const wrong = wrongResults(results, commands.length);
   if (wrong === null) return results as Results;
@@ -63,7 +63,7 @@ function wrongResults(results: unknown, count: number): string | null {
   return null;
 }
 
-/** A piece of a snapshot. */
+/** Validates a snapshot chunk. */
 export function checkPiece(piece: unknown): Uint8Array {
   if (piece instanceof Uint8Array) return piece;
   throw new StateMachineFailure(`snapshot gave ${named(piece)} as a piece: each piece is a Uint8Array`);
@@ -90,7 +90,7 @@ function whereabouts(entries: readonly Entry[], commands: readonly CommittedEntr
   return `${place}. Every member fails there, because each applies the same. Nothing is lost: correct the program, and start it again on each`;
 }
 
-/** With the line where it was thrown, which the message alone does not have. */
+/** Describes an error, including the line that threw it. */
 function told(error: unknown): string {
   if (!(error instanceof Error)) return named(error);
   const line = error.stack?.split("\n").find((each) => each.startsWith("    at "));
@@ -99,7 +99,7 @@ function told(error: unknown): string {
 
 function isPromise(value: unknown): boolean {
   if (typeof value !== "object" || value === null || !("then" in value) || typeof value.then !== "function") return false;
-  // The node says what is wrong; a rejection that nobody hears would end the process before.
+  // The node reports the mistake itself. Without a handler, a rejection would crash the process first.
   Reflect.apply(value.then, value, [undefined, () => undefined]);
   return true;
 }

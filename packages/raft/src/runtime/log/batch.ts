@@ -1,10 +1,10 @@
 /**
- * Batches: what one write and one sync make durable. A batch begins with a record that says how long it is, what was durable
- * before it, and the whole hard state of each group it touches; then come its entries; and it ends with a record that names
- * every one of them again and repeats the hard state, in another 4 KiB block than the first, so that one bad block never
- * takes both the entry and its name, or both copies of a vote (rule: a lost entry keeps its name).
+ * A batch is the unit that one write and one sync make durable. Its start record holds its length, a marker of what was already
+ * durable, and the complete hard state of each group that it touches. The entries follow. The end record lists their indexes and
+ * terms, and repeats the hard state. It lies in a different 4 KiB block from the start record, so one bad block cannot destroy
+ * both an entry and its identifier, or both copies of a vote (rule: a lost entry keeps its name).
  *
- * A batch begins at a sector, so that writing it touches no sector that holds an earlier one.
+ * A batch starts on a sector boundary, so writing it never touches a sector of an earlier batch.
  */
 import { ByteReader, ByteWriter, DecodeError, decoding } from "../../core/bytes.js";
 import type { PersistBatch } from "../../core/output.js";
@@ -24,13 +24,13 @@ import {
   setU64,
 } from "./record.js";
 
-/** What one group wants to have written. */
+/** One group's contribution to a batch. */
 export interface GroupWrite {
   readonly group: number;
   readonly batch: Pick<PersistBatch, "hardState" | "logStart"> & { readonly entries: readonly LogItem[] };
 }
 
-/** Where in the order of records a batch stands. */
+/** A batch's position in the sequence of records. */
 export interface BatchPlace {
   readonly segment: number;
   readonly sequence: number;
@@ -46,7 +46,7 @@ export interface WrittenBatch {
   readonly checksum: number;
 }
 
-/** What one record did to a group's log: it added an entry, of which perhaps only the name is left, or restarted the log. */
+/** The effect of one record on a group's log: it appends an entry, whose content may be lost, or resets the log. */
 export type BatchStep =
   | { readonly group: number; readonly item: LogItem; readonly logStart?: undefined }
   | { readonly group: number; readonly item?: undefined; readonly logStart: NonNullable<PersistBatch["logStart"]> };
@@ -58,24 +58,27 @@ export interface ReadBatch extends WrittenBatch {
   readonly steps: readonly BatchStep[];
 }
 
-/** What must stand at a place. `prevChecksum` null: the record before it can't be read. */
+/** The batch expected at a position. `prevChecksum` is null if the previous record is unreadable. */
 export interface ExpectedBatch {
   readonly segment: number;
   readonly sequence: number;
   readonly prevChecksum: number | null;
 }
 
-/** Bytes of a batch start without its hard states: mark, record count, length. */
+/** The size of a start record's payload without the hard states: sync marker, record count and length. */
 const START_BYTES = 8 + 4 + 4;
 const NAME_BYTES = 21;
-/** The last byte of a batch. Not zero: a batch whose end is zeros was never written to its end (recovery.ts). */
+/** The last byte of a batch. It is nonzero, so a batch that ends in zeros was never completely written (recovery.ts). */
 const END = 0x7f;
 export const MAX_VOTED_FOR_BYTES = 128;
-/** Highest bit of the commit index: entries are lost. A version that does not know it refuses the directory, as it must. */
+/**
+ * The highest bit of the commit index marks lost entries. Versions that do not know this flag refuse to open the directory, as
+ * they must.
+ */
 const RECOVERING = 2 ** 31;
 
 function writeHardStates(writer: ByteWriter, writes: readonly GroupWrite[]): void {
-  // The last write of a group tells its hard state after the batch.
+  // A group's last write determines its hard state after the batch.
   const newest = new Map(writes.map(({ group, batch }) => [group, batch.hardState]));
   writer.u16(newest.size);
   for (const [group, hardState] of newest) {
@@ -114,20 +117,23 @@ function recordsOf(writes: readonly GroupWrite[]): number {
   return writes.reduce((sum, { batch }) => sum + batch.entries.length + (batch.logStart === null ? 0 : 1), 0);
 }
 
-/** An upper bound of what the batch will take. */
+/** An upper bound on the encoded size of a batch. */
 export function batchBytes(writes: readonly GroupWrite[]): number {
   const states = 2 + writes.length * (4 + 18 + MAX_VOTED_FOR_BYTES);
   const bytes = recordBytes(START_BYTES + states) + BLOCK_BYTES + recordsLength(writes);
   return aligned(bytes + recordBytes(4 + states + recordsOf(writes) * NAME_BYTES + 1), SECTOR_BYTES);
 }
 
-/** Where the last record of a batch goes: in another block than the first. */
+/** The position of a batch's end record, which must be in a different block from the start record. */
 function endPosition(batchStart: number, at: number): number {
   const nextBlock = (Math.floor(batchStart / BLOCK_BYTES) + 1) * BLOCK_BYTES;
   return Math.max(at, nextBlock);
 }
 
-/** Writes a batch into `bytes`, which are zero and `batchBytes` long. `position`: where it will stand in its segment, a multiple of a sector. */
+/**
+ * Encodes a batch into `bytes`, which must be zeroed and `batchBytes` long. `position` is its sector-aligned offset in the
+ * segment.
+ */
 export function encodeBatch(bytes: Uint8Array, position: number, place: BatchPlace, writes: readonly GroupWrite[]): WrittenBatch {
   const states = new ByteWriter(64);
   writeHardStates(states, writes);
@@ -143,7 +149,7 @@ export function encodeBatch(bytes: Uint8Array, position: number, place: BatchPla
   start.u32(count);
   start.u32(length);
   start.raw(hardStates);
-  // The names are written where they will stand, so they need no buffer of their own.
+  // Write the record identifiers directly to their final position, to avoid a separate buffer.
   const names = new NameWriter(
     bytes.subarray(end + RECORD_HEADER_BYTES, end + RECORD_HEADER_BYTES + endLength),
     count,
@@ -173,7 +179,7 @@ export function encodeBatch(bytes: Uint8Array, position: number, place: BatchPla
   return { length, nextSequence: records.nextSequence, checksum: records.checksum };
 }
 
-/** What stands between the first record of a batch and its last. */
+/** The total size of the records between a batch's start and end records. */
 function recordsLength(writes: readonly GroupWrite[]): number {
   let bytes = 0;
   for (const { batch } of writes) {
@@ -213,10 +219,10 @@ class NameWriter {
   }
 }
 
-/** A record that is missing, cut off or not what belongs there. */
+/** A record that is missing, truncated or not the expected one. */
 export interface BadRecord {
   readonly at: number;
-  /** How far it reaches as far as is known: its header's end when the header can't be read. */
+  /** The end of the record, or of its header if the header is unreadable. */
   readonly end: number;
   readonly what: string;
 }
@@ -228,7 +234,7 @@ export function readBatch(
   bytes: Uint8Array,
   position: number,
   expected: ExpectedBatch,
-  /** Where the content of its entries is copied to. */
+  /** The buffer into which entry payloads are copied. */
   room: PayloadRoom | null = null,
 ): BatchReading {
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength);
@@ -282,7 +288,7 @@ export function readBatch(
   return { ok: true, batch: { durableThrough, hardStates, steps, length, nextSequence: sequence, checksum: checksum ?? 0 } };
 }
 
-/** What the first record of a batch says. */
+/** Decodes the start record of a batch. */
 export function readStart(payload: Uint8Array): {
   readonly durableThrough: number;
   readonly count: number;
@@ -295,14 +301,14 @@ export function readStart(payload: Uint8Array): {
   return read;
 }
 
-/** A record as the last one of its batch names it. */
+/** A record's identifier, as listed in the end record of its batch. */
 export type RecordName = Pick<RecordHeader, "type" | "group" | "index" | "term">;
 
 export function isSameName(one: RecordName, other: RecordName): boolean {
   return one.type === other.type && one.group === other.group && one.index === other.index && one.term === other.term;
 }
 
-/** What the last record of a batch says. */
+/** Decodes the end record of a batch. */
 export function readEnd(payload: Uint8Array): {
   readonly hardStates: ReadonlyMap<number, HardState>;
   readonly names: readonly RecordName[];

@@ -1,12 +1,15 @@
-/** How files of a data directory begin: magic u32, format u16, length u32 and crc32c u32 of the fields, then the fields. */
+/**
+ * The common header of files in a data directory: magic u32, format u16, the fields' length u32 and crc32c u32, and then the
+ * fields.
+ */
 import { ByteWriter } from "../../core/bytes.js";
 import { crc32c } from "../crc32c.js";
 import { aligned } from "./record.js";
 
-/** What stands before the fields. */
+/** The size of the header before the fields. */
 export const PREFIX_BYTES = 14;
 
-/** `blockBytes`: zeros fill it up to a multiple of this. */
+/** The result is padded with zeros to a multiple of `blockBytes`. */
 export function encodeChecked(magic: number, format: number, write: (fields: ByteWriter) => void, blockBytes = 1): Uint8Array {
   const body = new ByteWriter();
   write(body);

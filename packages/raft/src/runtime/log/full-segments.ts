@@ -1,4 +1,4 @@
-/** The segments before the active one. They are removed whole, oldest first, once nobody needs anything in them. */
+/** The segments before the active one. They are removed whole, oldest first, once no group needs them. */
 import type { Index } from "../../core/types.js";
 import type { Disk } from "../ports.js";
 import { perform, runTask, type Task } from "../task.js";
@@ -11,7 +11,7 @@ export interface Segment {
   readonly highest: ReadonlyMap<number, Index>;
 }
 
-/** A log is made smaller once more than half of it is of no use, and it has more segments than this. */
+/** Groups are asked to rewrite their entries only if the log has more segments than this, and over half of it is obsolete. */
 const FEW_SEGMENTS = 8;
 
 export class FullSegments {
@@ -20,12 +20,12 @@ export class FullSegments {
   readonly #segments: Segment[];
   readonly #remove: (path: string) => Task<void>;
   readonly #needs: (group: number, segment: Segment) => boolean;
-  /** Some are being removed. */
+  /** True while segments are being removed. */
   isBusy = false;
 
   /**
-   * `remove` makes the removal durable. It is called again if that failed, so the file may be gone already. `needs`: whether a group would
-   * miss entries without this segment.
+   * `remove` must remove a segment durably. It is retried after a failure, so the file may already be gone. `needs` reports
+   * whether a group still needs a segment.
    */
   constructor(
     disk: Disk,
@@ -43,7 +43,7 @@ export class FullSegments {
     this.#segments.push(...segments.map(({ id, path, highest }) => ({ id, path, highest })));
   }
 
-  /** The oldest, which are not read any more, keep what they have under names that nobody removes. */
+  /** Renames the oldest segments, which are no longer read, so that they are preserved instead of removed. */
   *putAside(count: number): Task<void> {
     for (const { path } of this.#segments.splice(0, count))
       yield* perform((done) => this.#disk.rename(path, `${path}.aside`, done));
@@ -54,14 +54,14 @@ export class FullSegments {
     return [...segment.highest.keys()].filter((group) => this.#needs(group, segment));
   }
 
-  /** One by one: those before a segment that is needed still tell where it begins. */
+  /** Removes segments oldest first, and stops at the first one that is needed, so that the remaining log has no gap. */
   purge(isClosing: () => boolean, done: () => void): void {
     if (this.isBusy) return;
     this.isBusy = true;
     runTask(
       () => this.#removeOldest(isClosing),
       () => {
-        // A segment that could not be removed is tried again the next time; it only takes space.
+        // A segment that could not be removed only wastes space, and is retried next time.
         this.isBusy = false;
         done();
       },
@@ -77,7 +77,10 @@ export class FullSegments {
     }
   }
 
-  /** Groups that are seldom written to may keep most of the log: then those in the oldest segment are asked to write what they need again. */
+  /**
+   * The groups that keep the oldest segment alive, if rarely written groups are pinning most of the log. They are asked to
+   * rewrite their entries.
+   */
   pinning(): readonly number[] {
     const [oldest] = this.#segments;
     if (oldest === undefined || this.#segments.length <= FEW_SEGMENTS) return [];

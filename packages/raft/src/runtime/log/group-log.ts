@@ -1,49 +1,56 @@
-/** The log as the driver sees it: one group's view of the write-ahead log, which all groups of a process share (one file, one sync). */
+/**
+ * One group's view of the write-ahead log, as used by its driver. All groups of a process share the log, and so share its writes
+ * and syncs.
+ */
 import type { PersistBatch } from "../../core/output.js";
 import type { Entry, HardState, LogItem, LogPosition, Micros } from "../../core/types.js";
 import type { DiskError } from "../ports.js";
 
-/** The group of a node that is alone in its process, and the first one of a process with many. */
+/** The number of the only group in a single-group process, and of the first group otherwise. */
 export const GROUP = 0;
 
-/** What a group finds after a start. */
+/** A group's log as recovered at startup. */
 export interface RecoveredGroup {
   readonly hardState: HardState;
   /** The position before the first entry: entries begin at `start.index + 1`. Its term is known. */
   readonly start: LogPosition;
   readonly entries: readonly Entry[];
-  /** Present when this member may have acknowledged more than `entries`: it must be repaired before it votes. */
+  /** Present if this member may have acknowledged more than `entries`, and so must be repaired before it votes. */
   readonly recovering?: RecoveringLog;
 }
 
 /** What is known of the part of a log that was lost (docs/internals/corruption-repair.md). */
 export interface RecoveringLog {
-  /** What followed `entries`, first an entry that is lost, then lost and whole ones to the end. Null: not known. */
+  /** The lost and intact entries after `entries`, starting with a lost one. Null if they are unknown. */
   readonly remaining: readonly LogItem[] | null;
 }
 
 /** The durable log of one group. */
 export interface GroupLog {
   /**
-   * Queues a batch, and reports it through `onDurable`. With `mayBlock`, a fast disk may be synced on the main thread, so that a follower
-   * reads, syncs and acknowledges an entry in one wake-up. A server does not allow this, because it serves clients during the sync.
+   * Queues a batch, and reports it through `onDurable`. With `mayBlock`, a fast disk may be synced on the main thread, so that a
+   * follower reads, syncs and acknowledges an entry in one wake-up. The server's disk port ignores the flag, so that it serves
+   * clients during the sync.
    */
   append(batch: PersistBatch, mayBlock?: boolean): void;
-  /** Entries at or below `position` are no longer needed (a durable snapshot covers them). Frees whole segments, later. */
+  /** Marks the entries up to `position` as covered by a durable snapshot. Segments that become obsolete are removed later. */
   release(position: LogPosition): void;
-  /** Since when the oldest batch that is not durable yet has been waiting; null when there is none. */
+  /** When the oldest batch that is not yet durable was queued. Null if there is none. */
   readonly oldestUnfinishedSince: Micros | null;
 }
 
-/** Reports of the log to a group's driver. May come before `append` returns. */
+/** Callbacks from the log to a group's driver. They may be called before `append` returns. */
 export interface GroupLogHandler {
   /** Every batch up to and including this ticket is durable. */
   onDurable(ticket: number): void;
   /**
-   * The log can't go on. `fatal`: a sync failed or a write could not be undone; the node must fail (rule: a failed sync is final). Not fatal: no
-   * space (rule: no space is not a failure); nothing of the batch is in the log, and it is tried again when space returns: `onDurable` comes then.
+   * A write or sync has failed. If `fatal`, a sync failed or a write could not be undone, and the node must stop (rule: a failed
+   * sync is final). Otherwise the disk is full (rule: no space is not a failure). The batch is then not in the log, and is
+   * retried until `onDurable` reports it.
    */
   onError(error: DiskError, fatal: boolean): void;
-  /** Old entries of this group keep much of the log: they are to be written again (a batch with a `logStart` that keeps nothing). */
+  /**
+   * This group's old entries are pinning much of the log. It should rewrite them, in a batch whose `logStart` keeps no suffix.
+   */
   onPinning?(): void;
 }

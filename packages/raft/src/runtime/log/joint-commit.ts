@@ -1,13 +1,13 @@
 /**
- * Several segments that count together or not at all. What is too large for one segment must still be one change: half of a log
- * that is written again would take the place of all of it.
+ * Commits several segments atomically. A change that exceeds one segment must still be all or nothing, or half of a rewritten log
+ * could replace the whole log.
  *
- * The segments are written and synced under names that end in `.tmp`. Then a *commit file* gets its name: it says which ids they
- * have, and from that moment they are part of the log, under whatever name. Then they are renamed, and the commit file is removed. A
- * start that finds the commit file finishes this; a start that finds only the others removes them.
+ * The segments are written and synced under `.tmp` names. A *commit file* with their IDs is then renamed into place, which makes
+ * them part of the log. Finally, the segments are renamed and the commit file is removed. Startup completes these steps if it
+ * finds a commit file, and otherwise removes the temporary segments.
  *
- * The commit file has the name of the last possible segment and a format above `FORMAT_VERSION`. So a version that does not know it
- * refuses the directory, unchanged, and reads it as usual once this one has finished.
+ * The commit file uses the name of the last possible segment, and a format above `FORMAT_VERSION`. An older version therefore
+ * refuses the directory without changing it, and can open it normally once the commit has finished.
  *
  * Commit file: magic and format as in a segment, length u32, crc32c u32 over the rest, first id u64, number of segments u32.
  */
@@ -27,7 +27,7 @@ const COMMIT_PATH = segmentPath(COMMIT_ID);
 const COMMIT_FORMAT = FORMAT_VERSION + 1;
 const FIELD_BYTES = 12;
 
-/** What a segment is called until it counts. */
+/** The temporary path of a segment before it is committed. */
 export function pendingPath(id: number): string {
   return `${segmentPath(id)}.tmp`;
 }
@@ -40,13 +40,13 @@ export interface SegmentFile {
 export interface LogFolder {
   /** In the order of their ids. */
   readonly segments: readonly SegmentFile[];
-  /** Those that are committed and have not got their names yet; null: there is no commit file. */
+  /** Segments that are committed but not yet renamed. Null if there is no commit file. */
   readonly pending: readonly SegmentFile[] | null;
   /** Paths of everything else. */
   readonly others: readonly string[];
 }
 
-/** Sorts out the names in the folder of the log, which may be missing. Changes nothing. */
+/** Classifies the files in the log directory, which may not exist. Changes nothing. */
 export function* readLogFolder(disk: Disk): Task<LogFolder> {
   const names = yield* listFolder(disk, LOG_FOLDER);
   const isCommitted = names.some((name) => segmentId(name) === COMMIT_ID);
@@ -78,23 +78,23 @@ function* readCommit(disk: Disk): Task<readonly number[]> {
   return Array.from({ length: count }, (_, place) => first + place);
 }
 
-/** Has the commit file ready. The segments are synced, under their pending names. */
+/** Writes the commit file under a temporary name. The segments must already be synced under their pending names. */
 export function* prepareCommit(disk: Disk, first: number, count: number): Task<void> {
   const content = encodeChecked(SEGMENT_MAGIC, COMMIT_FORMAT, (fields) => {
     fields.u64(first);
     fields.u32(count);
   });
   yield* writeSynced(disk, pendingPath(COMMIT_ID), content);
-  // The names of the segments must not be lost when that of the commit file is kept.
+  // The segments' names must be durable before the commit file's name is.
   yield* perform((done) => disk.syncDirectory(LOG_FOLDER, done));
 }
 
-/** From here on the segments count. */
+/** The commit point, after which the segments are part of the log. */
 export function* commitSegments(disk: Disk): Task<void> {
   yield* giveName(disk, pendingPath(COMMIT_ID), COMMIT_PATH);
 }
 
-/** Gives committed segments their names, and removes the commit file. Can be done again at any point. */
+/** Renames committed segments, and removes the commit file. It is safe to repeat after a crash at any point. */
 export function* nameSegments(disk: Disk, pending: readonly SegmentFile[]): Task<void> {
   for (const { id, path } of pending) yield* perform((done) => disk.rename(path, segmentPath(id), done));
   yield* perform((done) => disk.syncDirectory(LOG_FOLDER, done));

@@ -1,4 +1,6 @@
-/** Writes new segments: one, or, for a change that no segment has room for, as many as it takes, which count together (joint-commit.ts). */
+/**
+ * Writes new segments. A change that does not fit in one segment spans several, which are committed atomically (joint-commit.ts).
+ */
 import type { Index, LogItem } from "../../core/types.js";
 import { type Disk, DiskError, type DiskFile } from "../ports.js";
 import { asError, perform, type Task } from "../task.js";
@@ -10,7 +12,7 @@ import { aligned, SECTOR_BYTES } from "./record.js";
 import { createAnew } from "./replace-file.js";
 import { EMPTY_BOUNDS, encodeSegmentHeader, type GroupBounds, LOG_FOLDER, segmentPath } from "./segment.js";
 
-/** Where the log stands, and so what a segment that goes on from there begins with. Everything before it is durable. */
+/** The state at the end of the log, which the next segment's header records. Everything before it is durable. */
 export interface LogEnd {
   readonly id: number;
   readonly sequence: number;
@@ -34,16 +36,16 @@ export interface ActiveSegment extends Segment {
 
 export interface WrittenSegment {
   readonly segment: ActiveSegment;
-  /** Where the log stood before it, and stands behind it. */
+  /** The state of the log before and after this segment. */
   readonly from: LogEnd;
   readonly end: LogEnd;
 }
 
-/** What an entry takes besides its data, and a write besides its entries. */
+/** The overhead per entry, and per write. */
 const ITEM_BYTES = 96;
 const WRITE_BYTES = 512;
 
-/** The same writes in batches of at most `maxBytes`; one entry may be larger. */
+/** Splits writes into batches of at most `maxBytes`. A single larger entry gets a batch of its own. */
 export function inBatches(writes: readonly GroupWrite[], maxBytes: number): readonly (readonly GroupWrite[])[] {
   const batches: GroupWrite[][] = [[]];
   let bytes = 0;
@@ -73,7 +75,7 @@ export function inBatches(writes: readonly GroupWrite[], maxBytes: number): read
   return batches;
 }
 
-/** How a group looks once the batch is in the log. */
+/** A group's log bounds after the batch has been appended. */
 export function boundsAfter(before: GroupBounds, { hardState, logStart, entries }: GroupWrite["batch"]): GroupBounds {
   let { start, last } = before;
   if (logStart !== null) {
@@ -85,12 +87,12 @@ export function boundsAfter(before: GroupBounds, { hardState, logStart, entries 
   return { hardState, start, last: end === undefined ? last : { index: end.index, term: end.term } };
 }
 
-/** As a header has them. What was released may lie above the end of a log that is being written again. */
+/** The bounds to record in a header. While a log is being rewritten, its released position may lie beyond its current end. */
 export function recordedBounds({ hardState, start, last }: GroupBounds): GroupBounds {
   return { hardState, start: start.index > last.index ? last : start, last };
 }
 
-/** The header of a segment that begins at the end of the log. Its length does not depend on what follows there. */
+/** The header for a segment that continues the log. Its length does not depend on the segment's contents. */
 export function headerAt({ id, sequence, checksum, groups }: LogEnd, owner: Owner, size = 0, durableThrough = 0): Uint8Array {
   const recorded = new Map([...groups].map(([group, bounds]) => [group, recordedBounds(bounds)]));
   const place = { id, size, firstSequence: sequence, prevChecksum: checksum };
@@ -98,8 +100,9 @@ export function headerAt({ id, sequence, checksum, groups }: LogEnd, owner: Owne
 }
 
 /**
- * Writes a segment with as many of these batches as it has room for, at least one, and takes them from `left`. It is synced when this
- * returns, and has no name yet. `goesOn`: more follows in the room that is left; otherwise the segment ends with its last batch.
+ * Writes and syncs a segment under a temporary name, with as many batches from `left` as fit, and at least one. It removes them
+ * from `left`. With `goesOn`, the remaining space stays available for later batches. Otherwise the segment ends with its last
+ * batch.
  */
 export function* writeSegment(
   file: DiskFile,
@@ -139,8 +142,8 @@ export function* writeSegment(
 }
 
 /**
- * Gives the segments in order; the last one stays open. An error before they are committed leaves the log as it was. One that comes
- * later is none that may be tried again: only a start can tell whether they count.
+ * Returns the segments in order, with the last one still open. An error before the commit leaves the log unchanged. A later error
+ * must not be retried, because only a restart can tell whether the commit took effect.
  */
 export function* writeJointly(
   { disk, owner, segmentBytes }: JointLog,
@@ -178,7 +181,7 @@ export function* writeJointly(
   return written;
 }
 
-/** What it holds is synced, or given up. */
+/** Closes a file and ignores errors, because its content is either synced or abandoned. */
 function* closeAnyway(file: DiskFile): Task<void> {
   yield* perform((done) => file.close(() => done(null)));
 }

@@ -1,15 +1,15 @@
 /**
- * Reads the segments of a log, whatever is wrong with them, and says what that is. Only here is decided whether a batch that can't be
- * read was synced, and what is left of it: a start refuses or repairs what this reports (recovery.ts), and the offline tools print it
- * (offline/scan-log.ts).
+ * Reads the segments of a log, however damaged, and reports what it finds. This is the only place that decides whether an
+ * unreadable batch was synced, and what can be salvaged. Startup acts on the findings (recovery.ts), and the offline tools print
+ * them (offline/scan-log.ts).
  *
- * Only one batch is ever unsynced, the last one. So if anything valid follows the bad record, or a later segment begins behind it,
- * the disk has lost something that it had promised: that is damage. If nothing follows, the batch may never have been finished: it is
- * *torn* when the disk visibly never got all of it (a sector of zeros, or zeros to the end), and otherwise *doubtful*, which is
- * treated like damage, because somebody may have been told that it is durable (CTRL, FAST'18).
+ * Only the last batch can be unsynced. If any valid record or later segment follows a bad record, the disk has therefore lost
+ * durable data, which is *damage*. If nothing follows, the batch may be unfinished. It is *torn* if it visibly never reached the
+ * disk in full: it has an all-zero sector, or ends in zeros. Otherwise it is *doubtful* and is treated as damage, because it may
+ * have been acknowledged (CTRL, FAST'18).
  *
- * Behind a bad batch reading goes on where that batch ends, or else at the next place of the segment where a whole batch stands, or
- * else in the next segment.
+ * After a bad batch, reading resumes at the end of that batch if it is known. Otherwise it resumes at the next intact batch, or
+ * in the next segment.
  */
 import { decoding } from "../../core/bytes.js";
 import { type BadRecord, type ExpectedBatch, type ReadBatch, readBatch, readStart } from "./batch.js";
@@ -28,7 +28,7 @@ import {
 import { NOTHING_LEFT, type Salvaged, salvageBatch } from "./salvage.js";
 import type { SegmentHeader } from "./segment.js";
 
-/** A segment whose header was read; its bytes are asked for one segment at a time. */
+/** A segment whose header has been read. Contents are loaded one segment at a time. */
 export interface SegmentToRead {
   readonly path: string;
   readonly header: SegmentHeader;
@@ -37,49 +37,52 @@ export interface SegmentToRead {
 
 export type Reading =
   | { readonly kind: "batch"; readonly at: number; readonly batch: ReadBatch; readonly follows: ExpectedBatch }
-  /** The last write was never finished. Nobody was told of it. */
+  /** The last write was never finished, and so never acknowledged. */
   | { readonly kind: "torn"; readonly finding: Finding }
   | Damaged
-  /** Batches that are whole, and can't be of one history. */
+  /** Intact batches that cannot belong to the same history. */
   | { readonly kind: "contradiction"; readonly finding: Finding };
 
-/** Something that was promised, or may have been, can't be read. */
+/** Data that was, or may have been, reported as durable is unreadable. */
 export interface Damaged {
   readonly kind: "damaged";
   /** Where the batch begins in the file. */
   readonly at: number;
-  /** The finding without the signs that it rests on. */
+  /** The finding's message, without the supporting evidence. */
   readonly what: string;
   readonly finding: Finding;
   readonly left: Salvaged;
-  /** Later batches can be read, or a later segment. */
+  /** True if a later batch or segment is readable. */
   readonly isFollowed: boolean;
 }
 
 export class LogReader {
   readonly #room: PayloadRoom | null;
-  /** The highest record that anything read so far says was synced; it may be one that is still to come. */
+  /** The highest sequence number that any marker so far reports as synced. That record may not have been read yet. */
   durableThrough = 0;
-  /** Where the next batch begins in the order of records. */
+  /** The expected sequence number of the next batch. */
   nextSequence = 1;
-  /** What that batch must follow; null: not known. */
+  /** The checksum that the next batch must chain from, or null if it is unknown. */
   checksum: number | null = 0;
-  /** Of the segment that is read. */
+  /** The ID of the current segment. */
   #id = 0;
   #bytes: Uint8Array = new Uint8Array(0);
   #view: DataView = new DataView(new ArrayBuffer(0));
   #position = 0;
   #next: SegmentHeader | null = null;
   #isLast = true;
-  /** Where the next segment begins: what this one holds from there on does not count. */
+  /** The first sequence number of the next segment. Records in this segment from that number on are ignored. */
   #end = 0;
 
-  /** `room`: where the content of entries is copied to. */
+  /** `room` receives the copies of entry payloads. */
   constructor(room: PayloadRoom | null = null) {
     this.#room = room;
   }
 
-  /** Reads this segment; the one before it was read to its end. `next`: the header of the one after it, null where that can't be read. */
+  /**
+   * Reads a segment, once the previous one has been read to its end. `next` is the following segment's header, or null if it is
+   * unreadable.
+   */
   read(segment: SegmentToRead, bytes: Uint8Array, next: SegmentHeader | null, isLast = next === null): Generator<Reading, void> {
     const { header, headerLength } = segment;
     this.#id = header.id;
@@ -89,7 +92,7 @@ export class LogReader {
     this.#isLast = isLast;
     this.#end = next?.firstSequence ?? Number.MAX_SAFE_INTEGER;
     this.#goOn(headerLength, header.firstSequence, header.prevChecksum);
-    // A segment got its name after all of it was synced.
+    // A segment is renamed only after it has been fully synced.
     this.durableThrough = Math.max(this.durableThrough, header.durableThrough);
     return this.#readings(segment);
   }
@@ -104,7 +107,7 @@ export class LogReader {
     if (wrong !== null) yield wrong;
   }
 
-  /** Null: it is the end of the log. */
+  /** Returns null at the end of the log. */
   #readNext(path: string): Reading | null {
     const at = this.#position;
     const follows = this.#expected;
@@ -127,12 +130,12 @@ export class LogReader {
     this.checksum = checksum;
   }
 
-  /** All that counts was read: whether the file has its end, and the next segment follows on this one. */
+  /** After the last valid batch, checks that the file is not truncated and that the next segment continues this one. */
   #checkEnd({ path, header }: SegmentToRead): Reading | null {
     const next = this.#next;
     const size = this.#bytes.length;
     const isMissing = next !== null && this.nextSequence < next.firstSequence;
-    // It had its full size before it got its name, so this is no write that was cut short.
+    // A segment has its full size before it is renamed, so this cannot be a torn write.
     if (isMissing || size < header.size) {
       const what =
         size < header.size
@@ -147,7 +150,7 @@ export class LogReader {
     return null;
   }
 
-  /** What stands here is no batch that belongs here. Null: it is the end of the log. */
+  /** Classifies a position that does not hold the expected batch. Returns null if it is simply the end of the log. */
   #judge(path: string, bad: BadRecord): Reading | null {
     const bytes = this.#bytes;
     const at = this.#position;
@@ -175,21 +178,25 @@ export class LogReader {
     return { kind: "damaged", at, what: bad.what, finding, left, isFollowed };
   }
 
-  /** What shows that the batch at this position was synced; null: nothing does. */
+  /** The evidence that the batch at this position was synced, or null if there is none. */
   #signOfSync(): string | null {
     if (!this.#isLast) return "a later segment follows";
     if (this.nextSequence <= this.durableThrough) return "a later record says that it was durable";
     const own = this.#ownExtent();
     for (let at = this.#position; at + RECORD_HEADER_BYTES <= this.#bytes.length; at += 8) {
       const header = this.#headerAt(at);
-      // In the batch itself, bytes of a command may look like a later record; only the next batch may have been written there by mistake.
+      // Inside the batch, command data may look like a later record. The only real record that can be misplaced there belongs to
+      // the next batch.
       if (header !== null && at < own.end && header.sequence - header.place !== own.nextSequence) continue;
       if (header !== null && header.sequence - header.place > this.nextSequence) return "records of later batches are whole";
     }
     return null;
   }
 
-  /** Where the batch at this position ends, by its first record. If that can't be read, it ends where it begins. */
+  /**
+   * The end of the batch at this position, according to its start record. If that record is unreadable, the batch is taken to be
+   * empty.
+   */
   #ownExtent(): { readonly end: number; readonly nextSequence: number } {
     const at = this.#position;
     const sequence = this.nextSequence;
@@ -202,7 +209,7 @@ export class LogReader {
     return { end: at + start.value.length, nextSequence: sequence + start.value.count + 2 };
   }
 
-  /** What is left of the batch at this position. Reading goes on where it ends, if that is known. */
+  /** Salvages the batch at this position, and advances past it if its end is known. */
   #salvage(): Salvaged {
     const at = this.#position;
     const left = salvageBatch(this.#bytes, at, this.#expected);
@@ -214,7 +221,7 @@ export class LogReader {
     return left;
   }
 
-  /** Goes on at the next whole batch of the segment, or else behind the segment. False: nothing follows. */
+  /** Advances to the next intact batch, or to the end of the segment. Returns false if nothing follows. */
   #skip(): boolean {
     for (let at = aligned(this.#position + 1, SECTOR_BYTES); at < this.#bytes.length; at += SECTOR_BYTES) {
       const header = this.#headerAt(at);
@@ -229,7 +236,7 @@ export class LogReader {
     return !this.#isLast;
   }
 
-  /** Null also where it is further ahead than a segment of this size has records. */
+  /** Also returns null if the sequence number is implausibly far ahead for a segment of this size. */
   #headerAt(at: number): RecordHeader | null {
     const header = readHeader(this.#bytes, this.#view, at);
     if (header?.segment !== this.#id) return null;
@@ -242,8 +249,8 @@ function contradiction(place: string, what: string): Reading {
 }
 
 /**
- * Whether the disk never got all of a record: from some byte of it on there are only zeros, or a sector under it holds
- * nothing but zeros. A record that the writer finished has no such sector (record.ts, the mask).
+ * Whether a record never fully reached the disk: it ends in zeros, or contains an all-zero sector. A completed record never does,
+ * because of the mask (record.ts).
  */
 function looksUnwritten(bytes: Uint8Array, bad: BadRecord): boolean {
   if (isZero(bytes, Math.max(bad.at, bad.end - 1), bytes.length)) return true;

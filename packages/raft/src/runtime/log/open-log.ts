@@ -1,7 +1,7 @@
 /**
- * Opening the log: a start reads what the last one left, decides with its caller whether the node can go on with it, and only then writes.
- * A start begins a new segment that says where the last one ends, and holds again what might have been in the page cache only
- * (rule: a failed sync is final).
+ * Opens the log. Startup reads the existing segments and lets the caller decide whether the node can continue, before it writes
+ * anything. It then starts a new segment, which records where the previous one ends and rewrites any data that may exist only in
+ * the page cache (rule: a failed sync is final).
  */
 import type { PersistBatch } from "../../core/output.js";
 import { type LogItem, type LogPosition, NO_POSITION } from "../../core/types.js";
@@ -19,13 +19,18 @@ import { newestRun, readHead } from "./segment-files.js";
 import { type LogOptions, WriteAheadLog } from "./write-ahead-log.js";
 
 export interface OpenOptions extends LogOptions {
-  /** Throws to refuse what was found, before anything is changed. Gives the groups that can't go on: what the log has of them is put aside. */
+  /**
+   * Called before anything is changed. Throws to reject the log, or returns the groups that cannot continue, whose segments are
+   * set aside.
+   */
   readonly accept?: (groups: ReadonlyMap<number, RecoveredGroup>, damage: readonly string[]) => ReadonlySet<number>;
-  /** What the log is about to be built on, snapshots above all, is made durable here: after `accept`, before anything is written. */
+  /**
+   * Makes durable whatever the log is about to depend on, chiefly snapshots. Runs after `accept`, and before anything is written.
+   */
   readonly beforeWriting?: () => Task<void>;
   /**
-   * Where the newest whole snapshot of a group ends: damage below it is harmless. Also where a log is cut that no snapshot reaches.
-   * Undefined: nobody knows this group any more, and what it lacks is no damage.
+   * The position of a group's newest intact snapshot. Corruption below it is harmless, and a log that starts after it is reset to
+   * it. Undefined if the group no longer exists, so that its missing data does not count as corruption.
    */
   readonly snapshotOf?: (group: number) => LogPosition | null | undefined;
 }
@@ -34,18 +39,18 @@ export interface OpenedLog {
   readonly log: WriteAheadLog;
   readonly groups: ReadonlyMap<number, RecoveredGroup>;
   readonly torn: boolean;
-  /** What was found damaged, in words; it was left behind. */
+  /** Descriptions of the corruption that was found and left out of the new log. */
   readonly damage: readonly string[];
 }
 
-/** Reads the log, begins a new segment, and gives the log with what each group finds in it. */
+/** Reads the log and starts a new segment. Returns the log, and each group's recovered state. */
 export function* openLog(options: OpenOptions): Task<OpenedLog> {
   const { disk } = options;
   yield* perform((done) => disk.makeDirectory(LOG_FOLDER, done));
   const folder = yield* readLogFolder(disk);
   const replay = yield* replaySegments(options, folder.segments);
   const synced = replay.finish();
-  // The oldest, which are not part of the log any more.
+  // Old segments that are no longer part of the log.
   const stale = folder.segments.filter(({ id }) => !replay.segments.some((segment) => segment.id === id));
   const segments = [...stale.map(({ id }) => ({ id, path: segmentPath(id), highest: new Map() })), ...replay.segments];
   const { damage } = replay;
@@ -62,23 +67,23 @@ export function* openLog(options: OpenOptions): Task<OpenedLog> {
   let isLeftBehind = false;
   for (const [group, replayed] of replay.groups) if (givenUp.has(group) && giveUpLog(replayed)) isLeftBehind = true;
   if (options.beforeWriting !== undefined) yield* options.beforeWriting();
-  // Only now: a log that can't be read, or is not accepted, is left as it is.
+  // The first modification. A log that is unreadable or rejected must stay untouched.
   if (folder.pending !== null) yield* nameSegments(disk, folder.pending);
   for (const path of folder.others) if (path.endsWith(".tmp")) yield* perform((done) => disk.remove(path, done));
-  // Also without new damage: what a snapshot has replaced must not stand before what is written from now on.
+  // Rewrite even without new corruption if a snapshot has replaced entries, because they must not precede new writes.
   const isAnew = damage.length > 0 || isCovered || isLeftBehind;
   const begun = isAnew ? writtenAgain(replay) : { ...synced, contents: synced.unsynced.map(toWrites) };
   const newest = segments.at(-1)?.id ?? 0;
   const log = new WriteAheadLog(options, { ...begun, id: newest + (isAnew ? 2 : 1) }, segments);
   yield* log.begin(begun.contents, replay.groups);
-  // Also those of an earlier start that came no further than this.
+  // This includes segments left by an earlier startup that crashed at this point.
   if (givenUp.size > 0) yield* log.putAside(isAnew ? segments.length : stale.length);
   return { log, groups, torn: replay.torn, damage };
 }
 
 /**
- * Something is damaged: what was found is written again as a whole, with the names of what is lost, into segments that do not follow on
- * the others. Those count until the new ones are there, and are not read any more from then on.
+ * The content of a rewritten log: everything that was salvaged, with placeholders for lost entries. The new segments' IDs do not
+ * continue the old run, so the old segments remain valid until the new ones exist, and are ignored afterwards.
  */
 function writtenAgain({ groups, nextSequence }: LogReplay): Omit<LogEnd, "id"> & { readonly contents: readonly GroupWrite[][] } {
   const before = new Map<number, GroupBounds>();
@@ -94,8 +99,8 @@ function writtenAgain({ groups, nextSequence }: LogReplay): Omit<LogEnd, "id"> &
 }
 
 /**
- * A log may begin later than at its first entry only where a snapshot holds what is missing. If those are damaged or gone, the
- * state can't be made from what is here, and must come from the leader: the log is taken as lost from where a snapshot ends.
+ * A compacted log needs a snapshot that covers the missing entries. If those snapshots are corrupt or missing, the state must
+ * come from the leader, and the log is treated as lost from the end of the last usable snapshot.
  */
 function beyondSnapshot(replayed: ReplayedGroup, snapshot: LogPosition | null): string | null {
   const { start } = replayed;
@@ -111,7 +116,7 @@ function recoveredFrom({ hardState, start, entries, broken }: ReplayedGroup): Re
   const whole = (firstLost === -1 ? entries : entries.slice(0, firstLost)).filter((item) => item.type !== "lost");
   if (firstLost === -1 && !broken && hardState.recovering !== true) return { hardState, start, entries: whole };
   const remaining = firstLost === -1 || broken ? null : entries.slice(firstLost);
-  // The hint speaks of the log as it was. What takes the place of the lost part must not be believed to be committed by it.
+  // The stored commit index refers to the old log. It must not mark the entries that replace the lost ones as committed.
   const commitIndex = Math.min(hardState.commitIndex, start.index + whole.length);
   return { hardState: { ...hardState, commitIndex, recovering: true }, start, entries: whole, recovering: { remaining } };
 }
@@ -125,8 +130,8 @@ function* replaySegments({ disk, owner, manyGroups }: LogOptions, found: readonl
 }
 
 /**
- * The headers of a run. A segment whose header is damaged tells nothing, and nothing before it can be joined to what follows; but the
- * newest segment's can't be done without: it may hold the newest vote.
+ * Reads the headers of a run of segments. A corrupt header breaks the run, so earlier segments cannot be used. The newest
+ * segment's header is essential, because it may hold the latest vote.
  */
 function* readHeaders(
   disk: Disk,
@@ -149,7 +154,7 @@ function* readHeaders(
   return { segments, missing };
 }
 
-/** A batch that was read, as it is written again. */
+/** Converts a batch that was read into writes, so that it can be rewritten. */
 function toWrites({ hardStates, steps }: TakenBatch): readonly GroupWrite[] {
   const writes: { group: number; logStart: PersistBatch["logStart"]; entries: LogItem[] }[] = [];
   for (const { group, item, logStart = null } of steps) {

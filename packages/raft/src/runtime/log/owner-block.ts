@@ -1,8 +1,9 @@
 /**
- * How the identity, the segments of the log and the files of snapshots begin (rule: every file names its owner): with what kind of file this is,
- * which version wrote it, and whose it is. So a file that strayed into another directory is noticed, and so is one of another version.
+ * The header of the identity file, segments and snapshots (rule: every file names its owner). It records the file's type, format
+ * version and owner, so that a file from another directory or version is detected.
  *
- * Fields (checked-fields.ts): cluster id (16 bytes), name text, incarnation u64, and whatever the file adds. Zeros fill the last block of 4 KiB.
+ * Fields (checked-fields.ts): cluster id (16 bytes), name text, incarnation u64, and any fields specific to the file type. The
+ * block is padded with zeros to a multiple of 4 KiB.
  */
 import { ByteReader, type ByteWriter, DecodeError } from "../../core/bytes.js";
 import { hexadecimal } from "../cluster-id.js";
@@ -10,10 +11,10 @@ import { crc32c } from "../crc32c.js";
 import { encodeChecked } from "./checked-fields.js";
 import { BLOCK_BYTES } from "./record.js";
 
-/** The version of everything below the data directory. A directory of a newer one is refused. */
+/** The format version of the whole data directory. A directory with a newer version is rejected. */
 export const FORMAT_VERSION = 2;
 
-/** Whose files these are; in every one of them (rule: every file names its owner). */
+/** The node that a file belongs to, recorded in every file (rule: every file names its owner). */
 export interface Owner {
   /** Sixteen bytes. */
   readonly clusterId: Uint8Array;
@@ -36,7 +37,10 @@ export function readOwner(fields: ByteReader): Owner {
   return { clusterId: fields.raw(16).slice(), name: fields.text(64), incarnation: fields.big64() };
 }
 
-/** Throws a `DecodeError` that goes on after the file's name. `added`: the fields after the owner's; to be read to their end. */
+/**
+ * Throws a `DecodeError` whose message is phrased to follow the file's name. `added` holds the type-specific fields, which the
+ * caller must read to the end.
+ */
 export function decodeOwnerBlock(
   bytes: Uint8Array,
   magic: number,
@@ -57,7 +61,7 @@ export function decodeOwnerBlock(
   return { owner: readOwner(added), added };
 }
 
-/** Null when the file is this node's; otherwise whose it is, in words. */
+/** Describes the file's owner if it is another node. Otherwise returns null. */
 export function foreignOwner(owner: Owner, is: Owner): string | null {
   if (hexadecimal(is.clusterId) !== hexadecimal(owner.clusterId))
     return `belongs to cluster ${hexadecimal(is.clusterId)}, this node to ${hexadecimal(owner.clusterId)}`;

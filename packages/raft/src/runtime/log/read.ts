@@ -2,7 +2,7 @@
 import { type Disk, DiskError, type DiskFile } from "../ports.js";
 import { call, perform, type Task } from "../task.js";
 
-/** Opens a file to read it, and closes it whatever happens. */
+/** Opens a file for reading, and always closes it afterwards. */
 export function* withFile<T>(disk: Disk, path: string, body: (file: DiskFile) => Task<T>): Task<T> {
   const file = yield* call<DiskFile>((done) => disk.open(path, "read", done));
   try {
@@ -16,7 +16,10 @@ export function* sizeOf(file: DiskFile): Task<number> {
   return yield* call<number>((done) => file.size(done));
 }
 
-/** Bytes that the file's size says are there. Fewer are neither its end nor damage, but an error (rule: a short read proves nothing). */
+/**
+ * Reads bytes that must exist, given the file's size. A short read is an I/O error, not corruption (rule: a short read proves
+ * nothing).
+ */
 export function* readExactly(file: DiskFile, position: number, length: number): Task<Uint8Array> {
   const bytes = yield* call<Uint8Array>((done) => file.read(position, length, done));
   if (bytes.length !== length)
@@ -33,7 +36,7 @@ export function* readWhole(disk: Disk, path: string, most = Number.MAX_SAFE_INTE
   });
 }
 
-/** Null: there is no such file or folder. */
+/** Returns null if the file or directory does not exist. */
 export function* ifThere<T>(task: Task<T>): Task<T | null> {
   try {
     return yield* task;

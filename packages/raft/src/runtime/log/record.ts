@@ -1,7 +1,7 @@
 /**
- * Records: what a segment of the log is made of. Each can be verified alone, because damage before it must not make it
- * unreadable; each carries the checksum of the one before it, because a record that is whole may still stand in the wrong
- * place; and each names its segment, so that bytes of another file are never taken for its own (rule: a record can be checked by itself).
+ * Records are the units of a log segment (rule: a record can be checked by itself). Each can be verified independently, so that earlier
+ * corruption does not make it unreadable. It carries the previous record's checksum, to detect a valid record in the wrong place, and
+ * its segment's ID, so that stale bytes from another file are never accepted.
  *
  * Header, 64 bytes, little endian, 8-byte aligned:
  *
@@ -9,12 +9,14 @@
  *   4  headerCrc u32          24  segment id u64     52  prevChecksum u32
  *   8  type u8                32  index u64          56  payloadCrc u32
  *   9  entry type u8          40  term u64           60  place in the batch u32
- *  10  mask, two bytes: the first, and the second XORed with it
+ *  10  mask, two bytes: its first byte, then its two bytes XORed together
  *  12  payload length u32
  *
- * headerCrc covers bytes 8 to 63. The sequence counts records without a gap over all segments. A payload of which a 512-byte
- * sector would hold nothing but zeros, be it only its last bytes, is stored XORed with two bytes in turn, the mask, that leave none: so
- * a sector of zeros under a record always means that the disk never got it, and a torn write can be told from damage (rule: torn or damaged).
+ * headerCrc covers bytes 8 to 63. Sequence numbers are consecutive across all segments.
+ *
+ * If a payload's part of any 512-byte sector would be all zeros, the payload is XORed with a two-byte mask that prevents this. An
+ * all-zero sector inside a record therefore always means that the write did not reach the disk, which distinguishes a torn write from
+ * corruption (rule: torn or damaged).
  */
 import type { EntryType, Index, Term } from "../../core/types.js";
 import { crc32c, crc32cOfView } from "../crc32c.js";
@@ -30,7 +32,7 @@ export const RecordType = { batchStart: 1, entry: 2, logStart: 3, batchEnd: 4, l
 export const ENTRY_TYPES: readonly EntryType[] = ["noop", "command", "configuration", "session"];
 const HIGH = 2 ** 32;
 
-/** What is the same for all records of a batch. */
+/** The decoded header of a record. */
 export interface RecordHeader {
   readonly type: number;
   readonly entryType: EntryType;
@@ -42,11 +44,11 @@ export interface RecordHeader {
   readonly group: number;
   readonly prevChecksum: number;
   readonly payloadCrc: number;
-  /** How many records of the same batch stand before it: the batch began with sequence `sequence - place`. */
+  /** The number of earlier records in the same batch, which therefore started at `sequence - place`. */
   readonly place: number;
-  /** The checksum of the header itself, which stands for the whole record in the chain. */
+  /** The header's own checksum, which the next record chains from. */
   readonly checksum: number;
-  /** What its even bytes were XORed with, and 256 times that of the odd ones. */
+  /** The XOR mask. Its low byte applies to even offsets, and its high byte to odd offsets. */
   readonly mask: number;
 }
 
@@ -59,7 +61,7 @@ export function recordBytes(payloadLength: number): number {
 }
 
 export function setU64(view: DataView, at: number, value: number): void {
-  // It keeps the lowest 32 bits, as a remainder would, in a tenth of the time.
+  // setUint32 keeps the low 32 bits, and is ten times faster than computing a remainder.
   view.setUint32(at, value, true);
   view.setUint32(at + 4, value < HIGH ? 0 : Math.floor(value / HIGH), true);
 }
@@ -68,7 +70,7 @@ function getU64(view: DataView, at: number): number {
   return view.getUint32(at + 4, true) * HIGH + view.getUint32(at, true);
 }
 
-/** Writes the records of one batch, one after the other: what is the same for all of them, and the chain. */
+/** Writes the records of one batch in sequence, and maintains their shared fields and the checksum chain. */
 export class RecordWriter {
   readonly #bytes: Uint8Array;
   readonly #view: DataView;
@@ -78,7 +80,7 @@ export class RecordWriter {
   /** Signed, because V8 would box half of the unsigned ones. */
   #checksum = 0;
 
-  /** `bytes` begins at a sector of the file and is zero. */
+  /** `bytes` must be zeroed, and must start on a sector boundary of the file. */
   constructor(bytes: Uint8Array, segment: number, sequence: number, prevChecksum: number) {
     this.#bytes = bytes;
     this.#view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength);
@@ -91,7 +93,7 @@ export class RecordWriter {
     return this.#first + this.#place;
   }
 
-  /** Of the last record: what the next one must name. */
+  /** The checksum of the last record, which the next record must chain from. */
   get checksum(): number {
     return this.#checksum >>> 0;
   }
@@ -105,7 +107,7 @@ export class RecordWriter {
     term: Term,
     entryType: EntryType,
     payload: Uint8Array,
-    /** Of the payload, if it is known already. */
+    /** The payload's checksum, if it is already known. */
     checksum?: number,
   ): number {
     const bytes = this.#bytes;
@@ -136,17 +138,17 @@ export class RecordWriter {
 }
 
 /**
- * Masks the bytes if all that a sector holds of them is zero: what stands behind them may be zero too. The sector where they
- * begin is none of these, as the header's last bytes stand in it. Returns the mask, 0 for none.
+ * Masks the payload if its part of any sector is all zeros, because the rest of that sector may be zeros too. The first sector is
+ * exempt, because it also holds the end of the header. Returns the mask, or 0 if none was needed.
  */
 function maskZeroSectors(bytes: Uint8Array, start: number, end: number): number {
   if (!hasZeroSector(bytes, start, end)) return 0;
-  /** Masks that would turn a sector into zeros: the two bytes of which it is made entirely. */
+  /** The masks that would turn some sector into zeros, because the sector consists entirely of that two-byte pattern. */
   const taken = new Set<number>();
   for (let sector = aligned(start, SECTOR_BYTES); sector < end; sector += SECTOR_BYTES) {
     const only = repeatedPair(bytes, sector, Math.min(sector + SECTOR_BYTES, end));
     if (only !== null) taken.add(only);
-    // A single byte, and whatever the odd ones would be XORed with.
+    // A one-byte remainder rules out every mask with that even byte.
     if (end - sector === 1) for (let odd = 0; odd < 256; odd += 1) taken.add((bytes[sector] ?? 0) + 256 * odd);
   }
   const mask = freeMask(taken);
@@ -164,10 +166,10 @@ function hasZeroSector(bytes: Uint8Array, start: number, end: number): boolean {
   return false;
 }
 
-/** One byte for all where there is one; a command can be made of sectors that take every one of them. */
+/** Prefers a mask of two equal bytes. A command can rule out all of those, so other pairs are the fallback. */
 function freeMask(taken: ReadonlySet<number>): number {
   for (let byte = 1; byte < 256; byte += 1) if (!taken.has(byte * 257)) return byte * 257;
-  // Of 32 MiB and more, even all pairs can be taken.
+  // A payload of 32 MiB or more can rule out every pair.
   for (let mask = 1; mask < 65_535; mask += 1) if (!taken.has(mask)) return mask;
   return 65_535;
 }
@@ -178,7 +180,9 @@ function applyMask(bytes: Uint8Array, start: number, end: number, mask: number):
   for (let at = start + 1; at < end; at += 2) bytes[at] = (bytes[at] ?? 0) ^ odd;
 }
 
-/** The two bytes that are repeated from `start`, an even place, to `end`, as a mask has them; null: there are more. */
+/**
+ * The two-byte pattern that fills the range from the even offset `start` to `end`, as a mask. Null if there is no such pattern.
+ */
 function repeatedPair(bytes: Uint8Array, start: number, end: number): number | null {
   const first = bytes[start] ?? 0;
   const second = start + 1 < end ? (bytes[start + 1] ?? 0) : first;
@@ -186,7 +190,7 @@ function repeatedPair(bytes: Uint8Array, start: number, end: number): number | n
   return first + 256 * second;
 }
 
-/** The header at `at`, if its own checksum holds and its numbers can be. Says nothing about the payload. */
+/** Decodes the header at `at`, if its checksum is valid and its fields are in range. Does not check the payload. */
 export function readHeader(bytes: Uint8Array, view: DataView, at: number): RecordHeader | null {
   if (at + RECORD_HEADER_BYTES > bytes.length || view.getUint32(at, true) !== MAGIC) return null;
   const checksum = view.getUint32(at + 4, true);
@@ -226,7 +230,7 @@ export class PayloadRoom {
 
   copy(from: Uint8Array, start: number, end: number): Uint8Array {
     const length = end - start;
-    // No `slice`, which gives a view of a Buffer.
+    // Avoid `slice`, which returns a view if `from` is a Buffer.
     if (length > ROOM_BYTES / 4) return new Uint8Array(from.subarray(start, end));
     if (this.#at + length > this.#size) {
       this.#buffer = new ArrayBuffer(ROOM_BYTES);
@@ -240,7 +244,7 @@ export class PayloadRoom {
   }
 }
 
-/** The payload, unmasked, as a copy: in `room`, or by itself. Null when it is cut off or its checksum does not hold. */
+/** Returns an unmasked copy of the payload, allocated from `room` if given. Null if it is truncated or fails its checksum. */
 export function readPayload(
   bytes: Uint8Array,
   at: number,
@@ -257,7 +261,7 @@ export function readPayload(
 
 export function isZero(bytes: Uint8Array, start: number, end: number): boolean {
   let at = start;
-  // Word by word where it is long: every start looks at what is free in the newest segment.
+  // Scan long ranges word by word, because every startup checks the free space of the newest segment.
   if (end - start >= SECTOR_BYTES) {
     for (; (bytes.byteOffset + at) % 4 !== 0; at += 1) if (bytes[at] !== 0) return false;
     const words = new Uint32Array(bytes.buffer, bytes.byteOffset + at, (end - at) >>> 2);

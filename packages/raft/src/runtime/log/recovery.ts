@@ -1,11 +1,13 @@
 /**
- * What a start makes of the log: the segments are replayed in order into the log of each group.
+ * Replays the segments at startup, in order, into each group's log.
  *
- * Of damage, what can be read is given back (docs/internals/corruption-repair.md). Most often that is everything but the content of some
- * entries, whose names are known (salvage.ts): the replay goes on with `lost` in their place, as exact as before. Where not even
- * that is known, the groups' logs are *broken*: nothing above their start is given back, and the replay goes on at the next place
- * that can be read, for the sake of the hard state. The newest vote and term must be found in any case; if a batch that may
- * have held them is gone, the log is refused (rule: votes are stored twice).
+ * After corruption, whatever is readable is recovered (docs/internals/corruption-repair.md). Usually only the content of some
+ * entries is lost, and their indexes and terms are known (salvage.ts). Replay then continues with `lost` placeholders. If the
+ * identifiers are lost too, the groups' logs are *broken*. No entries are recovered, and replay continues at the next readable
+ * position only to find the hard state.
+ *
+ * The latest term and vote must always be found. If a batch that may have held them is gone, the log is rejected (rule: votes are
+ * stored twice).
  */
 import type { HardState, Index, LogItem, LogPosition, Term } from "../../core/types.js";
 import type { ReadBatch } from "./batch.js";
@@ -17,7 +19,7 @@ import { PayloadRoom } from "./record.js";
 import { REMEDY } from "./remedy.js";
 import { EMPTY_BOUNDS, type GroupBounds, type SegmentHeader, segmentPath } from "./segment.js";
 
-/** The log can't be trusted. The message says where, what, and what to do. */
+/** The log is too corrupt to use. The message gives the location, the problem and the remedy. */
 export class LogDamage extends Error {
   override readonly name = "LogDamage";
   constructor(where: string, what: string) {
@@ -27,7 +29,7 @@ export class LogDamage extends Error {
   }
 }
 
-/** One group's log while it is replayed. Entries before `entries` may be missing: those are at or below a later start. */
+/** One group's log during replay. Entries before `entries` may be missing, if a later log start covers them. */
 export interface ReplayedGroup {
   hardState: HardState;
   start: LogPosition;
@@ -35,11 +37,14 @@ export interface ReplayedGroup {
   first: Index;
   entries: LogItem[];
   last: LogPosition;
-  /** What stands above the start is not known: it was acknowledged, perhaps, and is lost. */
+  /** True if the entries after the start are unknown. They are lost, and may have been acknowledged. */
   broken: boolean;
 }
 
-/** Where the log stands, as far as it is known to be synced; and the last batch, where nothing says so: it may be in the page cache only. */
+/**
+ * The end of the log that is known to be synced, plus the last batch if no marker covers it. That batch may exist only in the
+ * page cache.
+ */
 export interface SyncedLog extends Omit<LogEnd, "id"> {
   readonly unsynced: readonly TakenBatch[];
 }
@@ -52,20 +57,20 @@ export class LogReplay {
   readonly #reader = new LogReader(new PayloadRoom());
   readonly groups = new Map<number, ReplayedGroup>();
   readonly segments: Segment[] = [];
-  /** What is damaged, in words. If anything is, the segments must not be read again: the log is rewritten from what was found. */
+  /** Descriptions of the corruption found. If there is any, the log must be rewritten, and these segments never read again. */
   readonly damage: string[];
-  /** A batch that was never finished was found and left out. */
+  /** True if an unfinished batch was found and discarded. */
   torn = false;
-  /** The last batch, and how the log stood before it. Never more than one is unsynced. */
+  /** The last batch, and the state of the log before it. At most one batch can be unsynced. */
   #last: (Omit<SyncedLog, "groups"> & { readonly groups: ReadonlyMap<number, GroupBounds | null> }) | null = null;
-  /** Nothing is known of the groups' logs until a header tells where they stand. */
+  /** True while the groups' logs are unknown, until a segment header gives their bounds. */
   #lost = false;
-  /** Groups whose newest hard state may be in what was lost, unless a later one is found. */
+  /** Groups whose latest hard state may have been lost, unless a later one is found. */
   readonly #unseen = new Set<number>();
 
   /**
-   * `damage`: what is known to be missing before the first segment. `manyGroups`: a group may have been begun, and have voted, in a
-   * batch of which nothing is left; only a later header, which names all groups, says that none has.
+   * `damage` describes what is known to be missing before the first segment. With `manyGroups`, a group may have been created,
+   * and have voted, in a batch that is entirely lost. Only a later header, which lists all groups, can rule that out.
    */
   constructor(owner: Owner, damage: readonly string[] = [], manyGroups = false) {
     this.#manyGroups = manyGroups;
@@ -94,12 +99,12 @@ export class LogReplay {
     }
   }
 
-  /** The first segment sets the scene; a later one is held to what was found so far. */
+  /** The first segment's header initializes the state. Later headers are checked against the replay so far. */
   #begin({ header, path }: SegmentToRead): void {
     const isFirst = this.segments.length === 0;
     for (const [group, bounds] of header.groups) {
       const replayed = this.#group(group);
-      // Where a log stands, although what made it so can't be read.
+      // Take the log's bounds from the header, because the records that produced them are unavailable.
       if (isFirst || replayed.broken) {
         const { start, last } = bounds;
         Object.assign(replayed, { start, last, first: last.index + 1, entries: [], broken: false });
@@ -122,7 +127,7 @@ export class LogReplay {
     for (const group of this.groups.keys()) if (!header.groups.has(group)) this.#forget(group);
   }
 
-  /** What follows here can't be read, and may have changed every log, every vote and every term. */
+  /** The following data is unreadable, and may have changed any group's log, vote or term. */
   #lose(): void {
     this.#lost = true;
     for (const [group, replayed] of this.groups) {
@@ -150,7 +155,7 @@ export class LogReplay {
     return fresh;
   }
 
-  /** What is left of a batch that can't be read. */
+  /** Applies what was salvaged from an unreadable batch. */
   #takeLeft({ finding: { place }, what, left, isFollowed }: Damaged, path: string, highest: Map<number, Index>): void {
     const { hardStates, steps, isComplete } = left;
     if (!isFollowed) throw new LogDamage(place, `${what}, and it may have held the newest vote, of which no copy can be read`);
@@ -179,7 +184,7 @@ export class LogReplay {
     }
   }
 
-  /** The record after the last one. */
+  /** The sequence number after the last record. */
   get nextSequence(): number {
     return this.#reader.nextSequence;
   }
@@ -200,7 +205,7 @@ export class LogReplay {
     return { ...(last ?? { sequence, checksum: checksum ?? 0, unsynced: [] }), groups };
   }
 
-  /** All segments were taken. Throws if what is known is not enough to go on. */
+  /** Called after the last segment. Throws if too little was recovered to continue. */
   finish(): SyncedLog {
     if (this.#unseen.size > 0)
       throw new LogDamage(
@@ -243,7 +248,7 @@ function restartLog(group: ReplayedGroup, position: LogPosition, keepSuffix: boo
   group.last = position;
 }
 
-/** An entry replaces what stands at its index and removes all above. */
+/** An entry replaces any entry at its index, and removes all later ones. */
 function appendEntry(group: ReplayedGroup, entry: LogItem, path: string): void {
   const { index } = entry;
   if (index <= group.start.index || index > group.last.index + 1) {
@@ -268,8 +273,9 @@ function termBefore(group: ReplayedGroup, index: Index): Term {
 }
 
 /**
- * What a snapshot that is whole and durable stands for need not be in the log, damaged or not. The log may end before it, or not agree with
- * it (rule: a snapshot may be newer than the log). True: the log is not what the disk has any more.
+ * Drops the entries that an intact, durable snapshot covers, whether or not they are corrupt. The log may end before the
+ * snapshot, or conflict with it (rule: a snapshot may be newer than the log). Returns true if the log now differs from the one on
+ * disk.
  */
 export function coverWithSnapshot(group: ReplayedGroup, position: LogPosition): boolean {
   if (group.broken || position.index <= group.start.index || !group.entries.some(({ type }) => type === "lost")) return false;
@@ -277,14 +283,17 @@ export function coverWithSnapshot(group: ReplayedGroup, position: LogPosition): 
   return true;
 }
 
-/** Nobody can go on with this group: only its vote is carried on, and that the rest is lost. False: so it was already. */
+/**
+ * Abandons an irreparable group's entries, keeping only its vote and the fact that the rest is lost. Returns false if that was
+ * already done.
+ */
 export function giveUpLog(group: ReplayedGroup): boolean {
   const hadMore = group.entries.length > 0 || group.hardState.recovering !== true;
   breakLog(group);
   return hadMore;
 }
 
-/** Everything above the start must be there. Null: it is; otherwise what is missing, and the log is broken. */
+/** Checks that no entry after the start is missing. Otherwise marks the log as broken, and describes what is missing. */
 function finishGroup(replayed: ReplayedGroup): string | null {
   const { start } = replayed;
   if (replayed.first <= start.index) {

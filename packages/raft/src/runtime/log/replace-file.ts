@@ -1,4 +1,7 @@
-/** Files that are written as a whole: they get their name when they are durable, so a crash leaves the old content or the new, never a part. */
+/**
+ * Atomic file replacement. A file is renamed into place only once it is durable, so a crash leaves either the old or the new
+ * content.
+ */
 import type { Disk, DiskFile } from "../ports.js";
 import { call, perform, type Task } from "../task.js";
 import { ifThere } from "./read.js";
@@ -10,7 +13,9 @@ export function* replaceFile(disk: Disk, path: string, content: Uint8Array): Tas
   yield* giveName(disk, temporary, path);
 }
 
-/** `content`: its bytes, or what writes them. The name itself may be lost in a crash. */
+/**
+ * Writes and syncs a file. `content` is its bytes, or a function that writes them. The file's name may still be lost in a crash.
+ */
 export function* writeSynced(disk: Disk, path: string, content: Uint8Array | ((file: DiskFile) => Task<void>)): Task<void> {
   const file = yield* createAnew(disk, path);
   try {
@@ -22,19 +27,19 @@ export function* writeSynced(disk: Disk, path: string, content: Uint8Array | ((f
   }
 }
 
-/** From here on the file is what counts under this name. Both are in one folder. */
+/** Durably renames a file within one directory. */
 export function* giveName(disk: Disk, temporary: string, path: string): Task<void> {
   yield* perform((done) => disk.rename(temporary, path, done));
   yield* perform((done) => disk.syncDirectory(path.slice(0, Math.max(0, path.lastIndexOf("/"))), done));
 }
 
-/** An empty file. One that was given up may be there still: a full disk may have no space even to remove a name. */
+/** Creates an empty file. An abandoned file may still have this name, because even removal can fail on a full disk. */
 export function* createAnew(disk: Disk, path: string): Task<DiskFile> {
   yield* remove(disk, path);
   return yield* call<DiskFile>((done) => disk.open(path, "create", done));
 }
 
-/** It is no error if there is none. */
+/** Ignores a missing file. */
 export function* remove(disk: Disk, path: string): Task<void> {
   yield* ifThere(perform((done) => disk.remove(path, done)));
 }

@@ -1,10 +1,10 @@
 /**
- * What can still be read of a damaged batch. Each record can be verified alone, and the last one names all others and repeats the
- * hard state in another block than the first; so one bad place in a batch never takes both an entry and its name, or both
- * copies of a vote (rule: a lost entry keeps its name). What comes back is exact, or it says that it is not known.
+ * Recovers what is readable from a corrupt batch. Each record can be verified independently. The end record lists all the others
+ * and repeats the hard state, in a different block from the start record. One bad spot therefore cannot destroy both an entry and
+ * its identifier, or both copies of a vote (rule: a lost entry keeps its name). The result is either exact or marked as unknown.
  *
- * Records are found by looking at every place where one may begin. A record that is whole but is not what the next one
- * follows is taken for none: it may be bytes of a command that look like one.
+ * Records are found by trying every aligned offset. A valid record is ignored if the next record does not chain from it, because
+ * it may be command data that looks like a record.
  */
 import { decoding } from "../../core/bytes.js";
 import type { HardState } from "../../core/types.js";
@@ -14,17 +14,17 @@ import { type RecordHeader, RecordType, readHeader, readPayload, recordBytes } f
 export interface Salvaged {
   /** 0 when it can't be read. */
   readonly durableThrough: number;
-  /** Null: neither of its two copies can be read. */
+  /** Null if neither copy is readable. */
   readonly hardStates: ReadonlyMap<number, HardState> | null;
-  /** What the batch did to the log as far as that is known, with `lost` in place of entries that can't be read. */
+  /** The batch's known effects on the log, with `lost` placeholders for unreadable entries. */
   readonly steps: readonly BatchStep[];
-  /** It did nothing else. */
+  /** True if `steps` covers every record of the batch. */
   readonly isComplete: boolean;
-  /** Null: nobody can say where the batch ends. */
+  /** Null if the end of the batch is unknown. */
   readonly extent: {
     readonly length: number;
     readonly nextSequence: number;
-    /** Of its last record, which the next batch names. Null: not known. */
+    /** The checksum of the end record, which the next batch chains from. Null if it is unknown. */
     readonly checksum: number | null;
   } | null;
 }
@@ -37,7 +37,7 @@ interface Found {
   readonly payload: Uint8Array | null;
 }
 
-/** A batch that does not follow that record is of another history. */
+/** A batch that does not chain from the expected record belongs to another history. */
 export function salvageBatch(bytes: Uint8Array, position: number, expected: ExpectedBatch): Salvaged {
   const records = findRecords(bytes, position, expected);
   const first = records.get(0);
@@ -68,7 +68,7 @@ function readable<T>(payload: Uint8Array, read: (payload: Uint8Array) => T): T |
   return decoded.ok ? decoded.value : null;
 }
 
-/** The records of this batch whose headers hold, by their place in it. */
+/** The records of this batch that have valid headers, by their position in the batch. */
 function findRecords(bytes: Uint8Array, position: number, { segment, sequence }: ExpectedBatch): Map<number, Found> {
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength);
   const found = new Map<number, Found>();
@@ -80,13 +80,13 @@ function findRecords(bytes: Uint8Array, position: number, { segment, sequence }:
     if (begins !== sequence || found.has(header.place)) continue;
     const payload = readPayload(bytes, at, header);
     found.set(header.place, { at, header, payload });
-    // What stands inside of a record that is whole is no record.
+    // Skip the payload of an intact record, because it cannot contain real records.
     if (payload !== null) at += recordBytes(header.payloadLength) - 8;
   }
   return found;
 }
 
-/** `count` null: nobody can say how many there were. */
+/** `count` is null if the number of records is unknown. */
 function stepsOf(
   records: ReadonlyMap<number, Found>,
   count: number | null,
@@ -99,7 +99,7 @@ function stepsOf(
     const name = names?.[place - 1] ?? record?.header;
     const step = record === undefined || name === undefined || !isFollowed(records, record, name) ? null : stepIn(record);
     if (step !== null) steps.push(step);
-    // The log was restarted, and it is not known where: so neither are the entries that stayed.
+    // The log may have been reset at an unknown position, so it is also unknown which entries remained.
     else if (name === undefined || name.type === RecordType.logStart) isComplete = false;
     else if (name.type !== RecordType.batchEnd)
       steps.push({ group: name.group, item: { index: name.index, term: name.term, type: "lost" } });
@@ -112,7 +112,7 @@ function stepIn({ header, payload }: Found): BatchStep | null {
   return payload === null || !types.includes(header.type) ? null : stepOf(header, payload);
 }
 
-/** It is the one that the batch names, and the record after it, where that can be read, follows it. */
+/** Whether the record is the one that the batch lists, and the next record, if readable, chains from it. */
 function isFollowed(records: ReadonlyMap<number, Found>, { header }: Found, name: RecordName): boolean {
   const next = records.get(header.place + 1);
   if (next !== undefined && next.header.prevChecksum !== header.checksum) return false;

@@ -1,4 +1,4 @@
-/** The segments of a log as files: which of them count, and what stands in them. Changes nothing. */
+/** Lists and reads the segment files of a log, and determines which are part of it. Changes nothing. */
 import type { Disk } from "../ports.js";
 import type { Task } from "../task.js";
 import type { SegmentFile } from "./joint-commit.js";
@@ -9,7 +9,10 @@ import { decodeSegmentHeader, MAX_HEADER_BYTES } from "./segment.js";
 /** How much of a header is read before its length is known. */
 const HEADER_READ_BYTES = 64 * 1024;
 
-/** Where the newest run without a gap begins. What stands before it was left behind by a removal, or when a damaged log was rewritten. */
+/**
+ * The start of the newest run of consecutive IDs. Earlier files were left behind by a removal, or by the rewrite of a corrupt
+ * log.
+ */
 export function newestRun(files: readonly SegmentFile[]): number {
   const first = files.findLastIndex(({ id }, place) => place > 0 && id !== (files[place - 1]?.id ?? 0) + 1);
   return Math.max(0, first);
@@ -17,7 +20,7 @@ export function newestRun(files: readonly SegmentFile[]): number {
 
 export type SegmentHead =
   | { readonly size: number; readonly segment: SegmentToRead }
-  /** `wrong` says why its header can't be read, and goes on after the file's name. */
+  /** `wrong` explains why the header is unreadable, phrased to follow the file's name. */
   | { readonly size: number; readonly segment: null; readonly wrong: string };
 
 export function* readHead(disk: Disk, { id, path }: SegmentFile): Task<SegmentHead> {

@@ -1,12 +1,12 @@
 /**
- * Segments: the files of the log. A segment is filled with zeros and synced before it gets its name, its id never returns,
- * and it is only ever written forward; so what stands in it is a batch of its own, or zeros, or damage.
+ * Segments are the files of the log. A segment is filled with zeros and synced before it is renamed, its ID is never reused, and
+ * it is written strictly sequentially. It can therefore contain only its own batches, zeros, or corruption.
  *
- * Its header says whose it is, where it begins in the order of records, and repeats everything an older segment might be
- * needed for: the whole hard state and the bounds of each group's log. Records that an older segment may hold beyond
- * `firstSequence` do not count; that is how a torn tail is left behind.
+ * The header records the owner and the first sequence number. It also repeats everything for which an older segment might be
+ * needed: each group's hard state and log bounds. Records in older segments from `firstSequence` on are ignored, which is how a
+ * torn tail is discarded.
  *
- * The header is an owner block (owner-block.ts) that goes on with the fields below.
+ * The header is an owner block (owner-block.ts) followed by the fields below.
  */
 import { ByteReader, DecodeError, decoding } from "../../core/bytes.js";
 import { type HardState, type LogPosition, NO_POSITION } from "../../core/types.js";
@@ -18,10 +18,10 @@ import { aligned, BLOCK_BYTES } from "./record.js";
 
 export const LOG_FOLDER = "log";
 export const SEGMENT_MAGIC = 0x47455351;
-/** Each group takes up to 135 bytes, and there may be 10,000, besides those that were removed a moment ago. */
+/** Each group takes up to 135 bytes. There can be 10,000 groups, plus some that were just removed. */
 export const MAX_HEADER_BYTES = 8 * 1024 * 1024;
 
-/** What a group's log looked like when the segment was begun. */
+/** A group's hard state and log bounds at the start of the segment. */
 export interface GroupBounds {
   readonly hardState: HardState;
   /** The position before the first entry that is still needed. */
@@ -31,7 +31,7 @@ export interface GroupBounds {
 
 export interface SegmentHeader extends Owner {
   readonly id: number;
-  /** Of the file, in bytes: a shorter one has lost its end. */
+  /** The file size in bytes. A shorter file has been truncated. */
   readonly size: number;
   readonly firstSequence: number;
   /** Everything up to this record is durable, here and in older segments. */
@@ -50,7 +50,7 @@ export function segmentPath(id: number): string {
   return `${LOG_FOLDER}/${id.toString(16).padStart(16, "0")}.segment`;
 }
 
-/** The id in a file's name; null for another file. */
+/** The ID in a segment's file name, or null for any other file. */
 export function segmentId(name: string): number | null {
   const match = /^([0-9a-f]{16})\.segment$/.exec(name);
   const id = match === null ? Number.NaN : Number.parseInt(match[1] ?? "", 16);

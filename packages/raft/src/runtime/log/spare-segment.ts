@@ -1,8 +1,8 @@
 /**
- * The file of the next segment: filled with zeros and synced before it is needed, under a name that does not count.
+ * Preallocates the next segment. The file is filled with zeros and synced in advance, under a temporary name.
  *
- * It is made of a segment that nobody needs any more, if there is one. To remove one file and find room for another keeps some file
- * systems busy for a tenth of a second, and every sync waits for them.
+ * An obsolete segment is recycled if one is available. Removing one file and allocating another can stall some file systems for a
+ * tenth of a second, which delays every sync.
  */
 import { Pace } from "../pace.js";
 import type { Clock, Disk, DiskFile } from "../ports.js";
@@ -14,14 +14,14 @@ import { LOG_FOLDER } from "./segment.js";
 
 export const SPARE_PATH = `${LOG_FOLDER}/prepared.tmp`;
 const USED_PATH = `${LOG_FOLDER}/used.tmp`;
-/** The log's own syncs wait for the one of a slice, which takes as long as theirs if it is as small. */
+/** The log's syncs queue behind the sync of a slice, so slices are small enough to take no longer than a log sync. */
 const SLICE_BYTES = 128 * 1024;
-/** When the log waits for the segment, all of it counts. */
+/** Larger slices are used when the log is already waiting for the segment, because only the total time matters then. */
 const URGENT_SLICE_BYTES = 2 * 1024 * 1024;
 
-/** The zeros are to be ready when this part of the present segment is written. */
+/** The spare should be ready when this fraction of the current segment has been written. */
 const READY_PART = 7 / 8;
-/** The log's own syncs wait behind the zeros, so these get a fifth of the disk's time unless they fall behind. */
+/** Zero filling delays the log's syncs, so it gets a fifth of the disk's time unless it falls behind. */
 const REST_FACTOR = 4;
 
 interface Spare {
@@ -32,15 +32,15 @@ interface Spare {
 export class SpareSegment {
   readonly #disk: Disk;
   #spare: Spare | null = null;
-  /** A segment that nobody needs any more is under USED_PATH, and may be overwritten. */
+  /** True if an obsolete segment is waiting at USED_PATH to be overwritten. */
   #hasUsed = false;
 
   readonly #pace: Pace;
-  /** The present segment is full. */
+  /** True if the current segment is full. */
   #isUrgent = false;
-  /** The part of the present segment that is written. */
+  /** The fraction of the current segment that has been written. */
   #usedPart = 0;
-  /** The file that is or was last filled: its size, how much of it is done, and `#usedPart` when that began. */
+  /** The current or last fill: the file size, the bytes done, and `#usedPart` when it started. */
   #filling = { size: 0, at: 0, firstPart: 0 };
   #isStopped = false;
 
@@ -49,51 +49,58 @@ export class SpareSegment {
     this.#pace = new Pace(clock, REST_FACTOR, () => this.#bytesBehind >= URGENT_SLICE_BYTES);
   }
 
-  /** A segment that nobody needs any more waits to be made ready. */
+  /** True if an obsolete segment is waiting to be recycled. */
   get canReuse(): boolean {
     return this.#spare === null && this.#hasUsed;
   }
 
-  /** This part of the present segment is written. The zeros keep pace with it, because catching up at the end would delay commands. */
+  /**
+   * Reports how much of the current segment has been written. Zero filling keeps pace, because catching up at the end would delay
+   * commands.
+   */
   keepUp(usedPart: number): void {
     this.#usedPart = usedPart;
     if (this.#bytesBehind >= URGENT_SLICE_BYTES) this.#pace.hurry();
   }
 
-  /** How many more zeros should have been written by now. */
+  /** How many bytes the zero filling is behind schedule. */
   get #bytesBehind(): number {
     const { size, at, firstPart } = this.#filling;
     if (this.#isUrgent || Math.max(this.#usedPart, firstPart) >= READY_PART) return URGENT_SLICE_BYTES;
     return (size * (this.#usedPart - firstPart)) / (READY_PART - firstPart) - at;
   }
 
-  /** It is needed now. */
+  /** Stops throttling, because the segment is needed now. */
   hurry(): void {
     this.#isUrgent = true;
     this.#pace.hurry();
   }
 
-  /** Nobody needs another one: what is being prepared is given up. */
+  /** Abandons the preparation, because no further segment is needed. */
   stop(): void {
     this.#isStopped = true;
     this.#pace.hurry();
   }
 
-  /** Removes a segment, or keeps its file for the next one. It is gone durably when this returns: only then may it be overwritten. */
+  /**
+   * Removes a segment, or renames it for recycling. The change is durable when this returns, and only then may the file be
+   * overwritten.
+   */
   *reuse(path: string): Task<void> {
-    // Not there: it was renamed before, and that could not be synced. The next sync proves nothing of it (rule: a failed sync is final).
+    // If the file is missing, an earlier rename could not be synced. A later sync would prove nothing (rule: a failed sync is
+    // final).
     const isKept = !this.#hasUsed && (yield* ifThere(perform((done) => this.#disk.rename(path, USED_PATH, done)))) !== null;
     if (!isKept) yield* remove(this.#disk, path);
     yield* perform((done) => this.#disk.syncDirectory(LOG_FOLDER, done));
     if (isKept) this.#hasUsed = true;
   }
 
-  /** Does nothing if it is there already. A failure shows when it is needed. */
+  /** Prepares the spare, unless it is ready. A failure is reported when the spare is taken. */
   *prepare(size: number): Task<void> {
     this.#spare ??= yield* this.#fillWithZeros(size);
   }
 
-  /** The taker's from now on. One that is too small is made again, with at least `size` bytes. */
+  /** Passes ownership of the spare to the caller. If it is smaller than `needed`, it is recreated with at least `size` bytes. */
   *take(needed: number, size: number): Task<Spare> {
     let spare = this.#spare;
     this.#spare = null;
@@ -107,7 +114,7 @@ export class SpareSegment {
     return spare;
   }
 
-  /** Zeros, synced slice by slice with rests between them, so that the log's own syncs seldom wait for them. */
+  /** Writes and syncs zeros in slices, with pauses in between, so that the log's syncs rarely have to wait. */
   *#fillWithZeros(size: number): Task<Spare> {
     const file = (yield* this.#takeUsed(size)) ?? (yield* createAnew(this.#disk, SPARE_PATH));
     try {
@@ -130,7 +137,9 @@ export class SpareSegment {
     }
   }
 
-  /** One that is smaller grows. Null: there is none, or it is larger. */
+  /**
+   * Opens the recycled file, which may be smaller than `size` and is then extended. Null if there is none, or if it is larger.
+   */
   *#takeUsed(size: number): Task<DiskFile | null> {
     if (!this.#hasUsed) return null;
     yield* ifThere(perform((done) => this.#disk.rename(USED_PATH, SPARE_PATH, done)));
@@ -141,7 +150,7 @@ export class SpareSegment {
     return null;
   }
 
-  /** After a failed write or sync nobody can say what of it is on the disk. */
+  /** Discards the file, because its content on disk is unknown after a failed write or sync. */
   *giveUp(file: DiskFile): Task<void> {
     yield* perform((done) => file.close(() => this.#disk.remove(SPARE_PATH, () => done(null))));
   }

@@ -1,9 +1,9 @@
 /**
- * The write-ahead log of a process: one sequence of segments that carries entries and hard state of all its groups, so that
- * one write and one fdatasync make a batch durable. What arrives while a batch is being synced waits and becomes the next
- * one; there is never more than one write or sync under way, so at most the last batch of the log can be unsynced.
+ * The write-ahead log of a process. One sequence of segments holds the entries and hard state of all its groups, so one write and
+ * one fdatasync make a batch durable. Writes that arrive during a sync form the next batch. Only one write or sync is in flight
+ * at a time, so only the last batch can be unsynced.
  *
- * Nothing in here is ever changed in place. Segments that are not needed any more are removed whole, oldest first.
+ * Nothing is modified in place. Obsolete segments are removed whole, oldest first.
  */
 import type { PersistBatch } from "../../core/output.js";
 import type { HardState, Index, LogPosition, Micros } from "../../core/types.js";
@@ -31,9 +31,9 @@ import { SPARE_PATH, SpareSegment } from "./spare-segment.js";
 
 /** A batch is closed at this size; a single write of a group may make it larger. */
 const MAX_BATCH_BYTES = 8 * 1024 * 1024;
-/** What a batch is written together in grows by so much. */
+/** The buffer in which batches are encoded grows in steps of this size. */
 const SCRATCH_STEP_BYTES = 1024 * 1024;
-/** How long a write that found no space waits before it is tried again. */
+/** The delay before retrying a write that failed on a full disk. */
 const RETRY_MICROS = 500_000;
 /** See `#nextSize`. */
 const FIRST_BYTES = 256 * 1024;
@@ -51,9 +51,9 @@ interface GroupState {
   start: LogPosition;
   last: LogPosition;
   handler: GroupLogHandler | null;
-  /** The start that the header of the active segment records: what lies at or below it may go. */
+  /** The log start recorded in the active segment's header. Entries up to it may be removed. */
   recordedStart: Index;
-  /** The newest ticket that the handler was told of. */
+  /** The latest ticket reported to the handler. */
   reported: number;
   /** Everything that the group needs is durable in this segment and later ones. */
   beginsIn: number;
@@ -71,7 +71,7 @@ export interface LogOptions {
   readonly clock: Clock;
   readonly owner: Owner;
   readonly segmentBytes: number;
-  /** The log may hold groups that the caller does not know by heart. Default false. */
+  /** True if the log may hold groups that the caller does not know in advance. Default false. */
   readonly manyGroups?: boolean;
 }
 
@@ -87,18 +87,18 @@ export class WriteAheadLog {
   #checksum: number;
 
   readonly #queue: Waiting[] = [];
-  /** What the write under way carries. */
+  /** The batches in the write that is in flight. */
   #writing: readonly Waiting[] = [];
   #busy = false;
   #failed = false;
   #closed: (() => void) | null = null;
   #retryTimer: TimerHandle | null = null;
   readonly #spare: SpareSegment;
-  /** Preparing the spare segment, and beginning one under the same temporary name. */
+  /** Serializes preparing the spare segment and starting a segment, which use the same temporary name. */
   readonly #segmentWork = new OneByOne();
   #scratch = new Uint8Array(64 * 1024);
 
-  /** `full`: all segments that are there, oldest first. */
+  /** `full` lists all existing segments, oldest first. */
   constructor(options: LogOptions, { id, sequence, checksum, groups }: LogEnd, full: readonly Segment[]) {
     this.#options = options;
     this.#disk = options.disk;
@@ -116,8 +116,8 @@ export class WriteAheadLog {
   }
 
   /**
-   * Begins the segment of this life, or as many as it takes, with what may be in the page cache only, or is written again. `groups`: as
-   * they are then.
+   * Starts this process's first segment, or several if necessary. `contents` is the data to rewrite, because it was unsynced or
+   * salvaged. `groups` holds the resulting bounds.
    */
   *begin(contents: readonly (readonly GroupWrite[])[], groups: ReadonlyMap<number, GroupBounds>): Task<void> {
     const batches = contents.flatMap((writes) => this.#inBatches(writes));
@@ -127,7 +127,7 @@ export class WriteAheadLog {
     for (const [group, { hardState, start, last }] of groups) Object.assign(this.#group(group), { hardState, start, last });
   }
 
-  /** So many of the oldest segments are not read any more. */
+  /** Sets aside this many of the oldest segments, which are no longer read. */
   putAside(count: number): Task<void> {
     return this.#full.putAside(count);
   }
@@ -151,13 +151,13 @@ export class WriteAheadLog {
     };
   }
 
-  /** Nobody listens to this group any more. What it has written stays. */
+  /** Detaches a group's handler. Its data stays in the log. */
   leave(group: number): void {
     const state = this.#groups.get(group);
     if (state !== undefined) state.handler = null;
   }
 
-  /** The group was removed for good: the next segment does not name it, and its entries keep no other. */
+  /** Permanently removes a group. The next segment header omits it, and its entries no longer keep segments alive. */
   forget(group: number): void {
     this.#groups.delete(group);
     const others = this.#queue.filter((waiting) => waiting.group !== group);
@@ -218,16 +218,19 @@ export class WriteAheadLog {
   }
 
   #placeIn(segment: number): BatchPlace {
-    // Never more than one batch is under way.
+    // At most one batch is in flight.
     return { segment, sequence: this.#sequence, durableThrough: this.#sequence - 1, prevChecksum: this.#checksum };
   }
 
-  /** A group that was forgotten while this waited for a segment is not in its header: there is no log that this could follow. */
+  /**
+   * Drops writes of groups that were removed while waiting for a segment. The new header omits them, so there is no log to append
+   * to.
+   */
   #known(waiting: readonly Waiting[]): readonly Waiting[] {
     return waiting.filter(({ group }) => this.#groups.has(group));
   }
 
-  /** What no segment has room for: several are begun, which count together. */
+  /** Writes data that does not fit in one segment to several, which are committed atomically. */
   #writeJointly(waiting: readonly Waiting[]): void {
     const taken = this.#known(waiting);
     const first = this.#nextId;
@@ -259,13 +262,14 @@ export class WriteAheadLog {
   }
 
   #put(active: ActiveSegment, bytes: Uint8Array, taken: readonly Waiting[]): void {
-    // With many groups, this process may lead another one.
+    // With multiple groups, this process may be the leader of another group, and must not block.
     const mayBlock = this.#options.manyGroups !== true && taken.every((waiting) => waiting.mayBlock);
     active.file.write(active.position, bytes, (writeError) => {
-      // The very same bytes at the very same place, later: whatever part of them is there now is overwritten.
+      // Retry later with the same bytes at the same position, which overwrites any partial write.
       if (writeError !== null) return this.#notWritten(writeError, () => this.#put(active, bytes, taken));
       active.file.sync((syncError) => {
-        // Never tried again: the system may have dropped the pages and call the next sync a success (rule: a failed sync is final).
+        // Never retry, because the kernel may have dropped the pages and would report the next sync as a success (rule: a failed
+        // sync is final).
         if (syncError !== null) return this.#fail(syncError);
         active.position = aligned(active.position + bytes.length, SECTOR_BYTES);
         this.#count(bytes.length);
@@ -283,13 +287,13 @@ export class WriteAheadLog {
   #finished(taken: readonly Waiting[], segment: number): void {
     this.#writing = [];
     this.#busy = false;
-    // The next write starts before anybody is told of this one: the disk need not wait for what they make of it.
+    // Start the next write before reporting this one, so that the disk does not wait for the handlers.
     this.#pump();
     const newest = new Map<number, number>();
     for (const { group, batch } of taken) {
       newest.set(group, batch.ticket);
       const state = this.#groups.get(group);
-      // It was rewritten from its beginning, so nothing before this segment is read again.
+      // The group's log was rewritten in full, so it needs no earlier segment.
       if (state !== undefined && batch.logStart?.keepSuffix === false) state.beginsIn = segment;
     }
     for (const [group, ticket] of newest) {
@@ -302,7 +306,7 @@ export class WriteAheadLog {
     const active = this.#active;
     if (active === null) return;
     this.#spare.keepUp(active.position / active.size);
-    // An old one can be made ready at any time: it takes no more of the disk.
+    // A recycled segment can be prepared at any time, because it takes no extra space.
     if (active.position > active.size / 2 || this.#spare.canReuse) this.#prepare();
   }
 
@@ -315,7 +319,7 @@ export class WriteAheadLog {
     this.#settleClosing();
   }
 
-  /** Where only space was missing, it is tried again (rule: no space is not a failure). */
+  /** Retries the write if it failed only for lack of space (rule: no space is not a failure). */
   #notWritten(error: Error | null, again: () => void): void {
     if (!(error instanceof DiskError))
       return this.#fail(new DiskError("OTHER", "write", LOG_FOLDER, error?.message ?? "unknown"));
@@ -360,7 +364,7 @@ export class WriteAheadLog {
     yield* this.#activate(yield* writeJointly(this.#options, this.#end(), batches));
   }
 
-  /** A segment gets its name only when all of it is durable, so it counts whole or not at all. */
+  /** A segment is renamed only once it is fully durable, so it takes effect atomically. */
   *#beginSegment(needed: number, contents: readonly (readonly GroupWrite[])[]): Task<void> {
     const { owner } = this.#options;
     const from = this.#end();
@@ -370,7 +374,7 @@ export class WriteAheadLog {
       written = yield* writeSegment(file, owner, from, [...contents], size, true);
       yield* giveName(this.#disk, SPARE_PATH, written.segment.path);
     } catch (error) {
-      // The next attempt takes a new file: after a failed sync it is not known what of this one is on the disk.
+      // Use a new file for the next attempt, because this one's content on disk is unknown after a failed sync.
       yield* this.#spare.giveUp(file);
       throw error;
     }
@@ -382,7 +386,7 @@ export class WriteAheadLog {
     return { id: this.#nextId, sequence: this.#sequence, checksum: this.#checksum, groups };
   }
 
-  /** The log goes on in the last of these; those before it are full. */
+  /** Continues the log in the last of these segments. The others are full. */
   *#activate(written: readonly WrittenSegment[]): Task<void> {
     const before = this.#active;
     const newest = written.at(-1);
@@ -399,17 +403,17 @@ export class WriteAheadLog {
     this.#checksum = end.checksum;
     for (const [group, bounds] of from.groups) {
       const state = this.#groups.get(group);
-      // Not there: it was forgotten meanwhile, and must not be named again.
+      // A group that was removed in the meantime must not be added back.
       if (state !== undefined) state.recordedStart = recordedBounds(bounds).start.index;
     }
   }
 
-  /** The first segment of a life is small, and the next ones grow: many short lives would fill the disk with zeros. */
+  /** Segments start small after each startup and then grow. Otherwise frequent restarts would fill the disk with zeros. */
   get #nextSize(): number {
     return Math.min(this.#options.segmentBytes, this.#active === null ? FIRST_BYTES : GROWTH * this.#active.size);
   }
 
-  /** Has the next segment ready before the present one is full. */
+  /** Prepares the next segment before the current one is full. */
   #prepare(): void {
     if (this.#segmentWork.isBusy || this.#failed || this.#closed !== null) return;
     this.#segmentWork.run(
@@ -436,7 +440,7 @@ export class WriteAheadLog {
 
   // ---- Closing ----
 
-  /** Lets the write under way finish, tells nobody of it any more, and closes the files. */
+  /** Waits for the write in flight without reporting it, and closes the files. */
   close(done: () => void): void {
     for (const state of this.#groups.values()) state.handler = null;
     if (this.#retryTimer !== null) {
@@ -455,7 +459,7 @@ export class WriteAheadLog {
     const spare = this.#spare;
     spare.stop();
     this.#active = null;
-    // After what is being done to the spare segment.
+    // Wait for any work on the spare segment.
     this.#segmentWork.run(
       function* () {
         if (active !== null) yield* perform((closed) => active.file.close(() => closed(null)));

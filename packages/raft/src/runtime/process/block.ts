@@ -1,6 +1,6 @@
 /**
- * A word in a data directory that no node may start there, and why: because it is being made and is not finished, or because
- * its cluster was carried on in another directory. One small file that a person can read and, knowing better, remove.
+ * A marker file that prevents nodes from starting in a data directory, because the directory is incomplete or its cluster was
+ * recovered elsewhere. The file gives the reason as text, and an operator can remove it to override the block.
  */
 import { decodeUtf8, encodeUtf8 } from "../../core/utf8.js";
 import { ifThere, readWhole } from "../log/read.js";
@@ -11,10 +11,10 @@ import { perform, type Task } from "../task.js";
 /** The file that keeps a node from starting in a directory. */
 export const BLOCK_PATH = "do-not-start";
 
-/** A directory that begins with this word is incomplete and may be replaced. */
+/** If the marker starts with this word, the directory is incomplete and may be replaced. */
 const UNFINISHED = "unfinished";
 
-/** Null: nothing forbids a start. */
+/** Returns null if there is no marker. */
 export function* readBlock(disk: Disk): Task<{ readonly reason: string; readonly unfinished: boolean } | null> {
   const bytes = yield* ifThere(readWhole(disk, BLOCK_PATH));
   if (bytes === null) return null;
@@ -31,7 +31,7 @@ export function* blockUnfinished(disk: Disk, what: string): Task<void> {
   yield* writeBlock(disk, `${UNFINISHED}: ${what}`);
 }
 
-/** Durable when it returns: from now on a node may start here. */
+/** Durably removes the marker, so that a node may start here. */
 export function* removeBlock(disk: Disk): Task<void> {
   yield* perform((done) => disk.remove(BLOCK_PATH, done));
   yield* perform((done) => disk.syncDirectory("", done));

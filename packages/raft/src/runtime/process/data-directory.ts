@@ -1,7 +1,7 @@
 /**
- * A data directory as a node opens it: lock, identity, log, snapshots, in the order of trust. Nothing is changed in a
- * directory that turns out to be another node's, of a newer version, or damaged; and nothing is said to anybody before
- * the new boot is durable.
+ * Opens a data directory: first the lock, then the identity file, the log and the snapshots, each validated before the next is
+ * trusted. Nothing is changed in a directory that belongs to another node, has a newer version, or cannot be used because of
+ * corruption. No message is sent until the new boot counter is durable.
  */
 import type { SnapshotMetadata } from "../../core/output.js";
 import type { Index } from "../../core/types.js";
@@ -22,14 +22,20 @@ import type { FounderRecord } from "./founding.js";
 import { folderOf } from "./group-files.js";
 import { type Identity, readIdentity, writeIdentity } from "./identity.js";
 
-/** What a group is asked while the directory is opened that it shares with others, or has for itself. */
+/** The callbacks that a group provides while its data directory is being opened. */
 export interface StoredGroup {
   readonly number: number;
-  /** Opens a durable machine, whose storage belongs to this directory. Null: it holds nothing, or lives in memory. */
+  /**
+   * Opens an on-disk state machine whose storage belongs to this directory. Returns null if it is empty, or if the state machine
+   * is in memory.
+   */
   readonly openMachine?: (owner: CheckpointOwner) => Checkpoint | null;
-  /** Makes durable what a durable machine gave back: after a killed process it may be in the system's cache only. */
+  /** Syncs an on-disk state machine. After a kill, its data may exist only in the page cache. */
   readonly syncMachine?: (done: (error: Error | null) => void) => void;
-  /** Part of the log is lost: why this node can't be repaired by others, and what to do, or null. Nothing was changed yet. */
+  /**
+   * Called before any change if part of the log is lost. Returns null if peers can repair the node, or else the reason and the
+   * remedy.
+   */
   readonly beyondRepair?: (found: LostLog) => { readonly why: string; readonly remedy: string } | null;
 }
 
@@ -45,79 +51,85 @@ export interface DirectoryOptions extends Omit<Ports, "transport"> {
   readonly clusterId: Uint8Array;
   readonly name: string;
   readonly segmentBytes: number;
-  /** This start is to join a cluster. Noted in the directory as long as nobody was heard there; from then on it stays as it was. */
+  /**
+   * True if the node is starting in order to join a cluster. The directory records this until its first contact with a peer, and
+   * keeps it unchanged afterwards.
+   */
   readonly joins?: boolean;
-  /** Why these options can't begin a new directory; one that is there goes on with them. */
+  /** Why these options are invalid for a new directory. An existing directory still accepts them. */
   readonly refusalOfNew?: Error | null;
-  /** The last chance to refuse: the directory is locked, and nothing in it was changed. */
+  /** The last chance to abort startup. The directory is locked, but still unchanged. */
   readonly beforeChanges?: (done: (error: Error | null) => void) => void;
 }
 
-/** What the storage of a node needs to open. */
+/** The options for opening a node's storage. */
 export interface StorageOptions extends DirectoryOptions, Omit<StoredGroup, "number"> {}
 
-/** What a group finds that is not in the log. */
+/** The recovered state of a group that does not appear in the log. */
 const NOTHING: RecoveredGroup = { ...EMPTY_BOUNDS, entries: [] };
 
-/** More starts than anybody makes between a copy of a disk and its return. */
+/** Exceeds any plausible number of restarts between taking a disk image and restoring it. */
 const FORGOTTEN_BOOTS = 4096;
 
-/** A group's share of a data directory, as the node finds it. */
+/** One group's storage within a data directory. */
 export interface NodeStorage {
-  /** Where it is, for messages to people. */
+  /** The storage's location, for error messages. */
   readonly location: string;
   readonly incarnation: bigint;
-  /** Counts the starts of this directory; durable. */
+  /** The durable count of this directory's startups. */
   readonly boot: number;
-  /** It was begun to join a cluster: it never was a founder, whatever the options say. */
+  /** True if the directory was created to join a cluster. The node is then never an initial member, whatever the options say. */
   readonly joined: boolean;
   /**
-   * It joined, and was a member by the committed configuration at this index: which the log forgets when it is compacted. Null: not
-   * that anybody knew.
+   * For a node that joined, the index of a committed configuration that listed it. This outlives log compaction. Null if none is
+   * known.
    */
   readonly takenInAt: Index | null;
-  /** The other founders, as they were first heard. */
+  /** The other initial members, with the incarnations first seen for them. */
   readonly founders: readonly FounderRecord[];
-  /** The newest snapshot that is whole. */
+  /** The newest intact snapshot. */
   readonly snapshot: SnapshotMetadata | null;
-  /** What a durable machine holds by itself. */
+  /** The state that an on-disk state machine holds. */
   readonly checkpoint: Checkpoint | null;
-  /** What the log had at the start. Handed over once: who keeps it keeps entries that were compacted since. */
+  /**
+   * Returns the log as recovered at startup. It can be called only once, because keeping a reference would retain compacted
+   * entries.
+   */
   takeRecovered(): RecoveredGroup;
   readonly files: SnapshotStore;
-  /** What a person should know of what was found. */
+  /** Warnings about what was found at startup. */
   readonly warnings: readonly string[];
   openLog(handler: GroupLogHandler): GroupLog;
-  /** Notes that it was a member by the committed configuration at this index, durably. */
+  /** Durably records that the committed configuration at this index lists this node. */
   recordTakenIn(index: Index, done: (error: Error | null) => void): void;
-  /** The disk went back to an older copy, and has forgotten starts: counts on from a number that none of them had. Durable when it is said. */
+  /** After a disk rollback, durably advances the boot counter past any value that a forgotten startup can have used. */
   skipForgottenBoots(done: (error: Error | null, boot: number) => void): void;
-  /** Adds a founder's record, durably. One at a time. */
+  /** Durably records an initial member. Calls must not overlap. */
   recordFounder(name: string, incarnation: bigint, done: (error: Error | null) => void): void;
   counters(): LogCounters;
-  /** Of a node that has the directory for itself: closes the files and gives the directory free. */
+  /** Closes the files and unlocks the directory, if this node is its only user. */
   close(done: () => void): void;
 }
 
 /** An open directory: one identity, one log, and the groups in it. */
 export interface Directory {
-  /** Once each. Throws for a group that nobody can go on with. */
+  /** Call once per group. Throws if the group cannot be recovered. */
   storageOf(group: number): NodeStorage;
-  /** A group that was never here before. */
+  /** Adds a group that is new to this directory. */
   addGroup(group: StoredGroup, done: (error: Error | null) => void): void;
-  /** Groups that the log knows, and nobody has brought. */
+  /** Groups that appear in the log, but that no caller has opened. */
   unclaimed(): readonly number[];
-  /** It is gone for good: nothing of it is kept from now on. Its files are the caller's to remove, before this. */
+  /** Permanently drops a group from the log. The caller must remove the group's files first. */
   forgetGroup(group: number): void;
 }
 
-/** The directory of a node that is alone in it. */
+/** Opens the directory of a single-group node. */
 export function* openStorage(options: StorageOptions): Task<NodeStorage> {
   const directory = yield* openDirectory(options, { ...options, number: GROUP });
   return directory.storageOf(GROUP);
 }
 
-/** `others`: what else lives there; asked when the directory is locked and known to be this node's. */
+/** `others` lists the directory's other groups. It is called once the directory is locked and known to belong to this node. */
 export function* openDirectory(
   options: DirectoryOptions,
   own: StoredGroup,
@@ -139,16 +151,16 @@ export function* openDirectory(
   }
 }
 
-/** A group as its own files have it, before the log is read. */
+/** A group's state according to its own files, before the log is read. */
 interface FoundGroup {
   readonly group: StoredGroup;
   readonly store: SnapshotStore;
   readonly newest: SnapshotMetadata | null;
   readonly damaged: readonly string[];
-  /** Until this runs, its snapshots are only looked at. */
+  /** Cleans up the group's snapshots. They are not modified until this runs. */
   readonly tidy: () => Task<void>;
   readonly checkpoint: Checkpoint | null;
-  /** How far its state goes without the log. */
+  /** How far its state reaches without the log. */
   readonly reached: SnapshotMetadata | null;
 }
 
@@ -159,7 +171,7 @@ function* openLocked(
 ): Task<Directory> {
   const { disk, clock, random, clusterId, name, segmentBytes, joins = false } = options;
   const found = yield* readIdentity(disk);
-  // A process that was killed may have left the name of the identity, or of a folder, in the cache only.
+  // A killed process may have left the identity file's name, or a directory's, only in the cache.
   yield* perform((done) => disk.syncDirectory("", done));
   const segments = (yield* listFolder(disk, LOG_FOLDER)).filter((file) => segmentId(file) !== null).length;
   const owner: Owner = found ?? {
@@ -179,11 +191,11 @@ function* openLocked(
       `${disk.location} was started ${found.boot} times, but its log is gone, and with it the votes it gave. ${REMEDY}`,
     );
   if (found === null && options.refusalOfNew != null) throw options.refusalOfNew;
-  // Boot 0 says: nothing was ever promised here, a missing log is no loss.
+  // Boot 0 means that the node has never promised anything, so a missing log is not a loss.
   let identity: Identity = found ?? { ...owner, boot: 0, founders: [], joined: null };
   if (found === null) yield* writeIdentity(disk, identity);
   const groups = new Map<number, FoundGroup>();
-  /** Why a group can't be gone on with, although the others can. */
+  /** The errors of groups that cannot be recovered, while the others continue. */
   const refusals = new Map<number, Error>();
   const copying = new OneByOne();
   const look = function* (group: StoredGroup): Task<void> {
@@ -191,19 +203,19 @@ function* openLocked(
     const { store, newest, damaged, tidy } = yield* openSnapshots(disk, owner, folder, copying);
     try {
       const checkpoint = group.openMachine?.(owner) ?? null;
-      // The log is judged, and cut, by what the machine holds: so it must hold it whatever happens to the power now.
+      // The log is validated and truncated based on the state machine's data, so that data must survive a power loss from now on.
       if (checkpoint !== null && group.syncMachine !== undefined) yield* perform((done) => group.syncMachine?.(done));
       const reached = newerOf(newest, checkpoint?.metadata ?? null);
       groups.set(group.number, { group, store, newest, damaged, tidy, checkpoint, reached });
       refusals.delete(group.number);
     } catch (error) {
-      // Without the directory's own group there is nothing that the others could go on with.
+      // The other groups cannot run without the directory's first group.
       if (group === own) throw error;
       refusals.set(group.number, asError(error));
     }
   };
   yield* together([own, ...(others === undefined ? [] : yield* others())].map((group) => () => look(group)));
-  /** Groups that are not gone on with although their machine was opened: the log begins without them. */
+  /** Groups whose state machine opened but that cannot be recovered. The new log omits their entries. */
   const givenUp = new Set<number>();
   const {
     log,
@@ -223,7 +235,8 @@ function* openLocked(
       return reached === null ? null : { index: reached.lastIncludedIndex, term: reached.lastIncludedTerm };
     },
     accept: (all, what) => {
-      // What the log has of a group whose machine can't be opened stays as it is. But nobody can say whether others hold what is lost of it.
+      // If a group's state machine cannot be opened, its log is kept unchanged. If part of that log is lost, there is no way to
+      // tell whether peers can repair it.
       for (const [group, error] of refusals)
         if (what.length > 0 && all.get(group)?.recovering !== undefined)
           throw new Error(
@@ -243,7 +256,7 @@ function* openLocked(
       }
       return givenUp;
     },
-    // A log that was restarted after a snapshot must not outlive it.
+    // A snapshot must be durable before the log is reset to follow it.
     *beforeWriting() {
       const accepted = [...groups.values()].filter(({ group }) => !givenUp.has(group.number));
       yield* together(accepted.map(({ tidy }) => tidy));
@@ -253,7 +266,7 @@ function* openLocked(
   try {
     const { number } = own;
     const hasLived = (recovered.get(number)?.hardState.currentTerm ?? 0) > 0 || (groups.get(number)?.reached ?? null) !== null;
-    // The note of its membership may have been durable before the log was.
+    // The record of this node's membership may have become durable before the log did.
     const isDecided = hasLived || identity.joined?.takenInAt != null;
     const joined = isDecided ? identity.joined : joins ? { takenInAt: null } : null;
     identity = { ...identity, joined, boot: identity.boot + 1 };
@@ -338,7 +351,7 @@ function* openLocked(
   };
 }
 
-/** Finds what can't be gone on with, before anything is changed. `what` follows the name of the directory. */
+/** Detects unrecoverable state before anything is changed. `what` is phrased to follow the directory's name. */
 function checkGroup(
   { group, newest, checkpoint, reached }: FoundGroup,
   recovered: RecoveredGroup | undefined,
@@ -348,7 +361,7 @@ function checkGroup(
   const inFile = newest?.lastIncludedIndex ?? 0;
   const inMachine = checkpoint?.metadata.lastIncludedIndex ?? 0;
   const logEnd = (recovered?.start.index ?? 0) + (recovered?.entries.length ?? 0);
-  // Only what is durable in the log is ever applied; a snapshot may be newer than the log, and come to the machine first.
+  // Only durable log entries are applied, but a received snapshot may be newer than the log and reach the state machine first.
   if (inMachine > Math.max(logEnd, inFile))
     return {
       what: `: the state machine has applied everything up to ${inMachine}, but the log ends at ${logEnd}: it has lost its end`,
@@ -361,7 +374,7 @@ function checkGroup(
   return { what: ` is damaged (${found}), and ${beyond.why}`, remedy: beyond.remedy };
 }
 
-/** The first group has the directory itself. */
+/** The first group uses the directory itself. */
 function locationOf(directory: string, group: number): string {
   return group === GROUP ? directory : `${directory}/${folderOf(group)}`;
 }

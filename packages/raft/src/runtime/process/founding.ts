@@ -1,9 +1,9 @@
 /**
- * How a cluster begins. Each founder durably records the first incarnation that it hears for every other founder's name,
- * and takes part only when all founders have said the very same records: they are configuration 0. So all founders must be
- * up once at the same time, and a founder whose disk is lost before or after can never slip back in under its old name.
+ * Cluster bootstrap. Each initial member (*founder*) durably records the first incarnation that it sees for every other founder's
+ * name. It participates only once all founders have reported identical records, which become configuration 0. All founders must
+ * therefore be up at the same time once, and a founder that loses its disk can never rejoin unnoticed under its old name.
  *
- * A cluster that was founded is recognised by its log: a node with a term above 0 has been through this.
+ * A node whose term is above 0 has completed bootstrap.
  */
 import { type Configuration, NO_CONFIGURATION } from "../../core/membership/configuration.js";
 import type { Founder } from "../api/node-options.js";
@@ -15,11 +15,11 @@ export interface FounderRecord {
   readonly incarnation: bigint;
 }
 
-/** What founders tell each other, whenever something changed and at every new connection. */
+/** The message that founders exchange on every new connection, and whenever their records change. */
 export interface FoundingNotice {
   /** Sorted by name; complete when it has all founders. */
   readonly records: readonly FounderRecord[];
-  /** The sender has seen everyone agree, and takes part from now on. */
+  /** True once the sender has seen all founders agree, and has started participating. */
   readonly founded: boolean;
 }
 
@@ -30,7 +30,7 @@ export class Founding {
   readonly #records = new Map<string, bigint>();
   /** The latest notice of each other founder. */
   readonly #notices = new Map<string, FoundingNotice>();
-  /** The data directory of each name about which it was said already that another one is recorded. */
+  /** The conflicting incarnation that has already been reported for each name, to avoid repeating the warning. */
   readonly #said = new Map<string, bigint>();
 
   constructor(founders: readonly Founder[], own: FounderRecord, recorded: readonly FounderRecord[]) {
@@ -44,8 +44,8 @@ export class Founding {
   }
 
   /**
-   * Everybody is recorded, and everybody has said the very same records. One that takes part has heard that from all, so its word is enough:
-   * some of them may have been removed before this node came back.
+   * True once every founder is recorded, and all have reported identical records. The report of one founder that is already
+   * participating suffices, because it has heard from all of them, and some may have been removed since.
    */
   get isComplete(): boolean {
     const ours = textOf(this.records);
@@ -54,12 +54,12 @@ export class Founding {
     return isAgreed && this.#records.size === this.#others.length + 1;
   }
 
-  /** Everybody has said that it takes part. */
+  /** True once every founder has reported that it is participating. */
   get everyoneFounded(): boolean {
     return this.#others.every((name) => this.#notices.get(name)?.founded === true);
   }
 
-  /** A founder shook hands. `record`: write it down, durably, then call `recorded`. */
+  /** Handles a founder's handshake. If it returns `record`, persist the record and then call `recorded`. */
   heard(name: string, incarnation: bigint): "nothing" | "record" | { readonly refused: string } {
     if (!this.#others.includes(name)) return "nothing";
     const known = this.#records.get(name);
@@ -75,9 +75,9 @@ export class Founding {
     this.#records.set(name, incarnation);
   }
 
-  /** Returns what a person must know: the others have founded the cluster, or begun to, with another disk of this node. */
+  /** Returns a warning if the others have bootstrapped, or started to, with a different incarnation of this node. */
   noticed(name: string, notice: FoundingNotice): string | null {
-    // A stranger's word does not stand for that of a founder who has said nothing yet.
+    // Ignore notices from nodes that are not founders.
     if (!this.#others.includes(name)) return null;
     this.#notices.set(name, notice);
     const own = this.#own;

@@ -1,12 +1,12 @@
 /**
- * Which groups a data directory holds: one small checksummed file for each, `groups/0000002a.group`, with its name and the members
- * that it began with. It is durable before the group sends its first message, and it is the first thing that goes when the group is
- * removed. So a start knows all groups whose votes are in the log, without asking anybody. Snapshots are in the folder
+ * Records which groups a data directory holds. Each group has a small checksummed file, such as `groups/0000002a.group`, with its
+ * name and initial members. The file is durable before the group sends its first message, and is the first thing to go when the
+ * group is removed. Startup therefore knows every group whose votes are in the log, without asking any peer. Snapshots are in
  * `groups/0000002a/snapshots`.
  *
- * The file of a group that is removed becomes a mark, `groups/000000000000002f.removed`: the list of groups was followed here up to
- * that index. A start reads the list again from an earlier index, where the group is still in it; a node that then began the group a second
- * time would have forgotten how it voted. Only the name of a mark counts, and only the highest.
+ * A removed group's file is renamed to a marker, such as `groups/000000000000002f.removed`, which records how far this node has
+ * applied the group list. After a restart, the list is replayed from an earlier index at which the group still exists. Without
+ * the marker, the node would recreate the group having forgotten its vote. Only the name of the highest marker matters.
  *
  * File: magic u32, format u16, length u32, crc32c u32, then name text, configuration blob.
  */
@@ -24,13 +24,13 @@ import { call, perform, type Task, together } from "../task.js";
 
 export interface GroupRecord {
   readonly group: number;
-  /** 1 to 64 bytes, not the name of another group. */
+  /** A unique name of 1 to 64 bytes. */
   readonly name: string;
-  /** The members that it began with. */
+  /** The group's initial configuration. */
   readonly founding: Configuration;
 }
 
-/** The layout in files, in commands and in snapshots of the list. */
+/** Encodes a group record, as used in files, commands and snapshots of the group list. */
 export function writeGroup(writer: ByteWriter, { name, founding }: Omit<GroupRecord, "group">): void {
   writer.text(name);
   writer.blob(encodeConfiguration(founding));
@@ -49,21 +49,21 @@ const FORMAT = 1;
 
 const markOf = (through: Index): string => `${FOLDER}/${through.toString(16).padStart(16, "0")}.removed`;
 
-/** Where a group keeps what is its own. */
+/** The directory for a group's own files. */
 export function folderOf(group: number): string {
   return `${FOLDER}/${group.toString(16).padStart(8, "0")}`;
 }
 
 /**
- * The groups, and the marks that removed ones have left. Throws for a file that is damaged: the group's votes are in the log, and nobody else
- * knows whose they are.
+ * Reads the group files and removal markers. Throws if a file is corrupt, because only that file identifies the owner of the
+ * group's votes in the log.
  */
 export function* readGroupFiles(
   disk: Disk,
 ): Task<{ readonly records: readonly GroupRecord[]; readonly marks: readonly Index[] }> {
   const names = yield* listFolder(disk, FOLDER);
   if (names.length === 0) return { records: [], marks: [] };
-  // A process that was killed may have left names in the cache only, and a group goes on below them.
+  // A killed process may have left these names only in the cache, and groups are about to write beneath them.
   yield* perform((done) => disk.syncDirectory(FOLDER, done));
   const found = names.flatMap((name) => /^([0-9a-f]{8})\.group$/.exec(name)?.[1] ?? []);
   const reads = found.map((id) => () => readGroupFile(disk, `${FOLDER}/${id}.group`, Number.parseInt(id, 16)));
@@ -104,12 +104,12 @@ function* writeGroupFile(disk: Disk, record: GroupRecord): Task<void> {
 }
 
 /**
- * Removes what is here of a group that is not in the list, as far as the list was followed up to `through`. Lower marks go, as this one says
- * more.
+ * Removes the files of a group that is absent from the group list as of index `through`. The new marker supersedes lower ones,
+ * which are removed.
  */
 export function* removeGroupFile(disk: Disk, group: number, through: Index, marks: readonly Index[]): Task<void> {
   const folder = folderOf(group);
-  // Not there: renamed by an attempt that failed later.
+  // The file is missing if an earlier attempt renamed it and then failed.
   yield* ifThere(perform((done) => disk.rename(`${folder}.group`, markOf(through), done)));
   yield* perform((done) => disk.syncDirectory(FOLDER, done));
   const snapshots = `${folder}/snapshots`;

@@ -24,21 +24,21 @@ import { decodeOutcome, encodeCreate, encodeRemove, GroupList, type ListOutcome 
 import { HostProcess } from "./host-process.js";
 
 const DEFAULT_TIMEOUT_MS = 5000;
-/** Groups that are begun together, with one sync for what they share. */
+/** The number of groups that are created together, sharing their syncs. */
 const MOST_AT_ONCE = 64;
-/** What a directory could not take in at once, for want of space perhaps, is tried again after so long. */
+/** The delay before retrying a directory change that failed, for example for lack of space. */
 const RETRY_MICROS = 1_000_000;
 
 export interface GroupHostOptions<Machine extends StateMachine> {
-  /** Of every group; also names and addresses of the processes. */
+  /** The options for every group, including the names and addresses of the processes. */
   readonly node: NodeOptions;
   readonly newMachine: (group: string, id: number) => Machine;
-  /** How often a leader says something in a group where nothing happens. 0: groups never rest. */
+  /** The heartbeat interval of an idle group. 0 disables quiescence. */
   readonly idleHeartbeatMicros: Micros;
   readonly maxGroups: number;
 }
 
-/** A group as it is here. */
+/** The local replica of a group. */
 export interface HostedGroup<Machine extends StateMachine> {
   readonly record: GroupRecord;
   readonly node: Group<Machine>;
@@ -49,7 +49,7 @@ export interface HostedGroup<Machine extends StateMachine> {
 
 type SettleGroup<Machine extends StateMachine> = Settle<HostedGroup<Machine>>;
 
-/** A process with many groups, with callbacks in place of promises. */
+/** A process that hosts multiple groups, with a callback interface. */
 export class GroupHost<Machine extends StateMachine> {
   readonly #options: GroupHostOptions<Machine>;
   readonly #ports: Ports;
@@ -57,15 +57,15 @@ export class GroupHost<Machine extends StateMachine> {
   /** Group 0. */
   readonly root: Group<GroupList>;
   readonly #groups = new Map<number, HostedGroup<Machine>>();
-  /** Told when a group is open here, or never will be. */
+  /** Callers waiting until a group has opened locally, or has failed to. */
   readonly #waiting = new Set<{ readonly group: number; readonly settle: SettleGroup<Machine> }>();
-  /** How far the list was followed when groups were removed here, in this life and earlier ones; the last one counts. */
+  /** The indexes of the removal markers, including those from before a restart. The last one is current. */
   #marks: readonly Index[] = [];
   #following = false;
-  /** What follows from the list, one change of the directory at a time. */
+  /** Applies changes from the group list to the directory, one at a time. */
   readonly #changes = new OneByOne();
   #retry: TimerHandle | null = null;
-  /** Groups that could not be begun or ended here since the timer was set: the others go on meanwhile. */
+  /** Groups that could not be created or removed locally since the retry timer was set. The others proceed meanwhile. */
   readonly #failed = new Set<number>();
   #closed = false;
   /** A listener that sees every event of every group as it happens, for tools that run in the same thread. */
@@ -76,7 +76,7 @@ export class GroupHost<Machine extends StateMachine> {
     this.#ports = ports;
     this.#process = new HostProcess(options.node, ports, { ...options, others: () => this.#knownGroups() });
     this.root = new Group(this.#process, { newMachine: () => new GroupList(() => this.#follow()) });
-    // Without it there is no log and no network for the others.
+    // The first group owns the log and the transport, so the other groups cannot outlive it.
     this.root.onFailure = (reason) => {
       for (const { node } of this.#groups.values()) node.fail(reason);
     };
@@ -114,7 +114,7 @@ export class GroupHost<Machine extends StateMachine> {
     return hosted;
   }
 
-  /** One group that can't be opened does not keep the others from it. */
+  /** A group that fails to open does not affect the others. */
   *#openNode(hosted: HostedGroup<Machine>): Task<void> {
     const { node, record } = hosted;
     yield* perform((done) =>
@@ -132,7 +132,7 @@ export class GroupHost<Machine extends StateMachine> {
 
   // ---- Following the list ----
 
-  /** What is done here follows from the list, no matter who changed it. */
+  /** Reconciles the local groups with the group list, regardless of which process changed it. */
   #follow(): void {
     if (this.#following || this.#closed) return;
     this.#following = true;
@@ -149,19 +149,19 @@ export class GroupHost<Machine extends StateMachine> {
     for (const hosted of this.#groups.values()) {
       const { group, name } = hosted.record;
       if (hosted.state === "opening" || this.#failed.has(group)) continue;
-      // The list may be an older one, as long as it has not come as far as this group's beginning.
+      // Until the list has been applied up to this group's creation, the group's absence means nothing.
       if (group <= list.knownThrough && list.find(name)?.group !== group)
         return this.#change(`what group "${name}" has left here can't be removed`, [hosted.record], () =>
           this.#remove(directory, hosted, list.knownThrough),
         );
     }
-    // Removed while its last entries were still in the log. One that is in the list goes on from what the log has of it.
+    // These groups were removed while their entries were still in the log. A group that is still listed resumes from its log.
     for (const group of directory.unclaimed()) if (group <= list.knownThrough && !list.has(group)) directory.forgetGroup(group);
-    // Made and removed before it could begin here.
+    // These groups were created and removed before they could start here.
     for (const { group, settle } of [...this.#waiting])
       if (group <= list.knownThrough && !list.has(group) && !this.#groups.has(group))
         settle(executed("failed", "the group was made, and removed by somebody since", "never"), null);
-    // A start begins with an older list: what is in it may have been here, and was removed.
+    // After a restart, the list is replayed from an older state, which may include groups that were already removed here.
     if (this.#marks.some((mark) => mark > list.knownThrough)) return;
     const missing = [...list.groups]
       .filter(({ group }) => !this.#groups.has(group) && !this.#failed.has(group))
@@ -170,7 +170,7 @@ export class GroupHost<Machine extends StateMachine> {
     if (missing.length > 0) this.#change(`${what} can't be begun here`, missing, () => this.#add(directory, missing));
   }
 
-  /** `what`: the warning if it fails. */
+  /** `what` is the warning to emit if the change fails. */
   #change(what: string, records: readonly GroupRecord[], body: () => Task<unknown>): void {
     this.#changes.run(body, (error) => {
       this.#follow();
@@ -202,7 +202,7 @@ export class GroupHost<Machine extends StateMachine> {
       if (this.#closed) throw new Error("the process was closed");
     } catch (error) {
       this.#groups.delete(record.group);
-      // Its machine may be open.
+      // Its state machine may be open.
       hosted.node.close(() => undefined);
       throw error;
     }
@@ -212,21 +212,21 @@ export class GroupHost<Machine extends StateMachine> {
     );
   }
 
-  /** `through`: how far the list goes that does not have it. */
+  /** `through` is an index of the group list at which the group no longer exists. */
   *#remove(directory: Directory, hosted: HostedGroup<Machine>, through: Index): Task<void> {
     const { group } = hosted.record;
     hosted.state = "ending";
     yield* perform((done) => hosted.node.close(() => done(null)));
-    // The mark may be there also if the attempt fails.
+    // The marker may exist even if the attempt fails.
     this.#marks = [...this.#marks.filter((mark) => mark !== through), through];
     yield* removeGroupFile(this.#ports.disk, group, through, this.#marks);
-    // Lower ones are gone, as this one says more. One of a later list, left in an earlier life, stays.
+    // The new marker supersedes lower ones. A higher marker from before a restart stays.
     this.#marks = this.#marks.filter((mark) => mark >= through);
     directory.forgetGroup(group);
     this.#groups.delete(group);
   }
 
-  // ---- What callers ask for ----
+  // ---- Requests ----
 
   get groups(): Iterable<HostedGroup<Machine>> {
     return this.#groups.values();
@@ -238,8 +238,8 @@ export class GroupHost<Machine extends StateMachine> {
   }
 
   /**
-   * Makes a group of that name, or finds it; settles when it is open here. `members`: names of processes; null: all that vote. Throws a
-   * RaftError for a name that no group can have.
+   * Creates a group with this name, or finds the existing one, and settles once it is open locally. `members` lists process
+   * names, and null means all voters. Throws a RaftError if the name is invalid.
    */
   create(
     name: string,
@@ -263,7 +263,8 @@ export class GroupHost<Machine extends StateMachine> {
       });
     };
     if ((this.root.running?.raft.configuration.voters.length ?? 0) > 0) return propose(timeoutMs);
-    // The founders find each other, or this process is yet to be taken in. When a read is answered here, it knows the members.
+    // The cluster is still bootstrapping, or this process has not been admitted yet. Once a read succeeds here, the members are
+    // known.
     let abandon: GiveUp | null = null;
     const abandonRead = submitRead(this.root, "linearizable", timeoutMs, (error) => {
       if (error === null) abandon = propose(Math.max(1, (expiresAt - clock.now()) / 1000));
@@ -290,7 +291,7 @@ export class GroupHost<Machine extends StateMachine> {
         "unknownMember",
         `${missing === undefined ? "members is empty" : `${missing} is no member`}: there are ${known.map((each) => each.name).join(", ")}`,
       );
-    // Added by its name: whoever comes by it will have another id, and nobody would ever vote for this one.
+    // A placeholder's ID will change when the process connects, so it could never act as a member of the new group.
     const unheard = chosen.find(({ id }) => isPlaceholder(id));
     if (unheard !== undefined) return refused("unknownMember", `${unheard.name} was not heard yet: start it, and try again`);
     const sorted = chosen.toSorted((a, b) => (a.id < b.id ? -1 : 1));
@@ -298,7 +299,7 @@ export class GroupHost<Machine extends StateMachine> {
     return encodeCreate(name, voting);
   }
 
-  /** Removes the group everywhere, with all that it holds. Settles when the list is changed; the rest follows. */
+  /** Removes a group and its data on all processes. Settles once the list has changed, and the cleanup follows asynchronously. */
   remove(name: string, timeoutMs: number | undefined, settle: Settle<true>): GiveUp | null {
     return this.#submit(encodeRemove(name), timeoutMs, (error, outcome) => {
       if (outcome === "removed") settle(null, true);
@@ -341,7 +342,7 @@ export class GroupHost<Machine extends StateMachine> {
     this.#follow();
   }
 
-  /** All groups hand over what they lead, and end; then what they share. */
+  /** Closes all groups, transferring leadership first if requested, and then closes the shared resources. */
   close(done: () => void, handsOver = false): void {
     this.#closed = true;
     if (this.#retry !== null) this.#ports.clock.clearTimer(this.#retry);
@@ -352,7 +353,7 @@ export class GroupHost<Machine extends StateMachine> {
       if (left === 0) this.root.close(done, handsOver);
     };
     for (const { node } of this.#groups.values()) node.close(ended, handsOver);
-    // The directory is given free only when nothing is written to it any more.
+    // Unlock the directory only after all pending writes have finished.
     this.#changes.run(function* () {}, ended);
   }
 }

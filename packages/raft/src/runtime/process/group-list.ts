@@ -1,10 +1,10 @@
 /**
- * The list of groups: the state machine of group 0, which every process of the cluster is a member of. A group is made by a command,
- * which also says who its first members are; so all of them begin with the same configuration, and no two groups ever share a
- * number: it is the index of that command.
+ * The group list is the state machine of group 0, of which every process is a member. The command that creates a group includes
+ * its initial members, so they all start with the same configuration. A group's number is the log index of that command, and is
+ * therefore unique.
  *
  * Commands: kind u8 (1 create, 2 remove), name text, and for create the configuration as a blob. Result: outcome u8, group u32.
- * Snapshot: pieces of how far the list goes u64, count u32, then for each group: group u32, name text, configuration blob.
+ * Each snapshot chunk: the list's index u64, count u32, then for each group: group u32, name text, configuration blob.
  */
 import { ByteReader, ByteWriter, DecodeError, decoding } from "../../core/bytes.js";
 import type { Configuration } from "../../core/membership/configuration.js";

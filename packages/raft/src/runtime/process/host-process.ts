@@ -1,7 +1,7 @@
 /**
- * What all groups of a process share: the data directory with one log, the connections, and the handshake. A node that is alone is a
- * process with one group. The first group is there from the beginning, and with it the process ends: it carries the founding of the
- * cluster, and where there are more, the list of the others (group-host.ts).
+ * The resources that all groups of a process share: the data directory and its log, the connections, and the handshake. A
+ * standalone node is a process with one group. The first group exists for the whole life of the process. It performs the
+ * cluster's bootstrap and, if there are multiple groups, holds the group list (group-host.ts).
  */
 import { type Configuration, NO_CONFIGURATION } from "../../core/membership/configuration.js";
 import type { Raft } from "../../core/raft.js";
@@ -26,9 +26,9 @@ import { SilenceWatch } from "./silence-watch.js";
 
 /** For a process with many groups. */
 export interface ManyGroups {
-  /** See RaftOptions; only where the processes are watched. */
+  /** See RaftOptions. Requires that peer processes are monitored. */
   readonly idleHeartbeatMicros: Micros;
-  /** What lives in the directory beside the first group; asked when it is locked and known to be this node's. */
+  /** Lists the groups other than the first. Called once the directory is locked and known to belong to this node. */
   readonly others: () => Task<readonly StoredGroup[]>;
 }
 
@@ -40,15 +40,18 @@ export class HostProcess implements TransportHandler {
   directory: Directory | null = null;
   readonly #ports: Ports;
   readonly #many: ManyGroups | null;
-  /** Those that take part, or wait for their founders; the first one first. */
+  /** The groups that are running or waiting for bootstrap, starting with the first group. */
   readonly #groups = new Map<number, Group>();
   readonly #watch: SilenceWatch | null;
   #founding: Founding | null = null;
   #isTransportStarted = false;
   #isFlushing = false;
-  /** How often something was read from the network. */
+  /** Counts the reads from the network. */
   #reads = 0;
-  /** Who was told since the last beat that a group is not here; so that two who ask each other can't go on for ever. */
+  /**
+   * The peers told since the last heartbeat that a group is not hosted here. This stops two processes from replying to each other
+   * forever.
+   */
   readonly #toldNoSuchGroup = new Set<string>();
 
   constructor(options: NodeOptions, ports: Ports, many: ManyGroups | null = null) {
@@ -76,7 +79,7 @@ export class HostProcess implements TransportHandler {
     return this.#many?.idleHeartbeatMicros ?? 0;
   }
 
-  /** It is one of those that found the cluster, or did. */
+  /** True if this process is one of the cluster's initial members. */
   get isFounder(): boolean {
     return this.#founding !== null;
   }
@@ -85,14 +88,14 @@ export class HostProcess implements TransportHandler {
     return this.#groups.get(GROUP) ?? null;
   }
 
-  /** While they are told something, groups may begin and end. */
+  /** Returns a copy, because groups may be added or removed while they are being notified. */
   get #allGroups(): readonly Group[] {
     return [...this.#groups.values()];
   }
 
   // ---- Starting ----
 
-  /** A group's share of the directory, which the first group opens. */
+  /** Returns a group's storage. The first group opens the directory. */
   *storageOf(group: StoredGroup): Task<NodeStorage> {
     if (group.number === GROUP) this.directory = yield* this.#openDirectory(group);
     if (this.directory === null) throw new Error("the directory is not open");
@@ -121,25 +124,25 @@ export class HostProcess implements TransportHandler {
     );
   }
 
-  /** The directory was never opened for this group. */
+  /** Called for a group whose directory was never opened. Only the first group holds the lock. */
   giveUpDirectory({ number }: Group, done: () => void): void {
     if (number === GROUP) this.#ports.disk.unlock(() => done());
     else done();
   }
 
-  /** Who the first members were, as far as this founder has heard them. */
+  /** The initial configuration, or null if this founder has not recorded all the others yet. */
   foundedBy(incarnation: bigint, founders: readonly FounderRecord[]): Configuration | null {
     const { id, cluster } = this.options;
     return foundingConfiguration(cluster, new Founding(cluster, { name: id, incarnation }, founders).records);
   }
 
-  /** All that the group knew is there again, and nothing was said to anybody yet. */
+  /** Starts a group whose state has been loaded. It has not sent any message yet. */
   begin(group: Group, loaded: LoadedState<unknown>): void {
     this.#groups.set(group.number, group);
     if (group.number === GROUP) return this.#beginFirst(group, loaded);
     const { founding } = group;
     const own = memberId(this.options.id, group.storage?.incarnation ?? 0n);
-    // Who is not among the first members waits until a leader takes it in; also one that has the name of one, and lost its disk.
+    // A node that is not an initial member waits until a leader admits it. So does an initial member that has lost its disk.
     group.start(founding?.members.some(({ id }) => id === own) === true ? founding : NO_CONFIGURATION);
     this.clock.setImmediate(() => {
       if (this.#groups.get(group.number) !== group) return;
@@ -156,8 +159,9 @@ export class HostProcess implements TransportHandler {
     if (storage === null) return;
     const { cluster, id, leases } = this.options;
     const hasLived = recovered.hardState.currentTerm > 0 || snapshot !== null;
-    // One that was begun to join never founds, or the only founder, wiped and half taken in again, would go on as a cluster by itself.
-    // And a founder with a log has heard all the others; one that has a log and no record of them was taken in later.
+    // A node that was created to join never bootstraps. Otherwise a sole founder that was wiped and partly readmitted would form
+    // a cluster of its own. A founder with a log has recorded all the others, so a node with a log but no such records joined
+    // later.
     const joins = this.options.join || storage.joined || (hasLived && cluster.length > 1 && storage.founders.length === 0);
     if (!joins) this.#founding = new Founding(cluster, { name: id, incarnation: storage.incarnation }, storage.founders);
     if (hasLived || joins) {
@@ -172,7 +176,7 @@ export class HostProcess implements TransportHandler {
     this.peers.renew();
     this.#isTransportStarted = true;
     this.#ports.transport.start(this);
-    // A transport that can't listen says so by `failed`, in this turn or a later one.
+    // A transport that cannot listen calls `failed`, in this turn or a later one.
     this.clock.setImmediate(() => this.#considerFounding());
   }
 
@@ -183,7 +187,7 @@ export class HostProcess implements TransportHandler {
 
   // ---- Founding ----
 
-  /** Once every founder agrees: configuration 0 is in force, and the first founder campaigns at once. */
+  /** Once all founders agree, configuration 0 takes effect and the first founder campaigns immediately. */
   #considerFounding(): void {
     const founding = this.#founding;
     const root = this.#root;
@@ -208,11 +212,11 @@ export class HostProcess implements TransportHandler {
     const heard = founding.heard(name, incarnation);
     if (heard === "nothing") return;
     if (heard !== "record") {
-      // One that says no founders has come to join: the old member of its name was removed, or will be.
+      // A peer that lists no founders is joining, because the old member with its name has been or will be removed.
       if (founders.length > 0) root.warning(heard.refused);
       return;
     }
-    // Durable before it is said to anybody: after a crash the same incarnation must be remembered.
+    // Persist the record before announcing it, so that the same incarnation is remembered after a crash.
     root.storage?.recordFounder(name, incarnation, (error) => {
       if (error !== null) return root.fail(`a founder could not be recorded: ${error.message}`);
       founding.recorded(name, incarnation);
@@ -261,7 +265,7 @@ export class HostProcess implements TransportHandler {
   opened(name: string, channel: Channel, hello: PeerHello): void {
     const member = this.peers.opened(name, channel, hello);
     if (channel === "bulk") {
-      // Pieces of a snapshot may have waited for this one.
+      // Snapshot chunks may have been waiting for this connection.
       if (this.peers.connectedAs(name) === member) for (const { running } of this.#allGroups) running?.driver.connected(member);
       return;
     }
@@ -305,7 +309,7 @@ export class HostProcess implements TransportHandler {
     else if (decoded.kind === "message" && isRequestToLeader(decoded.message)) this.#tellNoSuchGroup(hello, decoded.group);
   }
 
-  /** Otherwise the sender would wait for an answer. */
+  /** Tells a peer that this process does not host the group, so that it stops waiting for a response. */
   #tellNoSuchGroup(hello: Hello, group: number): void {
     const key = `${group} ${hello.name}`;
     if (this.#watch === null || this.#toldNoSuchGroup.has(key)) return;
@@ -315,12 +319,12 @@ export class HostProcess implements TransportHandler {
     this.flush();
   }
 
-  /** What was under way to this member is lost. */
+  /** Messages in flight to this member were lost. */
   lost(member: MemberId): void {
     for (const { running } of this.#allGroups) running?.driver.disconnected(member);
   }
 
-  /** Called after each round of the watch. */
+  /** Called after each round of the silence watch. */
   watched(): void {
     this.#toldNoSuchGroup.clear();
     this.#ports.transport.flush();
@@ -334,7 +338,7 @@ export class HostProcess implements TransportHandler {
     for (const group of this.#allGroups) group.networkFailed(asAddressError(error));
   }
 
-  /** What all groups say in a turn leaves together, in one write a peer. */
+  /** Sends all groups' messages from this turn together, with one write per peer. */
   flush(): void {
     if (this.#many === null) return this.#ports.transport.flush();
     if (this.#isFlushing) return;
@@ -345,7 +349,7 @@ export class HostProcess implements TransportHandler {
     });
   }
 
-  /** Each group asks for itself whether something was read since it last asked. */
+  /** Returns a function that reports whether there have been network reads since its last call. Each group has its own. */
   watchReads(): () => boolean {
     let seen = this.#reads;
     return () => {
@@ -358,10 +362,10 @@ export class HostProcess implements TransportHandler {
 
   // ---- Ending ----
 
-  /** A group has stopped, and says nothing more. */
+  /** A group has stopped, and sends no more messages. */
   end({ number }: Group, done: () => void): void {
     if (number !== GROUP) {
-      // Who rests under this member, or waits for it, need not wait any longer.
+      // Tell peers that are quiescent under this member, or waiting for it, that the group is gone.
       if (this.#groups.delete(number))
         for (const { name } of this.peers.connected) this.peers.send(name, encodeNote(number, { kind: "noSuchGroup" }));
       this.peers.forget(number);
@@ -371,7 +375,7 @@ export class HostProcess implements TransportHandler {
     this.peers.end();
     this.#watch?.end();
     if (!this.#isTransportStarted) return done();
-    // The last words of other groups.
+    // Flush the final messages of other groups.
     if (this.#isFlushing) this.#ports.transport.flush();
     this.#ports.transport.close(done);
   }

@@ -1,4 +1,7 @@
-/** A node that is alone in its process: callback style, on any four ports. The simulator runs this very class on virtual ones. */
+/**
+ * A single-group node with a callback interface, on any implementation of the four ports. The simulator runs this same class on
+ * virtual ports.
+ */
 import type { Raft } from "../../core/raft.js";
 import type { RaftStart } from "../../core/start.js";
 import type { RaftNodeOptions } from "../api/node-options.js";
@@ -11,13 +14,13 @@ import { HostProcess } from "./host-process.js";
 
 /** A node, with callbacks in place of promises. */
 export class NodeHost<Machine extends StateMachine> extends Group<Machine> {
-  /** `newRaft`: for tools that watch the core itself; the core must be one all the same. */
+  /** `newRaft` lets tools substitute an instrumented core, which must behave like `Raft`. */
   constructor(options: NodeOptions, ports: Ports, newMachine: () => Machine, newRaft?: (start: RaftStart) => Raft) {
     super(new HostProcess(options, ports), { newMachine, newRaft });
   }
 }
 
-/** Opens a node. `opened` is called once: with the node, or with the reason why it can't be. */
+/** Opens a node. `opened` is called once, with the node or an error. */
 export function openHost<Machine extends StateMachine>(
   given: RaftNodeOptions<Machine>,
   makePorts: (options: NodeOptions) => Ports,

@@ -1,11 +1,11 @@
 /**
- * Who this directory belongs to: cluster, name, and the 64 random bits that were drawn with it; how often it was started; and
- * the incarnations of the founders as they were first heard. One small file with two checksummed copies in different
- * blocks, always replaced as a whole. Without it the directory is nobody's: with both copies bad a node does not start, because
- * the votes it gave can't be told from those of another life (rule: no identity, no start).
+ * The identity file records a directory's cluster, node name, incarnation and boot counter, and the incarnations first seen for
+ * the founders. It holds two checksummed copies in different blocks, and is always replaced atomically. If both copies are
+ * corrupt, the node refuses to start, because it cannot tell which incarnation cast the votes in its log (rule: no identity, no
+ * start).
  *
- * It is the first file that is read, so what another version wrote is refused here, before anything else is looked at. A copy is an
- * owner block (owner-block.ts) that goes on with: boot u64, record count u8 and for each: name text, incarnation u64.
+ * This file is read first, so a directory from another version is rejected before anything else is examined. Each copy is an
+ * owner block (owner-block.ts) followed by boot u64, record count u8, and for each record: name text, incarnation u64.
  */
 import { decoding } from "../../core/bytes.js";
 import type { Index } from "../../core/types.js";
@@ -19,25 +19,28 @@ import type { Task } from "../task.js";
 import { founderRecords } from "../wire/handshake.js";
 import type { FounderRecord } from "./founding.js";
 
-/** The directory was begun to join a cluster: it never founds one. */
+/** Marks a directory that was created to join a cluster, and must never bootstrap one. */
 export interface Joined {
-  /** It was a member by the committed configuration at this index. Null: not that it knows. */
+  /** The index of a committed configuration that listed this node, or null if it knows of none. */
   readonly takenInAt: Index | null;
 }
 
 export interface Identity extends Owner {
-  /** 0 while the directory is being made; counts the starts afterwards. */
+  /** 0 while the directory is being created, and the number of startups afterwards. */
   readonly boot: number;
   /** The other founders. */
   readonly founders: readonly FounderRecord[];
-  /** Null: this directory was not begun to join a cluster. */
+  /** Null unless the directory was created to join a cluster. */
   readonly joined: Joined | null;
 }
 
 const PATH = "identity";
 const MAGIC = 0x44495551;
 
-/** A founder has no record of its own. Whoever joined has one, with the index in the place of its incarnation once it was a member. */
+/**
+ * A founder has no record for itself. A joining node has one, whose incarnation is replaced by a configuration index once it is a
+ * member.
+ */
 function encodeCopy({ boot, founders, joined, ...owner }: Identity): Uint8Array {
   const { name, incarnation } = owner;
   const own = joined === null ? [] : [{ name, incarnation: joined.takenInAt === null ? incarnation : BigInt(joined.takenInAt) }];
@@ -59,7 +62,7 @@ function decodeCopy(bytes: Uint8Array): Identity {
   return { ...owner, boot, founders, joined: own === undefined ? null : { takenInAt } };
 }
 
-/** Null: the directory has no identity yet. Throws when both copies are bad, with the remedy. */
+/** Returns null if there is no identity file yet. Throws, with the remedy, if both copies are corrupt. */
 export function* readIdentity(disk: Disk): Task<Identity | null> {
   const bytes = yield* ifThere(readWhole(disk, PATH, 2 * BLOCK_BYTES));
   if (bytes === null) return null;

@@ -1,18 +1,20 @@
 /**
- * The other processes, for all groups of this one: whom to dial and where, who answers there, and where a message goes.
+ * Manages the peer connections for all groups of a process: which addresses to dial, who answers there, and how messages are
+ * routed.
  *
- * A message is for a member, not for a name: it leaves only on a connection whose handshake showed the very incarnation that the
- * configuration lists. So a wiped node that kept its name is a stranger to the protocol (dissertation section 3.8), although it may talk.
+ * Messages are addressed to a member ID, not a name. They are sent only on a connection whose handshake showed the incarnation
+ * that the configuration lists. A wiped node that kept its name can connect, but takes no part in the protocol (dissertation
+ * section 3.8).
  *
- * Members are dialled at the addresses that the groups' configurations list. Before this node takes part it knows only the founders, as its
- * options list them. A group that knows no leader for a while also has the places tried where its members may have moved to
+ * Members are dialed at the addresses in the groups' configurations. Until the node has bootstrapped or joined, it knows only the
+ * founders from its options. A group without a leader also tries addresses to which members may have moved
  * (group/leader-search.ts).
  *
- * Others call: a candidate of a newer configuration, a leader that adds this node, somebody who was removed and does not know it, a member
- * that has moved. They must be answered all the same (dissertation section 4.1), and a node answers only on connections it dialled itself;
- * so it dials them back, at the address they say. There are never more than `MAX_STRANGERS` that are no members; the one that was silent
- * for longest goes first, and those that say nothing for a while go too. Members are all kept, wherever they are: one that has moved may be
- * a learner, which waits to be spoken to, and the configuration that says where it is may be taken back.
+ * Unlisted nodes connect too: a candidate from a newer configuration, a leader that is adding this node, a removed member that
+ * does not know it, or a member that has moved. They need responses (dissertation section 4.1), and a node sends only on
+ * connections that it dialed, so it dials them back at the address they announce. At most `MAX_STRANGERS` non-members are kept.
+ * The longest silent is evicted first, and silent ones expire. Members are always kept, whatever their address, because a moved
+ * learner only waits to be contacted, and the configuration with its address may be rolled back.
  */
 import type { MemberRecord } from "../../core/membership/configuration.js";
 import type { MemberId, Micros } from "../../core/types.js";
@@ -22,18 +24,21 @@ import { memberName, memberOf } from "../member-id.js";
 import type { Channel, Clock, Hello, PeerAddress, PeerHello, TimerHandle, Transport } from "../ports.js";
 
 const MAX_STRANGERS = 16;
-/** A stranger is kept for so many election timeouts after it was last heard. */
+/** A non-member is kept for this many election timeouts after its last message. */
 const STRANGER_TIMEOUTS = 20;
 
-/** A connection that this process dials, by the name under which it does. */
+/** An outgoing connection, identified by the name under which it is dialed. */
 interface Link {
   readonly name: string;
-  /** Who is at the other side; null while there is no connection. */
+  /** The member at the other end, or null while there is no connection. */
   main: MemberId | null;
   bulk: MemberId | null;
-  /** Who was there before the main connection was lost, until it is known whether anybody still listens. */
+  /**
+   * The member that was connected before the main connection was lost. Kept until it is known whether the address is still
+   * listening.
+   */
   lost: MemberId | null;
-  /** Which start of its process, and which version of the protocol was agreed on, by the main connection. */
+  /** The peer's boot counter and the negotiated protocol version, from the main connection. */
   boot: number;
   version: number;
 }
@@ -48,30 +53,30 @@ export class Peers {
   readonly #clock: Clock;
   readonly #transport: Transport;
   readonly #links = new Map<string, Link>();
-  /** The same links by who is at the other end of the main connection: what a message is for. */
+  /** The same links, by the member at the other end of the main connection. Used to route messages. */
   readonly #linkTo = new Map<MemberId, Link>();
-  /** The latest start of each peer that has shaken hands, by name. */
+  /** The latest boot of each peer that has completed a handshake, by name. */
   readonly #boots = new Map<string, { readonly member: MemberId; readonly boot: number }>();
-  /** What is dialled now, this node included where a configuration lists it. */
+  /** The peers currently dialed. This includes the local node if a configuration lists it. */
   dialled: readonly PeerAddress[];
-  /** Whom each group looks for. */
+  /** The members that each group needs to reach. */
   readonly #members = new Map<number, readonly MemberRecord[]>();
-  /** Members by id and address, with how many groups look for them there. */
+  /** The needed members by ID and address, each with a count of the groups that need it. */
   readonly #wanted = new Map<string, { readonly member: MemberRecord; groups: number }>();
-  /** Where members may be, for groups that can't find them. */
+  /** Additional addresses to try, for groups that cannot find their members. */
   readonly #places = new Map<number, readonly PeerAddress[]>();
-  /** By name: the longest silent first. */
+  /** The peers that are dialed back, by name, with the longest silent first. */
   readonly #callers = new Map<string, Caller>();
-  /** Where those who talk to this process say that they are reached. */
+  /** The address that each connected peer has announced. */
   readonly #said = new WeakMap<Hello, string>();
-  /** Of them those that are where a configuration lists them. */
+  /** The connected peers whose announced address matches a configuration. */
   #inPlace = new WeakSet<Hello>();
   #isRenewing = false;
   #isEnded = false;
   readonly #lost: (member: MemberId) => void;
   #pruning: TimerHandle | null = null;
 
-  /** `lost`: the connection to this member was given up, because it is dialled otherwise or not at all. */
+  /** `lost` is called when the connection to a member is dropped, because it is dialed differently or no longer needed. */
   constructor(options: NodeOptions, clock: Clock, transport: Transport, lost: (member: MemberId) => void) {
     this.#options = options;
     this.#clock = clock;
@@ -87,7 +92,7 @@ export class Peers {
 
   // ---- Whom to dial ----
 
-  /** A group looks for these members from now on. `places`: where else they may be; none while it knows a leader. */
+  /** Sets the members that a group needs. `places` lists other addresses to try, and is empty while the group knows a leader. */
   look(group: number, members: readonly MemberRecord[], places: readonly PeerAddress[] = []): void {
     for (const member of members) this.#count(member, 1);
     for (const member of this.#members.get(group) ?? []) this.#count(member, -1);
@@ -116,7 +121,7 @@ export class Peers {
     return false;
   }
 
-  /** Once for all that happens in a turn. */
+  /** Schedules one `renew` for all changes in this turn. */
   renewSoon(): void {
     if (this.#isRenewing) return;
     this.#isRenewing = true;
@@ -126,7 +131,7 @@ export class Peers {
     });
   }
 
-  /** Connects to whom it should, and to nobody else. */
+  /** Updates the transport's peer list to exactly the peers that are needed. */
   renew(): void {
     this.dialled = this.#whomToDial();
     this.#inPlace = new WeakSet();
@@ -135,14 +140,14 @@ export class Peers {
     for (const { name } of gone) this.#links.delete(name);
     this.#index();
     this.#transport.setPeers(this.dialled.filter(({ name }) => name !== this.#options.id));
-    // What was under way to them is lost.
+    // Messages in flight to these members are lost.
     for (const { main } of gone) if (main !== null && !this.reaches(main)) this.#lost(main);
     this.#pruneLater();
   }
 
   /**
-   * Each address is dialled once. Where several are said to be at one address, or one name at several, it is dialled by the address, which
-   * takes any process that answers. Nobody else is looked for at this node's own address.
+   * Each address is dialed once. If several members claim one address, or one name has several addresses, the peer is dialed by
+   * address, which accepts any process there. This node's own address is never dialed for another member.
    */
   #whomToDial(): readonly PeerAddress[] {
     const { id: ownName, address: ownAddress, cluster } = this.#options;
@@ -164,33 +169,33 @@ export class Peers {
       const { id, name, address } = caller;
       if (address === ownAddress) continue;
       if (!members.some((member) => member.name === name) || list.get(address)?.name === name) add(caller);
-      // It has a member's name, and is elsewhere.
+      // The peer has a member's name, but a different address.
       else if (this.connectedAs(name) !== id) addAddress(address);
     }
-    // A connection that leads to a member is kept as long as there is no other one to it.
+    // Keep a connection to a member as long as it is the only one.
     for (const { name, main } of this.#links.values())
       if (main !== null && this.#isMember(main) && this.reachedAt(main) === name) addAddress(name);
     for (const { name, address } of [...this.#places.values()].flat()) {
       if (name === ownName || address === ownAddress) continue;
       if (this.connectedAs(name) !== null || this.connectedAs(address) !== null) continue;
-      // The process there may be another member by now, or a process of another cluster, which the handshake shows.
+      // The process at that address may now be another member, or belong to another cluster. The handshake will show which.
       const there = list.get(address);
       if (there === undefined || (there.name !== name && this.connectedAs(there.name) === null)) addAddress(address);
     }
     return [...list.values()];
   }
 
-  // ---- Those who call ----
+  // ---- Incoming connections ----
 
-  /** A process says where it is reached. */
+  /** Records the address that a peer has announced. */
   said(hello: Hello, address: string): void {
-    // So says a member of an earlier version that was started with such an address.
+    // Ignore a wildcard address, which members running an earlier version may announce.
     if (isEveryAddress(address)) return;
     this.#said.set(hello, address);
     this.#welcome(hello, address);
   }
 
-  /** Something came from there. Asked for everything that arrives. */
+  /** Records activity from a peer. Called for every payload. */
   heard(hello: Hello): void {
     if (this.#inPlace.has(hello)) return;
     const address = this.#said.get(hello);
@@ -205,7 +210,7 @@ export class Peers {
     return false;
   }
 
-  /** Processes that are no members, or are elsewhere, are dialled back, so that they can be answered. */
+  /** Dials back peers that are not members or have moved, so that responses can reach them. */
   #welcome(hello: Hello, address: string): void {
     const { name } = hello;
     const id = memberOf(hello);
@@ -214,7 +219,7 @@ export class Peers {
     this.#callers.set(name, { id, name, address, heardAt: this.#clock.now() });
     const strangers = this.#strangers;
     if (strangers.length > MAX_STRANGERS) this.#callers.delete(strangers[0]?.name ?? "");
-    // Nearly everybody is where it is looked for.
+    // Fast path: nearly every peer is at its configured address.
     if (known?.id === id ? known.address !== address : !this.#isInPlace(hello, address)) this.renewSoon();
   }
 
@@ -250,7 +255,7 @@ export class Peers {
     return member;
   }
 
-  /** Which member was at the other end, if it was a greeted connection. */
+  /** Returns the member that was at the other end, if the handshake had completed. */
   closed(name: string, channel: Channel): MemberId | null {
     const link = this.#links.get(name);
     const member = link?.[channel] ?? null;
@@ -259,13 +264,16 @@ export class Peers {
     this.#index();
     if (channel === "bulk") return member;
     link.lost = member;
-    // It may be reached where it said that it is.
+    // The member may be reachable at the address that it announced.
     const said = [...this.#callers.values()].find(({ id }) => id === member)?.address;
     if (said !== undefined && !this.#wanted.has(keyOf({ id: member, address: said }))) this.renewSoon();
     return member;
   }
 
-  /** Nobody listens where a peer is dialled. Returns who was there until then; null: nobody, or it was said before. */
+  /**
+   * Handles a refused connection. Returns the member that was last connected there, or null if there was none or it was already
+   * reported.
+   */
   refused(name: string): MemberId | null {
     const link = this.#links.get(name);
     const member = link?.lost ?? null;
@@ -277,7 +285,8 @@ export class Peers {
   hasRestarted(hello: Hello): boolean {
     const { name, boot } = hello;
     const member = memberOf(hello);
-    // Those that it does not know, it need not remember; and must not: one that comes back to a group may lead it when it is next heard.
+    // Forget peers that no group lists. This is also needed for correctness, because a peer that rejoins a group may be its
+    // leader when it is next seen.
     const listed = [...this.#wanted.values()].map((wanted) => wanted.member);
     if (![...this.dialled, ...listed].some((peer) => peer.name === name)) {
       this.#boots.delete(name);
@@ -289,7 +298,10 @@ export class Peers {
     return known?.member === member;
   }
 
-  /** Where a message for a member goes: on a connection whose handshake showed that member, preferably one dialled by its name. */
+  /**
+   * Rebuilds the routing table. A member's messages use a connection whose handshake showed that member, preferably one dialed by
+   * its name.
+   */
   #index(): void {
     this.#linkTo.clear();
     for (const link of this.#links.values()) {
@@ -298,7 +310,7 @@ export class Peers {
     }
   }
 
-  /** Who is at the other end of the connection that was dialled by this name; null while there is none. */
+  /** The member at the other end of the connection dialed under this name. Null if there is no connection. */
   connectedAs(name: string): MemberId | null {
     return this.#links.get(name)?.main ?? null;
   }
@@ -308,29 +320,29 @@ export class Peers {
     return [...this.#links.values()].flatMap(({ name, main, boot }) => (main === null ? [] : [{ name, member: main, boot }]));
   }
 
-  /** Whether a message for this member would leave. */
+  /** Whether a message to this member can be sent now. */
   reaches(id: MemberId): boolean {
     return this.#linkTo.has(id);
   }
 
-  /** Where the connection leads on which messages for this member leave; null: there is none. */
+  /** The address of the connection used for this member, or null if there is none. */
   reachedAt(id: MemberId): string | null {
     const link = this.#linkTo.get(id);
     return this.dialled.find(({ name }) => name === link?.name)?.address ?? null;
   }
 
-  /** Whether the peer understands what came with this version of the protocol. */
+  /** Whether the peer supports this protocol version. */
   speaks(name: string, version: number): boolean {
     return (this.#links.get(name)?.version ?? 0) >= version;
   }
 
-  /** The name of the connection on which a message for this member leaves; null: there is none. */
+  /** The name of the connection used for this member, or null if there is none. */
   wayTo(to: MemberId, channel: Channel): string | null {
     const link = this.#linkTo.get(to);
     return link === undefined || link[channel] === null ? null : link.name;
   }
 
-  /** Sends on the connection that was dialled by this name. False: it was dropped, and nothing of it will arrive. */
+  /** Sends on the connection dialed under this name. Returns false if the payload was dropped and will certainly not arrive. */
   send(name: string, payload: Uint8Array, channel: Channel = "main"): boolean {
     return this.#transport.send(name, channel, payload);
   }

@@ -1,6 +1,6 @@
 /**
- * Groups at rest say nothing, so in a process with many groups the processes themselves are watched: each says at every heartbeat interval
- * that it lives, once for all its groups. When one has been silent for an election timeout, every group here is told.
+ * Monitors peer processes on behalf of quiescent groups, which send no heartbeats. Each process sends one liveness message per
+ * heartbeat interval, for all its groups. If a peer is silent for an election timeout, every local group is notified.
  */
 import type { MemberId, Micros } from "../../core/types.js";
 import type { TimerHandle } from "../ports.js";
@@ -22,8 +22,8 @@ export class SilenceWatch {
     const heartbeatMicros = options.heartbeatIntervalMs * 1000;
     const due = clock.now() + heartbeatMicros;
     this.#timer = clock.setTimer(due, () => {
-      // Late is not dead: nobody could be heard in a pause, and what has arrived is still to be read. So it does not
-      // count as silence; but the others are told in any case, or a process whose turns are long is soon taken for dead.
+      // Late is not dead: a local pause does not count as a peer's silence, because its messages are still unread. Liveness
+      // messages are sent regardless, or peers would soon consider a process with long turns dead.
       const now = clock.now();
       const late = now - due;
       if (late > heartbeatMicros / 2) for (const heard of this.#heard.values()) heard.at = Math.min(now, heard.at + late);
@@ -41,7 +41,7 @@ export class SilenceWatch {
     this.#heard.set(member, { at: this.#process.clock.now(), isSilent: false });
   }
 
-  /** Something came from this member's process. */
+  /** Records activity from this member's process. */
   heard(member: MemberId): void {
     const heard = this.#heard.get(member);
     if (heard === undefined) return;

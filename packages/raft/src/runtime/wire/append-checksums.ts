@@ -1,24 +1,25 @@
 /**
- * The checksum of an AppendEntries message, made of those of the commands in it. The log needs the same ones, and so does the comparison of
- * what was applied (applied-checksums.ts). Each command is read once for them, not three times: that saves a tenth of all work on a command.
+ * Computes the checksum of an AppendEntries message by combining the checksums of its commands. The log and applied-checksums.ts
+ * need the same per-command checksums, so each command is read once instead of three times. That saves a tenth of the CPU time
+ * per command.
  */
 import type { Entry } from "../../core/types.js";
 import { crc32cOfView, joinedCrc32c } from "../crc32c.js";
 
-/** The number of the kind, which is the first byte (messages.ts). */
+/** The message's kind, which is its first byte (messages.ts). */
 const APPEND_ENTRIES = 5;
-/** Kind, group, term, position before, commit index, leases, count. */
+/** Kind, group, term, previous index and term, commit index, leases and count. */
 const HEADER_BYTES = 42;
 const COUNT_AT = 38;
 /** Term, type and length before an entry's data. */
 export const ENTRY_HEADER_BYTES = 13;
 
-/** Of the data of each entry, by messages that were received and not read yet. */
+/** The checksums of each entry's data, for messages that have been received but not yet decoded. */
 const received = new WeakMap<Uint8Array, Int32Array>();
 
 const viewOf = (bytes: Uint8Array): DataView => new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
 
-/** For a message that is to be sent with these entries. */
+/** The checksum of an outgoing message with these entries. */
 export function checksumOfAppend(payload: Uint8Array, entries: readonly Entry[]): number {
   const view = viewOf(payload);
   let checksum = 0;
@@ -36,7 +37,10 @@ export function checksumOfAppend(payload: Uint8Array, entries: readonly Entry[])
   return checksum >>> 0;
 }
 
-/** Null: it is no message with entries, or its lengths can't be. They may be damaged, so each is looked at before it is believed. */
+/**
+ * Returns null if the payload is not an AppendEntries with valid lengths. The data is still unverified, so each length is checked
+ * before use.
+ */
 export function checksumOfReceived(payload: Uint8Array): number | null {
   if (payload[0] !== APPEND_ENTRIES || payload.length < HEADER_BYTES) return null;
   const view = viewOf(payload);
@@ -62,7 +66,7 @@ export function checksumOfReceived(payload: Uint8Array): number | null {
   return checksum >>> 0;
 }
 
-/** Gives the entries of a message that was received what is known of their data. */
+/** Attaches the cached checksums to the entries of a received message. */
 export function withChecksums(payload: Uint8Array, entries: readonly Entry[]): void {
   const checksums = received.get(payload);
   if (checksums === undefined) return;

@@ -1,6 +1,6 @@
 /**
- * Layouts as values: a field knows how it is written and how it is read back, so the two sides of a message can't drift apart.
- * Readers throw a `DecodeError` for whatever does not fit (core/bytes.ts).
+ * Declarative binary layouts. Each field defines both its encoder and its decoder, so the two cannot drift apart. Decoders throw
+ * a `DecodeError` on invalid input (core/bytes.ts).
  */
 import { type ByteReader, type ByteWriter, DecodeError } from "../../core/bytes.js";
 
@@ -31,12 +31,12 @@ export function notEmpty(maxBytes: number): Field<string> {
   };
 }
 
-/** As many bytes, as a copy. */
+/** A fixed number of bytes, decoded as a copy. */
 export function raw(length: number): Field<Uint8Array> {
   return { write: (writer, value) => writer.raw(value), read: (reader) => reader.raw(length).slice() };
 }
 
-/** A count u8, then the items. `what` they are, for the error. */
+/** A count u8 followed by the items. `what` names the items in errors. */
 export function listOf<T>(item: Field<T>, most: number, what: string): Field<readonly T[]> {
   return {
     write(writer, items) {
@@ -51,12 +51,12 @@ export function listOf<T>(item: Field<T>, most: number, what: string): Field<rea
   };
 }
 
-/** Takes no bytes: it is the same in every message of this kind. */
+/** A value that takes no bytes, because it is the same in every message of this kind. */
 export function constant<const T>(value: T): Field<T> {
   return { write: () => undefined, read: () => value };
 }
 
-/** One byte: the value's place in a list, to which new ones are only ever appended. */
+/** One byte with the value's index in a list. New values must only be appended to the list. */
 export function oneOf<const T>(values: readonly T[]): Field<T> {
   return {
     write: (writer, value) => writer.u8(values.indexOf(value)),
@@ -68,7 +68,7 @@ export function oneOf<const T>(values: readonly T[]): Field<T> {
   };
 }
 
-/** A flag, and the number in any case: 0 where there is none. */
+/** A flag followed by a number, which is 0 if the value is null. */
 export const optionalU64: Field<number | null> = {
   write(writer, value) {
     writer.u8(value === null ? 0 : 1);

@@ -1,26 +1,28 @@
 /**
- * Frames: how payloads follow each other on a connection once the handshake is done (docs/internals/wire-format.md).
+ * The framing of payloads after the handshake (docs/internals/wire-format.md):
  *
  *     u32 length | u32 crc32c(payload) | payload
  *
- * Little endian. TCP's own checksum has sixteen bits and misses damage often enough to matter at volume (Stone and
- * Partridge, SIGCOMM 2000), so each payload carries one of 32. A stream is broken at the first frame that does not fit:
- * there is no way to find the next one, so the connection is closed and the sender dials again.
+ * Integers are little endian. TCP's 16-bit checksum misses corruption often enough to matter at volume (Stone and Partridge,
+ * SIGCOMM 2000), so each payload has a 32-bit one. After an invalid frame, the next frame cannot be found, so the connection is
+ * closed and the sender redials.
  */
 import { crc32c } from "../crc32c.js";
 import { checksumOfReceived } from "./append-checksums.js";
 
 export const FRAME_HEADER_BYTES = 8;
 
-/** Above the largest message the runtime makes: a command of 64 MiB with room for what goes with it. */
+/** Exceeds the largest message that the runtime creates, which is a 64 MiB command plus overhead. */
 export const DEFAULT_MAX_FRAME_BYTES = 80 * 1024 * 1024;
 
-/** Memory for a frame grows with what arrives, beginning here: the announced length alone takes nothing. */
+/** The initial buffer size for a frame. The buffer grows only as data arrives, so a large announced length allocates nothing. */
 const FIRST_BYTES = 64 * 1024;
-/** A frame gets room for so many times what has arrived. Less would mean to copy most messages with many entries several times. */
+/**
+ * A frame's buffer grows to this multiple of the bytes received. A smaller factor would copy most large messages several times.
+ */
 const ROOM_FACTOR = 8;
 
-/** Larger payloads are entries, of which the same go to several peers: their checksum is made once (append-checksums.ts). */
+/** Larger payloads carry entries and go to several peers, so their checksum is computed once (append-checksums.ts). */
 export const SHARED_BYTES = 4096;
 const checksums = new WeakMap<Uint8Array, number>();
 
@@ -30,7 +32,7 @@ export function writeFrameHeader(payload: Uint8Array, target: DataView, at: numb
   target.setUint32(at + 4, checksumOf(payload), true);
 }
 
-/** For a payload that is to be sent. */
+/** Caches the checksum of an outgoing payload. */
 export function rememberChecksum(payload: Uint8Array, checksum: number): void {
   checksums.set(payload, checksum);
 }
@@ -43,32 +45,32 @@ function checksumOf(payload: Uint8Array): number {
 }
 
 /**
- * Takes a stream in pieces of any size and gives back payloads. Every payload is a copy of its own: it pins no piece of the
- * stream, and the stream's buffers may be used again.
+ * Decodes payloads from stream chunks of any size. Each payload is a copy, so the stream's buffers are not retained and may be
+ * reused.
  */
 export class FrameDecoder {
   readonly #maxFrameBytes: number;
   readonly #header = new Uint8Array(FRAME_HEADER_BYTES);
   readonly #headerView = new DataView(this.#header.buffer);
-  /** The payload under way; null while its header is. */
+  /** The payload being received, or null while its header is being received. */
   #payload: Uint8Array | null = null;
-  /** How much of the header or the payload is there. */
+  /** How many bytes of the header or payload have been received. */
   #length = 0;
-  /** Why the stream can't be read on; null as long as it can. */
+  /** Why the stream is invalid, or null while it is valid. */
   failure: string | null = null;
 
   constructor(maxFrameBytes = DEFAULT_MAX_FRAME_BYTES) {
     this.#maxFrameBytes = maxFrameBytes;
   }
 
-  /** What is held for a frame that is not complete. */
+  /** The memory held for an incomplete frame. */
   get bufferedBytes(): number {
     return this.#payload?.length ?? 0;
   }
 
   /**
-   * The payloads that `chunk` completes, in order. Look at `failure` afterwards: once it is set, what came before the fault
-   * has been given, and nothing more ever will be.
+   * Returns the payloads that `chunk` completes, in order. Check `failure` afterwards. Once it is set, all payloads before the
+   * fault have been returned, and no more will be.
    */
   push(chunk: Uint8Array): Uint8Array[] {
     const payloads: Uint8Array[] = [];
@@ -88,7 +90,7 @@ export class FrameDecoder {
     return payloads;
   }
 
-  /** `arrived`: how much there is after the header. */
+  /** `arrived` is the number of bytes available after the header. */
   #begin(arrived: number): void {
     const length = this.#headerView.getUint32(0, true);
     if (length === 0) this.failure = "a frame announces no bytes at all; a payload has at least one";
@@ -105,7 +107,7 @@ export class FrameDecoder {
     return larger;
   }
 
-  /** Whether the payload is what was sent. */
+  /** Verifies the payload's checksum. */
   #end(payload: Uint8Array): boolean {
     this.#payload = null;
     const checksum = (payload.length < SHARED_BYTES ? null : checksumOfReceived(payload)) ?? crc32c(payload);

@@ -1,14 +1,14 @@
 /**
- * The handshake: what is said once, in each direction, before the first frame (docs/internals/wire-format.md).
+ * The handshake, which each side sends once before the first frame (docs/internals/wire-format.md):
  *
  *     "QUOR" | u16 minVersion | u16 maxVersion | u8 kind | u8 0 | u16 length | body | u32 crc32c(all before)
  *
- * This envelope is the same in every version there will ever be, as is the body of a refusal (a text): so two nodes that
- * have no version in common can still tell each other so in words. The body of an opening is in the layout of the *lowest*
- * version its sender offers, the body of an acceptance in that of the version chosen.
+ * This envelope and the text body of a refusal are fixed for all future versions, so that two nodes without a common version can
+ * still report the mismatch. An opening's body uses the layout of the *lowest* version that its sender offers, and an acceptance
+ * uses that of the chosen version.
  *
- * Nothing here is believed before the checksum fits, and a handshake is never longer than 4 KiB. What is wrong with one is a
- * `DecodeError` with a whole clause about the sender: "it speaks …", "its handshake is …".
+ * A handshake is at most 4 KiB, and is not trusted until its checksum has been verified. A problem is thrown as a `DecodeError`
+ * whose message is a clause about the sender, such as "it speaks …" or "its handshake is …".
  */
 import { ByteReader, ByteWriter, DecodeError, decoding } from "../../core/bytes.js";
 import { decodeUtf8, encodeUtf8 } from "../../core/utf8.js";
@@ -21,7 +21,7 @@ export interface VersionRange {
   readonly max: number;
 }
 
-/** What this code speaks. */
+/** The protocol versions that this build supports. */
 export const PROTOCOL_VERSIONS: VersionRange = { min: 5, max: 7 };
 
 export const MAX_HANDSHAKE_BYTES = 4096;
@@ -36,12 +36,12 @@ const OPENING = 1;
 const ACCEPTED = 2;
 const REFUSED = 3;
 
-/** The envelope of a handshake, whole and with a checksum that fits; the body is not understood yet. */
+/** A complete handshake envelope with a valid checksum. Its body has not been decoded yet. */
 export interface Envelope {
   readonly kind: number;
   readonly versions: VersionRange;
   readonly body: Uint8Array;
-  /** More bytes have come after it. */
+  /** True if more bytes followed the handshake. */
   readonly isFollowed: boolean;
 }
 
@@ -49,7 +49,7 @@ const name = notEmpty(64);
 /** In any order. */
 export const founderRecords = listOf(struct<Hello["founders"][number]>({ name, incarnation: big64 }), 15, "founders");
 
-/** Sorted by name, and none twice. */
+/** Sorted by name, without duplicates. */
 export const founders: Field<Hello["founders"]> = {
   write: (writer, records) => founderRecords.write(writer, records),
   read(reader) {
@@ -74,7 +74,7 @@ const opening = struct<{ readonly channel: Channel; readonly hello: Hello }>({ c
 
 // ---- Encoding ----
 
-/** What the dialling side says. */
+/** Encodes the dialing side's handshake. */
 export function encodeOpening(channel: Channel, own: Hello, versions: VersionRange = PROTOCOL_VERSIONS): Uint8Array {
   return envelope(OPENING, versions, (body) => opening.write(body, { channel, hello: own }));
 }
@@ -114,14 +114,17 @@ function envelope(kind: number, versions: VersionRange, write: (body: ByteWriter
 
 // ---- Reading the envelope ----
 
-/** Collects one handshake from a stream in pieces of any size. Never holds more than 4 KiB. */
+/** Assembles one handshake from stream chunks of any size. Never buffers more than 4 KiB. */
 export class HandshakeReader {
   readonly #bytes = new Uint8Array(MAX_HANDSHAKE_BYTES);
   readonly #view = new DataView(this.#bytes.buffer);
   /** Bytes that have arrived. */
   length = 0;
 
-  /** Null: more is to come. Throws a DecodeError as soon as there is a fault: a stranger is not listened to for longer. */
+  /**
+   * Returns null until the handshake is complete. Throws a DecodeError at the first invalid byte, so that a foreign client is
+   * dropped early.
+   */
   push(chunk: Uint8Array): Envelope | null {
     const taken = chunk.subarray(0, MAX_HANDSHAKE_BYTES - this.length);
     this.#bytes.set(taken, this.length);
@@ -144,7 +147,7 @@ export class HandshakeReader {
     return { kind: this.#view.getUint8(8), versions, body: this.#bytes.slice(HEADER_BYTES, end), isFollowed };
   }
 
-  /** Names the usual strangers, and so the mistake. */
+  /** Identifies common foreign protocols, so that the error can point to the misconfiguration. */
   get #strangeness(): string {
     const start = this.#bytes.subarray(0, Math.min(this.length, 8));
     const spoken = Array.from(start, (byte) => byte.toString(16).padStart(2, "0")).join(" ");
@@ -155,9 +158,9 @@ export class HandshakeReader {
   }
 }
 
-// ---- Understanding the body ----
+// ---- Decoding the body ----
 
-/** Throws a DecodeError that the caller is to be told. */
+/** Throws a DecodeError whose message should be sent to the peer. */
 export function decodeOpening(
   { kind, versions, body }: Envelope,
   ours: VersionRange = PROTOCOL_VERSIONS,
@@ -173,7 +176,7 @@ export function decodeOpening(
   return { channel: said.channel, hello: { ...said.hello, version: Math.min(ours.max, versions.max) } };
 }
 
-/** The hello of a peer that accepts this node. Throws a DecodeError for everything else, a refusal too. */
+/** Returns the hello of a peer that accepted this node. Throws a DecodeError for anything else, including a refusal. */
 export function decodeAnswer({ kind, versions, body }: Envelope, ours: VersionRange = PROTOCOL_VERSIONS): PeerHello {
   if (kind === REFUSED) {
     const reason = body.length <= MAX_REFUSAL_BYTES ? decodeUtf8(body) : null;

@@ -1,7 +1,7 @@
 /**
- * The core's messages as bytes (docs/internals/wire-format.md): for each how it is written and read. All begin with the term.
+ * The encoders and decoders of the core's messages (docs/internals/wire-format.md). Every message starts with the term.
  *
- * Most are lists of fields. Those that every commit needs are written out, which costs less than going through a list.
+ * Most are declared as lists of fields. Those on the commit path are written by hand, which is faster.
  */
 import { type ByteReader, ByteWriter, DecodeError } from "../../core/bytes.js";
 import type { MemberRecord } from "../../core/membership/configuration.js";
@@ -36,7 +36,7 @@ const memberOrAny: Field<string | null> = {
   read: (reader) => text(MAX_MEMBER_ID_BYTES).read(reader) || null,
 };
 
-/** As many as a configuration holds. */
+/** The maximum number of members in a configuration. */
 const MAX_LISTED = 64;
 
 const id = notEmpty(MAX_MEMBER_ID_BYTES);
@@ -78,7 +78,7 @@ const membershipChange: Field<MembershipChange> = {
 
 type MessageOf<Type> = Extract<Message, { readonly type: Type }>;
 
-/** Its fields after the term. */
+/** Declares a message by its fields after the term. */
 function message<Type extends MessageType>(
   type: Type,
   fields: { readonly [Name in Exclude<keyof MessageOf<Type>, "type" | "term">]: Field<MessageOf<Type>[Name]> },
@@ -86,7 +86,7 @@ function message<Type extends MessageType>(
   return struct<MessageOf<Type>>({ type: constant(type), term: u64, ...fields } as never);
 }
 
-/** In the order of their numbers on the wire, from 1 on, which are never given to another kind. Those from 64 on are the runtime's (payload.ts). */
+/** Ordered by kind number, starting at 1. Numbers are never reassigned. Kinds from 64 up belong to the runtime (payload.ts). */
 const MESSAGES: { readonly [Type in MessageType]: Field<MessageOf<Type>> } & {
   readonly ProposeSessionRequest: Field<MessageOf<"ProposeRequest">>;
 } = {
@@ -101,7 +101,7 @@ const MESSAGES: { readonly [Type in MessageType]: Field<MessageOf<Type>> } & {
       writer.u64(message.prevLogTerm);
       writer.u64(message.leaderCommit);
       writer.u8(message.leases ? 1 : 0);
-      // Their indexes are not repeated: they follow `prevLogIndex` without a gap.
+      // Entry indexes are omitted, because they follow consecutively from `prevLogIndex`.
       writer.u32(message.entries.length);
       for (const entry of message.entries) {
         writer.u64(entry.term);
@@ -146,7 +146,7 @@ const MESSAGES: { readonly [Type in MessageType]: Field<MessageOf<Type>> } & {
     }),
   },
   Heartbeat: message("Heartbeat", { leaderCommit: u64, readRound: u64, leases: flag }),
-  // `grantsLease` is not written: every answer to a leader that uses leases grants one.
+  // `grantsLease` is not encoded, because every response to a leader that uses leases grants one.
   HeartbeatResponse: message("HeartbeatResponse", { readRound: u64, grantsLease: constant(true) }),
   InstallSnapshot: message("InstallSnapshot", {
     lastIncludedIndex: u64,
@@ -235,7 +235,7 @@ function proposeRequest(type: ProposedType): Field<MessageOf<"ProposeRequest">> 
   };
 }
 
-/** The entry's index and term are the ones that were asked for, so they are not repeated. */
+/** The entry's index and term are omitted, because they equal those of the request. */
 function entryStatusResponse(): Field<MessageOf<"EntryStatusResponse">> {
   const answer = struct({
     type: constant("EntryStatusResponse"),
@@ -268,7 +268,7 @@ function entryStatusResponse(): Field<MessageOf<"EntryStatusResponse">> {
 const FIELDS = Object.values(MESSAGES) as readonly Field<Message>[];
 const NUMBERS = new Map(Object.keys(MESSAGES).map((type, place) => [type, place + 1]));
 
-/** What members ask of their leader. A member that asks would wait in vain if it is gone. */
+/** Whether this is a request to the leader, whose sender would wait in vain if the leader were gone. */
 export function isRequestToLeader({ type }: Message): boolean {
   return type === "ProposeRequest" || type === "ReadIndexRequest" || type === "ChangeRequest" || type === "TransferRequest";
 }
@@ -293,7 +293,7 @@ export function readMessage(reader: ByteReader, kind: number): Message {
   return message.read(reader);
 }
 
-/** So that a writer need not grow. */
+/** Estimates the data size, so that the writer need not grow. */
 function dataBytes(message: Message): number {
   switch (message.type) {
     case "AppendEntries":

@@ -1,9 +1,9 @@
 /**
- * What peers say once they have shaken hands: the core's messages (messages.ts), and notes of the runtime. Fields are fixed in place
- * and size, little endian; docs/internals/wire-format.md is the same layout in words. The protocol's version is settled in the handshake, so a
- * payload carries none.
+ * The payloads that peers exchange after the handshake: the core's messages (messages.ts), and the runtime's notes. Integers are
+ * fixed-size and little endian, as described in docs/internals/wire-format.md. The handshake determines the protocol version, so
+ * payloads carry none.
  *
- * Layout: kind u8, group u32, then by kind.
+ * Layout: kind u8, group u32, and then the fields of that kind.
  */
 import { ByteReader, ByteWriter, decoding } from "../../core/bytes.js";
 import type { Message } from "../../core/message.js";
@@ -16,33 +16,36 @@ import { constant, type Field, flag, struct, text, u8, u32, u64 } from "./fields
 import { founders } from "./handshake.js";
 import { MAX_MEMBER_ID_BYTES, readMessage } from "./messages.js";
 
-/** The first thing said for each group on a new connection: how far the sender's durable log goes. */
+/** The first note for each group on a new connection, which reports where the sender's durable log ends. */
 export interface PeerLog {
   readonly lastIndex: Index;
   readonly lastTerm: Term;
-  /** Parts of the log are lost: what was acknowledged above `lastIndex` does not count any more. */
+  /** True if part of the log is lost, which withdraws all acknowledgements above `lastIndex`. */
   readonly recovering: boolean;
   /** The sender's priority as a leader; 0 to 100. */
   readonly priority: number;
-  /** The sender was a member by a configuration that it knows to be committed: if its name is added again, this member is not taken in. */
+  /**
+   * True if the sender knows of a committed configuration that listed it. Such a node is not readmitted if its name is added
+   * again.
+   */
   readonly wasMember: boolean;
 }
 
 /** For one group. */
 type GroupNote =
   | { readonly kind: "peerLog"; readonly peerLog: PeerLog }
-  /** "By the committed configuration at this index you are no member": to somebody who is connected all the same. */
+  /** Tells a connected peer that the committed configuration at this index excludes it. */
   | { readonly kind: "notAMember"; readonly configurationIndex: Index }
   | { readonly kind: "appliedBlock"; readonly block: AppliedBlock }
-  /** The sender's process has no such group, or has it no more. */
+  /** The sender's process does not host this group, or no longer does. */
   | { readonly kind: "noSuchGroup" }
-  /** "This member is reached there, and not where the log has it." */
+  /** Announces that a member's address differs from the one in the log. */
   | { readonly kind: "moved"; readonly moved: Moved };
 
-/** From a process to another, for all the groups in it; said in the name of group 0. */
+/** Notes between processes, which apply to all their groups. They are sent as group 0. */
 type ProcessNote =
   | { readonly kind: "founding"; readonly notice: FoundingNotice }
-  /** "There I am reached": the first thing said on a connection, so that a process that does not list the sender can answer it. */
+  /** The sender's address. It is sent first on a connection, so that a process that does not list the sender can respond. */
   | { readonly kind: "address"; readonly address: string }
   | { readonly kind: "alive" };
 
@@ -52,12 +55,12 @@ type Said<What> = { readonly ok: true; readonly group: number } & What;
 export type GroupPayload = Said<GroupNote | { readonly kind: "message"; readonly message: Message }>;
 export type Payload = GroupPayload | Said<ProcessNote> | { readonly ok: false; readonly reason: string };
 
-/** To a peer of an earlier version of the protocol it is not said who has moved. */
+/** The first protocol version with the `moved` note, which is not sent to older peers. */
 export const MOVED_SINCE = 7;
 
 const address = text(256);
 
-/** In the order of their numbers, which are never given to another kind. Those below the first are the core's messages. */
+/** Ordered by kind number. Numbers are never reassigned, and lower ones belong to the core's messages. */
 const NOTES: { readonly [Kind in Note["kind"]]: Field<Extract<Note, { readonly kind: Kind }>> } = {
   peerLog: struct({
     kind: constant("peerLog"),
@@ -74,7 +77,7 @@ const NOTES: { readonly [Kind in Note["kind"]]: Field<Extract<Note, { readonly k
 const FIRST_NOTE = 64;
 const NOTE_KINDS = Object.keys(NOTES) as Note["kind"][];
 
-/** What is for a process and not for one of its groups is said in the name of group 0. */
+/** Notes that concern the whole process are sent as group 0. */
 export function encodeNote(group: number, note: Note): Uint8Array {
   const writer = new ByteWriter(64);
   writer.u8(FIRST_NOTE + NOTE_KINDS.indexOf(note.kind));
@@ -83,7 +86,7 @@ export function encodeNote(group: number, note: Note): Uint8Array {
   return writer.finish();
 }
 
-/** Never throws. The data of entries and commands are views of `bytes`. */
+/** Never throws. Entry and command data in the result are views into `bytes`. */
 export function decodePayload(bytes: Uint8Array): Payload {
   const decoded = decoding((): Payload => {
     const reader = new ByteReader(bytes);

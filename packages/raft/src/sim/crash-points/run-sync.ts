@@ -1,4 +1,4 @@
-/** Runs tasks synchronously on a disk that answers at once. */
+/** Runs tasks on a disk that completes every operation synchronously. */
 import type { Clock } from "../../runtime/ports.js";
 import { runTask, type Task } from "../../runtime/task.js";
 

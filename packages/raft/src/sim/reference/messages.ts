@@ -114,9 +114,9 @@ const VALID_IN_LATER_TERMS: ReadonlySet<MessageType> = new Set([
 ]);
 
 /**
- * Messages of a higher term that do not raise the receiver's term. A vote may be refused because there is a leader (dissertation
- * 4.2.3), and a request for a lost entry may be answered in the old term. A pre-vote changes nothing (9.6), and requests of
- * clients are not part of Raft.
+ * Messages whose higher term the receiver need not adopt. It may ignore a vote request while it has a leader (dissertation
+ * 4.2.3), and may respond to a request for a lost entry in its old term. A pre-vote changes no state (9.6), and client requests
+ * are not part of Raft.
  */
 const KEEPS_TERM: ReadonlySet<MessageType> = new Set([
   "RequestPreVote",

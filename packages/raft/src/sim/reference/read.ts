@@ -131,7 +131,7 @@ export const sendReadResponse: MessageCheck<"ReadIndexResponse"> = (cluster, ser
 export const receiveReadResponse: MessageCheck<"ReadIndexResponse"> = (cluster, server, from, { term, requestId, readIndex }) => {
   if (readIndex === null) return;
   const given = leadershipOf(cluster, term, from).answers.get(`${server.id}/${requestId}`);
-  // Anything else is a late copy of an answer that was already used.
+  // Anything else is a late duplicate of a response that was already used.
   if (given?.includes(readIndex) !== true) return;
   const heard = server.readAnswers.get(requestId);
   if (heard?.term === term) heard.readIndexes.push(readIndex);

@@ -1,6 +1,6 @@
 /**
- * A session as its client holds it: numbers its commands, repeats each until it is answered, and keeps the session alive. table.ts is the
- * other half.
+ * The client side of a session. It numbers commands, retries each until its outcome is known, and keeps the session alive.
+ * table.ts is the replicated side.
  */
 import type { Index, Micros } from "../../../core/types.js";
 import { RaftError } from "../../api/errors.js";
@@ -20,15 +20,15 @@ const MAX_EXPIRE_AFTER_MS = 604_800_000;
 
 export interface OpenRequest {
   readonly expireAfterMs?: number | undefined;
-  /** Goes on with a session instead of opening one. */
+  /** Resumes an existing session instead of opening a new one. */
   readonly resume?: { readonly id: Index; readonly nextSequence: number } | undefined;
   readonly keepAlive?: boolean | undefined;
   readonly timeoutMs?: number | undefined;
 }
 
 /**
- * Opens a session, or finds one again. One that was opened by an attempt whose answer was lost expires. Returns how to give up, or null when
- * it was settled at once.
+ * Opens or resumes a session. If the response to an attempt is lost, the session that it opened simply expires. Returns a
+ * function that abandons the request, or null if it was settled synchronously.
  */
 export function openClientSession<Machine extends StateMachine>(
   node: Group<Machine>,
@@ -46,24 +46,27 @@ export function openClientSession<Machine extends StateMachine>(
   });
 }
 
-/** What a client holds of a session that is open. */
+/** The client's state for an open session. */
 export class ClientSession<Machine extends StateMachine> {
   readonly id: Index;
   readonly expireAfter: Micros;
   readonly #node: Group<Machine>;
   readonly #maxRequests: number;
   #nextSequence: number;
-  /** Numbers that a client before this one may have used: of its last commands it did not know what became of them. */
+  /**
+   * Sequence numbers below this one may have been used by a previous client, which did not learn the outcome of its last
+   * commands.
+   */
   readonly #inDoubtBelow: number;
-  /** Sequences that are waited for; the lowest is the first. */
+  /** The pending sequence numbers, lowest first. */
   readonly #waiting = new Set<number>();
-  /** Why nothing can be asked any more. */
+  /** The error for all further requests, once the session has ended. */
   #over: RaftError | null = null;
-  /** Something was asked since the timer was set. */
+  /** True if a request was made since the timer was set. */
   #used = true;
   #timer: TimerHandle | null = null;
 
-  /** `resumedAt`: the number from which on it goes on; null: it is new. */
+  /** `resumedAt` is the next sequence number of a resumed session, or null for a new one. */
   constructor(
     node: Group<Machine>,
     { session, expireAfter, maxRequests }: Extract<SessionReply, { readonly type: "opened" }>,
@@ -86,7 +89,7 @@ export class ClientSession<Machine extends StateMachine> {
     return this.#nextSequence;
   }
 
-  /** Returns how to give up, or null when it was refused at once. */
+  /** Returns a function that abandons the request, or null if it was refused synchronously. */
   propose(command: Uint8Array, timeoutMs: number | undefined, settle: Settle<ProposeResult>): GiveUp | null {
     const sequence = this.#nextSequence;
     const [lowestWaiting = sequence] = this.#waiting;
@@ -100,7 +103,7 @@ export class ClientSession<Machine extends StateMachine> {
             `${this.#waiting.size} commands of this session wait, the first of them is ${this.#maxRequests} numbers back (maxSessionRequests): try again when it is answered`,
           )
         : null);
-    // What is certain of this attempt is not certain of one that was made before the client started again.
+    // Even if this attempt was not executed, an attempt from before the client restarted may have been.
     const ofAll = (error: RaftError | null): RaftError | null =>
       error !== null && sequence < this.#inDoubtBelow ? asUnknown(error) : error;
     if (refusal !== null) return settleNow(settle, ofAll(refusal));
@@ -110,7 +113,7 @@ export class ClientSession<Machine extends StateMachine> {
     const request = { kind: "command", session: this.id, sequence, lowestWaiting, command } as const;
     const giveUp = this.#ask(request, timeoutMs, (error, reply) => {
       this.#waiting.delete(sequence);
-      // Refused before it went anywhere: the number is free for the next one.
+      // The command was refused before being submitted, so its sequence number can be reused.
       if (!asked && error?.outcome === "not-executed") this.#nextSequence = sequence;
       if (reply?.type === "result") settle(null, reply);
       else settle(ofAll(error), null);
@@ -124,12 +127,12 @@ export class ClientSession<Machine extends StateMachine> {
     return this.#simple("keepAlive", timeoutMs, settle);
   }
 
-  /** Lets go of it: it is not kept alive from here any more. Another client may go on with it, or it expires. */
+  /** Stops keeping the session alive. Unless another client resumes it, it expires. */
   detach(): void {
     this.#rest();
   }
 
-  /** Ends the session. It is no error if it has ended already. */
+  /** Closes the session. Succeeds even if the session has already ended. */
   close(timeoutMs: number | undefined, settle: (error: RaftError | null) => void): GiveUp | null {
     if (this.#over !== null) return settleNow(settle, null);
     return this.#simple("close", timeoutMs, (error) => {
@@ -152,9 +155,9 @@ export class ClientSession<Machine extends StateMachine> {
     });
   }
 
-  // ---- Staying alive ----
+  // ---- Keepalive ----
 
-  /** Looks four times within the session's time: one message may be lost, and clocks need not agree. */
+  /** Checks four times per session timeout, to tolerate a lost message and clock drift. */
   #setTimer(): void {
     const { clock } = this.#node;
     this.#timer = clock.setTimer(clock.now() + Math.max(1000, Math.floor(this.expireAfter / 4)), () => {
@@ -162,7 +165,7 @@ export class ClientSession<Machine extends StateMachine> {
       if (this.#over !== null) return;
       const idle = !this.#used;
       this.#setTimer();
-      // Not by `keepAlive`, which takes no time above a day.
+      // Bypass `keepAlive`, which rejects timeouts longer than a day.
       if (idle) this.#ask({ kind: "keepAlive", session: this.id }, Math.max(1, this.expireAfter / 4000), ignore);
       this.#used = false;
     });
@@ -186,7 +189,7 @@ function isAnswer({ type }: SessionReply): boolean {
   return type === "opened" || type === "result" || type === "closed";
 }
 
-/** In words, what a reply that is no answer means for the caller. */
+/** Converts a reply that carries no result into an error for the caller. */
 function errorOf(reply: SessionReply | null, session: Index, inDoubt: boolean): RaftError {
   switch (reply?.type) {
     case "expired":

@@ -1,6 +1,6 @@
 /**
- * What a session's entry asks for, behind the leader's stamp (core/cluster-time.ts). Everything that decides what becomes of a
- * request is in the request: limits that were read from a node's own options would not be the same on every node.
+ * The request in a session entry, which follows the leader's stamp (core/cluster-time.ts). A request carries all the limits that decide
+ * its outcome, because limits taken from a node's own options could differ between nodes.
  *
  * Layout: kind u8, then
  *   1 open        expireAfter u64 (microseconds), maxSessions u32, maxRequests u32, maxResultBytes u32
@@ -12,24 +12,24 @@ import { ByteReader, ByteWriter, DecodeError, decoding } from "../../../core/byt
 import type { Index, Micros } from "../../../core/types.js";
 import { constant, type Field, struct, u32, u64 } from "../../wire/fields.js";
 
-/** What a session may keep, and how many there may be; given when one is opened, and kept in the table. */
+/** A session's limits. They are set when it is opened, and stored in the table. */
 export interface SessionLimits {
-  /** A session that is not used for so long, by cluster time, expires. */
+  /** The session expires after being idle for this long, in cluster time. */
   readonly expireAfter: Micros;
-  /** Sessions that may be open once this one is. */
+  /** The maximum number of open sessions, including this one. */
   readonly maxSessions: number;
-  /** A request may be at most so far above the lowest that is still waited for: results kept are at most so many. */
+  /** How far a sequence number may exceed the lowest pending one. This also bounds the number of stored results. */
   readonly maxRequests: number;
-  /** Bytes of results kept for one session. A result that would go beyond is not kept, only that it was given. */
+  /** The maximum bytes of results stored per session. Beyond it, the session records only that the command was executed. */
   readonly maxResultBytes: number;
 }
 
 export interface SessionCommand {
   readonly kind: "command";
   readonly session: Index;
-  /** Numbers the session's commands from 1, each once; a repetition has the same number. */
+  /** Numbers the session's commands from 1. A retry reuses the command's number. */
   readonly sequence: number;
-  /** The client waits for nothing below: results of lower numbers may go. */
+  /** The lowest sequence number that the client is still waiting for. Results below it may be discarded. */
   readonly lowestWaiting: number;
   readonly command: Uint8Array;
 }
@@ -40,7 +40,7 @@ export type SessionRequest =
   | { readonly kind: "keepAlive"; readonly session: Index }
   | { readonly kind: "close"; readonly session: Index };
 
-/** In the order of their numbers, from 1 on. */
+/** Ordered by kind number, starting at 1. */
 const REQUESTS: { readonly [Kind in SessionRequest["kind"]]: Field<Extract<SessionRequest, { readonly kind: Kind }>> } = {
   open: struct({ kind: constant("open"), expireAfter: u64, maxSessions: u32, maxRequests: u32, maxResultBytes: u32 }),
   command: {
@@ -68,7 +68,7 @@ export function encodeSessionRequest(request: SessionRequest): Uint8Array {
   return writer.finish();
 }
 
-/** Null: it is none, and asks for nothing. The command is a view of the bytes. */
+/** Returns null for a malformed request. The command is a view into `bytes`. */
 export function decodeSessionRequest(bytes: Uint8Array): SessionRequest | null {
   const decoded = decoding(() => {
     const reader = new ByteReader(bytes);

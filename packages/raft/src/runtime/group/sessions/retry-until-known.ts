@@ -1,6 +1,6 @@
 /**
- * A request of a session, repeated until it is known what became of it, or until its time is over: a repetition finds the first answer. Only
- * what will not get better is passed on at once.
+ * Retries a session request until its outcome is known or its deadline passes. A retry returns the original result. Only
+ * permanent errors are reported immediately.
  */
 import { RaftError } from "../../api/errors.js";
 import type { TimerHandle } from "../../ports.js";
@@ -12,8 +12,8 @@ import { encodeSessionRequest, type SessionRequest } from "./request.js";
 import type { SessionReply } from "./table.js";
 
 /**
- * `settle` is called once: with the reply, or with an error whose outcome holds for all repetitions. `inDoubt`: besides the one
- * that was answered there are others, of which nothing is known. Returns how to give up early; it settles what waits.
+ * `settle` is called once, with the reply or with an error whose outcome covers all attempts. `inDoubt` means that other attempts
+ * have an unknown outcome. Returns a function that abandons and settles the request.
  */
 export function retryUntilKnown(
   node: Group,
@@ -21,13 +21,14 @@ export function retryUntilKnown(
   timeoutMs: number | undefined,
   settle: (error: RaftError | null, reply: SessionReply | null, inDoubt: boolean) => void,
 ): GiveUp {
-  // Made once, with the numbers of this moment, and repeated as it is: so every copy of it is judged alike.
+  // Encode the request once and resend the same bytes, so that the session table treats every copy identically.
   const request = encodeSessionRequest(asked);
   const expiresAt = deadline(node, timeoutMs);
   const caller = asked.kind === "open" ? "" : `session ${asked.session}`;
   const { clock, options } = node;
   const pause = Math.ceil((options.heartbeatIntervalMs * 1000) / 2);
-  // A message can be lost without a word: an attempt gets the time in which a new leader is usually found, and then more.
+  // Messages can be lost silently, so each attempt times out after about the length of an election, and later attempts wait
+  // longer.
   let patience = 2 * options.electionTimeoutMs * 1000;
   let inDoubt = false;
   let settled = false;
@@ -65,7 +66,7 @@ export function retryUntilKnown(
     node.whenStopped.add(goOn);
   };
 
-  /** The node ends while this pauses: the next attempt, at once, is told so. */
+  /** If the node stops during the pause, run the next attempt immediately so that it reports the error. */
   const goOn = (): void => {
     if (timer !== null) clock.clearTimer(timer);
     attempt();
@@ -90,7 +91,7 @@ function mayGetBetter({ code }: RaftError, inDoubt: boolean): boolean {
     case "timeout":
     case "resultUnavailable":
       return true;
-    // The caller is to hear of it, unless there is something that only a repetition can tell.
+    // Report this to the caller, unless an earlier attempt's outcome can be learned only by retrying.
     case "overloaded":
       return inDoubt;
     default:
@@ -98,7 +99,7 @@ function mayGetBetter({ code }: RaftError, inDoubt: boolean): boolean {
   }
 }
 
-/** Something was asked before of which nothing is known: what is certain of the last attempt is not certain of all. */
+/** An earlier attempt has an unknown outcome, so the request as a whole has one too, whatever happened to the last attempt. */
 export function asUnknown(error: RaftError): RaftError {
   if (error.outcome !== "not-executed") return error;
   switch (error.code) {

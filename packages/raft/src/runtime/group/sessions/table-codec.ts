@@ -1,10 +1,10 @@
 /**
- * The session table in a snapshot: pieces that stand before those of the machine. A table that nothing was ever written to has
- * none, so without sessions a snapshot is as it would be if they did not exist.
+ * Encodes the session table as snapshot chunks, which precede those of the state machine. A table that has never been used
+ * produces no chunks, so sessions add nothing to the snapshots of programs that do not use them.
  *
- * The first piece: version u8, time u64, term u64, the term's beginning u64. Each piece then holds whole sessions: id u64,
- * expireAfter u64, maxRequests u32, maxResultBytes u32, lastUsed u64, lowestWaiting u64, count u32, and for each command that
- * was executed: sequence u64, index u64, term u64, kept u8 and, if it is 1, length u32 and the result.
+ * The first chunk holds version u8, time u64, term u64, and the start of the term u64. Each chunk then holds complete sessions:
+ * id u64, expireAfter u64, maxRequests u32, maxResultBytes u32, lastUsed u64, lowestWaiting u64, count u32, and for each executed
+ * command: sequence u64, index u64, term u64, kept u8 and, if kept is 1, length u32 and the result.
  */
 import { ByteReader, ByteWriter, DecodeError } from "../../../core/bytes.js";
 import { struct, u32, u64 } from "../../wire/fields.js";
@@ -14,7 +14,7 @@ const VERSION = 1;
 const PIECE_BYTES = 64 * 1024;
 const EXECUTED_BYTES = 25;
 
-/** What a table knows of cluster time. */
+/** The table's cluster time fields. */
 export const clusterTime = struct<Pick<SessionTable, "time" | "term" | "termBegan">>({ time: u64, term: u64, termBegan: u64 });
 
 /** A session without its commands. */
@@ -27,13 +27,13 @@ const sessionHead = struct<Omit<Session, "executed" | "keptBytes">>({
   lowestWaiting: u64,
 });
 
-/** Freezes the table before it returns; the pieces are made as they are pulled. */
+/** Captures the table's state before returning. The chunks are encoded lazily. */
 export function freezeSessions(table: SessionTable): Iterator<Uint8Array> {
   if (table.isPristine) return [][Symbol.iterator]();
   const head = new ByteWriter();
   head.u8(VERSION);
   clusterTime.write(head, table);
-  // What of a session can still change is copied now; results never do.
+  // Copy the mutable parts of each session now. Results are immutable, and can be shared.
   const sessions = [...table.sessions.values()].map((session) => ({ ...session, executed: new Map(session.executed) }));
   return (function* () {
     yield head.finish();
@@ -60,12 +60,12 @@ export function writeSession(writer: ByteWriter, session: Session): void {
   }
 }
 
-/** Fills a fresh table, piece by piece. */
+/** Restores a new table from snapshot chunks. */
 export class SessionRestore {
   readonly table = new SessionTable();
   #begun = false;
 
-  /** Throws a DecodeError when the piece is none of a table's. */
+  /** Throws a DecodeError if the chunk is not valid session data. */
   piece(bytes: Uint8Array): void {
     const reader = new ByteReader(bytes);
     if (!this.#begun) {
@@ -83,7 +83,7 @@ export class SessionRestore {
   }
 }
 
-/** Puts the session that was written into the table. */
+/** Decodes one session and adds it to the table. */
 export function readSession(reader: ByteReader, table: SessionTable): void {
   const session: Session = { ...sessionHead.read(reader), executed: new Map(), keptBytes: 0 };
   const count = reader.count(EXECUTED_BYTES, session.maxRequests);

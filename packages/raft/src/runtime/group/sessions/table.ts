@@ -1,42 +1,41 @@
 /**
- * The session table (dissertation section 6.3): what makes a repeated command one command. It stands beside the user's state
- * machine, is changed by nothing but the log, and is in every snapshot at the same index as the state (docs/internals/invariants.md,
- * Exactly once). So it is the same on every node, and a command that two leaders appended, or that one repeats after a
- * restart, meets its first answer wherever it is applied. Duplicates are found here, where entries are applied; a leader that
- * looked for them when it appends could not know what another has appended.
+ * The session table deduplicates retried commands (dissertation section 6.3; docs/internals/invariants.md, Exactly once). Only
+ * the log modifies it, and every snapshot captures it at the same index as the user's state, so it is identical on every node. A
+ * command that was appended by two leaders, or retried after a restart, therefore returns its original result everywhere.
+ * Duplicates are detected when entries are applied, because a leader cannot know at append time what other leaders have appended.
  *
- * Entries are taken in two passes, because a machine applies a whole batch in one call. `begin`, in the order of the log, decides
- * by numbers and time alone: which commands run, which sessions are over. `finish`, in the same order once the machine has
- * answered, keeps results and lets them go. Neither looks at what the other pass still has to do, so it makes no difference where
- * batches begin and end, which is another on every node.
+ * Entries are processed in two passes, because the state machine applies a whole batch in one call. `begin` uses only sequence
+ * numbers and time to decide which commands run and which sessions expire. `finish` stores and discards results once the machine
+ * has returned. Both run in log order, and neither depends on the other's pending work. The outcome is therefore independent of
+ * batch boundaries, which differ between nodes.
  */
 import { readStamp } from "../../../core/cluster-time.js";
 import { EMPTY_BYTES, type Entry, type Index, type Micros, type Term } from "../../../core/types.js";
 import { decodeSessionRequest, type SessionCommand, type SessionLimits } from "./request.js";
 
-/** What became of a request. All but `opened` and `result` change nothing. */
+/** The outcome of a session request. Only `opened` and `result` can reflect a state change. */
 export type SessionReply =
-  /** Open, or alive: what the session is. */
+  /** The session was opened or kept alive. */
   | { readonly type: "opened"; readonly session: Index; readonly expireAfter: Micros; readonly maxRequests: number }
-  /** The command was executed at this place; when it was asked for again, that is not this entry's. */
+  /** The command's result and log position. For a retry, the position is that of the original entry. */
   | { readonly type: "result"; readonly result: Uint8Array; readonly index: Index; readonly term: Term }
-  /** Asked for again, and executed then, but its result was too large to be kept. */
+  /** The command was executed earlier, but its result was too large to store. */
   | { readonly type: "resultNotKept"; readonly index: Index }
-  /** The client has said that it waits for nothing below `lowestWaiting`; whether it was executed is not known any more. */
+  /** The sequence number is below the client's `lowestWaiting`, so the table no longer knows whether the command was executed. */
   | { readonly type: "forgotten"; readonly lowestWaiting: number }
-  /** There is no such session: it has expired, was closed, or never was. Nothing was executed. */
+  /** The session has expired, was closed, or never existed. Nothing was executed. */
   | { readonly type: "expired" }
-  /** As many sessions are open as there may be; none was opened. */
+  /** The session limit has been reached, so no session was opened. */
   | { readonly type: "full"; readonly open: number }
   | { readonly type: "closed" }
-  /** It makes no sense. */
+  /** The request could not be decoded, or is invalid. */
   | { readonly type: "malformed" };
 
 /** One entry between the two passes. */
 export interface SessionStep {
-  /** To be shown to the machine; null: nothing runs. */
+  /** The command to apply to the state machine, or null if there is none. */
   readonly command: Uint8Array | null;
-  /** To be called once, in the order of the log, with what the machine gave for the command. */
+  /** Call once, in log order, with the state machine's result for the command. */
   finish(result: Uint8Array | undefined): SessionReply;
 }
 
@@ -44,7 +43,7 @@ export interface SessionStep {
 interface Executed {
   readonly index: Index;
   readonly term: Term;
-  /** Null while the machine has not answered, and when the answer was too large to be kept. */
+  /** Null until the state machine has returned, or if the result was too large to store. */
   result: Uint8Array | null;
 }
 
@@ -56,42 +55,42 @@ export interface Session {
   readonly maxResultBytes: number;
   lastUsed: Micros;
   lowestWaiting: number;
-  /** By sequence, none below `lowestWaiting`; so at most `maxRequests`. */
+  /** Keyed by sequence number. None is below `lowestWaiting`, so there are at most `maxRequests`. */
   readonly executed: Map<number, Executed>;
   keptBytes: number;
 }
 
-/** What has happened here since the node started; for status and metrics. */
+/** Counters since the node started, for status and metrics. */
 export interface SessionCounts {
-  /** Requests that were answered with what was kept. */
+  /** Retries that were answered with a stored result. */
   answeredAgain: number;
-  /** … of them, by an entry that another leader made than the first. */
+  /** The subset of those retries that were appended in a different term from the original. */
   answeredAcrossTerms: number;
   /** Sessions that expired. */
   expired: number;
-  /** Sessions that were refused because there were as many as may be. */
+  /** Sessions that were refused because of the session limit. */
   refused: number;
 }
 
 export class SessionTable {
-  /** By id, which rises with the place in the map. */
+  /** Keyed by ID, in increasing order. */
   readonly sessions = new Map<Index, Session>();
-  /** Cluster time: at the newest stamp, in which term that was, and at that term's beginning. */
+  /** The cluster time at the latest stamp, that stamp's term, and the cluster time at the start of that term. */
   time: Micros = 0;
   term: Term = 0;
   termBegan: Micros = 0;
   readonly counts: SessionCounts = { answeredAgain: 0, answeredAcrossTerms: 0, expired: 0, refused: 0 };
-  /** Sessions that were opened, used or ended since `takeChanged`; null: nobody asks. */
+  /** The sessions opened, used or ended since the last `takeChanged`. Null if changes are not tracked. */
   #changed: Set<Index> | null = null;
   /** No session expires before this time; saves looking at all of them for every entry. */
   #nothingExpiresBefore: Micros = Number.MAX_SAFE_INTEGER;
 
-  /** Nothing of sessions was ever in the log. */
+  /** True if the log has never contained a session entry. */
   get isPristine(): boolean {
     return this.term === 0;
   }
 
-  /** The first pass; `entry` is a session's. */
+  /** The first pass over a session entry. */
   begin(entry: Entry): SessionStep {
     const stamp = readStamp(entry.data);
     if (stamp === null) return answered({ type: "malformed" });
@@ -114,7 +113,7 @@ export class SessionTable {
     }
   }
 
-  /** Time never goes back: a new term begins where the last stamp left it. */
+  /** Advances cluster time, which never goes backwards. A new term starts at the time of the last stamp. */
   #passTime(term: Term, ledFor: Micros): void {
     if (term > this.term) {
       this.term = term;
@@ -131,7 +130,7 @@ export class SessionTable {
     this.lookForNextExpiry();
   }
 
-  /** To be called also when sessions were put into the table by somebody else. */
+  /** Recomputes the earliest expiry. Also call it after adding sessions to the table directly. */
   lookForNextExpiry(): void {
     this.#nothingExpiresBefore = Number.MAX_SAFE_INTEGER;
     for (const session of this.sessions.values()) this.#expiresAt(expiryOf(session));
@@ -166,7 +165,7 @@ export class SessionTable {
   #command({ index, term }: Entry, session: Session, request: SessionCommand): SessionStep {
     const { sequence, lowestWaiting, command } = request;
     const { executed } = session;
-    // By the request's own numbers, so that every copy of it is judged alike, and nothing is kept for it.
+    // Judge by the request's own numbers, so that every copy gets the same outcome without any stored state.
     if (sequence < Math.max(1, lowestWaiting) || sequence - lowestWaiting >= session.maxRequests)
       return answered({ type: "malformed" });
     const freed = forget(session, lowestWaiting);
@@ -193,8 +192,8 @@ export class SessionTable {
         const result = given ?? EMPTY_BYTES;
         if (session.keptBytes + result.length <= session.maxResultBytes) {
           session.keptBytes += result.length;
-          // The caller may do with its result what it likes. Also no view, which would keep alive all that it is a part of (a Buffer's
-          // `slice` is one).
+          // Copy the result, because the caller may modify it. A view, which is what a Buffer's `slice` returns, would also keep
+          // its whole buffer alive.
           now.result = new Uint8Array(result);
         }
         return { type: "result", result, index, term };
@@ -202,12 +201,12 @@ export class SessionTable {
     };
   }
 
-  /** Notes from now on which sessions change. */
+  /** Starts tracking which sessions change. */
   watchChanges(): void {
     this.#changed ??= new Set();
   }
 
-  /** Those that changed since the last call, or since they are noted. */
+  /** The sessions that have changed since the last call, or since tracking started. */
   takeChanged(): Index[] {
     const changed = [...(this.#changed ?? [])];
     this.#changed?.clear();
@@ -237,7 +236,7 @@ function after(session: Session, freed: readonly Executed[], reply: () => Sessio
   };
 }
 
-/** The client waits for nothing below any more. Returns what was kept for it. */
+/** Removes and returns the stored results below `lowestWaiting`. */
 function forget(session: Session, lowestWaiting: number): Executed[] {
   const { executed } = session;
   const freed: Executed[] = [];
@@ -248,7 +247,7 @@ function forget(session: Session, lowestWaiting: number): Executed[] {
     executed.delete(sequence);
     freed.push(gone);
   };
-  // One by one from below, or, where the client has jumped ahead, whatever is there.
+  // Step through the sequence numbers, or scan the map if the client has jumped far ahead.
   if (lowestWaiting - session.lowestWaiting <= executed.size)
     for (let sequence = session.lowestWaiting; sequence < lowestWaiting; sequence += 1) drop(sequence);
   else for (const sequence of [...executed.keys()]) if (sequence < lowestWaiting) drop(sequence);

@@ -1,11 +1,11 @@
 /**
- * A backup: one file that holds a state of the cluster, and can be checked without anything else. It is made of frames, each
- * with a checksum that is seeded with that of the frame before it; so the last one speaks for the whole, the order included.
+ * The backup format: one self-contained, verifiable file with a state of the cluster. It is a sequence of frames. Each frame's
+ * checksum is seeded with the previous one, so the last checksum verifies the content and order of the whole file.
  *
- * Frame: type u8, length u32, crc32c u32 (seeded; over the type and the content), content. The first frame, which begins with the letters
- * `QuorateBackup`, says where the state comes from; then come pieces of a snapshot's portable body (snapshot-body.ts) and the
- * entries after it; the last frame repeats their number and where the state ends. It is filled with zeros so that the file's length
- * leaves 32 when divided by 512: etcdctl saves nothing of another length.
+ * A frame is type u8, length u32, crc32c u32 (over the type and the content), content. The first frame starts with
+ * `QuorateBackup` and identifies the source. Chunks of a snapshot's portable body (snapshot-body.ts) follow, and then the entries
+ * after the snapshot. The last frame holds the frame count and the final log position. It is padded with zeros to make the file
+ * size 32 modulo 512, because etcdctl refuses to save a file of any other size.
  */
 import { ByteReader, ByteWriter, DecodeError } from "../../../core/bytes.js";
 import { type Entry, type LogPosition, NO_POSITION, type Term } from "../../../core/types.js";
@@ -18,21 +18,21 @@ export const BACKUP_FORMAT = 1;
 const MAGIC = "QuorateBackup";
 const HEADER_BYTES = 9;
 const FrameType = { head: 1, snapshot: 2, entry: 3, end: 4 } as const;
-/** More than the largest entry, and than any piece that is written. */
+/** Larger than any entry or snapshot chunk. */
 const MAX_FRAME_BYTES = 80 * 1024 * 1024;
 
-/** The beginning of a backup: whose it is, and of when. */
+/** The header of a backup, which records its source and time. */
 export interface BackupHead {
-  /** Sixteen bytes: the cluster that it was taken from. */
+  /** The 16-byte ID of the source cluster. */
   readonly clusterId: Uint8Array;
-  /** The member that it was taken from. */
+  /** The name of the source member. */
   readonly name: string;
   readonly incarnation: bigint;
-  /** When it was taken, as the program that took it says; for people. */
+  /** A human-readable timestamp, supplied by the program that took the backup. */
   readonly takenAt: string;
-  /** Where the snapshot in it ends; index 0: it holds none, and the entries begin at 1. */
+  /** The last position of the included snapshot. Index 0 means that there is no snapshot, and the entries start at index 1. */
   readonly snapshot: LogPosition;
-  /** The highest term known of. */
+  /** The highest known term. */
   readonly term: Term;
 }
 
@@ -49,7 +49,7 @@ const backupHead = struct<BackupHead>({
 const LENGTH_UNIT = 512;
 const LENGTH_REST = 32;
 
-/** Makes the bytes of a backup. */
+/** Encodes a backup. */
 export class BackupWriter {
   #checksum = 0;
   #frames = 0;
@@ -106,20 +106,20 @@ function checksumOf(before: number, type: number, content: Uint8Array): number {
 export interface BackupSummary {
   readonly head: BackupHead;
   readonly last: LogPosition;
-  /** Of the snapshot's body. */
+  /** The size of the snapshot's body. */
   readonly snapshotBytes: number;
   readonly entries: number;
-  /** Of the whole file. */
+  /** The size of the whole file. */
   readonly bytes: number;
 }
 
-/** What a reader of a backup is told as it comes. */
+/** Callbacks that receive a backup's content as it is read. */
 export interface BackupContent {
   readonly snapshot?: (piece: Uint8Array) => void;
   readonly entry?: (entry: Entry) => void;
 }
 
-/** Reads a backup from chunks of any size, and checks all of it. Throws a DecodeError at the first thing that is wrong. */
+/** Reads and validates a backup from chunks of any size. Throws a DecodeError at the first problem. */
 export class BackupReader {
   readonly #content: BackupContent;
   readonly #body = new BodyReader();
@@ -201,7 +201,7 @@ export class BackupReader {
     this.#content.snapshot?.(piece);
   }
 
-  /** The snapshot is complete, and the one that the head names. */
+  /** Checks that the snapshot is complete, and matches the header. */
   #endBody(): void {
     const { index, term } = this.#last;
     if (this.#entries > 0 || (index === 0 && this.#snapshotBytes === 0)) return;

@@ -1,4 +1,6 @@
-/** A backup of a running node: a snapshot of all that was acknowledged before it was asked for, given as the pieces of a backup file. */
+/**
+ * Streams a backup of a running node. The backup is a snapshot that includes every write acknowledged before it was requested.
+ */
 import { isSameContent, type SnapshotContent } from "../../../core/message.js";
 import { RaftError } from "../../api/errors.js";
 import type { Group } from "../group.js";
@@ -10,7 +12,7 @@ import type { SnapshotWork } from "./snapshot-work.js";
 const PIECE_BYTES = 64 * 1024;
 
 export interface BackupSource {
-  /** The next bytes of the file; null after the last ones. One call at a time. */
+  /** Returns the next bytes of the file, or null at the end. Calls must not overlap. */
   next(done: (error: Error | null, bytes: Uint8Array | null) => void): void;
   close(): void;
 }
@@ -20,7 +22,7 @@ export function openBackup(
   takenAt: string,
   opened: (error: Error | null, source: BackupSource | null) => void,
 ): void {
-  // What was acknowledged anywhere before now has been applied here once this read may be answered.
+  // Once this linearizable read completes, this node has applied every write acknowledged so far.
   submitRead(group, "linearizable", undefined, (error) => {
     const { storage, running, options, hostProcess } = group;
     if (error !== null || storage === null || running === null) return opened(error, null);
@@ -46,7 +48,7 @@ function sourceOf(files: SnapshotStore, snapshots: SnapshotWork, head: BackupHea
   const writer = new BackupWriter();
   let stage: "head" | "body" | "end" | "over" = "head";
   let offset = 0;
-  /** Which bytes it began with: the same state may be written again as other bytes. */
+  /** Remember which file is being read, because the same state may be rewritten with different bytes. */
   let content: SnapshotContent | null = null;
   return {
     next(done) {

@@ -10,11 +10,14 @@ import type { SnapshotStore } from "./snapshot-store.js";
 
 export interface Restored {
   readonly sessions: SessionTable;
-  /** The machine's last piece, which completes its state. */
+  /** Passes the last chunk to the state machine, which completes its state. */
   readonly lastPiece: () => void;
 }
 
-/** Feeds a durable snapshot to a machine, one piece a turn. The last piece is left to the caller, with the sessions that were frozen with it. */
+/**
+ * Feeds a durable snapshot to a state machine, one chunk per turn. Returns the restored sessions, and leaves the last chunk for
+ * the caller to deliver.
+ */
 export function* restoreFrom(
   files: SnapshotStore,
   position: LogPosition,

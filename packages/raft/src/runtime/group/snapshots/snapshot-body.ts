@@ -1,11 +1,11 @@
 /**
- * The portable part of a snapshot: what one node writes, sends and another restores, byte for byte the same everywhere. It
- * keeps the boundaries of the pieces that the state machine gave out, and a checksum for each and for their order.
+ * The portable body of a snapshot, which is transferred between nodes unchanged. It preserves the boundaries of the state
+ * machine's chunks, and its chained checksums verify both their content and their order.
  *
- * Layout: magic u32, version u16, length u32, crc32c u32, then the metadata (last included index and term, index of the
- * configuration, configuration); then each piece: length u32, crc32c u32 (seeded with the checksum before it), bytes; then
- * the end: 0xffffffff u32, the last checksum u32, number of pieces u64. A piece of the session table has the highest bit of
- * its length set, and the seed of its checksum inverted, so that it is never taken for one of the machine's.
+ * Layout: magic u32, version u16, length u32, crc32c u32, and the metadata (last included index and term, the configuration's
+ * index, the configuration). Each chunk follows as length u32, crc32c u32 (seeded with the previous checksum), bytes. The trailer
+ * is 0xffffffff u32, the last checksum u32, and the number of chunks u64. A session table chunk has the highest bit of its length
+ * set and its checksum seed inverted, so that it cannot be mistaken for state machine data.
  */
 import { ByteReader, ByteWriter, DecodeError } from "../../../core/bytes.js";
 import { decodeConfiguration, encodeConfiguration } from "../../../core/membership/configuration-codec.js";
@@ -22,7 +22,7 @@ const OF_SESSIONS = 0x80000000;
 const END = 0xffffffff;
 const END_BYTES = 16;
 const MAX_METADATA_BYTES = 256 * 1024;
-/** The largest piece that is written or accepted. */
+/** The largest chunk that is written or accepted. */
 export const MAX_PIECE_BYTES = 16 * 1024 * 1024;
 
 /** Writes a body, part by part. */
@@ -33,8 +33,8 @@ export class BodyWriter {
   #room = new Uint8Array(0);
 
   /**
-   * With `reusesMemory`, a piece is good until the next one is asked for. That saves a large snapshot much of its garbage collection, and is for
-   * callers that write each piece before they ask again.
+   * With `reusesMemory`, each encoded chunk is valid only until the next call. This avoids much garbage collection for large
+   * snapshots, but the caller must write each chunk before requesting the next.
    */
   constructor(reusesMemory = false) {
     this.#reusesMemory = reusesMemory;
@@ -81,14 +81,14 @@ function seedOf(part: SnapshotPart, checksum: number): number {
 }
 
 /**
- * Cuts chunks of any size into the parts that a reader asks for: it yields how many bytes it needs next, and is given them as a copy. For a
- * negative number it is given up to so many, at least one, as a view that is good until it asks again.
+ * Regroups chunks of any size into the parts that a generator requests. The generator yields the number of bytes that it needs,
+ * and receives a copy. If it yields -n, it receives between 1 and n bytes, as a view that is valid until its next request.
  */
 export class ChunkCutter {
   readonly #reader: Iterator<number, void, Uint8Array>;
-  /** What the reader needs next; null: it has come to its end. */
+  /** The generator's current request, or null once it has finished. */
   #wanted: number | null = 0;
-  /** What came and was not taken yet: a part may take many chunks, and none is copied before the whole is there. */
+  /** Unconsumed input. A part may span many chunks, which are copied only once it is complete. */
   readonly #pending: Uint8Array[] = [];
   #pendingBytes = 0;
 
@@ -132,19 +132,19 @@ export class ChunkCutter {
   }
 }
 
-/** Reads a body from chunks of any size, in order. Throws a DecodeError at the first thing that is wrong. */
+/** Reads a body from consecutive chunks of any size. Throws a DecodeError at the first problem. */
 export class BodyReader {
   readonly #givesPieces: boolean;
   readonly #cutter = new ChunkCutter(this.#read());
   readonly #pieces: SnapshotPiece[] = [];
   #metadata: SnapshotMetadata | null = null;
 
-  /** Without the pieces it only checks, and copies nothing. */
+  /** If `givesPieces` is false, the reader only validates, and copies nothing. */
   constructor(givesPieces = true) {
     this.#givesPieces = givesPieces;
   }
 
-  /** The pieces that this chunk completes. Its bytes must not be changed afterwards. */
+  /** Returns the snapshot pieces that this chunk completes. The chunk must not be modified afterwards. */
   push(chunk: Uint8Array): readonly SnapshotPiece[] {
     this.#cutter.push(chunk);
     return this.#pieces.splice(0);

@@ -3,10 +3,10 @@ import { BLOCK_BYTES } from "../../log/record.js";
 import type { Disk, DiskFile } from "../../ports.js";
 import { call, OneByOne, perform, type Task } from "../../task.js";
 
-/** The system is asked to write this much at a time, so that one sync at the end does not hold up the log's. */
+/** Sync after this many bytes, so that one large sync at the end does not stall the log's syncs. */
 const SYNC_EVERY_BYTES = 4 * 1024 * 1024;
 
-/** Operations in order, one at a time. After an error the rest is refused with it. */
+/** Runs file operations one at a time, in order. After an error, all later operations fail with that error. */
 export class Draft {
   readonly #disk: Disk;
   readonly path: string;
@@ -18,7 +18,7 @@ export class Draft {
   isGivenUp = false;
   readonly #gone: (draft: Draft) => void;
 
-  /** `gone`: called when it was given up, and is closed and removed. */
+  /** `gone` is called once an aborted draft has been closed and removed. */
   constructor(disk: Disk, path: string, gone: (draft: Draft) => void) {
     this.#disk = disk;
     this.path = path;
@@ -62,7 +62,7 @@ export class Draft {
     if (file !== null) yield* perform((done) => file.close(done));
   }
 
-  /** Closes and removes it, after what is under way; what waits is refused. */
+  /** Closes and removes the file once the operation in progress has finished. Queued operations fail. */
   abort(): void {
     if (this.isGivenUp) return;
     this.isGivenUp = true;

@@ -1,15 +1,14 @@
 /**
- * A snapshot's file, as it is read: it begins with a block that says whose it is (owner-block.ts), then comes the portable body
- * (snapshot-body.ts). Its name tells index and term.
+ * Reads snapshot files. A file consists of an owner block (owner-block.ts) and the portable body (snapshot-body.ts). Its name
+ * holds the index and term.
  *
- * Reading a file as a whole leaves a hash for each 64 KiB of it in memory, so that bytes that are sent to a follower can be verified as they
- * are read. The hash of these hashes stands for the whole: a follower goes on under another leader with what it has, if that leader's file
- * has the same, and before it takes the file over it holds what came of it against that hash.
+ * Verifying a file leaves a hash of each 64 KiB in memory, so that data can be checked again when it is read for a follower. A
+ * hash over these hashes identifies the whole snapshot. A follower resumes a transfer under a new leader only if that hash
+ * matches, and checks the received file against it before installing it.
  *
- * Is that enough? Two files of equal length that differ, differ in some chunk. Then its hashes differ, and so do those of the whole,
- * but for one chance in 2^127 or so. The checksums in a body (crc32c) would not do: files that were written from the same state
- * in another order differ in ways that a checksum of 32 bits misses once in four thousand million times, in each chunk and in
- * the body's own checksums at once, as both divide by the same polynomial.
+ * Two different files of equal length differ in some chunk, so their hashes collide with a probability of only about 2^-127. The
+ * body's CRC-32C checksums would not suffice. Two serializations of the same state collide once in four billion times, and would
+ * then collide in both the chunk checksums and the body's own, because both use the same polynomial.
  */
 import { ByteWriter, DecodeError } from "../../../core/bytes.js";
 import type { SnapshotContent } from "../../../core/message.js";
@@ -24,23 +23,23 @@ import type { Disk } from "../../ports.js";
 import { asError, perform, type Task } from "../../task.js";
 import { BodyReader } from "./snapshot-body.js";
 
-/** Below the folder of the group. */
+/** Relative to the group's directory. */
 export const SNAPSHOT_FOLDER = "snapshots";
 const MAGIC = 0x50414e53;
 export const CHUNK_BYTES = 64 * 1024;
-/** Of a file that is read as a whole, so much at a time: to ask the disk costs as long as to look at a chunk. */
+/** The read size for a full scan. Each read costs about as much as hashing one chunk, so several chunks are read at a time. */
 const READ_BYTES = 8 * CHUNK_BYTES;
 
 export interface Stored {
   readonly position: LogPosition;
   readonly path: string;
-  /** Of the body; null until the file was read as a whole in this life. */
+  /** The hashes of the body. Null until this process has verified the whole file. */
   table: HashTable | null;
 }
 
 interface HashTable {
   readonly content: SnapshotContent;
-  /** Of each chunk, one after the other. */
+  /** The concatenated hashes of all chunks. */
   readonly hashes: Uint8Array;
 }
 
@@ -52,7 +51,7 @@ export function nameOf({ index, term }: LogPosition): string {
   return `${index.toString(16).padStart(16, "0")}-${term.toString(16).padStart(16, "0")}.snapshot`;
 }
 
-/** Where the same snapshot is a second time. Sorts before the other, and so counts as the older one. */
+/** The file name of a snapshot's second copy. It sorts before the original, and so counts as the older file. */
 export function copyNameOf(position: LogPosition): string {
   return nameOf(position).replace(/snapshot$/, "copy.snapshot");
 }
@@ -68,10 +67,10 @@ export function encodeOwner(owner: Owner): Uint8Array {
   return encodeOwnerBlock(MAGIC, owner);
 }
 
-/** Looks at whose file this is; throws where it may not be read. */
+/** Checks a file's owner, and throws if the file must not be read. */
 export type CheckOwner = (is: Owner) => void;
 
-/** Another node's file is no damage: it ends the start. */
+/** Another node's file aborts startup, instead of being treated as corrupt. */
 export function mustBelongTo(owner: Owner, path: string): CheckOwner {
   return (is) => {
     const foreign = foreignOwner(owner, is);
@@ -79,12 +78,12 @@ export function mustBelongTo(owner: Owner, path: string): CheckOwner {
   };
 }
 
-/** Gives the body of a snapshot, chunk by chunk. Throws a DecodeError that goes on after the file's name. */
+/** Streams the body of a snapshot in chunks. The message of a DecodeError is phrased to follow the file's name. */
 export function* readBody(
   disk: Disk,
   path: string,
   checkOwner: CheckOwner,
-  /** Undefined: nothing is to be waited for. */
+  /** Returns undefined if there is nothing to wait for. */
   each: (chunk: Uint8Array) => Task<void> | undefined,
 ): Task<void> {
   yield* withFile(disk, path, function* (file) {
@@ -100,7 +99,7 @@ export function* readBody(
   });
 }
 
-/** The same for a file that was verified as a whole. */
+/** Like `readBody`, for a file that has already been verified. */
 export function* eachChunk(disk: Disk, path: string, each: (chunk: Uint8Array) => Task<void>): Task<void> {
   try {
     yield* readBody(disk, path, () => undefined, each);
@@ -109,15 +108,15 @@ export function* eachChunk(disk: Disk, path: string, each: (chunk: Uint8Array) =
   }
 }
 
-/** What is wrong with the content, as an error that names the file. */
+/** Wraps a content error in an error that names the file. */
 export function ofFile(path: string, error: unknown): Error {
   return error instanceof DecodeError ? new Error(`${path} ${error.message}`) : asError(error);
 }
 
-/** Called after so many bytes; goes on with `next`. */
+/** A throttling hook. It is called after `bytes` have been read, and calls `next` to continue. */
 export type Rest = (bytes: number, next: () => void) => void;
 
-/** Reads a file as a whole and notes the hashes of its chunks. Errors of the disk are thrown; they are no damage. */
+/** Verifies a whole file and records the hashes of its chunks. I/O errors are thrown, and do not count as corruption. */
 export function* verifyFile(
   disk: Disk,
   stored: Stored,

@@ -1,7 +1,7 @@
 /**
- * The files of a group's snapshots. Each is written under a temporary name, synced, read back as a whole, and only then named and
- * announced: a snapshot counts only when it is durable and whole. The two newest are kept; where the log no longer reaches back to the older
- * one, the newest is there twice.
+ * Manages a group's snapshot files. Each is written under a temporary name, synced and read back in full before it is renamed and
+ * reported, so only durable, intact snapshots count. The two newest are kept. If the log no longer extends back to the older one,
+ * the newest is stored twice instead.
  */
 import { isSameContent, type SnapshotContent } from "../../../core/message.js";
 import type { SnapshotMetadata, SnapshotPieceRead } from "../../../core/output.js";
@@ -35,30 +35,33 @@ import {
 
 export interface SnapshotWriting {
   add(piece: Uint8Array, done: (error: Error | null) => void, part?: SnapshotPart): void;
-  /** Durable, renamed and read back. */
+  /** Syncs, verifies and renames the file. */
   finish(done: (error: Error | null, bytes: number) => void): void;
   abort(): void;
 }
 
 export interface SnapshotReceiving {
   write(offset: number, data: Uint8Array, done: (error: Error | null) => void): void;
-  /** Validates the whole and makes it durable under its name. */
+  /** Validates the complete file, and makes it durable under its final name. */
   finish(done: (error: Error | null, metadata: SnapshotMetadata | null) => void): void;
   abort(): void;
 }
 
-/** What was found at a start. */
+/** The snapshots found at startup. */
 export interface FoundSnapshots {
   readonly store: SnapshotStore;
-  /** The newest that is whole. */
+  /** The newest intact snapshot. */
   readonly newest: SnapshotMetadata | null;
-  /** Files that are not whole, in words. */
+  /** A description of each corrupt file. */
   readonly damaged: readonly string[];
-  /** Puts these aside, removes what was never finished, and makes the other names durable. Until then nothing may be built on what was found. */
+  /**
+   * Sets corrupt files aside, removes unfinished ones, and syncs the directory. Nothing may depend on the snapshots until this
+   * has completed.
+   */
   readonly tidy: () => Task<void>;
 }
 
-/** `copying`: shared by all groups of a process, which may want copies in the same moment. */
+/** `copying` is shared by all groups of a process, because several may need to copy a snapshot at the same time. */
 export function* openSnapshots(
   disk: Disk,
   owner: Owner,
@@ -86,8 +89,8 @@ export function* openSnapshots(
   const tidy = function* (): Task<void> {
     for (const name of names) if (name.endsWith(".tmp")) yield* perform((done) => disk.remove(`${folder}/${name}`, done));
     for (const path of damaged.keys()) yield* perform((done) => disk.rename(path, `${path}.damaged`, done));
-    // Also when nothing was renamed: a process that was killed may have left the newest one's name in the cache only, and what
-    // is built on it from now on must not outlive it.
+    // Sync even if nothing was renamed. A killed process may have left the newest snapshot's name only in the cache, and later
+    // writes will depend on it.
     if (names.length > 0) yield* perform((done) => disk.syncDirectory(folder, done));
   };
   return { store: new SnapshotStore(disk, owner, folder, stored, copying), newest, damaged: [...damaged.values()], tidy };
@@ -99,13 +102,13 @@ export class SnapshotStore {
   readonly #folder: string;
   /** Oldest first. */
   #stored: Stored[];
-  /** Files that are being given their name, or read to restore a machine; a number for each, as both may happen at once. */
+  /** Reference counts of the files that are being renamed or restored from. Both can happen to one file at the same time. */
   readonly #inUse = new Map<string, number>();
   #drafts = 0;
-  /** What needs the files now: drafts that are neither named nor removed yet, removals, and snapshots that fill a machine. */
+  /** The operations in progress: open drafts, removals and restores. */
   readonly #atWork = new Set<{ readonly abort?: () => void }>();
   #isClosing = false;
-  /** Who waits until nothing is at work. */
+  /** Callbacks waiting for all operations to finish. */
   readonly #closed: (() => void)[] = [];
   readonly #copying: OneByOne;
 
@@ -125,7 +128,7 @@ export class SnapshotStore {
     return `${this.#folder}/${copyNameOf(position)}`;
   }
 
-  /** A file that begins with its owner. */
+  /** Creates a temporary file that starts with the owner block. */
   #newDraft(kind: string): Draft {
     this.#drafts += 1;
     const draft = new Draft(this.#disk, `${this.#folder}/${kind}-${this.#drafts}.tmp`, (gone) => this.#ended(gone));
@@ -139,7 +142,7 @@ export class SnapshotStore {
     if (this.#atWork.size === 0) for (const closed of this.#closed.splice(0)) closed();
   }
 
-  /** Gives up what is being written. Nothing goes on after `done`: the next process may write under the same names. */
+  /** Aborts all writes. No I/O happens after `done`, because the next process may reuse the same file names. */
   close(done: () => void): void {
     this.#isClosing = true;
     if (this.#atWork.size === 0) return done();
@@ -147,7 +150,10 @@ export class SnapshotStore {
     for (const each of [...this.#atWork]) each.abort?.();
   }
 
-  /** `rest`: told at the end of each piece that is read back, and calls `next` when it is time for another one. */
+  /**
+   * Starts writing a snapshot. `rest` throttles the verification: it is called after each chunk is read back, and calls `next` to
+   * continue.
+   */
   begin(metadata: SnapshotMetadata, rest?: Rest): SnapshotWriting {
     const draft = this.#newDraft("taking");
     const writer = new BodyWriter(true);
@@ -163,7 +169,7 @@ export class SnapshotStore {
     };
   }
 
-  /** Begins to receive; `content` is what it must become, where that is known. */
+  /** Starts receiving a snapshot. `content` is its expected length and hash, if known. */
   receive(position: LogPosition, content: SnapshotContent | null = null): SnapshotReceiving {
     const draft = this.#newDraft("receiving");
     return {
@@ -177,7 +183,7 @@ export class SnapshotStore {
     };
   }
 
-  /** Sync, read back, name, sync the folder; only then it counts. `promised`: what it must have become. */
+  /** Syncs, verifies and renames the file, and then syncs the directory. `promised` is the expected content. */
   #finish(
     draft: Draft,
     position: LogPosition,
@@ -214,8 +220,8 @@ export class SnapshotStore {
   }
 
   /**
-   * Has two files from which a log that begins after `start` can go on: copies the newest if it must. Tells where the older of the two ends.
-   * The function that is returned gives it up.
+   * Ensures that two snapshot files cover the log up to `start`, by copying the newest one if necessary. Reports the last index of
+   * the older file. Returns a function that aborts the operation.
    */
   secure(start: Index, done: (error: Error | null, older: Index) => void): () => void {
     const older = this.#stored.at(-2)?.position.index ?? 0;
@@ -234,7 +240,7 @@ export class SnapshotStore {
         return draft.write(chunk);
       };
       draft.run(() => eachChunk(this.#disk, path, copyChunk), ignore);
-      // The one that is left of the two names: the other may have been put aside as damaged.
+      // Use whichever of the two names is free. The original may have been set aside as corrupt.
       const free = path === this.#pathOf(position) ? this.#copyPathOf(position) : this.#pathOf(position);
       this.#finish(draft, position, free, table?.content ?? null, finished);
     };
@@ -252,7 +258,7 @@ export class SnapshotStore {
     };
   }
 
-  /** Keeps this one until the function that is returned was called. */
+  /** Retains this snapshot until the returned function is called. */
   hold(position: LogPosition): () => void {
     const path = this.#pathOf(position);
     let held = true;
@@ -277,16 +283,18 @@ export class SnapshotStore {
   }
 
   #find(position: LogPosition): Stored | null {
-    // Of two that are equal, the one that was read at the start.
+    // If there are two copies, prefer the one that was verified at startup.
     return this.#stored.findLast(({ position: { index, term } }) => index === position.index && term === position.term) ?? null;
   }
 
-  /** The length of its body; 0 where that is not known. */
+  /** The length of a snapshot's body, or 0 if it is unknown. */
   bytesOf(position: LogPosition): number {
     return this.#find(position)?.table?.content.length ?? 0;
   }
 
-  /** Bytes of a snapshot's portable body, verified. Null: there is no such snapshot any more, it can't be read, or it is damaged. */
+  /**
+   * Reads and verifies part of a snapshot's portable body. The result is null if the snapshot is missing, unreadable or corrupt.
+   */
   read(
     position: LogPosition,
     offset: number,
@@ -320,7 +328,7 @@ export class SnapshotStore {
     );
   }
 
-  /** Gives the pieces of a durable snapshot, one a turn. What `take` throws ends it. */
+  /** Streams the chunks of a durable snapshot, one per turn. An exception from `take` aborts the load. */
   load(
     position: LogPosition,
     take: (piece: SnapshotPiece) => void,
@@ -334,7 +342,7 @@ export class SnapshotStore {
     const checkOwner = mustBelongTo(this.#owner, path);
     const closed = new Error("the node was closed");
     const isClosing = (): boolean => this.#isClosing;
-    // The next turn may never come: then this ends all the same, and closes the file.
+    // The next turn may never run if the store is closed, so aborting must also finish the load and close the file.
     let goOn: ((error: Error | null) => void) | null = null;
     const resume = (error: Error | null): void => {
       const next = goOn;
@@ -367,10 +375,14 @@ export class SnapshotStore {
     );
   }
 
-  /** Removes all but the two newest and those that are needed. Tells the position of the older of the two, if there is one. */
+  /**
+   * Removes all snapshots except the two newest and any still in use. Reports the position of the older of the two, if there is
+   * one.
+   */
   prune(done: (error: Error | null, oldestKept: LogPosition | null) => void, needed: readonly LogPosition[] = []): void {
     const pathsNeeded = new Set(needed.flatMap((position) => [this.#pathOf(position), this.#copyPathOf(position)]));
-    // One that is in use now may be the one in force by the time of its turn. One taken here and one from a leader may have the same name.
+    // Skip files in use, which may become the current snapshot before they would be removed. A local and a received snapshot can
+    // have the same name.
     const surplus = this.#stored.slice(0, -2).filter(({ path }) => !this.#inUse.has(path) && !pathsNeeded.has(path));
     const kept = this.#stored.at(-2)?.position ?? null;
     const work = {};
@@ -384,10 +396,10 @@ export class SnapshotStore {
     );
   }
 
-  /** What can't be removed stays, and is tried again the next time. */
+  /** A file that cannot be removed is retried on the next prune. */
   *#removeAll(surplus: readonly Stored[]): Task<void> {
     for (const stored of surplus) {
-      // Another one of this name may be on its way meanwhile.
+      // A new snapshot with this name may have been started in the meantime.
       if (this.#inUse.has(stored.path)) continue;
       yield* remove(this.#disk, stored.path);
       this.#stored = this.#stored.filter((each) => each !== stored);

@@ -1,6 +1,6 @@
 /**
- * Takes over snapshots from the leader: writes their pieces into a file, checks that as a whole, restores a machine from it, and puts that in
- * the place of the present one.
+ * Installs snapshots from the leader. It writes the chunks to a file, verifies the file, restores a state machine from it, and
+ * swaps that in for the current one.
  */
 import type { SnapshotMetadata, SnapshotWriteRequest } from "../../../core/output.js";
 import type { LogPosition } from "../../../core/types.js";
@@ -12,33 +12,33 @@ import { positionOf } from "./snapshot-file.js";
 import type { SnapshotReceiving } from "./snapshot-store.js";
 import type { SnapshotParts } from "./snapshot-work.js";
 
-/** A snapshot that comes from the leader, piece by piece. */
+/** A snapshot that is being received from the leader. */
 interface Receiving {
   readonly position: LogPosition;
   readonly file: SnapshotReceiving;
 }
 
-/** A snapshot from a leader, whole and durable, whose file is kept until it is released. */
+/** A complete, durable snapshot from a leader. Its file is retained until it is released. */
 interface Received {
   readonly metadata: SnapshotMetadata;
   readonly release: () => void;
 }
 
-/** What it shares with the taking of snapshots. */
+/** Helpers shared with snapshot-work.ts. */
 export interface SharedWork {
   readonly isStopped: () => boolean;
-  /** Runs user code; null: it threw, and the node has failed. */
+  /** Runs user code. Returns null if it threw, in which case the node has failed. */
   readonly orFail: <T>(body: () => T, what?: string) => T | null;
   readonly inTurn: (body: () => void) => void;
-  /** Runs this once the machine has applied all of a batch that it does in steps. */
+  /** Runs `body` once the state machine has finished any partly applied batch. */
   readonly whenIdle: (body: () => void) => void;
-  /** A file was received: older ones, and the log before it, may go. */
+  /** Called after a snapshot file has been received, so that older files and log entries can be removed. */
   readonly afterFile: () => void;
 }
 
 export interface SnapshotTakeover {
   readonly writePiece: (request: SnapshotWriteRequest) => void;
-  /** Nobody will go on with what was received so far. */
+  /** Discards the partially received snapshot. */
   readonly dropPartial: () => void;
 }
 
@@ -48,10 +48,13 @@ export function createTakeover<Machine extends StateMachine>(
 ): SnapshotTakeover {
   let receiving: Receiving | null = null;
   let restoring = false;
-  /** Received while another one is restored, whose turn it is then: the newest. */
+  /** The newest snapshot received during a restore. It is restored next. */
   let follows: Received | null = null;
 
-  /** The last piece is written: validates, restores into a fresh machine, and swaps it in if the core still wants it. */
+  /**
+   * Called once the last chunk is written. Validates the file, restores it into a new state machine, and swaps that in if the
+   * core still needs it.
+   */
   function install(from: Receiving): void {
     from.file.finish((error, metadata) => {
       if (isStopped()) return;
@@ -69,13 +72,15 @@ export function createTakeover<Machine extends StateMachine>(
 
   function reject(from: Receiving, why: string): void {
     group.warning(`a snapshot from the leader ${why}`);
-    // Another one is received by now, perhaps of the same place.
+    // Another transfer has started since, possibly for the same position.
     if (receiving !== null && receiving !== from) return;
     receiving = null;
     driver.tell((core, now) => core.snapshotRejected(now, from.position.index, from.position.term));
   }
 
-  /** Fills a machine, one snapshot after the other: a leader may send a newer one meanwhile, and a durable machine has room for one. */
+  /**
+   * Restores one snapshot at a time. A leader may send a newer one meanwhile, and an on-disk state machine can stage only one.
+   */
   function putInPlace(received: Received): void {
     const { metadata, release } = received;
     const position = positionOf(metadata);
@@ -90,12 +95,13 @@ export function createTakeover<Machine extends StateMachine>(
     };
     restoring = true;
     if (host.durable !== null && host.isBusy) {
-      // Its storage has a transaction open.
+      // The state machine's storage has an open transaction.
       whenIdle(() => putInPlace(received));
       return;
     }
     if (position.index <= raft.commitIndex) {
-      // It has come further by itself meanwhile: the core hears that the transfer is over, and nothing is replaced.
+      // The node has caught up past the snapshot in the meantime. Tell the core that the transfer is over, and keep the current
+      // state.
       driver.tell((core, now) => core.snapshotInstalled(now, metadata));
       return ended();
     }

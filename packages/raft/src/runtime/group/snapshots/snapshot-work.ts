@@ -1,14 +1,14 @@
 /**
- * Snapshots while the node serves: taking one, and sending one piece by piece. Those from the leader are taken over in snapshot-takeover.ts.
- * Long work is done in slices, one piece a turn, so that no snapshot ever costs an election.
+ * Takes and sends snapshots while the node keeps serving. snapshot-takeover.ts installs those received from the leader. Long work
+ * is split into one chunk per turn, so that a snapshot never triggers an election.
  *
- * Taking (dissertation section 5.1): the state is frozen in one turn, together with the index, term and configuration it
- * stands for; its pieces are written while the machine goes on. Only when the file is durable and was read back is the log
- * compacted (rule: two snapshots), and the write-ahead log is kept from the *older* of the two newest snapshots, so that
- * one bad file does not end the node.
+ * To take a snapshot (dissertation section 5.1), the node captures the state in one turn, along with its index, term and
+ * configuration. The chunks are written while the state machine continues. The log is compacted only once the file is durable and
+ * verified (rule: two snapshots). The write-ahead log is retained from the *older* of the two newest snapshots, so that the node
+ * survives one corrupt file.
  *
- * A machine that keeps itself on disk needs no file: when its own storage is durable up to an index, that is the snapshot, and the
- * log may go up to there. A file is written only when a follower needs one.
+ * An on-disk state machine needs no file. Once its own storage is durable up to an index, that serves as the snapshot, and the
+ * log can be compacted up to it. A file is written only when a follower needs one.
  */
 import type { SnapshotMetadata, SnapshotReadRequest, SnapshotWriteRequest } from "../../../core/output.js";
 import type { Raft } from "../../../core/raft.js";
@@ -36,30 +36,30 @@ export interface SnapshotParts<Machine extends StateMachine> {
 
 export interface SnapshotWork {
   considerTaking(): void;
-  /** How many of these entries, which are applied next, there may be before a snapshot is due. */
+  /** How many of these upcoming entries can be applied before a snapshot is due. */
   countUntilDue(entries: readonly Entry[]): number;
   readPiece(request: SnapshotReadRequest): void;
   writePiece(request: SnapshotWriteRequest): void;
-  /** Nobody will go on with what was received so far. */
+  /** Discards the partially received snapshot. */
   dropPartial(): void;
-  /** Has a snapshot of all that is applied, and says which; takes one if the newest is older. */
+  /** Reports the position of a snapshot that covers every applied entry, taking a new one if necessary. */
   takeNow(done: (error: Error | null, position: LogPosition | null) => void): void;
-  /** The file of the snapshot at `index` was found damaged: if it is the newest, it is written again. */
+  /** Handles a corrupt snapshot file at `index`. If it is the newest, it is rewritten. */
   replace(index: Index): void;
-  /** Old segments of a shared log are there for this group: it writes what it needs again, so that they can go. */
+  /** Rewrites this group's entries, so that the old segments of a shared log that they occupy can be removed. */
   freeLog(): void;
   stop(): void;
 }
 
-/** When the log grows by so much more than was written of a snapshot, pieces are written together, and up to so much a turn. */
+/** If the log outgrows the snapshot's progress by this much, several chunks are written per turn, up to this many bytes. */
 const BEHIND_BYTES = 1024 * 1024;
 const MOST_TOGETHER_BYTES = 4 * 1024 * 1024;
-/** A smaller snapshot is written in a moment, however often. */
+/** Snapshots below this size are cheap enough to write at any frequency. */
 const LARGE_BYTES = 16 * 1024 * 1024;
-/** Beside a large state, the log may have this many times `snapshotLogEntries`. It limits what a start must apply again. */
+/** With a large state, the log may grow to this multiple of `snapshotLogEntries`. This bounds the replay at startup. */
 const LARGE_ENTRIES_FACTOR = 10;
 
-/** A follower that was not heard for so many election timeouts has to begin again when it is back. */
+/** A follower that has been silent for this many election timeouts must restart its transfer when it returns. */
 const MOST_AWAY = 10;
 
 export function createSnapshotWork<Machine extends StateMachine>(parts: SnapshotParts<Machine>): SnapshotWork {
@@ -68,17 +68,17 @@ export function createSnapshotWork<Machine extends StateMachine>(parts: Snapshot
   const electionMicros = options.electionTimeoutMs * 1000;
   let taking: SnapshotWriting | null = null;
   let stopped = false;
-  /** A durable machine is asked to be durable. */
+  /** True while an on-disk state machine is syncing. */
   let syncing = false;
-  /** Gives up what `freeLog` has begun. */
+  /** Aborts the work that `freeLog` started. */
   let securing: (() => void) | null = null;
-  /** What waits until the machine has applied all of a batch that it does in steps. */
+  /** Work that waits for the state machine to finish a partly applied batch. */
   const postponed: (() => void)[] = [];
-  /** Who waits for the snapshot that is being taken. */
+  /** Callbacks waiting for the snapshot in progress. */
   let waiting: ((error: Error | null) => void)[] = [];
-  /** A follower waits for it. */
+  /** True if a follower is waiting for this snapshot. */
   let isAwaited = false;
-  /** How many bytes will be written and read back, by a guess, and how many were. */
+  /** The estimated total bytes to write and verify, and the bytes done so far. */
   let workBytes = 0;
   let doneBytes = 0;
   const pace = new Pace(clock, 3, () => stopped || isAwaited || waiting.length > 0 || isBehind());
@@ -90,7 +90,10 @@ export function createSnapshotWork<Machine extends StateMachine>(parts: Snapshot
     for (const each of told) each(error);
   };
 
-  /** What user code throws fails the node here, and goes no further: between two turns it would end the process. Null: it threw. */
+  /**
+   * Runs user code, and fails the node if it throws. An uncaught exception between turns would crash the process. Returns null on
+   * failure.
+   */
   const orFail = <T>(body: () => T, what = ""): T | null => {
     try {
       return body();
@@ -106,21 +109,22 @@ export function createSnapshotWork<Machine extends StateMachine>(parts: Snapshot
     });
   };
 
-  /** A new one is worth its while when the log since the last one outgrew it. */
+  /** A new snapshot is worthwhile once the log since the last one is larger than that snapshot. */
   function isDue(entries = host.entriesSinceSnapshot, bytes = host.bytesSinceSnapshot): boolean {
     const { snapshotLogEntries, maxSnapshotLogBytes } = options;
     const snapshotLogBytes = Math.min(options.snapshotLogBytes, maxSnapshotLogBytes);
     if (entries < snapshotLogEntries && bytes < snapshotLogBytes) return false;
     const lastBytes = host.durable === null ? files.bytesOf(positionOf(raft.snapshot)) : 0;
     if (bytes >= Math.min(lastBytes, maxSnapshotLogBytes)) return true;
-    // The log is smaller than the state: writing all of that again costs more than reading some more entries at the next start.
+    // While the log is smaller than the state, rewriting the state costs more than replaying extra entries at the next startup.
     const isLarge = lastBytes >= LARGE_BYTES;
     return entries >= snapshotLogEntries * (isLarge ? LARGE_ENTRIES_FACTOR : 1);
   }
 
   /**
-   * A large snapshot is written with rests, and is to be done before the log has grown by `snapshotLogBytes`: until then, what is frozen takes
-   * memory beside all that is new. Where the log must be kept small there is no memory for that.
+   * Whether throttling must stop. A large snapshot is throttled, but should finish before the log grows by `snapshotLogBytes`,
+   * because the captured state stays in memory alongside all new data until then. A node with a small log limit has no memory to
+   * spare for that.
    */
   function isBehind(): boolean {
     const mostGrown = Math.min(options.snapshotLogBytes, options.maxSnapshotLogBytes);
@@ -129,19 +133,20 @@ export function createSnapshotWork<Machine extends StateMachine>(parts: Snapshot
   }
 
   /**
-   * What is at or below `position` may go from the disk. Not while the log is restarted there after a snapshot from the leader, which
-   * says by itself where it begins: until that is written, the disk has other entries there, and what follows them does not follow this.
+   * Lets the log on disk drop entries up to `position`. This is skipped while the log is being reset after a received snapshot,
+   * because the reset sets its own start. Until it is written, the disk holds different entries, which do not follow this
+   * position.
    */
   function release(position: LogPosition): void {
     if (raft.isLogStartDurable) log.release(position);
   }
 
-  /** Lets go what is not needed beside a state that is durable up to `index`. */
+  /** Compacts the log, given that the state is durable up to `index`. */
   function compactTo(core: Raft, now: Micros, index: Index): void {
     core.compact(now, patientCompactionPoint(core, index, options, now - electionMicros));
   }
 
-  /** All that is applied up to now is to survive without the log. */
+  /** Syncs an on-disk state machine, so that everything applied so far survives without the log. */
   function makeDurable(durable: DurableStorage): void {
     const metadata = metadataAt(raft, raft.lastApplied);
     if (metadata.configuration.voters.length === 0) return;
@@ -161,14 +166,17 @@ export function createSnapshotWork<Machine extends StateMachine>(parts: Snapshot
     });
   }
 
-  /** While a follower is being sent a file it stays the newest snapshot, or the transfer would begin again and again. */
+  /** A snapshot that is being sent must remain the newest one, or the transfer would keep restarting. */
   function isSending(): boolean {
     if (host.entriesSinceSnapshot >= MOST_WAITS * options.snapshotLogEntries) return false;
     if (host.bytesSinceSnapshot >= MOST_WAITS * options.snapshotLogBytes) return false;
     return taking !== null || [...raft.progress.values()].some(({ state }) => state === "snapshot");
   }
 
-  /** `forFollower`: one waits for it. A durable machine's is written only if somebody does. */
+  /**
+   * Takes a snapshot. `forFollower` means that a follower is waiting for it, which is the only reason to write one for an on-disk
+   * state machine.
+   */
   function take(forFollower = host.durable !== null): void {
     if (host.isBusy) {
       postponed.push(() => {
@@ -178,13 +186,13 @@ export function createSnapshotWork<Machine extends StateMachine>(parts: Snapshot
     }
     const index = raft.lastApplied;
     const metadata = metadataAt(raft, index);
-    // A member that was just taken in is not told yet who the members are there; a snapshot must say it.
+    // A member that has just joined may not know the configuration at this index, and a snapshot must include it.
     if (metadata.configuration.voters.length === 0) return;
     const pieces = orFail(() => host.freeze());
     if (pieces === null) return;
     workBytes = 2 * (files.bytesOf(positionOf(raft.snapshot)) + host.bytesSinceSnapshot);
     doneBytes = 0;
-    // Only where the file lets the log go up to here.
+    // Reset the counters only if this file allows the log to be compacted.
     if (host.durable === null) host.countAnew();
     isAwaited = forFollower;
     const writing = files.begin(metadata, (readBytes, next) => {
@@ -206,7 +214,7 @@ export function createSnapshotWork<Machine extends StateMachine>(parts: Snapshot
         driver.tell((core, now) => core.snapshotTaken(now, metadata));
         ended(null);
         afterFile();
-        // So much may have been applied meanwhile that the next one is due, and nothing may follow that would ask for it.
+        // The next snapshot may already be due, and there may be no later entry to trigger it.
         considerTaking();
       });
     const step = (): void => {
@@ -232,7 +240,7 @@ export function createSnapshotWork<Machine extends StateMachine>(parts: Snapshot
   }
 
   function considerTaking(): void {
-    // `take` waits by itself.
+    // `take` postpones itself while the state machine is busy.
     if (host.isBusy && (postponed.length > 0 || host.durable !== null)) return;
     for (const each of postponed.splice(0)) each();
     if (taking !== null && host.durable === null) {
@@ -244,7 +252,10 @@ export function createSnapshotWork<Machine extends StateMachine>(parts: Snapshot
     else if (!isSending()) makeDurable(host.durable);
   }
 
-  /** A durable machine's log waits for the machine's own storage. */
+  /**
+   * Cleans up after a snapshot file is written. For an on-disk state machine, log compaction waits for the machine's own storage
+   * instead.
+   */
   function afterFile(): void {
     if (host.durable === null) return compact();
     files.prune((error) => {
@@ -253,8 +264,8 @@ export function createSnapshotWork<Machine extends StateMachine>(parts: Snapshot
   }
 
   /**
-   * A transfer goes on with the file that it has begun, and the next one begins with the snapshot in force: a newer one may have been
-   * received, and overtaken by the log before it was put in place.
+   * The snapshots to retain: those being sent, and the current one, which new transfers use. The current one may not be the
+   * newest, because a received snapshot can be overtaken by the log before it is installed.
    */
   function inNeed(): readonly LogPosition[] {
     const heardSince = clock.now() - MOST_AWAY * electionMicros;
@@ -266,7 +277,7 @@ export function createSnapshotWork<Machine extends StateMachine>(parts: Snapshot
     group.warning(`old snapshots could not be removed: ${error.message}`);
   }
 
-  /** What is on the disk is damaged, and nothing of it was sent. The state itself is in memory: it is written again. */
+  /** Replaces a corrupt snapshot file with a new one from the state in memory. None of the corrupt data was sent. */
   function replace(index: Index): void {
     if (stopped || taking !== null || index !== raft.snapshot.lastIncludedIndex) return;
     group.warning(`the snapshot at ${index} is damaged; nothing of it was sent, and a new one is taken`);
@@ -285,7 +296,7 @@ export function createSnapshotWork<Machine extends StateMachine>(parts: Snapshot
 
   function freeLog(): void {
     if (stopped || securing !== null) return;
-    // A machine's own storage holds all that the log has let go, and no file is needed.
+    // An on-disk state machine's storage covers all compacted entries, so no file is needed.
     if (host.durable !== null) return driver.tell((core, now) => core.rewriteLog(now, core.logStart.index));
     let isOver = false;
     const giveUp = files.secure(raft.logStart.index, (error, older) => {
@@ -294,14 +305,14 @@ export function createSnapshotWork<Machine extends StateMachine>(parts: Snapshot
       securing = null;
       if (stopped) return;
       if (error !== null) {
-        // Perhaps the newest one is damaged. The state itself is in memory; the log will ask again.
+        // The newest snapshot may be corrupt. The state is still in memory, and the log will repeat its request.
         group.warning(`a second copy of the newest snapshot could not be written: ${error.message}`);
         if (taking === null) take();
         return;
       }
-      // Only what is in memory is written again: from the end of the older snapshot on, or from before it.
+      // Only entries in memory can be rewritten, and they must extend back to the older snapshot.
       driver.tell((core, now) => core.rewriteLog(now, older));
-      // The file before those two, and the log since then, are of no use any more.
+      // The snapshot before those two, and the log that follows it, are no longer needed.
       if (isCopied) compact();
     });
     if (!isOver) securing = giveUp;
@@ -330,10 +341,10 @@ export function createSnapshotWork<Machine extends StateMachine>(parts: Snapshot
       return;
     }
     const newest = positionOf(raft.snapshot);
-    // What a durable machine holds by itself has no file.
+    // An on-disk state machine's own checkpoint has no snapshot file.
     if (taking === null && newest.index >= raft.lastApplied && files.bytesOf(newest) > 0) return done(null, newest);
     if (taking !== null) {
-      // It was begun before, and may lack what is applied now.
+      // The snapshot in progress started earlier, and may lack the latest entries.
       waiting.push(() => takeNow(done));
       pace.hurry();
       return;
@@ -350,7 +361,7 @@ export function createSnapshotWork<Machine extends StateMachine>(parts: Snapshot
     freeLog,
     considerTaking,
     countUntilDue(entries) {
-      // Due already, and not taken yet: one is being written, or can't be now. Then batches stay whole.
+      // If a snapshot is overdue, because one is being written or cannot be taken now, do not split batches.
       if (host.durable !== null || isDue()) return entries.length;
       const before = host.entriesSinceSnapshot;
       let bytes = host.bytesSinceSnapshot;
@@ -366,7 +377,7 @@ export function createSnapshotWork<Machine extends StateMachine>(parts: Snapshot
       files.read(positionOf(request), request.offset, request.maxBytes, (piece, isDamaged) => {
         if (stopped) return;
         if (isDamaged) replace(request.lastIncludedIndex);
-        // There is no such file, or no good one. The follower is asked again, and by then it may be there.
+        // The file is missing or corrupt. Write a new one, which may be ready when the transfer is retried.
         else if (piece === null && host.durable !== null && taking === null) take();
         driver.tell((core, now) => core.snapshotChunkRead(now, request.to, request.lastIncludedIndex, request.offset, piece));
       });
@@ -385,7 +396,7 @@ export function createSnapshotWork<Machine extends StateMachine>(parts: Snapshot
   };
 }
 
-/** What a snapshot at `index`, which is applied, stands for. */
+/** The metadata of a snapshot at the applied index `index`. */
 export function metadataAt(raft: Raft, index: Index, term: Term = raft.termAt(index) ?? 0): SnapshotMetadata {
   const { configuration, index: configurationIndex } = raft.configurationAt(index);
   return { lastIncludedIndex: index, lastIncludedTerm: term, configuration, configurationIndex };

@@ -48,7 +48,7 @@ export const GROUPS: readonly Mutant[] = [
     title: "a group that was removed is named in the next segment as if it had begun anew",
     file: "runtime/log/write-ahead-log.ts",
     find: `      const state = this.#groups.get(group);
-      // Not there: it was forgotten meanwhile, and must not be named again.
+      // A group that was removed in the meantime must not be added back.
       if (state !== undefined) state.recordedStart = recordedBounds(bounds).start.index;`,
     replace: "      this.#group(group).recordedStart = recordedBounds(bounds).start.index;",
     difficulty: "hard",
@@ -102,7 +102,7 @@ export const GROUPS: readonly Mutant[] = [
     id: "GR26",
     title: "a group goes on although its name is in the cache only, where a killed process left it",
     file: "runtime/process/group-files.ts",
-    find: `  // A process that was killed may have left names in the cache only, and a group goes on below them.
+    find: `  // A killed process may have left these names only in the cache, and groups are about to write beneath them.
   yield* perform((done) => disk.syncDirectory(FOLDER, done));`,
     replace: "",
     difficulty: "hard",
