@@ -79,7 +79,7 @@ async function range(backend: Backend, bytes: Uint8Array, context: CallContext):
   const fault = checkRangeRequest(request);
   if (fault !== null) throw faultError(fault);
   const begun = await read(backend, context, request.serializable, (machine) =>
-    begin(machine.answeringRange(request, backend.origin())),
+    begin(machine.rangeResponseInSteps(request, backend.origin())),
   );
   return orThrow("answer" in begun ? begun.answer : await backend.longReads.finish(begun.rest, deadline));
 }
@@ -92,7 +92,7 @@ async function txn(backend: Backend, bytes: Uint8Array, context: CallContext): P
   const fault = checkTxnRequest(request);
   if (fault !== null) throw faultError(fault);
   const begun = await read(backend, context, isSerializable(request), (machine) =>
-    begin(machine.answeringTxn(request, backend.origin())),
+    begin(machine.txnResponseInSteps(request, backend.origin())),
   );
   return orThrow("answer" in begun ? begun.answer : await backend.longReads.finish(begun.rest, deadline));
 }

@@ -20,7 +20,7 @@ export function nodeOptions(options: ServerOptions, memory: MemoryPlan, observer
     segmentBytes,
     ...shared,
     id: name,
-    stateMachine: () => new KvMachine({ mostMemoryBytes: memory.maxDataBytes, observer }),
+    stateMachine: () => new KvMachine({ maxMemoryBytes: memory.maxDataBytes, observer }),
     ...(listenPeer !== undefined && { listenAddress: listenPeer }),
     ...(peerAddress !== undefined && { address: peerAddress }),
     ...(peerTls !== undefined && { tls: peerTls }),

@@ -66,7 +66,7 @@ export interface KvMachineOptions {
    * limit. If the quota is missing or too large, the operating system would otherwise kill the process without an explanation.
    * Default: no limit.
    */
-  readonly mostMemoryBytes?: number;
+  readonly maxMemoryBytes?: number;
   /** The maximum number of operations in a transaction; see protocol/kv/checks.ts. Default 128. */
   readonly maxTxnOps?: number;
   /** The maximum size of a response. A larger one fails with RESPONSE_TOO_LARGE. Default 1 GiB. */
@@ -83,7 +83,7 @@ export type RangeResult =
 export class KvMachine implements StateMachine {
   private readonly store = new MvccStore();
   private readonly cluster = new ClusterState(this.store.leases);
-  private readonly mostMemoryBytes: number;
+  private readonly maxMemoryBytes: number;
   private readonly maxTxnOps: number;
   private readonly maxResponseBytes: number;
   private readonly observer: HistoryObserver | null;
@@ -92,7 +92,7 @@ export class KvMachine implements StateMachine {
   private reader: SnapshotReader | null = null;
 
   constructor(options: KvMachineOptions = {}) {
-    this.mostMemoryBytes = options.mostMemoryBytes ?? Number.POSITIVE_INFINITY;
+    this.maxMemoryBytes = options.maxMemoryBytes ?? Number.POSITIVE_INFINITY;
     this.maxTxnOps = options.maxTxnOps ?? MAX_TXN_OPS;
     this.maxResponseBytes = options.maxResponseBytes ?? 2 ** 30;
     this.observer = options.observer ?? null;
@@ -233,15 +233,15 @@ export class KvMachine implements StateMachine {
   }
 
   /** Encodes the response to a range request, including its header, as consecutive chunks. Faster than `range`. */
-  answerRange(request: RangeRequest, origin: ResponseOrigin): readonly Uint8Array[] | StoreFault {
-    return inOneGo(this.answeringRange(request, origin));
+  rangeResponse(request: RangeRequest, origin: ResponseOrigin): readonly Uint8Array[] | StoreFault {
+    return inOneGo(this.rangeResponseInSteps(request, origin));
   }
 
   /**
-   * Like `answerRange`, but in steps, between which commands may be applied. The response reflects the state at the first step.
+   * Like `rangeResponse`, but in steps, between which commands may be applied. The response reflects the state at the first step.
    * If that revision is compacted before the last step, a read of the latest state restarts at a newer revision.
    */
-  *answeringRange(request: RangeRequest, origin: ResponseOrigin): Steps<readonly Uint8Array[] | StoreFault> {
+  *rangeResponseInSteps(request: RangeRequest, origin: ResponseOrigin): Steps<readonly Uint8Array[] | StoreFault> {
     const fault = checkRangeRequest(request);
     if (fault !== null) return fault;
     for (let attempt = 1; attempt < MAX_ATTEMPTS; attempt += 1) {
@@ -268,12 +268,12 @@ export class KvMachine implements StateMachine {
   }
 
   /** Encodes the response to a read-only transaction. Throws for a transaction that writes, which must go through the log. */
-  answerTxn(request: TxnRequest, origin: ResponseOrigin): Uint8Array | StoreFault {
-    return inOneGo(this.answeringTxn(request, origin));
+  txnResponse(request: TxnRequest, origin: ResponseOrigin): Uint8Array | StoreFault {
+    return inOneGo(this.txnResponseInSteps(request, origin));
   }
 
-  /** Like `answerTxn`, but in steps; see `answeringRange`. */
-  *answeringTxn(request: TxnRequest, origin: ResponseOrigin): Steps<Uint8Array | StoreFault> {
+  /** Like `txnResponse`, but in steps; see `rangeResponseInSteps`. */
+  *txnResponseInSteps(request: TxnRequest, origin: ResponseOrigin): Steps<Uint8Array | StoreFault> {
     if (!isReadOnly(request)) throw new Error("a transaction that writes was given as a read");
     const fault = checkTxnRequest(request, this.maxTxnOps);
     if (fault !== null) return fault;
@@ -401,8 +401,8 @@ export class KvMachine implements StateMachine {
 
   private checkMemory(): void {
     const { sizeInBytes } = this;
-    if (sizeInBytes <= this.mostMemoryBytes) return;
-    const [taken, room] = [sizeInBytes, this.mostMemoryBytes].map((bytes) => `${Math.ceil(bytes / 1e6)} MB`);
+    if (sizeInBytes <= this.maxMemoryBytes) return;
+    const [taken, room] = [sizeInBytes, this.maxMemoryBytes].map((bytes) => `${Math.ceil(bytes / 1e6)} MB`);
     throw new Error(
       `its data takes ${taken} of memory, and there is room for ${room}: give the process more memory and start it again`,
     );

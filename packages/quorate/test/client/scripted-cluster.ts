@@ -116,7 +116,7 @@ export class ScriptedCluster implements Channel {
         return result.ok ? encodeResponseWithHeader(ORIGIN, result) : expect.unreachable(result.fault.message);
       }
       case "ReadTxn": {
-        const reply = machine.answerTxn(decodeTxnRequest(request), ORIGIN);
+        const reply = machine.txnResponse(decodeTxnRequest(request), ORIGIN);
         return "code" in reply ? expect.unreachable(reply.message) : reply;
       }
       case "Range": {

@@ -14,7 +14,7 @@ function open(server: TestStore, afterRead: () => void): Store {
   let reads = 0;
   const unary = async (path: string, request: Uint8Array): Promise<Uint8Array> => {
     if (path.endsWith("/Range")) {
-      const answer = server.machine.answerRange(decodeRangeRequest(request), ORIGIN);
+      const answer = server.machine.rangeResponse(decodeRangeRequest(request), ORIGIN);
       if ("code" in answer) throw new CallError(CallCode.INTERNAL, answer.message);
       reads += 1;
       if (reads === 1) afterRead();

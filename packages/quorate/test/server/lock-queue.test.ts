@@ -67,7 +67,7 @@ class Member {
     const request = decodeTxnRequest(command);
     if (this.isCutOff && !isSerializable(request)) throw new GrpcError(GrpcCode.UNAVAILABLE, "etcdserver: no leader");
     if (isReadOnly(request)) {
-      const answer = this.store.machine.answerTxn(request, ORIGIN);
+      const answer = this.store.machine.txnResponse(request, ORIGIN);
       this.afterRead();
       return "code" in answer ? expect.unreachable(answer.message) : answer;
     }

@@ -34,12 +34,12 @@ test("a snapshot that can't be held in memory is named before the node opens, wi
 test("a store that outgrows its memory stops with a sentence, while it is restored too", () => {
   const store = new TestStore();
   for (let at = 0; at < 30; at += 1) store.put({ key: `k${at}`, value: "x".repeat(100_000) });
-  const small = new TestStore({ mostMemoryBytes: 2 * MB });
+  const small = new TestStore({ maxMemoryBytes: 2 * MB });
   const words = /its data takes \d MB of memory, and there is room for 2 MB/;
   expect(() => {
     for (const piece of store.machine.snapshot()) small.machine.restore(piece, false);
   }).toThrow(words);
-  const other = new TestStore({ mostMemoryBytes: 2 * MB });
+  const other = new TestStore({ maxMemoryBytes: 2 * MB });
   expect(() => {
     for (let at = 0; at < 30; at += 1) other.put({ key: "k", value: "x".repeat(100_000) });
   }).toThrow(words);

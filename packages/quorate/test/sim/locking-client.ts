@@ -164,7 +164,7 @@ export class LockingClient implements Holder {
       f: "turn",
       consistency: "linearizable",
       query: ({ inner }) => {
-        const answer = inner.answerTxn(store.turnQuestion(name, key, token), ORIGIN);
+        const answer = inner.txnResponse(store.turnQuestion(name, key, token), ORIGIN);
         if ("code" in answer) return answer.message;
         const { is } = store.turnOf(store.decodeTxnResponse(answer), name, token);
         // The run looks at old states too, when it is over.

@@ -33,7 +33,7 @@ function recreate(store: TestStore, lease: bigint): void {
 }
 
 function execute(store: TestStore, request: TxnRequest, omitsLeases: boolean): Decoded<TxnResponse> {
-  const reply = store.machine.answerTxn(request, ORIGIN);
+  const reply = store.machine.txnResponse(request, ORIGIN);
   if ("code" in reply) throw new Error(reply.message);
   const decoded = decodeTxnResponse(reply instanceof Uint8Array ? reply : Buffer.concat(reply));
   const operations = decoded.response.succeeded ? request.success : request.failure;

@@ -48,8 +48,8 @@ describe("a range of several pages", () => {
     const store = filled();
     const origin = { clusterId: 1n, memberId: 2n, raftTerm: 3 };
     const request = rangeRequest({ key: "k", rangeEnd: "l", limit: NAMES.length });
-    const expected = store.machine.answerRange(request, origin);
-    const steps = store.machine.answeringRange(request, origin);
+    const expected = store.machine.rangeResponse(request, origin);
+    const steps = store.machine.rangeResponseInSteps(request, origin);
     let step = steps.next();
     for (let round = 0; round < 20 && step.done !== true; round += 1) {
       for (let key = 0; key < 3; key += 1) store.put({ key: nameOf(NAMES.length + 3 * round + key) });

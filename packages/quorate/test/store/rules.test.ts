@@ -200,17 +200,17 @@ describe("range", () => {
     const origin = { clusterId: 5n, memberId: 6n, raftTerm: 7 };
     for (const more of [{}, { keysOnly: true }, { countOnly: true }, { limit: 1 }, { sortOrder: 2 }]) {
       const request = rangeRequest({ key: "a", rangeEnd: OPEN, ...more });
-      const answer = store.machine.answerRange(request, origin);
+      const answer = store.machine.rangeResponse(request, origin);
       if ("code" in answer) throw new Error(answer.message);
       const decoded = decodeRangeResponse(new Uint8Array(Buffer.concat(answer)));
       expect(decoded.header).toEqual({ ...origin, revision: 4 });
       const result = store.machine.range(request);
       expect(result.ok && result.response).toEqual(decoded.response);
     }
-    expect(store.machine.answerRange(rangeRequest({ key: "a", revision: 9 }), origin)).toMatchObject({ code: "OutOfRange" });
+    expect(store.machine.rangeResponse(rangeRequest({ key: "a", revision: 9 }), origin)).toMatchObject({ code: "OutOfRange" });
     const small = new TestStore({ maxResponseBytes: 100 });
     small.put({ key: "a", value: "x".repeat(200) });
-    expect(small.machine.answerRange(rangeRequest({ key: "a" }), origin)).toMatchObject({ code: "ResourceExhausted" });
+    expect(small.machine.rangeResponse(rangeRequest({ key: "a" }), origin)).toMatchObject({ code: "ResourceExhausted" });
   });
 });
 
@@ -403,7 +403,7 @@ describe("txn", () => {
   it("is answered as a read when it can't write, and only then", () => {
     const { machine } = seeded("a");
     const origin = { clusterId: 1n, memberId: 2n, raftTerm: 3 };
-    const asked = (op: RequestOp): unknown => machine.answerTxn({ compare: [], success: [op], failure: [] }, origin);
+    const asked = (op: RequestOp): unknown => machine.txnResponse({ compare: [], success: [op], failure: [] }, origin);
     expect(asked(range("a"))).toBeInstanceOf(Uint8Array);
     expect(asked(range("a", { revision: 9 }))).toMatchObject({ code: "OutOfRange" });
     for (const writes of [put("a", "x"), del("a"), txn([put("a", "x")]), txn([], [del("b")])])

@@ -43,8 +43,8 @@ describe("a range read in steps", () => {
     // With a tombstone the tree can't count for itself.
     store.delete({ key: nameOf(5) });
     const request = rangeRequest(fields);
-    const expected = store.machine.answerRange(request, origin);
-    const steps = store.machine.answeringRange(request, origin);
+    const expected = store.machine.rangeResponse(request, origin);
+    const steps = store.machine.rangeResponseInSteps(request, origin);
     let count = 1;
     for (let step = steps.next(); ; step = steps.next(), count += 1) {
       if (step.done === true) {
@@ -59,13 +59,13 @@ describe("a range read in steps", () => {
   it("that is compacted away meanwhile gives the newest state, and not an old one that was asked for", () => {
     const store = filled();
     const [newest, old] = [rangeRequest(all), rangeRequest({ ...all, revision: 1000 })];
-    const [one, other] = [store.machine.answeringRange(newest, origin), store.machine.answeringRange(old, origin)];
+    const [one, other] = [store.machine.rangeResponseInSteps(newest, origin), store.machine.rangeResponseInSteps(old, origin)];
     expect([one.next().done, other.next().done]).toEqual([false, false]);
     meddle(store, 1);
     store.compact(store.machine.currentRevision);
     while (store.machine.tidying) store.machine.tidy();
     expect(other.next()).toEqual({ done: true, value: COMPACTED });
-    const expected = store.machine.answerRange(newest, origin);
+    const expected = store.machine.rangeResponse(newest, origin);
     let step = one.next();
     while (step.done !== true) step = one.next();
     expect(isSame(step.value, expected)).toBe(true);
@@ -73,7 +73,7 @@ describe("a range read in steps", () => {
 
   it("ends, however often it is overtaken", () => {
     const store = filled();
-    const steps = store.machine.answeringRange(rangeRequest(all), origin);
+    const steps = store.machine.rangeResponseInSteps(rangeRequest(all), origin);
     let count = 1;
     for (let step = steps.next(); step.done !== true; step = steps.next(), count += 1) {
       store.put({ key: "k", value: "x" });
