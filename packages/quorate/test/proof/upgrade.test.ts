@@ -244,9 +244,11 @@ test.skipIf(OLD === "")(
   },
 );
 
-/** The other build's store. Its constant is missing if the build predates feature versions. */
-async function otherStore(): Promise<Pick<typeof store, "KvMachine"> & { readonly SUPPORTED_FEATURE_VERSION?: number }> {
-  return import(new URL("../store/index.js", pathToFileURL(OLD)).href);
+/** The constant is missing if the build predates feature versions. */
+type OtherStore = Pick<typeof store, "KvMachine"> & { readonly SUPPORTED_FEATURE_VERSION?: number };
+
+async function otherStore(): Promise<OtherStore> {
+  return (await import(new URL("../store/index.js", pathToFileURL(OLD)).href)) as OtherStore;
 }
 
 function applyAll(machine: store.KvMachine, commands: readonly Uint8Array[]): readonly Uint8Array[] {

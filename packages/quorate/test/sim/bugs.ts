@@ -1,10 +1,11 @@
 /** Bugs of the store to be planted in a copy of its compiled code (`npm run build` makes it), and how they are. */
-import { cpSync, readFileSync, writeFileSync } from "node:fs";
+import { cpSync, mkdirSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath, pathToFileURL } from "node:url";
 import type { StoreModule } from "./store-module.js";
 
 const COMPILED = fileURLToPath(new URL("../../dist", import.meta.url));
+const COMPILED_LIBRARY = fileURLToPath(new URL("../../../raft/dist", import.meta.url));
 
 export interface Bug {
   /** What it does. A number is that of an issue of etcd. */
@@ -226,9 +227,18 @@ export const LEASE_BUGS: readonly LeaseBug[] = [
   },
 ];
 
+/** Node.js loads the copy itself, and the test runner's export conditions would lead it to the library's TypeScript sources. */
+function linkCompiledLibrary(folder: string): void {
+  const library = join(folder, "node_modules/@quorate/raft");
+  mkdirSync(library, { recursive: true });
+  writeFileSync(join(library, "package.json"), '{ "type": "module", "exports": { "./*": "./dist/*/index.js" } }');
+  symlinkSync(COMPILED_LIBRARY, join(library, "dist"), "junction");
+}
+
 export async function planted({ file, find, replace }: Bug, folder: string): Promise<StoreModule> {
   for (const part of ["protocol", "store"]) cpSync(join(COMPILED, part), join(folder, part), { recursive: true });
   writeFileSync(join(folder, "package.json"), '{ "type": "module" }');
+  linkCompiledLibrary(folder);
   const path = join(folder, file);
   const parts = readFileSync(path, "utf8").split(find);
   if (parts.length !== 2) throw new Error(`"${find}" is ${parts.length - 1} times in ${file}, not once`);
