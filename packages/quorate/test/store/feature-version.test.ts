@@ -1,6 +1,6 @@
 /** The cluster's feature version in the state machine: what raises it, what it gates, and what an older build does. */
-import { expect, it, onTestFinished, vi } from "vitest";
-import * as featureVersions from "../../src/store/cluster/feature-version.js";
+import { expect, it, onTestFinished } from "vitest";
+import { REQUIRED_BY_FIRST_BYTE } from "../../src/store/cluster/feature-version.js";
 import {
   announcementCommand,
   CommandKind,
@@ -45,10 +45,9 @@ it("an explicit version never falls, and survives a snapshot and a full record t
 
 it("a gated command is unknown until the version is raised", () => {
   // No command needs an explicit version yet, so `deleteRange` stands in for one.
-  const gated = vi
-    .spyOn(featureVersions, "requiredVersion")
-    .mockImplementation(([kind]) => (kind === CommandKind.deleteRange ? FeatureVersion.explicit : FeatureVersion.base));
-  onTestFinished(() => gated.mockRestore());
+  const original = REQUIRED_BY_FIRST_BYTE.slice();
+  onTestFinished(() => REQUIRED_BY_FIRST_BYTE.set(original));
+  REQUIRED_BY_FIRST_BYTE[CommandKind.deleteRange] = FeatureVersion.explicit;
   const store = new TestStore();
   store.put({ key: "k", value: "v" });
   store.grant(1n);

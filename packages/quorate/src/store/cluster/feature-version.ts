@@ -34,7 +34,8 @@ const REQUIRED_VERSIONS: Readonly<Record<CommandKind, number>> = {
   raiseFeatureVersion: FeatureVersion.base,
 };
 
-const REQUIRED_BY_FIRST_BYTE = new Uint8Array(256);
+/** The same table for the apply loop, indexed by a command's first byte. Exported for tests. */
+export const REQUIRED_BY_FIRST_BYTE = new Uint8Array(256);
 for (const [kind, version] of Object.entries(REQUIRED_VERSIONS))
   REQUIRED_BY_FIRST_BYTE[CommandKind[kind as CommandKind]] = version;
 
