@@ -24,7 +24,7 @@ export interface RaftOptions {
   readonly maxInflightBytes: number;
   /** Maximum bytes of uncommitted commands appended in this term. Further proposals are refused. */
   readonly maxUncommittedBytes: number;
-  /** Largest command. */
+  /** The maximum size of one command. */
   readonly maxEntryBytes: number;
   /** Maximum reads waiting for confirmation. */
   readonly maxPendingReads: number;

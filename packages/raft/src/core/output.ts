@@ -74,7 +74,7 @@ export interface SnapshotPieceRead {
  */
 export type SnapshotWriteRequest = Omit<InstallSnapshot, "type" | "term">;
 
-/** What the driver has to do, in this order. */
+/** The effects that the driver must perform, in this order. */
 export interface Output {
   /** The batch to persist, or null if there is none. */
   readonly persist: PersistBatch | null;

@@ -40,7 +40,7 @@ export interface PendingRead {
   round: number | null;
 }
 
-/** What only a leader has (Figure 2: reinitialised after election). */
+/** The state that only a leader has (Figure 2, "volatile state on leaders"). */
 export class Leadership {
   /** nextIndex, matchIndex and the rest, for every other member; sorted by id. */
   progress: ReadonlyMap<MemberId, Progress>;

@@ -23,7 +23,7 @@ export type MemberId = string;
  */
 export type EntryType = "noop" | "command" | "configuration" | "session";
 
-/** What callers may propose. */
+/** The entry types that callers may propose. */
 export type ProposedType = Extract<EntryType, "command" | "session">;
 
 /** One entry of the replicated log. Entries are immutable; `data` must not be written to once it is in a log. */

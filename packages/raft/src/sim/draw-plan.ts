@@ -10,7 +10,7 @@ const SECOND = 1_000_000;
 /** In percent of the planned election timeout. */
 const MOST_PATIENT = 300;
 
-/** What the plans of a simulation may contain. */
+/** Constraints on the plans that a simulation generates. */
 export interface PlanLimits {
   /** The number of nodes. Default: random, from 1 to 7. */
   readonly nodes?: number;
@@ -18,7 +18,7 @@ export interface PlanLimits {
   readonly stormMicros?: Micros;
   /** Only these kinds of incidents. Default: all. */
   readonly kinds?: readonly IncidentKind[];
-  /** Default: drawn. */
+  /** Whether the cluster uses leases. Default: random. */
   readonly leases?: boolean;
   /** With `outside`, clocks drift by more than the configured bound, which makes leases unsafe. Default: within the bound. */
   readonly clocks?: "within" | "outside";

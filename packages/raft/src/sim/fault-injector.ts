@@ -40,7 +40,7 @@ const DELAY_STEPS = 8;
 
 export class FaultInjector<Machine extends StateMachine> {
   readonly #options: FaultInjectorOptions<Machine>;
-  /** What is still to be healed, so that `end` can do it early. */
+  /** The functions that heal the active faults, so that `end` can call them early. */
   readonly #heals = new Set<() => void>();
   readonly #cutOff = new Map<string, number>();
   #over = false;

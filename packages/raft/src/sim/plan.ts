@@ -185,7 +185,7 @@ export interface PlannedLongCommands {
 /** Everything about a run that is generated in advance, as plain data. The same plan always produces the same run. */
 export interface Plan {
   readonly seed: number;
-  /** The founders. */
+  /** The number of initial members. */
   readonly nodes: number;
   /** Nodes that run and wait to be added as members. */
   readonly standby: number;

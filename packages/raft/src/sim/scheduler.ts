@@ -35,7 +35,7 @@ export class Scheduler {
     };
   }
 
-  /** Runs the next callback. False: nothing is planned. */
+  /** Runs the next callback. Returns false if none is scheduled. */
   step(): boolean {
     for (;;) {
       const next = this.#pop();

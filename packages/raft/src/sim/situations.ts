@@ -10,11 +10,11 @@ interface NodeMemory {
   readonly refusals: Map<string, number>;
   durableIndex: Index;
   commitIndex: Index;
-  /** It cast a vote and has not sent it yet. A crash may lose it. */
+  /** True if the node has cast a vote but not sent it yet, so a crash may lose it. */
   votedInSilence: boolean;
   /** It is sending a snapshot. */
   sending: boolean;
-  /** It campaigns because its leader told it to. */
+  /** True if the node is campaigning because of a leadership transfer. */
   toldToCampaign: boolean;
   configurationIndex: Index;
   /** The configuration is joint, or waits for new voters. */

@@ -28,7 +28,7 @@ export interface ReadOperation<Machine> {
   readonly consistency?: Consistency;
 }
 
-/** What a client does next. */
+/** A client's next operation. */
 export type ClientOperation<Machine> = WriteOperation | ReadOperation<Machine>;
 
 export interface ClientView {

@@ -87,7 +87,7 @@ export interface RunReport {
 /** Thrown when a simulated run violates a guarantee. */
 export class Finding extends Error {
   override readonly name = "Finding";
-  /** What went wrong, without seed and time. */
+  /** The failure message, without the seed and time. */
   readonly complaint: string;
   readonly at: Micros;
   readonly #plan: Plan;

@@ -51,7 +51,7 @@ export function keyValueModel(options: ModelOptions = {}): Model<KeyValueState> 
   };
 }
 
-/** Without initial values. */
+/** A key-value store whose keys have no initial value. */
 export const keyValue: Model<KeyValueState> = keyValueModel();
 
 function step(state: KeyValueState, operation: Operation, initial: unknown): KeyValueState | null {

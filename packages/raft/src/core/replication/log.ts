@@ -94,7 +94,7 @@ export class RaftLog {
     return index > this.#start.index ? this.#packed.at(index - this.#start.index - 1, index) : null;
   }
 
-  /** Of the data of the entry at `index`; 0 where there is none. */
+  /** The data size of the entry at `index`, or 0 if there is no such entry. */
   bytesAt(index: Index): number {
     if (index >= this.#firstWhole) return this.#entries[index - this.#firstWhole]?.data.length ?? 0;
     return index > this.#start.index ? this.#packed.bytesAt(index - this.#start.index - 1) : 0;

@@ -81,7 +81,7 @@ export class PackedEntries {
     return this.#chunks[Math.floor((this.#gone + place) / CHUNK_ENTRIES)] as Chunk;
   }
 
-  /** The oldest leave. */
+  /** Removes the oldest `count` entries. */
   drop(count: number): void {
     this.#length -= count;
     this.#gone += count;

@@ -11,7 +11,7 @@ import { unknownOutcome } from "./proposals.js";
 import type { Settle } from "./requests.js";
 
 export interface TransferWish {
-  /** Null: the best. */
+  /** Null lets the leader choose the best voter. */
   readonly to: MemberId | null;
   readonly expiresAt: Micros;
   /** Called with the new leader, or with an error. */

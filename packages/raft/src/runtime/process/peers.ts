@@ -281,7 +281,7 @@ export class Peers {
     return member;
   }
 
-  /** True: this member was heard before its process restarted. A restarted member does not lead any more. */
+  /** Returns true if this member has restarted since its last handshake, in which case it no longer leads. */
   hasRestarted(hello: Hello): boolean {
     const { name, boot } = hello;
     const member = memberOf(hello);

@@ -286,7 +286,7 @@ export function encodeMessage(group: number, message: Message): Uint8Array {
   return bytes;
 }
 
-/** What follows the kind and the group. */
+/** Decodes a message from the bytes after its kind and group. */
 export function readMessage(reader: ByteReader, kind: number): Message {
   const message = FIELDS[kind - 1];
   if (message === undefined) throw new DecodeError(`is of kind ${kind}, which is unknown here`);

@@ -31,7 +31,7 @@ export interface PeerLog {
   readonly wasMember: boolean;
 }
 
-/** For one group. */
+/** Notes that concern one group. */
 type GroupNote =
   | { readonly kind: "peerLog"; readonly peerLog: PeerLog }
   /** Tells a connected peer that the committed configuration at this index excludes it. */

@@ -29,7 +29,7 @@ export const EMPTY_IMAGE: DiskImage = { files: new Map(), folders: new Set([""])
 
 export interface Content {
   readonly file: number;
-  /** What reads see. */
+  /** The content that reads return. */
   bytes: Uint8Array;
   durable: Uint8Array;
   /** Sectors written since the last sync, by number. */
@@ -112,7 +112,7 @@ export function copyOf(state: DiskState): DiskState {
   };
 }
 
-/** `remembers`: sets `lastWrite`. */
+/** If `remembers` is true, a write is also recorded in `lastWrite`. */
 export function applyEffect(state: DiskState, effect: Effect, remembers = false): void {
   state.lastWrite = null;
   switch (effect.kind) {

@@ -50,7 +50,7 @@ export interface LogCaseOptions {
   readonly wrap?: (disk: Disk) => Disk;
 }
 
-/** What `logCase` gives. */
+/** The result of `logCase`. */
 export interface LogCase extends CrashCase<ExpectedLog, LogFound> {
   /** How often each kind of batch and restart occurred. */
   readonly shapes: ReadonlyMap<string, number>;

@@ -52,7 +52,7 @@ export interface MemberCaseOptions {
   readonly wrap?: (disk: Disk) => Disk;
 }
 
-/** What `memberCase` gives. */
+/** The result of `memberCase`. */
 export interface MemberCase extends CrashCase<ExpectedMember, MemberFound> {
   /** How often the member emitted each type of event. */
   readonly happened: ReadonlyMap<string, number>;

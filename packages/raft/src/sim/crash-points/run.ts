@@ -44,7 +44,7 @@ export interface CrashPlan {
   readonly secondTears: number;
 }
 
-/** What was tried. */
+/** Statistics of a crash-point run. */
 export interface CrashReport {
   readonly name: string;
   /** Disk operations of the workload, of every kind. */

@@ -122,7 +122,7 @@ export class ClientSession<Machine extends StateMachine> {
     return giveUp;
   }
 
-  /** Counts as use. */
+  /** Resets the session's expiry, as any other request does. */
   keepAlive(timeoutMs: number | undefined, settle: (error: RaftError | null) => void): GiveUp | null {
     return this.#simple("keepAlive", timeoutMs, settle);
   }

@@ -102,7 +102,7 @@ function checksumOf(before: number, type: number, content: Uint8Array): number {
   return crc32c(content, 0, content.length, crc32c(Uint8Array.of(type), 0, 1, before));
 }
 
-/** What a backup holds. */
+/** A summary of a backup's contents. */
 export interface BackupSummary {
   readonly head: BackupHead;
   readonly last: LogPosition;
