@@ -81,7 +81,7 @@ async function range(backend: Backend, bytes: Uint8Array, context: CallContext):
   const begun = await read(backend, context, request.serializable, (machine) =>
     begin(machine.rangeResponseInSteps(request, backend.origin())),
   );
-  return orThrow("answer" in begun ? begun.answer : await backend.longReads.finish(begun.rest, deadline));
+  return orThrow("result" in begun ? begun.result : await backend.longReads.finish(begun.rest, deadline));
 }
 
 /** A transaction that can't write is a read, and needs no entry in the log. */
@@ -94,7 +94,7 @@ async function txn(backend: Backend, bytes: Uint8Array, context: CallContext): P
   const begun = await read(backend, context, isSerializable(request), (machine) =>
     begin(machine.txnResponseInSteps(request, backend.origin())),
   );
-  return orThrow("answer" in begun ? begun.answer : await backend.longReads.finish(begun.rest, deadline));
+  return orThrow("result" in begun ? begun.result : await backend.longReads.finish(begun.rest, deadline));
 }
 
 function orThrow(result: Reply | StoreFault): Reply {

@@ -33,10 +33,10 @@ export class LongReads {
   }
 }
 
-export type Begun<T> = { readonly answer: T } | { readonly rest: Steps<T> };
+export type Begun<T> = { readonly result: T } | { readonly rest: Steps<T> };
 
 /** Runs the first step, which completes most reads. */
 export function begin<T>(steps: Steps<T>): Begun<T> {
   const first = steps.next();
-  return first.done === true ? { answer: first.value } : { rest: steps };
+  return first.done === true ? { result: first.value } : { rest: steps };
 }

@@ -1,6 +1,6 @@
 /**
- * Renews leases through the log, many with one command. Renewals that arrive while a command is under way share the next one.
- * Renewing twice does no harm, so a command is retried when the leader changes.
+ * Renews leases through the log, in batches. Renewals that arrive while a command is in flight share the next command. Renewal is
+ * idempotent, so a command is retried when the leader changes.
  */
 import { setTimeout as sleep } from "node:timers/promises";
 import { RaftError, type RaftNode } from "@quorate/raft";
@@ -8,13 +8,13 @@ import { decodeRenewedTtls, decodeResult, encodeCommand, encodeLeaseIds, type Kv
 
 /** How long the first renewal waits for others to share its command. */
 const GATHER_MS = 5;
-const MOST_IN_BATCH = 5000;
+const MAX_BATCH_SIZE = 5000;
 const GIVE_UP_AFTER_MS = 7000;
 const AGAIN_MS = 50;
 
 /**
- * `ttl` 0: no such lease. `revision` is the store's revision before the renewal, so that it is never later than the end of the
- * lease.
+ * `ttl` is 0 if the lease does not exist. `revision` is the store's revision before the renewal, so it is never later than the
+ * revision at which the lease expires.
  */
 export type Renewed = { readonly ttl: number; readonly revision: number } | { readonly error: unknown };
 
@@ -46,7 +46,7 @@ export class Renewals {
   async #work(): Promise<void> {
     await sleep(GATHER_MS);
     while (this.#waiting.length > 0) {
-      const batch = this.#waiting.splice(0, MOST_IN_BATCH);
+      const batch = this.#waiting.splice(0, MAX_BATCH_SIZE);
       const renewed = await this.#send(batch.map(({ id }) => id)).catch((error: unknown) => ({ error }));
       for (const [place, { settle }] of batch.entries())
         settle("error" in renewed ? renewed : { revision: renewed.revision, ttl: renewed.ttls[place] ?? 0 });

@@ -1,9 +1,8 @@
 /**
- * etcdserverpb.Lease. Any member will do: grants, renewals and revocations go through the log, and each member measures the
- * remaining time of leases.
+ * etcdserverpb.Lease. Every member serves all methods: grants, renewals and revocations go through the log, and each member
+ * tracks the remaining time of every lease.
  *
- * Source: etcd's rpc.proto. Answers, errors and the order of checks are those of server/etcdserver/api/v3rpc/lease.go and
- * server/lease.
+ * Source: etcd's server/etcdserver/api/v3rpc/lease.go and server/lease, for the responses, errors and order of checks.
  */
 import { randomBytes } from "node:crypto";
 import {
@@ -40,8 +39,8 @@ import { encodingLeases, encodingTimeToLive } from "./messages.js";
 
 /** How much of the quota a lease counts for, as in etcd. */
 const LEASE_COST_BYTES = 64;
-/** How many renewals of a stream may wait for their answer before reading stops. */
-const MOST_WAITING = 10_000;
+/** A stream stops reading requests while this many of its renewals are in flight. */
+const MAX_WAITING = 10_000;
 
 /** `minTtl`, in seconds: shorter leases would not survive a change of leader. */
 export function leaseRoutes(backendNow: () => Backend, minTtl: number): RpcEndpoint[] {
@@ -86,7 +85,7 @@ async function timeToLive(backend: Backend, bytes: Uint8Array, context: CallCont
     return yield* encodingTimeToLive(fields, keys ? yield* collecting(leases.keysOf(ID)) : []);
   };
   const begun = await read(backend, context, false, (machine) => begin(responding(machine)));
-  return "answer" in begun ? begun.answer : backend.longReads.finish(begun.rest, deadline);
+  return "result" in begun ? begun.result : backend.longReads.finish(begun.rest, deadline);
 }
 
 /** Sorted by expiry. */
@@ -106,10 +105,10 @@ async function list(backend: Backend, context: CallContext): Promise<Reply> {
     return yield* encodingLeases(headerAt(backend, currentRevision), yield* ordered(leases.all()));
   };
   const begun = await read(backend, context, false, (machine) => begin(responding(machine)));
-  return "answer" in begun ? begun.answer : backend.longReads.finish(begun.rest, deadline);
+  return "result" in begun ? begun.result : backend.longReads.finish(begun.rest, deadline);
 }
 
-/** Leases that are granted or end between two steps may be missing or not. */
+/** Items that are added or removed between two steps may or may not be included. */
 function* collecting<T>(items: Iterable<T>): Steps<T[]> {
   const found: T[] = [];
   for (const item of items) {
@@ -119,14 +118,14 @@ function* collecting<T>(items: Iterable<T>): Steps<T[]> {
   return found;
 }
 
-/** Answers come in the order of the requests. */
+/** Responses are sent in the order of the requests. */
 function keepAlive(call: StreamCall, backend: Backend): StreamListener {
   let waiting = 0;
   let isHalfClosed = false;
   let isRead = true;
   let isPaused = false;
   const flow = (): void => {
-    const mustPause = !isRead || waiting >= MOST_WAITING;
+    const mustPause = !isRead || waiting >= MAX_WAITING;
     if (mustPause && !isPaused) call.pause();
     else if (isPaused && !mustPause) call.resume();
     isPaused = mustPause;
@@ -142,7 +141,7 @@ function keepAlive(call: StreamCall, backend: Backend): StreamListener {
         else isRead = call.send(keepAliveResponse(backend, id, renewed.ttl, renewed.revision));
         flow();
       });
-      if (waiting === MOST_WAITING) flow();
+      if (waiting === MAX_WAITING) flow();
     },
     halfClosed() {
       isHalfClosed = true;

@@ -39,7 +39,7 @@ export async function leaderOf(
   const [oldest = null] = response.kvs;
   if (oldest === null || isCandidate(name, oldest)) return [header, oldest];
 
-  // There is data below the name. One listing finds the leader, which is then read at the same revision.
+  // The prefix also contains keys that are not candidates. List the keys to find the leader, then read it at the same revision.
   const listing = await range(call, rangeRequest({ ...byAge, keysOnly: true }));
   let live: ReadonlySet<bigint> | null = null;
   for (const each of listing.response.kvs) {
@@ -52,7 +52,7 @@ export async function leaderOf(
   return [listing.header, null];
 }
 
-/** Reports the current leader, and again when another one leads or the leader changes its value. Quick changes may be skipped. */
+/** Reports the current leader, and then every change of the leader or its value. Rapid changes may be coalesced. */
 export class Observer implements StreamListener {
   readonly #stream: StreamCall;
   readonly #call: InnerCall;
@@ -97,7 +97,7 @@ export class Observer implements StreamListener {
   }
 
   #lost(): void {
-    this.#stream.fail(new GrpcError(GrpcCode.UNAVAILABLE, "quorate: changes of the leader were missed; ask again"));
+    this.#stream.fail(new GrpcError(GrpcCode.UNAVAILABLE, "quorate: the stream missed leader changes; call Observe again"));
   }
 
   #look(): void {

@@ -1,7 +1,7 @@
 /**
- * The server's side of etcd's recipe for locks and elections (protocol/recipes/candidates.ts). Waiting candidates cost the cluster nothing:
- * this member's own store shows when a turn may have come. Only the cluster can confirm it, because the store of a member that is
- * cut off still has candidates whose leases have ended.
+ * The server side of etcd's recipe for locks and elections (protocol/recipes/candidates.ts). Waiters do not poll the cluster:
+ * they watch this member's store to learn when their turn may have come. A linearizable read must then confirm it, because a
+ * partitioned member's store still has candidates whose leases have expired.
  */
 import { setTimeout as sleep } from "node:timers/promises";
 import {
@@ -31,7 +31,7 @@ import { grantLease, liveLeases, renewLease, revokeLease, txn } from "./store-ca
 const LEASE_SECONDS = 60;
 const RENEW_MS = (LEASE_SECONDS * 1000) / 3;
 const TRY_AGAIN_MS = 200;
-/** The end of a lease causes no event if no key is attached to it, so it is polled for. */
+/** A lease without attached keys expires without an event, so a waiter polls for that. */
 const POLL_MS = 1000;
 
 export interface CandidacyRequest {
@@ -65,7 +65,8 @@ export class CandidateQueue {
   }
 
   /**
-   * Resolves when it is this candidate's turn. If it rejects, also because `signal` was aborted, it is not a candidate any more.
+   * Resolves when this candidate holds the lock. If the promise rejects, including when `signal` is aborted, the candidate is
+   * withdrawn.
    */
   async win(request: CandidacyRequest, signal: AbortSignal): Promise<Won> {
     if (request.lease !== 0n) return this.#wait(request, signal);
@@ -134,8 +135,8 @@ export class CandidateQueue {
   }
 
   /**
-   * A write counts too, because it may detach the key from its lease, and then no deletion follows. Resolves early if `signal` is
-   * aborted, or the history was compacted.
+   * Waits until one of the keys is deleted or written. A write matters because it may detach the key from its lease, in which
+   * case no deletion follows. Resolves early if `signal` is aborted or the history was compacted.
    */
   async #untilOneChanges(keys: readonly Uint8Array[], startRevision: number, signal: AbortSignal): Promise<void> {
     const watchers: Watcher[] = [];
@@ -159,7 +160,7 @@ export class CandidateQueue {
   }
 }
 
-/** Retries an action that must happen although nobody waits for it. */
+/** Retries a cleanup in the background. */
 async function retryUntilDone(action: () => Promise<unknown>): Promise<void> {
   await retryWhileUnavailable(action).catch(() => undefined);
 }

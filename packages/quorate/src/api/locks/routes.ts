@@ -1,8 +1,8 @@
 /**
- * v3lockpb.Lock and v3electionpb.Election: locks and elections for clients that can't follow etcd's recipe themselves. They share
- * locks with programs that can (etcdctl, etcd's client libraries, this package's client).
+ * v3lockpb.Lock and v3electionpb.Election: locks and elections for clients that do not implement etcd's recipe themselves. They
+ * interoperate with clients that do (etcdctl, etcd's client libraries and this package's client).
  *
- * Source: etcd's v3lock.proto and v3election.proto. Answers and errors are those of server/etcdserver/api/v3lock and v3election.
+ * Source: etcd's server/etcdserver/api/v3lock and v3election, for the responses and errors.
  */
 import { Election, type LeaderKey as LeaderKeyMessage } from "../../protocol/gen/election_pb.js";
 import { Lock } from "../../protocol/gen/lock_pb.js";

@@ -10,7 +10,7 @@ import type { Backend } from "../backend.js";
 import { describedError } from "../errors.js";
 import { headerAt } from "../header.js";
 
-/** A client that reads nothing for this long is disconnected, because its file is kept on disk while newer ones are written. */
+/** A client that reads nothing for this long is disconnected, because its backup keeps an old snapshot file on disk. */
 const STALL_LIMIT_MS = 300_000;
 
 export function snapshotStream(call: StreamCall, backend: Backend, stallLimitMs = STALL_LIMIT_MS): StreamListener {

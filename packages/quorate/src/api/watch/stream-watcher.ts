@@ -1,4 +1,6 @@
-/** One watcher of a stream. Puts the events from the hub into responses. */
+/**
+ * One watcher on a stream. It wraps the hub's encoded events in responses. This is the hot path, so it writes the fields by hand.
+ */
 import { type WatchCreateRequest, WireWriter } from "../../protocol/index.js";
 import type { EventBatch, Interest, Watcher, WatchListener } from "../../store/index.js";
 import type { Reply } from "../../transport/grpc/frame.js";
@@ -19,9 +21,9 @@ export class StreamWatcher implements WatchListener {
   private readonly notifies: boolean;
   /** No events were sent since the last tick. */
   private quiet = true;
-  /** It must report its progress. */
+  /** A progress notification is due. */
   isAsked = false;
-  /** Parts of the last events that wait for the stream to drain. While there are any, the stream is full. */
+  /** Fragments that wait for the stream to drain. While there are any, the stream is full. */
   private rest: readonly Reply[] = [];
 
   constructor(id: bigint, interest: Interest, request: WatchCreateRequest, stream: WatchStream, service: WatchService) {
@@ -37,12 +39,12 @@ export class StreamWatcher implements WatchListener {
     service.watchers += 1;
   }
 
-  /** The revision at which it begins has not been reached yet. */
+  /** The store has not reached the watcher's start revision yet. */
   get isEarly(): boolean {
     return this.watcher.startRevision > this.service.hub.currentRevision;
   }
 
-  /** It was sent all events that there are. */
+  /** The watcher has been sent all events so far. */
   get isCurrent(): boolean {
     return this.service.hub.isCurrent(this.watcher);
   }
@@ -71,13 +73,13 @@ export class StreamWatcher implements WatchListener {
 
   compacted(revision: number): void {
     this.over();
-    this.stream.answer(this.id, 0, { canceled: true, compacted: revision });
+    this.stream.respond(this.id, 0, { canceled: true, compacted: revision });
   }
 
   tooLarge(revision: number): void {
     this.over();
     const reason = `quorate: the events of revision ${revision} do not fit into memory; watch a smaller range, or without prev_kv`;
-    this.stream.answer(this.id, 0, { canceled: true, reason });
+    this.stream.respond(this.id, 0, { canceled: true, reason });
   }
 
   resume(): void {
@@ -90,7 +92,7 @@ export class StreamWatcher implements WatchListener {
     this.service.watchers -= 1;
   }
 
-  /** Called periodically. True: it must report its progress. */
+  /** Called once per progress interval. Returns true if a progress notification is due. */
   tick(): boolean {
     if (this.notifies && this.quiet) this.isAsked = true;
     this.quiet = true;
@@ -99,7 +101,7 @@ export class StreamWatcher implements WatchListener {
 
   tellProgress(): void {
     this.isAsked = false;
-    this.stream.answer(this.id, this.service.hub.currentRevision);
+    this.stream.respond(this.id, this.service.hub.currentRevision);
   }
 
   private over(): void {

@@ -1,8 +1,8 @@
 /**
- * etcdserverpb.Watch: the watch hub of this member's store, and the streams of its clients. The hub works in steps, with time for
- * other work in between.
+ * etcdserverpb.Watch: connects the watch hub of this member's store to the clients' streams. The hub works in steps, and yields
+ * to the event loop between them.
  *
- * Source: etcd's rpc.proto. The order and the texts of answers are etcd's (server/etcdserver/api/v3rpc/watch.go).
+ * Source: etcd's server/etcdserver/api/v3rpc/watch.go, for the order of responses and their messages.
  */
 import { Watch } from "../../protocol/gen/watch_pb.js";
 import { withHeader } from "../../protocol/index.js";
@@ -12,22 +12,19 @@ import type { RpcEndpoint } from "../pipeline/pipeline.js";
 import { implement } from "../pipeline/service.js";
 import { WatchStream } from "./watch-stream.js";
 
-/** The most watchers of all clients together. Each needs about 500 bytes. */
+/** The maximum number of watchers across all clients. Each needs about 500 bytes. */
 const MAX_WATCHERS = 1 << 18;
-/**
- * After this long without events, a watcher that asked for it gets a progress notification. Up to a tenth more, so that they are
- * not all sent at once.
- */
+/** A watcher that requested progress notifications gets one after this long without events. Up to 10% of jitter is added. */
 const PROGRESS_INTERVAL_MS = 600_000;
 
 const NO_BODY = new Uint8Array(0);
 
-/** Parts of `memoryBytes`. */
+/** Fractions of `memoryBytes`. */
 const REVISION_PART = 1 / 8;
 const SLACK_PART = 1 / 16;
 
 export interface WatchOptions {
-  /** How much memory answers to clients may use. The events of one revision may use an eighth of it. Default 1 GiB. */
+  /** The memory budget for responses. The events of one revision may use an eighth of it. Default 1 GiB. */
   readonly memoryBytes?: number;
   readonly progressIntervalMs?: number | undefined;
   readonly maxWatchers?: number;
@@ -39,9 +36,9 @@ export class WatchService {
   readonly maxWatchers: number;
   readonly progressIntervalMs: number;
   watchers = 0;
-  /** Bytes that wait on all slow streams. */
+  /** The bytes buffered beyond the high-water mark, summed over all streams. */
   waitingBytes = 0;
-  /** Beyond this, each stream may buffer less. */
+  /** When `waitingBytes` exceeds this, each stream's allowance shrinks. */
   readonly slackBytes: number;
   private readonly backendNow: () => Backend;
   /** Streams that must report progress once they have sent everything. */
@@ -62,7 +59,7 @@ export class WatchService {
     return implement(Watch, { watch: { kind: "stream", open: (call) => new WatchStream(call, this) } });
   }
 
-  /** The header of a response, as a field of it. Consecutive responses usually have the same. */
+  /** The encoded header field of a response. It is cached, because consecutive responses usually share it. */
   header(revision: number): Uint8Array {
     const backend = this.backendNow();
     const last = this.lastHeader;

@@ -1,7 +1,6 @@
 /**
- * One call of Watch: any number of watchers whose responses share the stream. If the client reads too slowly, the watchers accept
- * no more events, and the hub delivers them again once the stream has drained. So at most a little more than one batch waits
- * here.
+ * One Watch call: any number of watchers that share a stream. If the client reads too slowly, the watchers stop accepting events,
+ * and the hub replays them from history once the stream has drained. The stream therefore buffers little more than one batch.
  */
 
 import { WatchResponseSchema } from "../../protocol/gen/watch_pb.js";
@@ -14,21 +13,21 @@ import { decodeWith } from "../pipeline/decode-request.js";
 import { StreamWatcher } from "./stream-watcher.js";
 import type { WatchService } from "./watch-service.js";
 
-/** The id in responses about no watcher, or about all. */
+/** The watch ID of responses that concern no watcher, or all of them. */
 const NO_WATCHER = -1n;
 /**
- * How much may still be sent after the stream reported that enough is waiting, because reading from the history again after every
- * short delay would cost more. The larger number applies while little is waiting on all streams together.
+ * How much may be sent beyond the stream's high-water mark. Without this slack, every short delay would force a replay from
+ * history. The maximum applies while little is buffered on all streams together.
  */
-const LEAST_SLACK_BYTES = 1 << 16;
-const MOST_SLACK_BYTES = 1 << 20;
+const MIN_SLACK_BYTES = 1 << 16;
+const MAX_SLACK_BYTES = 1 << 20;
 
 export class WatchStream implements StreamListener {
   private readonly call: StreamCall;
   private readonly service: WatchService;
   private readonly watchers = new Map<bigint, StreamWatcher>();
   private nextId = 0n;
-  /** Bytes sent since the stream reported that enough is waiting. */
+  /** The bytes sent beyond the stream's high-water mark. */
   private waiting = 0;
   /** Events must wait until the stream has drained. */
   isFull = false;
@@ -48,8 +47,8 @@ export class WatchStream implements StreamListener {
     this.waiting += length;
     service.waitingBytes += length;
     if (this.isFull) return;
-    this.isFull = this.waiting >= (service.waitingBytes < service.slackBytes ? MOST_SLACK_BYTES : LEAST_SLACK_BYTES);
-    // Answers to requests are sent even if they are not read, so reading requests stops instead.
+    this.isFull = this.waiting >= (service.waitingBytes < service.slackBytes ? MAX_SLACK_BYTES : MIN_SLACK_BYTES);
+    // Responses to requests cannot be held back, so stop reading requests instead.
     if (this.isFull) this.call.pause();
   }
 
@@ -63,7 +62,7 @@ export class WatchStream implements StreamListener {
     }
   }
 
-  /** Events continue. */
+  /** Events keep flowing after the client half-closes. */
   halfClosed(): void {}
 
   drained(): void {
@@ -86,18 +85,20 @@ export class WatchStream implements StreamListener {
     if (this.timer !== null) clearInterval(this.timer);
   }
 
-  /** Removes a watcher that is over. */
+  /** Forgets a watcher that the hub has canceled. */
   remove(id: bigint): void {
     this.watchers.delete(id);
   }
 
-  /** Answers a request for progress once everything up to it was sent. False: call again later. */
+  /**
+   * Sends the pending progress notifications, once all earlier events are sent. Returns false if it must be called again later.
+   */
   tellProgress(): boolean {
     if (this.isFull) return false;
     let late = false;
     for (const each of this.watchers.values()) {
       if (!this.asked && !each.isAsked) continue;
-      // As in etcd: a watcher that begins at a later revision has no progress before it.
+      // As in etcd, a watcher reports no progress before its start revision.
       if (each.isEarly) {
         this.asked = false;
         each.isAsked = false;
@@ -105,7 +106,7 @@ export class WatchStream implements StreamListener {
       else if (each.isAsked) each.tellProgress();
     }
     if (late) return false;
-    if (this.asked && this.watchers.size > 0) this.answer(NO_WATCHER, this.service.hub.currentRevision);
+    if (this.asked && this.watchers.size > 0) this.respond(NO_WATCHER, this.service.hub.currentRevision);
     this.asked = false;
     return true;
   }
@@ -114,7 +115,7 @@ export class WatchStream implements StreamListener {
     const refusal = this.refusalOf(request);
     const { hub } = this.service;
     if (refusal !== null) {
-      this.answer(NO_WATCHER, hub.currentRevision, { created: true, canceled: true, reason: refusal });
+      this.respond(NO_WATCHER, hub.currentRevision, { created: true, canceled: true, reason: refusal });
       return;
     }
     const id = request.watchId === 0n ? this.freeId() : request.watchId;
@@ -127,7 +128,7 @@ export class WatchStream implements StreamListener {
       previous: request.prevKv,
     };
     this.watchers.set(id, new StreamWatcher(id, interest, request, this, this.service));
-    this.answer(id, hub.currentRevision, { created: true });
+    this.respond(id, hub.currentRevision, { created: true });
     if (request.progressNotify) this.timer ??= this.startTimer();
   }
 
@@ -154,7 +155,7 @@ export class WatchStream implements StreamListener {
     if (watcher === undefined) return;
     watcher.remove();
     this.watchers.delete(id);
-    this.answer(id, this.service.hub.currentRevision, { canceled: true });
+    this.respond(id, this.service.hub.currentRevision, { canceled: true });
   }
 
   private startTimer(): NodeJS.Timeout {
@@ -168,7 +169,7 @@ export class WatchStream implements StreamListener {
   }
 
   /** Sends a response without events. */
-  answer(
+  respond(
     id: bigint,
     revision: number,
     about: { readonly created?: true; readonly canceled?: true; readonly compacted?: number; readonly reason?: string } = {},
