@@ -30,6 +30,7 @@ import { KeepAlive, type KeepAliveOptions, type Watched } from "./keep-alive.js"
 import { Lingering } from "./lingering.js";
 import { EndedStreams, IdleFrames } from "./peer-limits.js";
 import { areTrailers, KnownRequests, RequestHeaders } from "./request.js";
+import type { RequestListener } from "./request-listener.js";
 import { Sender } from "./sender.js";
 import { applySettings, encodeSettings } from "./settings.js";
 import { Stream, type StreamOwner } from "./stream.js";
@@ -39,18 +40,6 @@ export interface ConnectionOptions extends KeepAliveOptions {
   /** The flow-control windows for receiving, per stream and per connection. */
   readonly streamWindowBytes: number;
   readonly connectionWindowBytes: number;
-}
-
-/**
- * The layer above. `Head` is what it parses from a request's headers. That value is cached, and reused for requests with
- * identical headers.
- */
-export interface RequestListener<Head> {
-  head(headers: RequestHeaders): Head;
-  /** Must either respond immediately or set the stream's listener. */
-  request(stream: Stream, head: Head): void;
-  /** The connection and all its streams are over. */
-  closed(): void;
 }
 
 /** The maximum size of a request's header list, as RFC 9113 measures it. */
