@@ -104,8 +104,8 @@ export const SERVER_LOCKS: readonly StoreMutant[] = [
     {
       id: "SL16",
       title: "a canceled call releases the lock of another call with the same lease",
-      find: "if (isNew) void",
-      replace: "void",
+      find: "if (isNew) void retryUntilDone(() => txn(this.#call, withdrawalOfUntouched(",
+      replace: "void retryUntilDone(() => txn(this.#call, withdrawal(",
     },
     {
       id: "SL17",
