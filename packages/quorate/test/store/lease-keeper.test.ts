@@ -7,6 +7,7 @@ class Watched {
   readonly keeper = new LeaseKeeper();
   store = new TestStore();
   term = 1;
+  quorumHeardMs = 0;
   now = 5e9 + 0.25;
 
   constructor() {
@@ -14,7 +15,10 @@ class Watched {
   }
 
   look(): string[] {
-    return this.keeper.look(this.now, this.store.machine.leases, this.term).map(({ id }) => String(id));
+    const leader = { quorumHeardMs: this.quorumHeardMs, limit: Number.POSITIVE_INFINITY };
+    return this.keeper
+      .look(this.now, this.store.machine.leases, this.term, { checkpoint: null, leader })
+      .map(({ id }) => String(id));
   }
 
   /** Looks as often as a server does; gives after how many milliseconds each lease was named. */
@@ -46,6 +50,35 @@ describe("a lease keeper", () => {
     expect(named["2"]).toBeLessThanOrEqual(5400);
     watched.store.revoke(1n);
     expect(Object.keys(watched.run(10_000))).toEqual(["2"]);
+  });
+
+  it("expires a long lease on time while another lease is renewed tens of thousands of times", () => {
+    const watched = new Watched();
+    watched.store.grant(1n, 10);
+    watched.run(1000);
+    const renewFor = (ms: number): number | null => {
+      for (let passed = LOOK_EVERY_MS; passed <= ms; passed += LOOK_EVERY_MS) {
+        watched.store.renew(1n);
+        if ("2" in watched.run(LOOK_EVERY_MS)) return passed;
+      }
+      return null;
+    };
+    renewFor(50_100);
+    watched.store.grant(2n, 3600);
+    const expiredAfterMs = renewFor(3_700_000);
+    expect(expiredAfterMs).toBeGreaterThanOrEqual(3_600_000);
+    expect(expiredAfterMs).toBeLessThanOrEqual(3_636_000);
+  });
+
+  it("gives a grace period after a loss of quorum that the leader has survived", () => {
+    const watched = new Watched();
+    watched.store.grant(1n, 2);
+    watched.run(1400);
+    for (watched.quorumHeardMs = 100; watched.quorumHeardMs <= 900; watched.quorumHeardMs += 100)
+      expect(watched.run(100)).toEqual({});
+    watched.quorumHeardMs = 0;
+    expect(watched.run(1500)).toEqual({});
+    expect(watched.run(1000)).toHaveProperty("1");
   });
 
   it("gives a renewed lease its full time from the renewal on", () => {

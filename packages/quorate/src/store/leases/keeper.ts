@@ -19,14 +19,15 @@ import type { Grant, Lease, LeaseTable } from "./table.js";
 export const LOOK_EVERY_MS = 100;
 /** A longer gap between two calls of `look` means that the process was paused. */
 const LONGEST_GAP_MS = 500;
+/** A quorum that is silent for longer than this counts as an interruption. */
+const QUORUM_GAP_MS = 500;
 /** An expired lease that is still in the table is reported again after this time. */
 const AGAIN_MS = 2000;
 /** Every lease is checked at least this often, so that the keeper soon forgets leases that were revoked early. */
 const LOOK_AHEAD_MS = 30_000;
-/**
- * Beyond this many moments, every second one in the older half is dropped. Leases renewed long ago then expire a little later.
- */
-const MOST_MOMENTS = 4096;
+/** Beyond this number, the moments are thinned out. A lease then expires late by at most this fraction of its age. */
+const MAX_MOMENTS = 4096;
+const MOMENT_PRECISION = 1 / 128;
 /** After an interruption a lease has at least this long left, or its TTL if that is shorter. See `deadlineOf` for the limit. */
 const GRACE_MS = 2000;
 /** If a checkpoint makes a lease older by more than this, all leases are scheduled again. */
@@ -98,6 +99,8 @@ export class LeaseKeeper {
       this.checkpointedAt = this.elapsed;
       this.moments = [];
     }
+    // Holders could not renew either, so they get the grace period even if the quorum returns before the leader steps down.
+    if (leader !== null && leader.quorumHeardMs > QUORUM_GAP_MS) this.since = this.elapsed;
     this.noteMoment(table.newestRenewal);
     const isNew = checkpoint !== this.merged;
     const gainedMs = checkpoint !== null && (isNew || isInterrupted) ? this.merge(checkpoint) : 0;
@@ -198,8 +201,21 @@ export class LeaseKeeper {
   private noteMoment(index: number): void {
     if (index <= (this.moments.at(-1)?.index ?? 0)) return;
     this.moments.push({ index, at: this.elapsed });
-    if (this.moments.length > MOST_MOMENTS)
-      this.moments = this.moments.filter((_, place) => place % 2 === 0 || place > MOST_MOMENTS / 2);
+    if (this.moments.length > MAX_MOMENTS) this.thinMoments();
+  }
+
+  /**
+   * The leases of a dropped moment take the next younger one. The gaps must stay small in proportion to their age: otherwise
+   * repeated thinning would keep making an old lease younger, and it would never expire.
+   */
+  private thinMoments(): void {
+    const kept: Moment[] = [];
+    for (const [position, moment] of this.moments.entries()) {
+      const older = kept.at(-1)?.at ?? Number.NEGATIVE_INFINITY;
+      const younger = this.moments[position + 1]?.at;
+      if (younger === undefined || younger - older > (this.elapsed - younger) * MOMENT_PRECISION) kept.push(moment);
+    }
+    this.moments = kept;
   }
 
   /**
