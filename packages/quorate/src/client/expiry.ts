@@ -47,6 +47,12 @@ function isTime(): boolean {
   return performance.now() >= earliest.monotonicMs || Date.now() >= earliest.wallMs;
 }
 
+/** The time until the first deadline in this process. */
+export function msUntilFirstDeadline(): number {
+  const { monotonicMs, wallMs } = [...open].reduce((first, { end }) => earlier(first, end), NEVER);
+  return Math.min(monotonicMs - performance.now(), wallMs - Date.now());
+}
+
 /** Fires all deadlines that have passed. */
 export function fireExpired(): void {
   if (!isTime()) return;

@@ -15,6 +15,7 @@ export { bytes, type Codec, json, text } from "./codec.js";
 export { type ConnectOptions, connect } from "./connect.js";
 export type { Entry, ListOptions, ReadOptions } from "./entries.js";
 export { fromRaftError, invalid, StoreError, type StoreErrorCode } from "./errors.js";
+export { msUntilFirstDeadline } from "./expiry.js";
 export { httpRequest } from "./http-request.js";
 export { withPortHint } from "./http2/connection-errors.js";
 export { Endpoint } from "./http2/endpoint.js";

@@ -7,6 +7,11 @@ export const COMMAND_STDIO = [4, 5, 6] as const;
 /** The signals that ask a program to exit. */
 export const TERMINATING: ReadonlySet<NodeJS.Signals> = new Set(["SIGINT", "SIGTERM", "SIGHUP", "SIGQUIT"]);
 
+/** A monotonic clock that both processes share, so that a delayed message cannot extend a deadline. */
+export function systemTimeMs(): number {
+  return Number(process.hrtime.bigint() / 1_000_000n);
+}
+
 export interface Job {
   readonly command: readonly [string, ...string[]];
   readonly environment: NodeJS.ProcessEnv;
@@ -14,17 +19,16 @@ export interface Job {
   readonly marker: string;
   /** The time from SIGTERM to SIGKILL. */
   readonly graceMs: number;
-  /** The command is paused after this long without a heartbeat. */
-  readonly silenceMs: number;
   /** False: the job is done when the command itself exits, unless it is being stopped. */
   readonly waitsForChildren: boolean;
 }
 
 export type ToGuard =
-  | { readonly type: "start"; readonly job: Job }
+  | { readonly type: "start"; readonly job: Job; readonly pauseAt: number }
   | { readonly type: "signal"; readonly signal: NodeJS.Signals }
-  /** A heartbeat confirms that the lock is still held, and resumes a paused command. */
-  | { readonly type: "heartbeat" | "reload" | "pause" | "stop" };
+  /** Confirms that the lock is still held, and lets the command run until `pauseAt`, a time of `systemTimeMs`. */
+  | { readonly type: "heartbeat"; readonly pauseAt: number }
+  | { readonly type: "reload" | "pause" | "stop" };
 
 export type FromGuard =
   | { readonly type: "ready" }

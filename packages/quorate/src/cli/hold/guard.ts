@@ -6,7 +6,7 @@ import { spawn } from "node:child_process";
 import { closeSync } from "node:fs";
 import { constants } from "node:os";
 import { Descendants } from "./descendants.js";
-import { COMMAND_STDIO, type FromGuard, type Job, TERMINATING, type ToGuard } from "./guard-messages.js";
+import { COMMAND_STDIO, type FromGuard, type Job, systemTimeMs, TERMINATING, type ToGuard } from "./guard-messages.js";
 import { groupTable, type ProcessInfo, type ProcessTable, systemTable } from "./process-table.js";
 import { ProcessTree } from "./process-tree.js";
 
@@ -27,19 +27,31 @@ class RunningJob {
   readonly #job: Job;
   readonly #pid: number;
   readonly #tree: ProcessTree;
-  readonly #watchdog: NodeJS.Timeout;
+  #watchdog: NodeJS.Timeout | undefined;
   #running: readonly ProcessInfo[] = [];
   #exitCode: number | null = null;
   /** The last terminating signal that only the command's own process group has received. */
   #pendingSignal: NodeJS.Signals | null = null;
   #isStopping = false;
 
-  constructor(job: Job, pid: number, table: ProcessTable) {
+  constructor(job: Job, pid: number, table: ProcessTable, pauseAt: number) {
     this.#job = job;
     this.#pid = pid;
-    this.#tree = new ProcessTree(new Descendants(table, pid, job.marker), { scanned: (running) => this.#scanned(running), warn });
-    this.#watchdog = setTimeout(() => this.#tree.pause(), job.silenceMs);
+    this.#tree = new ProcessTree(new Descendants(table, pid, job.marker), {
+      scanned: (running) => this.#scanned(running),
+      commandGroup: () => (this.#exitCode === null ? pid : null),
+      warn,
+    });
     this.#tree.scan();
+    this.#runUntil(pauseAt);
+  }
+
+  #runUntil(pauseAt: number): void {
+    clearTimeout(this.#watchdog);
+    const remainingMs = pauseAt - systemTimeMs();
+    if (remainingMs <= 0) return this.#tree.pause();
+    this.#watchdog = setTimeout(() => this.#tree.pause(), remainingMs);
+    this.#tree.resume();
   }
 
   handle(message: ToGuard): void {
@@ -47,8 +59,7 @@ class RunningJob {
     const isRecipient = ({ group }: ProcessInfo): boolean => this.#exitCode !== null || group === this.#pid;
     switch (message.type) {
       case "heartbeat":
-        this.#watchdog.refresh();
-        this.#tree.resume();
+        this.#runUntil(message.pauseAt);
         break;
       case "signal":
         if (TERMINATING.has(message.signal)) this.#pendingSignal = message.signal;
@@ -93,7 +104,7 @@ class RunningJob {
   }
 }
 
-function start(job: Job, table: ProcessTable | null): RunningJob | null {
+function start(job: Job, table: ProcessTable | null, pauseAt: number): RunningJob | null {
   const [program, ...args] = job.command;
   const failed = ({ code, message }: NodeJS.ErrnoException): void => finish({ type: "failed", code, message });
   if (table === null) warn("neither /proc nor ps is available, so only the command's own process group is tracked");
@@ -102,7 +113,7 @@ function start(job: Job, table: ProcessTable | null): RunningJob | null {
     child.once("error", failed);
     if (child.pid === undefined) return null;
     for (const descriptor of COMMAND_STDIO) closeSync(descriptor);
-    const running = new RunningJob(job, child.pid, table ?? groupTable(child.pid));
+    const running = new RunningJob(job, child.pid, table ?? groupTable(child.pid), pauseAt);
     child.once("exit", (code, signal) => running.exited(code ?? SIGNAL_BASE + (signal === null ? 0 : constants.signals[signal])));
     return running;
   } catch (error) {
@@ -120,7 +131,7 @@ for (const signal of [...TERMINATING, "SIGUSR1", "SIGUSR2"]) process.on(signal, 
 const table = systemTable();
 let running: RunningJob | null = null;
 process.on("message", (message: ToGuard) => {
-  if (message.type === "start") running = start(message.job, table);
+  if (message.type === "start") running = start(message.job, table, message.pauseAt);
   else running?.handle(message);
 });
 // Before a job has started, nothing else keeps the event loop alive, so the guard just exits.

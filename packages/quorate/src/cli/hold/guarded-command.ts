@@ -5,9 +5,10 @@ import { type ChildProcess, fork } from "node:child_process";
 import { randomBytes } from "node:crypto";
 import { constants } from "node:os";
 import { fileURLToPath } from "node:url";
+import { msUntilFirstDeadline } from "../../client/index.js";
 import { CommandFailure } from "../failure.js";
 import { Descendants } from "./descendants.js";
-import { type FromGuard, type Job, TERMINATING, type ToGuard } from "./guard-messages.js";
+import { type FromGuard, type Job, systemTimeMs, TERMINATING, type ToGuard } from "./guard-messages.js";
 import { groupTable, type ProcessInfo, systemTable } from "./process-table.js";
 import { ProcessTree } from "./process-tree.js";
 import type { HoldSettings } from "./settings.js";
@@ -38,6 +39,7 @@ export class GuardedCommand {
   /** Resolves with the command's exit code once its descendants have exited too. Rejects if the command cannot be started. */
   readonly ended: Promise<number>;
   readonly #job: Job;
+  readonly #silenceMs: number;
   readonly #held: Held;
   readonly #warn: (text: string) => void;
   readonly #guard: ChildProcess;
@@ -54,9 +56,9 @@ export class GuardedCommand {
       environment: { ...process.env, QUORATE_TOKEN: String(held.token), [marker]: "1" },
       marker,
       graceMs: ttlMs * GRACE_FRACTION,
-      silenceMs: ttlMs * SILENCE_FRACTION,
       waitsForChildren,
     };
+    this.#silenceMs = ttlMs * SILENCE_FRACTION;
     this.#held = held;
     this.#warn = warn;
     this.#guard = fork(GUARD, {
@@ -85,12 +87,17 @@ export class GuardedCommand {
 
   /** Lets the command run, provided that the lock is still held. */
   resume(): void {
-    if (this.#isHeld()) this.#send({ type: "heartbeat" });
+    if (this.#isHeld()) this.#send({ type: "heartbeat", pauseAt: this.#pauseAt() });
   }
 
   /** Sends SIGTERM to all descendants, and SIGKILL to those that are left after the grace period. */
   stop(): void {
     this.#send({ type: "stop" });
+  }
+
+  /** If this process freezes, the command must not outlast the lease, which is the only one in this process. */
+  #pauseAt(): number {
+    return systemTimeMs() + Math.min(this.#silenceMs, msUntilFirstDeadline() + this.#job.graceMs);
   }
 
   #isHeld(): boolean {
@@ -132,7 +139,7 @@ export class GuardedCommand {
     if (this.#cancelledWith !== null) return this.#cancelledWith;
     if (!this.#isHeld()) return LOST;
     this.#hasStarted = true;
-    this.#send({ type: "start", job: this.#job });
+    this.#send({ type: "start", job: this.#job, pauseAt: this.#pauseAt() });
     return null;
   }
 

@@ -10,6 +10,8 @@ const MAX_SCAN_INTERVAL_MS = 2000;
 export interface TreeListener {
   /** Called after each scan, with the processes that are still running. */
   readonly scanned: (running: readonly ProcessInfo[]) => void;
+  /** The command's process group until the command is reaped. Its ID cannot be reused, so it is signaled even if scans fail. */
+  readonly commandGroup?: () => number | null;
   readonly warn: (text: string) => void;
 }
 
@@ -36,10 +38,10 @@ export class ProcessTree {
     clearTimeout(this.#scanTimer);
     if (running?.length === 0) clearTimeout(this.#killTimer);
     else this.#scanTimer = setTimeout(() => this.scan(), Math.max(MIN_SCAN_INTERVAL_MS, intervalMs));
-    if (running === null) return [];
     // Repeated on every scan, because a process may have moved to a new group just before the previous signal.
-    if (this.#state === "killing") this.#signalGroups(running, "SIGKILL");
-    if (this.#state === "paused") this.#signalGroups(running, "SIGSTOP");
+    if (this.#state === "killing") this.#signalGroups(running ?? [], "SIGKILL");
+    if (this.#state === "paused") this.#signalGroups(running ?? [], "SIGSTOP");
+    if (running === null) return [];
     this.#listener.scanned(running);
     return running;
   }
@@ -99,7 +101,8 @@ export class ProcessTree {
   /** Signalling a group also reaches children that were forked since the scan. A group never spans sessions. */
   #signalGroups(processes: readonly ProcessInfo[], signal: NodeJS.Signals): void {
     // To kill(2), -1 means every process and 0 means the caller's own group.
-    for (const group of new Set(processes.map((each) => each.group))) if (group > 1) this.#kill(-group, signal);
+    const groups = new Set([...processes.map((each) => each.group), this.#listener.commandGroup?.() ?? 0]);
+    for (const group of groups) if (group > 1) this.#kill(-group, signal);
   }
 
   #kill(target: number, signal: NodeJS.Signals): void {
