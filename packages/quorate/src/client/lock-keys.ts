@@ -10,8 +10,8 @@ import { HttpError } from "./channel.js";
 import { hasCode } from "./errors.js";
 import { type KeyRange, keyText } from "./keys.js";
 import { txn } from "./kv.js";
-import type { WatchEvent } from "./messages/watch.js";
 import { warnOnce } from "./warnings.js";
+import type { WatchEvent } from "./watch/messages.js";
 
 /**
  * A proxy may reject requests for a moment, for example with 404 while its routes change. These retries take a few seconds. They

@@ -2,8 +2,8 @@
 import { Calls } from "../../client/calls.js";
 import { RemoteChannel } from "../../client/http2/remote-channel.js";
 import { range } from "../../client/kv.js";
-import type { WatchEvent } from "../../client/messages/watch.js";
 import { clientCredentials } from "../../client/tls.js";
+import type { WatchEvent } from "../../client/watch/messages.js";
 import { Watches } from "../../client/watch/watches.js";
 import type { ExitCode } from "../failure.js";
 import { bytesJson, keyValueFields } from "../kv/view.js";

@@ -1,4 +1,6 @@
 /** One call of etcdserverpb.Watch, shared by any number of watchers. When it fails, its lane opens another. */
+import { Watch } from "../../protocol/gen/watch_pb.js";
+import { pathOf } from "../../protocol/rpc.js";
 import type { Calls } from "../calls.js";
 import { CallCode, CallError, type ClientStream, RefusedCall } from "../channel.js";
 import {
@@ -8,7 +10,7 @@ import {
   NO_WATCH_ID,
   PROGRESS_REQUEST,
   type WatchResponse,
-} from "../messages/watch.js";
+} from "./messages.js";
 import { reportsProgressSafely } from "./progress.js";
 import type { Watcher } from "./watcher.js";
 
@@ -76,7 +78,7 @@ export class WatchStream {
     this.#owner = owner;
     this.#progress = isBackground ? "off" : "unknown";
     this.#stream = calls.channel.stream(
-      "/etcdserverpb.Watch/Watch",
+      pathOf(Watch.method.watch),
       {
         // A copy, because a buffered event would otherwise retain the whole network buffer that it shares with others.
         message: (bytes) => this.#received(decodeWatchResponse(new Uint8Array(bytes))),

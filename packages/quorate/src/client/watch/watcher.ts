@@ -2,7 +2,7 @@
 import type { ResponseHeader } from "../../protocol/index.js";
 import { StoreError } from "../errors.js";
 import type { KeyRange } from "../keys.js";
-import type { WatchEvent, WatchResponse } from "../messages/watch.js";
+import type { WatchEvent, WatchResponse } from "./messages.js";
 
 /** A watcher whose consumer is this far behind receives nothing more until the consumer reads. */
 const MAX_BUFFERED_BYTES = 4 * 1024 * 1024;

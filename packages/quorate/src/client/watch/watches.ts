@@ -7,8 +7,8 @@
  */
 import type { Calls } from "../calls.js";
 import type { KeyRange } from "../keys.js";
-import type { WatchEvent } from "../messages/watch.js";
 import { allowManyListeners } from "../signals.js";
+import type { WatchEvent } from "./messages.js";
 import { RestoreCheck } from "./restore-check.js";
 import { WatchLane } from "./watch-lane.js";
 import { Watcher, type WatchStart } from "./watcher.js";
