@@ -9,8 +9,8 @@ import { createHostApi } from "./api/raft-host.js";
 export * from "./api/errors.js";
 export { checkOptionNames, invalid } from "./api/given-options.js";
 export type * from "./api/node.js";
-export type * from "./api/node-options.js";
 export { createNodeApi } from "./api/node-api.js";
+export type * from "./api/node-options.js";
 export { checkAddress, checkName, checkNodeOptions, type NodeOptions } from "./api/options.js";
 export {
   type CreateGroupOptions,
