@@ -1,5 +1,5 @@
 // The tests that clients of etcd bring along, against three servers of this build and against etcd where it is installed:
-// `npm run test:clients -- [--only python,rust]`.
+// `npm run suite -- clients [--only python,rust]`.
 // Fetches the clients from PyPI and crates.io into the user's cache folder. They expect port 2379 and stop servers by their names, so each
 // run has namespaces of its own for network and processes, and everything in them ends with it.
 import { spawnSync } from "node:child_process";

@@ -1,5 +1,5 @@
 // Runs the client's contract tests against the embedded store, a Quorate server, the etcd on PATH (Debian has 3.4) and etcd 3.7,
-// each with and without TLS: `npm run test:contract`. etcd 3.7 is built with Go, once, in the user's cache folder.
+// each with and without TLS: `npm run suite -- contract`. etcd 3.7 is built with Go, once, in the user's cache folder.
 import { spawnSync } from "node:child_process";
 import { buildGoProgram } from "./go-program.mjs";
 

@@ -1,5 +1,5 @@
 // Cuts the network between real servers:
-// `npm run test:cuts -- [--short] [--shapes follower,all] [--seconds 3,13] [--kinds quorate,etcd] [--update-docs]`.
+// `npm run suite -- partitions [--short] [--shapes follower,all] [--seconds 3,13] [--kinds quorate,etcd] [--update-docs]`.
 // Runs packages/quorate/test/cuts in namespaces of its own for network, mounts and processes. So it needs no rights on the
 // machine's network, and the system removes everything when the first process in there ends, whatever ended it.
 import { spawn, spawnSync } from "node:child_process";

@@ -1,4 +1,4 @@
-// Builds the load of `npm run bench:follower-restart` with Go, once, and prints where it is.
+// Builds the load of `npm run bench -- follower-restart` with Go, once, and prints where it is.
 import { fileURLToPath } from "node:url";
 import { buildGoProgram } from "./go-program.mjs";
 

@@ -1,5 +1,5 @@
 // gRPC's own clients in several languages, curl and h2load, against the gRPC server of this build, and etcd's client for Go against a store:
-// `npm run test:grpc -- [--only python,java]`. Each makes calls, streams, cancels, lets deadlines pass, and reads an answer of 100 MB.
+// `npm run suite -- grpc [--only python,java]`. Each makes calls, streams, cancels, lets deadlines pass, and reads an answer of 100 MB.
 // What they need is fetched and built once, in the user's cache folder.
 import { spawn, spawnSync } from "node:child_process";
 import { copyFileSync, existsSync, mkdirSync, writeFileSync } from "node:fs";

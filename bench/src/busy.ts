@@ -1,4 +1,4 @@
-/** `npm run bench:busy`: one put at a time while other threads keep all cores busy, with etcd and with Quorate in turns. */
+/** `npm run bench -- busy`: one put at a time while other threads keep all cores busy, with etcd and with Quorate in turns. */
 import { once } from "node:events";
 import { readdirSync } from "node:fs";
 import { setPriority } from "node:os";

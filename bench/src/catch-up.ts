@@ -1,5 +1,5 @@
 /**
- * `npm run bench:catch-up`: how fast a new member comes by a large state. One node has it and a snapshot of it; another one, in a
+ * `npm run bench -- catch-up`: how fast a new member comes by a large state. One node has it and a snapshot of it; another one, in a
  * process of its own, is added with an empty directory. What counts is the time from the wish until it has the whole state and votes:
  * its snapshot was sent, written, read back and checked, and restored. Beside it, in the same run, what it costs to copy the
  * snapshot's file on this disk and sync the copy.

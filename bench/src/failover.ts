@@ -1,5 +1,5 @@
 /**
- * `npm run bench:failover`: how long a cluster of three takes no writes when its leader is killed with -9, etcd and Quorate's
+ * `npm run bench -- failover`: how long a cluster of three takes no writes when its leader is killed with -9, etcd and Quorate's
  * server with their default settings, one after the other. What counts is what a client sees: from the kill until the first
  * put is acknowledged, of puts that are sent every few milliseconds to both members that are left.
  */

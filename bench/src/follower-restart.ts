@@ -1,4 +1,4 @@
-/** `npm run bench:follower-restart`: how many puts of etcd's client for Go fail while one follower of three is restarted. */
+/** `npm run bench -- follower-restart`: how many puts of etcd's client for Go fail while one follower of three is restarted. */
 import { execFileSync, spawn } from "node:child_process";
 import { text } from "node:stream/consumers";
 import { setTimeout as pause } from "node:timers/promises";

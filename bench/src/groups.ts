@@ -1,5 +1,5 @@
 /**
- * `npm run bench:groups`: what Raft groups cost in which nothing happens. Three processes with a thousand groups each; the same with groups
+ * `npm run bench -- groups`: what Raft groups cost in which nothing happens. Three processes with a thousand groups each; the same with groups
  * that never rest, and with none at all, in one run.
  */
 import { mkdtempSync, rmSync } from "node:fs";

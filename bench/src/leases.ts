@@ -1,5 +1,5 @@
 /**
- * `npm run bench:leases`: what many leases cost that their clients keep alive, in a cluster of three, etcd's and Quorate's one after the
+ * `npm run bench -- leases`: what many leases cost that their clients keep alive, in a cluster of three, etcd's and Quorate's one after the
  * other. Each client renews its leases three times in their time to live, as etcd's do; the CPU time of all three servers counts, less what
  * they use without leases.
  */

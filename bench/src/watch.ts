@@ -1,5 +1,5 @@
 /**
- * `npm run bench:watch`: how many events a second reach the watchers of one key, from etcd and from Quorate's server, in turns. All
+ * `npm run bench -- watch`: how many events a second reach the watchers of one key, from etcd and from Quorate's server, in turns. All
  * watchers share a stream, or each has its own.
  */
 import { join } from "node:path";

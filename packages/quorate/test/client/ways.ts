@@ -102,7 +102,7 @@ const ETCDS = (process.env["ETCD_PROGRAMS"] ?? "etcd").split(",").flatMap((progr
   return version === undefined ? [] : [[`etcd ${version}`, etcd(program)] as const];
 });
 
-/** `npm run test:contract` sets this. Quorate's TLS has tests of its own in the quick suite. */
+/** `npm run suite -- contract` sets this. Quorate's TLS has tests of its own in the quick suite. */
 const WITH_TLS = process.env["CONTRACT_TLS"] === "1" && hasOpenssl;
 
 export const WAYS: readonly (readonly [string, () => Promise<Reached>])[] = [

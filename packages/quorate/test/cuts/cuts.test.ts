@@ -3,7 +3,7 @@
  * few keys. After each cut all servers must be level again soon, whatever its length; in the end the whole history
  * must be linearizable. The same is measured for etcd where that is asked for.
  *
- * `npm run test:cuts` makes the namespaces that this needs, and sets CUTS and CUTS_RESULTS, the file for what was measured: see
+ * `npm run suite -- partitions` makes the namespaces that this needs, and sets CUTS and CUTS_RESULTS, the file for what was measured: see
  * scripts/cuts.mjs.
  */
 import { appendFileSync } from "node:fs";
@@ -36,7 +36,7 @@ afterEach(async () => {
   processes = new Processes();
 });
 
-test.skipIf(PLAN.kinds.length > 0)("cuts between real processes: npm run test:cuts", (context) => context.skip());
+test.skipIf(PLAN.kinds.length > 0)("cuts between real processes: npm run suite -- partitions", (context) => context.skip());
 
 for (const kind of PLAN.kinds) {
   for (const servers of [3, 5]) {

@@ -89,5 +89,5 @@ function describeFailure(batch: Batch, seed: number | undefined, report: SeedRep
 }
 
 function commandFor({ firstSeed, seeds, etcd }: Batch): string {
-  return `npm run test:faults -- --first-seed ${firstSeed} --seeds ${seeds}${etcd === undefined ? "" : ` --etcd ${etcd}`}`;
+  return `npm run suite -- faults --first-seed ${firstSeed} --seeds ${seeds}${etcd === undefined ? "" : ` --etcd ${etcd}`}`;
 }

@@ -1,6 +1,6 @@
 /**
  * The real client against real servers, through a proxy that injects faults. A seed fixes the fault plan and each actor's
- * choices, but not the timing, so repeating a failure can take several runs. `npm run test:faults` runs more seeds.
+ * choices, but not the timing, so repeating a failure can take several runs. `npm run suite -- faults` runs more seeds.
  */
 import { describe, expect, test } from "vitest";
 import { occurrences } from "./check-outcomes.js";

@@ -1,6 +1,6 @@
 /**
  * What etcdctl holds and watches, in each format that it writes as text, while the leader is killed with -9. Runs Debian's etcdctl and
- * those that ETCDCTL_PROGRAMS names (`npm run test:etcdctl`).
+ * those that ETCDCTL_PROGRAMS names (`npm run suite -- etcdctl`).
  */
 import { spawnSync } from "node:child_process";
 import { basename } from "node:path";

@@ -1,6 +1,6 @@
 /**
  * Clients that nobody here wrote, through TLS and with certificates, against three real servers that speak TLS with each other too: npm's
- * etcd3, and Go's, by itself and in etcdctl. `npm run test:etcdctl` builds go-client and further versions of etcdctl, and names them in GO_CLIENT and
+ * etcd3, and Go's, by itself and in etcdctl. `npm run suite -- etcdctl` builds go-client and further versions of etcdctl, and names them in GO_CLIENT and
  * ETCDCTL_PROGRAMS.
  */
 import { spawnSync } from "node:child_process";
@@ -16,7 +16,7 @@ const programs = (process.env["ETCDCTL_PROGRAMS"] ?? "").split(",").filter((prog
 if (installed) programs.push("etcdctl");
 else console.log("skipped: etcdctl is not installed (Debian: etcd-client)");
 const goClient = process.env["GO_CLIENT"];
-if (goClient === undefined) console.log("skipped: Go's client is not built (npm run test:etcdctl builds it, with Go)");
+if (goClient === undefined) console.log("skipped: Go's client is not built (npm run suite -- etcdctl builds it, with Go)");
 if (!hasOpenssl) console.log("skipped: openssl is not installed");
 
 describe.skipIf(!hasOpenssl)("through TLS", () => {

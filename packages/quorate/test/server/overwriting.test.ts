@@ -1,6 +1,6 @@
 /**
  * Three servers whose stores are overwritten, on virtual clocks and disks: nothing that they hold may grow with it. Five minutes of their
- * time, or as many seconds as SIMULATED_SECONDS says (`npm run test:growth` takes an hour).
+ * time, or as many seconds as SIMULATED_SECONDS says (`npm run suite -- growth` takes an hour).
  */
 import { checkNodeOptions, createNodeApi, NodeHost, type RaftNode } from "@quorate/raft/runtime";
 import { Scheduler, SeededRandom, VirtualClock, VirtualDisk, VirtualNetwork } from "@quorate/raft/sim";
