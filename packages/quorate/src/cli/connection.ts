@@ -17,7 +17,7 @@ export interface Connection {
   readonly tls?: ConnectTlsOptions;
 }
 
-const ENDPOINTS = "where clients reach nodes of the cluster: host:port,host:port,…; https://host:port where they speak TLS";
+const ENDPOINTS = "the client addresses of the nodes: host:port,host:port,…; use https://host:port for TLS";
 
 export function addConnection(command: Command): Command {
   return addTlsOptions(command.option("--endpoints <list>", ENDPOINTS, "127.0.0.1:2379"));
@@ -25,9 +25,9 @@ export function addConnection(command: Command): Command {
 
 export function addTlsOptions(command: Command): Command {
   return command
-    .option("--cacert <file>", "speak TLS, and trust servers whose certificate comes from this authority")
-    .option("--cert <file>", "speak TLS, and show this certificate")
-    .option("--key <file>", "the certificate's private key");
+    .option("--cacert <file>", "use TLS, and verify the servers' certificates with this CA")
+    .option("--cert <file>", "use TLS, and present this client certificate")
+    .option("--key <file>", "the private key for --cert");
 }
 
 export function connectionOf(args: ConnectionArgs): Connection {

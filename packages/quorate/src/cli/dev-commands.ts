@@ -21,11 +21,11 @@ const ACTIONS: Readonly<Record<string, DevAction>> = {
 };
 
 export const HELP: readonly string[] = [
-  "kill a     ends node a at once, as a crash would (SIGKILL)",
-  "restart a  starts node a again; if it runs, stops it gracefully first",
-  "stop a     freezes node a (SIGSTOP)",
-  "cont a     continues it (SIGCONT)",
-  "quit       stops all nodes gracefully; the data stays",
+  "kill a     kills node a, simulating a crash (SIGKILL)",
+  "restart a  restarts node a, first stopping it gracefully if it is running",
+  "stop a     pauses node a (SIGSTOP)",
+  "cont a     resumes node a (SIGCONT)",
+  "quit       stops all nodes gracefully; the data is kept",
 ];
 
 export function parseDevCommand(line: string, names: readonly string[]): DevCommand {

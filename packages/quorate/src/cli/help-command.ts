@@ -8,7 +8,7 @@ export function addHelpCommands(command: Command): void {
   command
     .helpCommand(false)
     .command("help [command...]")
-    .description("print the help of a command")
+    .description("print help for a command")
     .action((names: readonly string[]) => commandAt(command, names).help());
 }
 

@@ -58,30 +58,30 @@ export interface Output {
 
 const EXAMPLES = `
 Examples:
-  quorate dev                          three nodes on this machine, to try out
-  quorate put greeting hello           write a key; quorate get reads it
-  quorate lock backups -- ./backup.sh  run a command, one at a time everywhere
-  quorate status                       how the node at 127.0.0.1:2379 is
+  quorate dev                          run a local three-node cluster
+  quorate put greeting hello           write a key
+  quorate lock backups -- ./backup.sh  run a command while holding a lock
+  quorate status                       show the status of the local node
   quorate serve --name a --data ./a --client-listen 10.0.0.1:2379 \\
     --cluster a=10.0.0.1:2380,b=10.0.0.2:2380,c=10.0.0.3:2380
-                                       one node of a cluster of three machines
-  quorate member add 10.0.0.4:2380     a fourth; quorate serve --join starts it
+                                       run one node of a three-node cluster
+  quorate member add 10.0.0.4:2380     add a node (see quorate serve --join)
   quorate check history.edn --model cas-register
-                                       whether a history is linearizable
+                                       check that a history is linearizable
 
-Any etcd v3 client works with a node:
+Any etcd v3 client can connect to a node:
   etcdctl --endpoints=127.0.0.1:2379 put k v
 `;
 
 const SERVE_HELP = `
-A cluster of one node:
+Run a single-node cluster:
   quorate serve --name a --data ./a --cluster a=127.0.0.1:2380
-One of three, on a machine of its own:
+Run one node of a three-node cluster:
   quorate serve --name a --data ./a --client-listen 10.0.0.1:2379 \\
     --cluster a=10.0.0.1:2380,b=10.0.0.2:2380,c=10.0.0.3:2380
 
-Exits with 0 when it was told to stop, 1 when the node failed, 2 when an option is wrong, and 3 when this node was
-removed from its cluster: do not start it again, its directory can be deleted.
+Exits with 0 after a requested shutdown, 1 if the node failed, 2 if an option is invalid, and 3 if the node was removed from its
+cluster. Do not restart a removed node; you can delete its data directory.
 `;
 
 /** Runs a command line (without the program's name) and returns the exit code. Never throws for a mistake of the user. */
@@ -143,65 +143,77 @@ function addSpaceOptions(command: Command): void {
   command
     .option(
       "--quota-bytes <n>",
-      "refuse writes when the data of a node takes more than this (default: what fits into its memory, at most 2147483648)",
+      "reject writes when a node's data exceeds this size (default: what fits in memory, at most 2147483648)",
     )
     .option(
       "--auto-compaction-mode <mode>",
-      "keep the history of a time (periodic) or so many revisions (revision) (default: periodic)",
+      "retain history by age (periodic) or by number of revisions (revision) (default: periodic)",
     )
     .option(
       "--auto-compaction-retention <n>",
-      "how much history is kept: hours, a duration like 30m, or revisions; less when room runs short; 0: all, until a client compacts (default: 1h)",
+      "how much history to retain: hours, a duration such as 30m, or a number of revisions; less is retained when space runs low; 0 disables automatic compaction (default: 1h)",
     );
 }
 
 function addServe(program: Command, actions: Actions, ended: (code: ExitCode) => void): void {
   const serve = program
     .command("serve")
-    .description("Run one node of a cluster, until SIGINT or SIGTERM.")
-    .requiredOption("--name <name>", "this node's name: one of those in --cluster, or with --join another")
+    .description("Run one node of a cluster until SIGINT or SIGTERM.")
+    .requiredOption("--name <name>", "this node's name; must be listed in --cluster unless --join is given")
     .requiredOption(
       "--cluster <members>",
-      "the founding members and where their peers reach them: a=host:port,b=host:port,… (or URLs); the same on every node",
+      "the initial members and their peer addresses or URLs, as a=host:port,b=host:port,…; must be the same on every node",
     )
-    .requiredOption("--data <directory>", "the directory for this node's data; made if missing, used by one process at a time")
-    .option("--client-listen <host:port>", "where to listen for clients", "127.0.0.1:2379")
-    .option("--peer-listen <host:port>", "where to listen for peers, if it differs from this node's address in --cluster")
-    .option("--join", "this node is not a founder: it waits until a leader adds it (quorate member add)")
-    .option("--peer-address <host:port>", "where peers reach this node, if it is not in --cluster or has moved since")
+    .requiredOption("--data <directory>", "this node's data directory; created if missing, and used by one process at a time")
+    .option("--client-listen <host:port>", "the address to listen on for clients", "127.0.0.1:2379")
     .option(
-      "--advertise-client <url>",
-      "the URL at which clients reach this node (default: https:// or http://, and --client-listen)",
+      "--peer-listen <host:port>",
+      "the address to listen on for peers, if it differs from this node's address in --cluster",
     )
-    .option("--cluster-token <text>", "distinguishes clusters with equal names; the same on every node")
+    .option("--join", "join an existing cluster: wait to be added with quorate member add")
+    .option(
+      "--peer-address <host:port>",
+      "the address at which peers reach this node, if the node is not in --cluster or has moved",
+    )
+    .option("--advertise-client <url>", "the client URL to advertise (default: http:// or https:// followed by --client-listen)")
+    .option("--cluster-token <text>", "distinguishes clusters whose members have the same names; must be the same on every node")
     .option(
       "--leases",
-      "leaders may answer reads from a lease; decided when the cluster is founded, the same on every node, as --election-ms then is",
+      "let the leader serve reads under a leader lease; fixed at bootstrap, and must be the same on every node, as must --election-ms if this is set",
     )
-    .option("--priority <n>", "a leader that stops hands over to the highest priority; 0: only if there is no other (default: 1)")
-    .option("--heartbeat-ms <n>", "how often a leader sends heartbeats (default: 100)")
+    .option(
+      "--priority <n>",
+      "a leader that shuts down transfers leadership to the node with the highest priority; 0 makes this node the last resort (default: 1)",
+    )
+    .option("--heartbeat-ms <n>", "the interval between the leader's heartbeats (default: 100)")
     .option(
       "--election-ms <n>",
-      "how long a node hears nothing before it campaigns, at least twice --heartbeat-ms (default: 1000)",
+      "how long a node waits for the leader before it starts an election; at least twice --heartbeat-ms (default: 1000)",
     )
-    .option("--snapshot-entries <n>", "take a snapshot after so many entries (default: 100000)")
-    .option("--snapshot-bytes <n>", "or after so many bytes of log (default: 67108864)")
-    .option("--trailing-entries <n>", "how many entries to keep behind a snapshot for slow peers (default: 10000)")
+    .option("--snapshot-entries <n>", "take a snapshot after this many log entries (default: 100000)")
+    .option("--snapshot-bytes <n>", "take a snapshot after this many bytes of log entries (default: 67108864)")
+    .option(
+      "--trailing-entries <n>",
+      "the number of log entries to retain after taking a snapshot, so that slow followers can catch up (default: 10000)",
+    )
     .option(
       "--snapshot-send-bytes <n>",
-      "the most bytes of snapshots to send per second, to all peers together (default: no limit)",
+      "the rate limit for sending snapshots, in bytes per second across all peers (default: no limit)",
     )
-    .option("--segment-bytes <n>", "size of a file of the log (default: 67108864)")
-    .option("--memory-bytes <n>", "how much memory this node may use (default: what the process, container and machine allow)")
+    .option("--segment-bytes <n>", "the size of each log segment file (default: 67108864)")
+    .option("--memory-bytes <n>", "the memory that this node may use (default: the limit of the process, container or machine)")
     .option(
       "--max-connections <n>",
-      "the maximum number of client connections (default: what the limits on open files and memory allow)",
+      "the maximum number of client connections (default: derived from the open file and memory limits)",
     )
     .option(
       "--watch-progress-notify-interval <duration>",
-      "how often idle watches that ask for it get a progress notification (default: 10m)",
+      "the interval between progress notifications, for idle watches that request them (default: 10m)",
     )
-    .option("--json-status", "print the state as lines of JSON, once a second and at each change; the log goes to standard error")
+    .option(
+      "--json-status",
+      "print the status as JSON lines, once a second and on every change, and write the log to standard error",
+    )
     .addHelpText("after", notes(SERVE_HELP))
     .action(async (args: ServeArgs) => ended(await actions.serve(serveSettings(args), args.jsonStatus === true)));
   addSpaceOptions(serve);
@@ -211,16 +223,20 @@ function addServe(program: Command, actions: Actions, ended: (code: ExitCode) =>
 function addDev(program: Command, actions: Actions, ended: (code: ExitCode) => void): void {
   const dev = program
     .command("dev")
-    .description("Run a cluster on this machine, one process per node, and watch it.")
-    .option("--nodes <n>", "how many nodes", "3")
-    .option("--data <directory>", "the directory for the nodes' data, which the next run continues with", "./quorate-data")
+    .description("Run a local cluster with one process per node, and show its status.")
+    .option("--nodes <n>", "the number of nodes", "3")
+    .option("--data <directory>", "the directory for the nodes' data, which is kept for the next run", "./quorate-data")
     .option(
       "--base-client-port <port>",
-      "the first node's port for clients; the others' are 20000, 30000, … higher, or above 15535 10, 20, …",
+      "the first node's client port; the other nodes add 20000, 30000, … to it, or 10, 20, … if it is above 15535",
       "2379",
     )
-    .option("--base-peer-port <port>", "the first node's port for peers; the others' as for clients", "2380")
-    .option("--tls", "speak TLS, with a certificate from an authority that is made for this run; needs openssl")
+    .option(
+      "--base-peer-port <port>",
+      "the first node's peer port; the other nodes use the same offsets as for client ports",
+      "2380",
+    )
+    .option("--tls", "enable TLS with a CA and a certificate generated for this run; requires openssl")
     .action(async (args: DevArgs) => ended(await actions.dev(devPlan(args))));
   addSpaceOptions(dev);
 }
@@ -228,8 +244,8 @@ function addDev(program: Command, actions: Actions, ended: (code: ExitCode) => v
 function addStatus(program: Command, actions: Actions, ended: (code: ExitCode) => void): void {
   const status = program
     .command("status")
-    .description("Show the state of nodes. Exits with 1 if one can't be reached.")
-    .option("--timeout-ms <n>", "how long to wait for each", "3000")
+    .description("Show the status of each endpoint. Exits with 1 if any is unreachable.")
+    .option("--timeout-ms <n>", "the timeout for each endpoint", "3000")
     .option("--json", "print one line of JSON")
     .action(async (args: ConnectionArgs & { readonly timeoutMs: string; readonly json?: true }) => {
       const timeoutMs = parseWhole("--timeout-ms", args.timeoutMs, 1, 600_000);
@@ -239,67 +255,69 @@ function addStatus(program: Command, actions: Actions, ended: (code: ExitCode) =
 }
 
 const MEMBER_HELP = `
-A new member is added by its address for peers, before or after it is started:
+Add a member by its peer address, either before or after you start it:
   quorate member add 10.0.0.4:2380
   quorate serve --name d --join --peer-address 10.0.0.4:2380 --data ./d \\
-    --cluster (as on the others)
-It first receives the log, and votes once it has caught up. A removed member ends by itself; its directory can be deleted.
+    --cluster (as on the other nodes)
+A new member starts as a learner, and becomes a voter once it has caught up. A removed member exits by itself, and you can then
+delete its data directory.
 `;
 
 function addMember(program: Command, actions: Actions, ended: (code: ExitCode) => void): void {
   const member = program
     .command("member")
-    .description("Show the members of a running cluster, and change them.")
+    .description("List or change the members of a running cluster.")
     .helpCommand(false)
     .addHelpText("after", notes(MEMBER_HELP));
   const sub = (args: string, description: string): Command =>
     addConnection(member.command(args).description(description))
-      .option("--timeout-ms <n>", `how long to try (default: ${args === "list" ? 3000 : 60_000})`)
-      .option("--json", "Show the members of a running cluster, or change them.");
+      .option("--timeout-ms <n>", `the timeout for the whole command (default: ${args === "list" ? 3000 : 60_000})`)
+      .option("--json", "print the members as one line of JSON");
   const act = async (args: MemberArgs, change: Parameters<typeof memberSettings>[1]): Promise<void> =>
     ended(await actions.member(memberSettings(args, change)));
-  sub("list", "Show the members, and how far their logs are.").action((args: MemberArgs) => act(args, null));
-  sub("add <host:port>", "Add a voter, at the address where its peers reach it; stays until it has caught up and votes.")
-    .option("--name <name>", "only a node of this name (default: whichever is there)")
-    .option("--learner", "it receives the log and does not vote")
+  sub("list", "List the members and their replication progress.").action((args: MemberArgs) => act(args, null));
+  sub("add <host:port>", "Add a voter by its peer address, and wait until it has caught up and can vote.")
+    .option("--name <name>", "accept only a node with this name (default: any node at that address)")
+    .option("--learner", "add a learner, which receives the log but does not vote")
     .action((address: string, args: AddArgs) => act(args, addChange(address, args)));
-  sub("remove <name...>", "Remove members, in one change.").action((names: string[], args: MemberArgs) =>
+  sub("remove <name...>", "Remove members in a single change.").action((names: string[], args: MemberArgs) =>
     act(args, namesChange("remove", names)),
   );
-  sub("replace", "Remove members and add others in one change; the old ones leave when the new ones vote.")
-    .requiredOption("--remove <names>", "who leaves: a,b,…")
-    .requiredOption("--add <members>", "who comes: host:port,host:port,… or name=host:port,…")
+  sub("replace", "Replace members in a single change. The old members are removed when the new ones become voters.")
+    .requiredOption("--remove <names>", "the members to remove: a,b,…")
+    .requiredOption("--add <members>", "the members to add: host:port,host:port,… or name=host:port,…")
     .action((args: ReplaceArgs) => act(args, replaceChange(args)));
-  sub("promote <name...>", "Make voters of learners; stays until they have caught up.").action(
+  sub("promote <name...>", "Promote learners to voters, waiting until they have caught up.").action(
     (names: string[], args: MemberArgs) => act(args, namesChange("promote", names)),
   );
-  sub("demote <name...>", "Make learners of voters.").action((names: string[], args: MemberArgs) =>
+  sub("demote <name...>", "Demote voters to learners.").action((names: string[], args: MemberArgs) =>
     act(args, namesChange("demote", names)),
   );
-  sub("cancel", "Take back a change that still waits for its new voters; those that have started stay, as learners.").action(
-    (args: MemberArgs) => act(args, { kind: "cancel" }),
-  );
-  sub("wait", "Wait until no change is under way.").action((args: MemberArgs) => act(args, { kind: "wait" }));
+  sub(
+    "cancel",
+    "Cancel a change that is still waiting for its new voters. Those that have already started remain learners.",
+  ).action((args: MemberArgs) => act(args, { kind: "cancel" }));
+  sub("wait", "Wait until no membership change is in progress.").action((args: MemberArgs) => act(args, { kind: "wait" }));
 }
 
 function addSimulate(program: Command, actions: Actions, ended: (code: ExitCode) => void): void {
   program
     .command("simulate")
-    .description("Run simulated clusters of this code with faults. Exits with 1 if something is found.")
-    .option("--seeds <n>", "how many runs (default: 100, or as many as fit into --minutes)")
-    .option("--minutes <n>", "run for so long")
-    .option("--seed <n>", "run this one seed")
-    .option("--first-seed <n>", "the first seed; the others follow (default: drawn, and printed)")
-    .option("--nodes <n>", "nodes of each cluster, 1 to 7 (default: drawn for each seed)")
-    .option("--jobs <n>", "how many threads (default: one a core)")
+    .description("Run simulated clusters with injected faults. Exits with 1 if a run finds a failure.")
+    .option("--seeds <n>", "the number of runs (default: 100, or as many as fit in --minutes)")
+    .option("--minutes <n>", "run for this many minutes")
+    .option("--seed <n>", "run only this seed")
+    .option("--first-seed <n>", "the first of the consecutive seeds to run (default: generated and printed)")
+    .option("--nodes <n>", "the number of nodes per cluster, from 1 to 7 (default: random for each seed)")
+    .option("--jobs <n>", "the number of threads (default: one per core)")
     .option(
       "--workload <name>",
-      "what is replicated: registers, or forgetful-registers to see what a finding looks like",
+      "the state machine to replicate: registers, or forgetful-registers, which has a deliberate bug",
       "registers",
     )
-    .option("--coverage", "show how often each rare situation occurred; with 1,000 runs and more, fail if one never did")
-    .option("--out <directory>", "where a finding is written", "quorate-findings")
-    .option("--replay <file>", "run the plan in this file, and describe what happens")
+    .option("--coverage", "show how often each rare situation occurred; with 1,000 or more runs, fail if any never occurred")
+    .option("--out <directory>", "the directory for the plan and trace of a failing run", "quorate-findings")
+    .option("--replay <file>", "replay the plan in this file, and describe what happens")
     .option("--json", "print the result as one line of JSON")
     .action(async (args: SimulateArgs) => {
       // Loaded when used, because the simulator is most of this program.
@@ -312,22 +330,25 @@ function addCheck(program: Command, actions: Actions, ended: (code: ExitCode) =>
   program
     .command("check")
     .description(
-      "Check whether a recorded history is linearizable. Exits with 0 if it is, 1 if it is not, 2 if that can't be said: " +
-        "the budget ran out, or the history can't be read.",
+      "Check whether a recorded history is linearizable. Exits with 0 if it is, 1 if it is not, and 2 if the search hit a limit or the history could not be read.",
     )
-    .argument("<history>", "the file, or - for standard input")
-    .requiredOption("--model <name>", `the model of the object: ${MODEL_NAMES.join(", ")}`)
-    .option("--format <name>", `the format: ${HISTORY_FORMATS.join(", ")} (default: recognised)`)
+    .argument("<history>", "the history file, or - for standard input")
+    .requiredOption("--model <name>", `the model to check against: ${MODEL_NAMES.join(", ")}`)
+    .option("--format <name>", `the history format: ${HISTORY_FORMATS.join(", ")} (default: detected)`)
     .option(
       "--initial <json>",
-      "the value before the first write, as JSON (default: null; of a counter 0); of a multi-register by name",
+      "the initial value, as JSON; for a multi-register, an object keyed by name (default: null, or 0 for a counter)",
     )
-    .option("--keyed", "in edn and jepsen-log: each value is [key value] (default: guessed)")
-    .option("--no-keyed", "in edn and jepsen-log: it is not")
-    .option("--failed-cas <meaning>", "what fail means for a cas: not-done, or refused: it found another value", "not-done")
-    .option("--max-seconds <n>", "search no longer than this", "60")
-    .option("--max-memory-mb <n>", "nor with more memory than this (default: 1024, or what Node.js has room for)")
-    .option("--html <file>", "write a page that explains the verdict")
+    .option("--keyed", "for edn and jepsen-log: treat each value as [key value] (default: detected)")
+    .option("--no-keyed", "for edn and jepsen-log: do not treat values as [key value]")
+    .option(
+      "--failed-cas <meaning>",
+      "what a failed cas means: not-done (it was not executed) or refused (it found a different value)",
+      "not-done",
+    )
+    .option("--max-seconds <n>", "the time limit for the search", "60")
+    .option("--max-memory-mb <n>", "the memory limit for the search (default: 1024, or less if the Node.js heap is smaller)")
+    .option("--html <file>", "write an HTML page that explains the verdict")
     .option("--json", "print the result as one line of JSON")
     .action(async (history: string, args: CheckArgs) =>
       ended(await actions.check(checkSettings(history, args, getHeapStatistics().heap_size_limit / 2 ** 20))),

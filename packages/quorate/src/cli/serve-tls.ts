@@ -19,15 +19,15 @@ export type TlsSettings = Pick<ServerOptions, "clientTls" | "peerTls">;
 
 export function addServeTls(command: Command): void {
   command
-    .option("--cert-file <file>", "speak TLS with clients, and show them this certificate")
-    .option("--key-file <file>", "the certificate's private key")
-    .option("--trusted-ca-file <file>", "serve only clients that show a certificate from this authority")
-    .option("--client-cert-auth", "implied by --trusted-ca-file, which it needs; accepted for command lines written for etcd")
-    .option("--peer-cert-file <file>", "speak TLS with the other members, and show them this certificate")
-    .option("--peer-key-file <file>", "the certificate's private key")
-    .option("--peer-trusted-ca-file <file>", "the authority of all members' certificates")
-    .option("--peer-client-cert-auth", "always on between members; accepted for command lines written for etcd")
-    .option("--tls-optional", "also accept connections without TLS, while clients and members switch to it");
+    .option("--cert-file <file>", "the server certificate; enables TLS for clients")
+    .option("--key-file <file>", "the private key for --cert-file")
+    .option("--trusted-ca-file <file>", "require client certificates signed by this CA")
+    .option("--client-cert-auth", "accepted for compatibility with etcd; requires --trusted-ca-file, which implies it")
+    .option("--peer-cert-file <file>", "this member's peer certificate; enables TLS between members")
+    .option("--peer-key-file <file>", "the private key for --peer-cert-file")
+    .option("--peer-trusted-ca-file <file>", "the CA that signs the members' peer certificates")
+    .option("--peer-client-cert-auth", "accepted for compatibility with etcd; peer certificates are always verified")
+    .option("--tls-optional", "also accept plaintext connections, while clients and members migrate to TLS");
 }
 
 /** The server checks which files are needed, and whether they are valid. */

@@ -23,8 +23,9 @@ interface SharedArgs extends ConnectionArgs {
 type Take = (settings: KvSettings) => Promise<void>;
 
 const TXN_HELP = `
-The transaction is read from standard input. It has three parts, each followed by an empty line: comparisons, operations if all
-comparisons hold, and operations otherwise:
+The transaction is read from standard input. It has three parts, each followed by an empty line: the comparisons, the operations
+to run if all comparisons succeed, and the operations to run otherwise:
+
   value("color") = "red"
   mod("color") > "7"
 
@@ -33,11 +34,13 @@ comparisons hold, and operations otherwise:
 
   del color
 
-Comparisons are of value, version, create and mod (revisions), with =, !=, < or >. Operations are get, put and del, with their options.
+A comparison tests value, version, create (the creation revision) or mod (the modification revision) with =, !=, < or >. An
+operation is get, put or del, with that command's options.
 `;
 
 const OUTPUT_HELP = `
-Prints keys and values as they are, a line for each; with --json what is not UTF-8 is {"base64": "…"}. See docs/reference/command-line.md.
+Prints raw keys and values, each on its own line. With --json, data that is not valid UTF-8 is printed as {"base64": "…"}. See
+docs/reference/command-line.md.
 `;
 
 /** Defines the commands that an operation in a transaction may use. Calls `take` with the parsed operation. */
@@ -47,35 +50,35 @@ export function addOperations(
 ): readonly Command[] {
   const get = program
     .command("get")
-    .description("Print a key and its value, or a range of keys.")
-    .argument("<key>", "the key, or the first of a range")
-    .argument("[end]", "where the range ends; this key is not in it")
-    .option("--prefix", "every key that begins with <key>")
-    .option("--from-key", "every key from <key> on")
-    .option("--rev <n>", "as it was at this revision; 0: now", "0")
-    .option("--limit <n>", "print no more than so many; 0: all", "0")
-    .option("--keys-only", "print no values")
-    .option("--count-only", "print how many there are")
-    .option("--print-value-only", "print only keys")
-    .option("--sort-by <field>", "KEY, VERSION, CREATE, MODIFY or VALUE")
-    .option("--order <order>", "ASCEND or DESCEND")
-    .option("--consistency <l|s>", "l: linearizable; s: this node's data, which may be old", "l")
+    .description("Get a key or a range of keys.")
+    .argument("<key>", "the key, or the start of a range")
+    .argument("[end]", "the end of the range (exclusive)")
+    .option("--prefix", "get all keys that start with <key>")
+    .option("--from-key", "get all keys greater than or equal to <key>")
+    .option("--rev <n>", "read at this revision; 0 reads the latest", "0")
+    .option("--limit <n>", "the maximum number of keys; 0 means no limit", "0")
+    .option("--keys-only", "print only the keys")
+    .option("--count-only", "print only the number of keys")
+    .option("--print-value-only", "print only the values")
+    .option("--sort-by <field>", "sort by KEY, VERSION, CREATE, MODIFY or VALUE")
+    .option("--order <order>", "the sort order: ASCEND or DESCEND")
+    .option("--consistency <l|s>", "l for a linearizable read, or s for a serializable read, which may be stale", "l")
     .action((key: string, end: string | undefined, args: GetArgs & SharedArgs) => take(getOperation(key, end, args), args));
   const put = program
     .command("put")
-    .description("Write a key.")
+    .description("Set the value of a key.")
     .argument("<key>")
-    .argument("[value]", "the value; if missing or -, it is read from standard input; after -- it may begin with a dash")
-    .option("--prev-kv", "print the previous value")
+    .argument("[value]", "the value, read from standard input if omitted or -; put -- before a value that starts with a dash")
+    .option("--prev-kv", "print the previous key and value")
     .action((key: string, value: string | undefined, args: PutArgs & SharedArgs) => take(putOperation(key, value, args), args));
   const del = program
     .command("del")
-    .description("Delete a key, or a range of keys, and print how many.")
-    .argument("<key>", "the key, or the first of a range")
-    .argument("[end]", "where the range ends; this key is not in it")
-    .option("--prefix", "every key that begins with <key>")
-    .option("--from-key", "every key from <key> on")
-    .option("--prev-kv", "print the previous values")
+    .description("Delete a key or a range of keys, and print the number deleted.")
+    .argument("<key>", "the key, or the start of a range")
+    .argument("[end]", "the end of the range (exclusive)")
+    .option("--prefix", "delete all keys that start with <key>")
+    .option("--from-key", "delete all keys greater than or equal to <key>")
+    .option("--prev-kv", "print the deleted keys and values")
     .action((key: string, end: string | undefined, args: DelArgs & SharedArgs) => take(delOperation(key, end, args), args));
   return [get, put, del];
 }
@@ -92,8 +95,8 @@ export function addKv(program: Command, take: Take): void {
   for (const operation of operations) operation.addHelpText("after", notes(OUTPUT_HELP));
   const txn = program
     .command("txn")
-    .description("Compare and change several keys at once.")
-    .option("-i, --interactive", "prompt for each part, as at a terminal")
+    .description("Run a transaction: compare keys, then read or write them atomically.")
+    .option("-i, --interactive", "prompt for each part, even if standard input is not a terminal")
     .addHelpText("after", notes(TXN_HELP))
     .action((args: SharedArgs & { readonly interactive?: true }) =>
       ask({ kind: "txn", interactive: args.interactive === true }, args),
@@ -101,25 +104,25 @@ export function addKv(program: Command, take: Take): void {
   const compact = program
     .command("compact")
     .alias("compaction")
-    .description("Remove the history of keys before a revision.")
+    .description("Discard the history before a revision.")
     .argument("<revision>")
-    .option("--physical", "wait until the memory is free")
+    .option("--physical", "wait until the memory has been reclaimed")
     .action((revision: string, args: SharedArgs & { readonly physical?: true }) => {
       const request = { revision: parseWhole("the revision", revision), physical: args.physical === true };
       return ask({ kind: "compact", request }, args);
     });
-  const alarm = program.command("alarm").description("Show the alarms of a cluster, or end them.").helpCommand(false);
+  const alarm = program.command("alarm").description("List or disarm the cluster's alarms.").helpCommand(false);
   const list = alarm
     .command("list")
-    .description("Print the active alarms.")
+    .description("List the active alarms.")
     .action((args: SharedArgs) => ask({ kind: "alarm", action: "list" }, args));
   const disarm = alarm
     .command("disarm")
-    .description("End all alarms. An alarm whose cause is still there comes back.")
+    .description("Disarm all alarms. An alarm is raised again if its cause persists.")
     .action((args: SharedArgs) => ask({ kind: "alarm", action: "disarm" }, args));
   for (const command of [...operations, txn, compact, list, disarm]) {
     addConnection(command)
-      .option("--timeout-ms <n>", "how long to wait for an answer", "5000")
+      .option("--timeout-ms <n>", "how long to wait for a response", "5000")
       .option("--json", "print one line of JSON");
   }
 }

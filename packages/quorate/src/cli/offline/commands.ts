@@ -87,8 +87,8 @@ function bumpOf(args: BumpArgs): { readonly bumpRevision?: number } {
 export type Take = (command: OfflineCommand) => Promise<void>;
 
 const LOG_EXITS = `
-Exits with 0 if everything is whole, 1 if the last write was not finished or can't be judged, and 2 if something is
-damaged or the directory can't be read. See docs/guides/disaster.md.
+Exits with 0 if the data is intact, 1 if the last write is torn or cannot be verified, and 2 if the data is damaged or the
+directory cannot be read. See docs/guides/disaster.md.
 `;
 
 export function addOffline(program: Command, take: Take): void {
@@ -96,7 +96,7 @@ export function addOffline(program: Command, take: Take): void {
   addInspect(log, take);
   log
     .command("verify")
-    .description("Check everything in a data directory, and print one line for each error.")
+    .description("Verify the integrity of a data directory, and print one line for each problem.")
     .argument("<directory>", "the data directory")
     .option("--json", JSON_OPTION)
     .addHelpText("after", notes(LOG_EXITS))
@@ -109,10 +109,10 @@ export function addOffline(program: Command, take: Take): void {
 function addInspect(log: Command, take: Take): void {
   log
     .command("inspect")
-    .description("Show the content of a data directory: identity, members, snapshots, segments, entries and errors.")
+    .description("Show the contents of a data directory: identity, members, snapshots, segments, entries and errors.")
     .argument("<directory>", "the data directory")
-    .option("--from <index>", "the first entry that is listed (default: the last 20)")
-    .option("--to <index>", "the last entry that is listed")
+    .option("--from <index>", "the first entry to list (default: list the last 20 entries)")
+    .option("--to <index>", "the last entry to list")
     .option("--json", JSON_OPTION)
     .addHelpText("after", notes(LOG_EXITS))
     .action((directory: string, args: { readonly from?: string; readonly to?: string; readonly json?: true }) => {
@@ -132,11 +132,11 @@ interface BackupArgs extends JsonArgs, Omit<ConnectionArgs, "endpoints"> {
 function addBackup(program: Command, take: Take): void {
   const backup = program
     .command("backup")
-    .description("Write the state of a running server, or of a stopped node's directory, to one file.")
-    .argument("<source>", "host:port where clients reach the server, or a data directory; with --check the backup")
-    .argument("[file]", "the new file; an existing one is never replaced")
+    .description("Back up a running server, or the data directory of a stopped node, to a file.")
+    .argument("<source>", "a server's client address (host:port) or a data directory; with --check, the backup file")
+    .argument("[file]", "the backup file to create; an existing file is never overwritten")
     .option("--uncommitted", "for a directory: include entries that are not known to be committed")
-    .option("--check", "write nothing, only check a backup")
+    .option("--check", "verify an existing backup instead of creating one")
     .option("--json", JSON_OPTION)
     .action((source: string, file: string | undefined, args: BackupArgs) => {
       if (args.check === true) return take({ kind: "check", file: source, ...asJson(args) });
@@ -151,12 +151,12 @@ function addBackup(program: Command, take: Take): void {
 function addRestore(program: Command, take: Take): void {
   program
     .command("restore")
-    .description("Make a new cluster of one member from a backup, in a directory that is empty or missing.")
+    .description("Restore a backup as a new single-member cluster, into an empty or new directory.")
     .argument("<file>", "a backup")
-    .requiredOption("--name <name>", "the name of the only member")
-    .requiredOption("--cluster <member>", "the only member and its address for peers: name=host:port")
-    .requiredOption("--data <directory>", "its data directory")
-    .option("--cluster-token <text>", "distinguishes the new cluster from the old one (default: random, and printed)")
+    .requiredOption("--name <name>", "the name of the new member")
+    .requiredOption("--cluster <member>", "the new member and its peer address: name=host:port")
+    .requiredOption("--data <directory>", "the new member's data directory")
+    .option("--cluster-token <text>", "distinguishes the new cluster from the old one (default: generated and printed)")
     .option("--bump-revision <amount>", BUMP_OPTION)
     .option("--mark-compacted", MARK_OPTION)
     .option("--json", JSON_OPTION)
@@ -188,18 +188,18 @@ function addRecover(program: Command, take: Take): void {
   program
     .command("recover")
     .description(
-      "If the majority of a cluster is lost for good: continue with one member's directory, as the only member of a new cluster.",
+      "Recover from a permanent loss of quorum: create a new single-member cluster from a surviving member's data directory.",
     )
-    .argument("<directory>", "the data directory of the remaining member, which is not changed")
-    .requiredOption("--name <name>", "the member's name in the new cluster; may be the old one")
-    .requiredOption("--peer-address <host:port>", "its address for peers")
-    .option("--to <directory>", "the new data directory (default: the old one's name with .recovered)")
-    .option("--cluster-token <text>", "distinguishes the new cluster from the old one (default: random, and printed)")
+    .argument("<directory>", "the surviving member's data directory, whose data is not modified")
+    .requiredOption("--name <name>", "the member's name in the new cluster; may be its old name")
+    .requiredOption("--peer-address <host:port>", "the member's peer address in the new cluster")
+    .option("--to <directory>", "the new data directory (default: the old path with .recovered appended)")
+    .option("--cluster-token <text>", "distinguishes the new cluster from the old one (default: generated and printed)")
     .option("--bump-revision <amount>", BUMP_OPTION)
     .option("--mark-compacted", MARK_OPTION)
-    .option("--drop-after <index>", "drop all entries after this one, if the log is damaged there")
+    .option("--drop-after <index>", "discard all entries after this index, if the log is damaged beyond it")
     .option("--yes", "do not ask for confirmation")
-    .option("--json", `${JSON_OPTION}; asks nothing, so it needs --yes`)
+    .option("--json", `${JSON_OPTION}; requires --yes`)
     .action(
       (
         directory: string,

@@ -18,19 +18,20 @@ interface WatchArgs extends RangeArgs, ConnectionArgs {
 }
 
 const HELP = `
-Prints three lines for each change: PUT or DELETE, the key, and the value, which is empty after a DELETE; with --json one line. It
-continues after lost connections and misses nothing. If the revisions it needs were compacted meanwhile, it says so and exits with 1.
+Prints three lines for each change: PUT or DELETE, the key, and the value (empty for a DELETE). With --json, prints one line for
+each change. The watch resumes after a reconnect without missing a change. If the revisions that it needs have been compacted, it
+prints an error and exits with 1.
 `;
 
 export function addWatch(program: Command, take: (settings: WatchSettings) => Promise<void>): void {
   const watch = program
     .command("watch")
-    .description("Print each change of a key, or of a range of keys, from now on.")
-    .argument("<key>", "the key, or the first of a range")
-    .argument("[end]", "where the range ends; this key is not in it")
-    .option("--prefix", "every key that begins with <key>")
-    .option("--from-key", "every key from <key> on")
-    .option("--rev <n>", "begin with the changes of this revision; 0: from now on", "0")
+    .description("Watch a key or a range of keys, and print each change.")
+    .argument("<key>", "the key, or the start of a range")
+    .argument("[end]", "the end of the range (exclusive)")
+    .option("--prefix", "watch all keys that start with <key>")
+    .option("--from-key", "watch all keys greater than or equal to <key>")
+    .option("--rev <n>", "start at this revision; 0 watches only new changes", "0")
     .option("--json", "print one line of JSON for each change")
     .addHelpText("after", notes(HELP))
     .action((key: string, end: string | undefined, args: WatchArgs) =>
