@@ -4,8 +4,8 @@ import { ProtobufError } from "../protocol/index.js";
 
 /** Rethrows any other error, which is a bug. */
 export function describeCallFailure(error: unknown): string {
-  if (error instanceof RefusedCall) return `refuses: ${error.message} (gRPC code ${error.code})`;
+  if (error instanceof RefusedCall) return `rejected the request: ${error.message} (gRPC code ${error.code})`;
   if (error instanceof CallError) return error.message;
-  if (error instanceof ProtobufError) return `answers with something that can't be read: ${error.message}`;
+  if (error instanceof ProtobufError) return `sent a malformed response: ${error.message}`;
   throw error;
 }

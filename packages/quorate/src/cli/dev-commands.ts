@@ -35,10 +35,10 @@ export function parseDevCommand(line: string, names: readonly string[]): DevComm
   if (name === undefined && ["quit", "exit", "q"].includes(verb)) return { kind: "quit" };
   if (name === undefined && ["help", "h", "?"].includes(verb)) return { kind: "help" };
   const action = Object.hasOwn(ACTIONS, verb) ? ACTIONS[verb] : undefined;
-  if (action === undefined) return unknown(`there is no command ${quoted(verb)}: use kill, restart, stop, cont, help or quit`);
+  if (action === undefined) return unknown(`unknown command ${quoted(verb)}: use kill, restart, stop, cont, help or quit`);
   if (name === undefined) return unknown(`${verb} needs a node: one of ${names.join(", ")}`);
-  if (rest.length > 0) return unknown(`${verb} takes one node: ${quoted(rest.join(" "))} is too much`);
-  if (!names.includes(name)) return unknown(`there is no node ${quoted(name)}: the nodes are ${names.join(", ")}`);
+  if (rest.length > 0) return unknown(`${verb} takes one node: remove ${quoted(rest.join(" "))}`);
+  if (!names.includes(name)) return unknown(`unknown node ${quoted(name)}: the nodes are ${names.join(", ")}`);
   return { kind: "act", action, name };
 }
 

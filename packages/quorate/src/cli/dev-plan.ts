@@ -65,10 +65,10 @@ export function devPlan(args: DevArgs): DevPlan {
   const shared = clientPorts.find((port) => peerPorts.includes(port));
   if (shared !== undefined) {
     throw usage(
-      `--base-client-port is ${baseClientPort} and --base-peer-port is ${basePeerPort}: port ${shared} would be used twice; choose two that follow each other, like ${baseClientPort} and ${baseClientPort + 1}`,
+      `--base-client-port is ${baseClientPort} and --base-peer-port is ${basePeerPort}: port ${shared} would be used twice; choose consecutive ports, such as ${baseClientPort} and ${baseClientPort + 1}`,
     );
   }
-  if (args.data === "") throw usage("--data is empty: name the directory that holds the nodes' data");
+  if (args.data === "") throw usage("--data is empty: specify the directory for the nodes' data");
   const directory = resolve(args.data);
   const nodes = Array.from({ length: count }, (_, place): NodePlan => {
     const name = String.fromCharCode("a".charCodeAt(0) + place);
@@ -135,11 +135,11 @@ function makeDirectory(path: string): void {
 
 function checkKept(plan: DevPlan, file: string): void {
   const found = kept.safeParse(parseJson(readFileSync(file, "utf8")));
-  if (!found.success) throw new CommandFailure(`${file} is not one that quorate dev wrote: choose another directory with --data`);
+  if (!found.success) throw new CommandFailure(`${file} was not written by quorate dev: choose another directory with --data`);
   const { nodes, basePeerPort } = found.data;
   if (nodes !== plan.nodes.length || basePeerPort !== plan.basePeerPort) {
     throw usage(
-      `${plan.directory} holds a cluster that was made with --nodes ${nodes} --base-peer-port ${basePeerPort}: give these, or choose another directory with --data`,
+      `${plan.directory} contains a cluster that was created with --nodes ${nodes} --base-peer-port ${basePeerPort}: use the same options, or choose another directory with --data`,
     );
   }
 }
@@ -167,7 +167,7 @@ export async function checkPortsFree(plan: DevPlan): Promise<void> {
       }
       if (problem !== null) {
         throw new CommandFailure(
-          `port ${address}, for the ${purpose} of node ${name}, can't be had (${problem}): choose other ports with ${option}`,
+          `port ${address}, for the ${purpose} of node ${name}, is unavailable (${problem}): choose other ports with ${option}`,
         );
       }
     }

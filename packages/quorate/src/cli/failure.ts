@@ -98,15 +98,15 @@ function isSystemError(error: unknown): error is SystemError {
 
 const SYSTEM_SENTENCES: Readonly<Record<string, (where: string) => string>> = {
   EADDRINUSE: (where) => `the address ${where} is in use: stop the program that listens there, or choose another port`,
-  EADDRNOTAVAIL: (where) => `the address ${where} is not one of this machine: listen on one that is, or on 0.0.0.0`,
-  ENOTFOUND: (where) => `the host of ${where} is unknown: check its spelling, or give an IP address`,
-  EACCES: (where) => `no permission for ${where}: choose another, or change who may use it`,
-  EPERM: (where) => `no permission for ${where}: choose another, or change who may use it`,
+  EADDRNOTAVAIL: (where) => `the address ${where} does not belong to this machine: listen on a local address, or on 0.0.0.0`,
+  ENOTFOUND: (where) => `the host of ${where} could not be resolved: check its spelling, or use an IP address`,
+  EACCES: (where) => `permission denied for ${where}: choose another path or port, or change its permissions`,
+  EPERM: (where) => `permission denied for ${where}: choose another path or port, or change its permissions`,
   EROFS: (where) => `${where} is on a read-only file system: choose another directory`,
-  ENOSPC: (where) => `there is no room left for ${where}: free some, or choose another directory`,
-  ENOENT: (where) => `${where} does not exist and can't be made: choose another directory`,
-  ENOTDIR: (where) => `${where} is not below a directory: choose another`,
-  EEXIST: (where) => `${where} exists and is not a directory: choose another`,
+  ENOSPC: (where) => `no space is left on the device for ${where}: free some space, or choose another directory`,
+  ENOENT: (where) => `${where} does not exist and cannot be created: choose another directory`,
+  ENOTDIR: (where) => `a parent of ${where} is not a directory: choose another path`,
+  EEXIST: (where) => `${where} exists and is not a directory: choose another path`,
 };
 
 /** The message and the exit code for any error. Null for an unexpected one, which is a bug and must be shown with its stack. */

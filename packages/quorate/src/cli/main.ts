@@ -32,7 +32,7 @@ function stopSignal(): Promise<string> {
     for (const signal of signals) {
       process.on(signal, () => {
         if (asked) {
-          process.stderr.write(`quorate: ended without waiting: a second ${signal}\n`);
+          process.stderr.write(`quorate: received a second ${signal}: exiting immediately\n`);
           process.exit(1);
         }
         asked = true;
@@ -159,7 +159,7 @@ const exitCode = await run(process.argv.slice(2), actions, {
 if (servedUntilNow) await Promise.race([Promise.all([output.finish(), errors.finish()]), setTimeout(LAST_WORDS_MS)]);
 else {
   const lost = await output.finish();
-  if (lost !== null) await errors.write(`quorate: what was printed is not complete: ${lost.message}\n`);
+  if (lost !== null) await errors.write(`quorate: the output is incomplete: ${lost.message}\n`);
   await errors.finish();
   if (lost !== null) process.exit(OUTPUT_LOST);
 }

@@ -62,7 +62,7 @@ export interface ServeSettings extends SpaceSettings, TlsSettings {
 export function serveSettings(args: ServeArgs): ServeSettings {
   const cluster = parseCluster("--cluster", args.cluster);
   checkMembership(args, cluster);
-  if (args.data === "") throw usage("--data is empty: name the directory that holds this node's data");
+  if (args.data === "") throw usage("--data is empty: specify this node's data directory");
   const listenClient = checkAddress("--client-listen", args.clientListen);
   const tls = tlsSettings(args);
   const peerAddress = (option: string, text: string): string => {
@@ -113,11 +113,11 @@ function checkMembership({ name, join, peerAddress }: ServeArgs, cluster: readon
   const names = cluster.map((founder) => founder.name).join(", ");
   if (join !== true)
     throw usage(
-      `--name is ${shown(name)}, which is not in --cluster (${names}): give one of these; or, for a node that joins the running cluster, --join and --peer-address host:port`,
+      `--name is ${shown(name)}, which is not in --cluster (${names}): use one of these names, or pass --join and --peer-address host:port to join a running cluster`,
     );
   if (peerAddress === undefined)
     throw usage(
-      `--join is given, and --name ${shown(name)} is not in --cluster (${names}): say with --peer-address host:port where its peers reach this node`,
+      `--join is given, and --name ${shown(name)} is not in --cluster (${names}): pass --peer-address host:port, the address at which peers reach this node`,
     );
 }
 
@@ -126,7 +126,7 @@ function advertised(args: ServeArgs, listenClient: string, scheme: "http" | "htt
   if (args.advertiseClient !== undefined) return checkUrl("--advertise-client", args.advertiseClient);
   if (isEveryHost(splitAddress(listenClient)?.host ?? "")) {
     throw usage(
-      `--client-listen is ${shown(listenClient)}, which is every address of this machine: say with --advertise-client at which URL clients reach this node, like ${scheme}://10.0.0.1:2379`,
+      `--client-listen is ${shown(listenClient)}, which is a wildcard address: set --advertise-client to a URL that clients can connect to, such as ${scheme}://10.0.0.1:2379`,
     );
   }
   return `${scheme}://${listenClient}`;

@@ -33,7 +33,7 @@ export function addServeTls(command: Command): void {
 /** The server checks which files are needed, and whether they are valid. */
 export function tlsSettings(args: TlsArgs): TlsSettings {
   if (args.clientCertAuth === true && args.trustedCaFile === undefined)
-    throw usage("--client-cert-auth needs --trusted-ca-file: the authority of the clients' certificates");
+    throw usage("--client-cert-auth needs --trusted-ca-file: the CA that signs the client certificates");
   const optional = args.tlsOptional === true;
   const clientTls = given<ClientTlsOptions>(optional, {
     certFile: args.certFile,
@@ -49,7 +49,7 @@ export function tlsSettings(args: TlsArgs): TlsSettings {
     throw usage("--peer-client-cert-auth needs --peer-cert-file, --peer-key-file and --peer-trusted-ca-file");
   if (optional && clientTls === undefined && peerTls === undefined)
     throw usage(
-      "--tls-optional needs certificates: --cert-file and --key-file, or those for members, --peer-cert-file and so on",
+      "--tls-optional needs certificates: pass --cert-file and --key-file for clients, or --peer-cert-file, --peer-key-file and --peer-trusted-ca-file for peers",
     );
   return { ...(clientTls !== undefined && { clientTls }), ...(peerTls !== undefined && { peerTls }) };
 }

@@ -104,7 +104,7 @@ export async function serve(
     stopLimitMs,
     server.close(),
     () =>
-      `node ${settings.name} did not stop within ${stopLimitMs} ms${failure === null ? "" : ` after it failed: ${failure}`}; ended without waiting longer`,
+      `node ${settings.name} did not stop within ${stopLimitMs} ms${failure === null ? "" : ` after it failed: ${failure}`}; exiting anyway`,
   );
   await events.return?.();
   await followed;

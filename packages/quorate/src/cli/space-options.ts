@@ -33,7 +33,7 @@ function compaction(mode = "periodic", retention: string | undefined): Pick<Spac
     throw usage(`--auto-compaction-mode is ${shown(mode)}: it must be periodic or revision`);
   if (retention === undefined) {
     if (mode === "periodic") return {};
-    throw usage("--auto-compaction-mode is revision: say with --auto-compaction-retention how many revisions are kept");
+    throw usage("--auto-compaction-mode is revision: set --auto-compaction-retention to the number of revisions to retain");
   }
   if (mode === "revision") {
     const revisions = parseWhole("--auto-compaction-retention", retention);
@@ -49,7 +49,7 @@ function parsePeriod(text: string): number {
   const periodMs = parseDuration(text);
   if (periodMs === null || (periodMs > 0 && periodMs < 1000) || periodMs > 1e6 * HOUR_MS)
     throw usage(
-      `--auto-compaction-retention is ${shown(text)}: it is a number of hours, or a duration of at least a second like 30m or 1h30m; 0 keeps all history`,
+      `--auto-compaction-retention is ${shown(text)}: it must be a number of hours, or a duration of at least one second such as 30m or 1h30m; 0 keeps all history`,
     );
   return periodMs;
 }

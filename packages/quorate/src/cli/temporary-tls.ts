@@ -81,6 +81,6 @@ function writeKey(file: string): void {
 function openssl(...words: readonly string[]): void {
   const { error, status, stderr } = spawnSync("openssl", words, { encoding: "utf8", stdio: ["ignore", "ignore", "pipe"] });
   if (error !== undefined && "code" in error && error.code === "ENOENT")
-    throw new CommandFailure("--tls makes certificates with openssl, which is not installed: install it, or leave --tls out");
-  if (status !== 0) throw new CommandFailure(`openssl could not make a certificate: ${stderr.trim() || String(error)}`);
+    throw new CommandFailure("--tls needs openssl to generate certificates, but it is not installed: install it, or omit --tls");
+  if (status !== 0) throw new CommandFailure(`openssl could not generate a certificate: ${stderr.trim() || String(error)}`);
 }

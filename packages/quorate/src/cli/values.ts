@@ -52,7 +52,7 @@ export function checkPeerAddress(option: string, given: string): string {
   const text = splitPeerUrl(given).address;
   if (isEveryHost(splitAddress(checkAddress(option, text))?.host ?? ""))
     throw usage(
-      `${option} is ${shown(text)}, which is every address of the machine: say at which address its peers reach it, like 10.0.0.1:2380`,
+      `${option} is ${shown(text)}, which is a wildcard address: specify an address that peers can connect to, such as 10.0.0.1:2380`,
     );
   return text;
 }
@@ -65,7 +65,7 @@ export function parseCluster(option: string, text: string): readonly Member[] {
     const { address } = splitPeerUrl(part.slice(equals + 1).trim());
     if (equals < 0 || name === "" || splitAddress(address) === null) {
       throw usage(
-        `${option} has the part ${shown(part)}: write each member as name=host:port, with a port from 1 to 65535, joined by commas, like a=10.0.0.1:2380,b=10.0.0.2:2380,c=10.0.0.3:2380`,
+        `${option} contains ${shown(part)}: write each member as name=host:port, with a port from 1 to 65535, separated by commas, like a=10.0.0.1:2380,b=10.0.0.2:2380,c=10.0.0.3:2380`,
       );
     }
     return { name, address };
@@ -74,7 +74,7 @@ export function parseCluster(option: string, text: string): readonly Member[] {
     const seen = new Set<string>();
     for (const member of members) {
       if (seen.has(member[field]))
-        throw usage(`${option} has the ${field} ${shown(member[field])} twice: each member has its own`);
+        throw usage(`${option} contains the ${field} ${shown(member[field])} twice: it must be unique`);
       seen.add(member[field]);
     }
   }

@@ -13,7 +13,8 @@ const decoder = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
 export const text: Codec<string> = {
   encode(value) {
     // An object would become "[object Object]".
-    if (typeof value !== "string") throw new TypeError(`it is no text but ${typeof value}; json() writes other values`);
+    if (typeof value !== "string")
+      throw new TypeError(`expected a string, but got ${typeof value}; use the json() codec for other values`);
     return encoder.encode(value);
   },
   decode: (value) => decoder.decode(value),
@@ -22,7 +23,7 @@ export const text: Codec<string> = {
 /** Stores raw bytes. Reads return copies, which the caller may keep and modify. */
 export const bytes: Codec<Uint8Array> = {
   encode(value) {
-    if (!(value instanceof Uint8Array)) throw new TypeError(`it is no Uint8Array but ${typeof value}`);
+    if (!(value instanceof Uint8Array)) throw new TypeError(`expected a Uint8Array, but got ${typeof value}`);
     return value;
   },
   decode: (value) => Uint8Array.from(value),
@@ -40,7 +41,7 @@ export function json<Value>(parse?: (value: unknown) => Value): Codec<Value> {
   return {
     encode(value) {
       const written = JSON.stringify(value) as string | undefined;
-      if (written === undefined) throw new TypeError(`${typeof value} has no JSON`);
+      if (written === undefined) throw new TypeError(`${typeof value} cannot be represented as JSON`);
       return encoder.encode(written);
     },
     decode(value) {

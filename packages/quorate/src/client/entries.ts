@@ -48,7 +48,7 @@ function encodeValue<Value>(codec: Codec<Value>, key: string, value: Value): Uin
   try {
     return codec.encode(value);
   } catch (error) {
-    throw new StoreError("badValue", `the value for "${key}" can't be written: ${messageOf(error)}`, { cause: error });
+    throw new StoreError("badValue", `the value for "${key}" cannot be encoded: ${messageOf(error)}`, { cause: error });
   }
 }
 
@@ -58,7 +58,7 @@ export function toEntry<Value>(codec: Codec<Value>, { key, value, ...revisions }
   try {
     return { key: name, value: codec.decode(value), revision, createRevision, version };
   } catch (error) {
-    const why = `the value of "${name}", written at revision ${revision}, is not what the codec reads: ${messageOf(error)}`;
+    const why = `the value of "${name}", written at revision ${revision}, cannot be decoded: ${messageOf(error)}`;
     throw new StoreError("badValue", why, { cause: error });
   }
 }

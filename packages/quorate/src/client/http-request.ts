@@ -53,7 +53,7 @@ async function* bodyOf(response: IncomingMessage, timeoutMs: number): AsyncGener
 
 function asCallError(error: NodeJS.ErrnoException, timeoutMs: number): CallError {
   if (error.code === "ABORT_ERR")
-    return new CallError(CallCode.DEADLINE_EXCEEDED, `no answer within ${Math.round(timeoutMs)} ms`);
+    return new CallError(CallCode.DEADLINE_EXCEEDED, `no response within ${Math.round(timeoutMs)} ms`);
   // Only a refused connection proves that the request did not arrive.
   return new CallError(CallCode.UNAVAILABLE, describeConnectionError(error), error.code !== "ECONNREFUSED");
 }

@@ -20,7 +20,7 @@ const ZERO = new Uint8Array(1);
 
 export function keyBytes(key: string): Uint8Array {
   if (typeof key !== "string" || key === "")
-    throw invalid(`the key is ${key === "" ? '""' : typeof key}: a key is a text that is not empty`);
+    throw invalid(`the key is ${key === "" ? '""' : typeof key}: it must be a non-empty string`);
   return encoder.encode(key);
 }
 

@@ -108,7 +108,7 @@ export class Lease implements AsyncDisposable, RenewedLease {
     this.#forget = forget;
     this.#expiry = new Expiry(validity.from, validity.ms, () => {
       this.#forget();
-      this.lose("lost", "the lease may have ended: it could not be renewed in time");
+      this.lose("lost", "the lease may have expired: it could not be renewed in time");
     });
     checkClockOnRead(this.#lost.signal);
     keepAlive.add(this);
@@ -158,6 +158,6 @@ export class Lease implements AsyncDisposable, RenewedLease {
   /** @internal */
   gone(): void {
     this.#forget();
-    this.lose("lost", "the lease has ended: the cluster does not know it any more");
+    this.lose("lost", "the lease has expired or was revoked");
   }
 }

@@ -139,9 +139,13 @@ export async function transact<Value, Result>(
       if (!(error instanceof StoreError && error.code === "compacted")) throw error;
     }
     if (performance.now() + pause >= deadline)
-      throw new StoreError("conflict", `others have changed what the transaction reads, again and again for ${timeoutMs} ms`, {
-        retry: "now",
-      });
+      throw new StoreError(
+        "conflict",
+        `the transaction kept conflicting with other writes until it timed out after ${timeoutMs} ms`,
+        {
+          retry: "now",
+        },
+      );
     await calls.pause(pause, signal);
   }
   throw new Error("unreachable");

@@ -21,6 +21,6 @@ export class WaitWarning {
     this.#failingSince ??= now;
     if (this.#hasWarned || now - this.#failingSince < WARN_AFTER_MS) return;
     this.#hasWarned = true;
-    warn(`the store has waited for ${WARN_AFTER_MS / 1000} s, and goes on: ${reason}`);
+    warn(`the cluster has been unavailable for ${WARN_AFTER_MS / 1000} s, still retrying: ${reason}`);
   }
 }

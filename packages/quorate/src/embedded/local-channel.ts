@@ -38,7 +38,7 @@ export class LocalChannel implements Channel {
       };
       const abort = (): void => give(() => reject(new CallError(CallCode.CANCELLED, "the call was aborted")));
       const expire = (): void =>
-        give(() => reject(new CallError(CallCode.DEADLINE_EXCEEDED, `no answer within ${timeoutMs} ms`)));
+        give(() => reject(new CallError(CallCode.DEADLINE_EXCEEDED, `no response within ${timeoutMs} ms`)));
       const timer = setTimeout(expire, Math.min(timeoutMs + GRACE_MS, MAX_TIMER_MS));
       signal?.addEventListener("abort", abort, { once: true });
       const context = contextOf(path, timeoutMs);

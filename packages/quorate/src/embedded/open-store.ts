@@ -129,12 +129,14 @@ function explainClusterMismatch(error: unknown, options: StoreOptions<unknown>):
   const { name = FIRST_NAME, clusterToken = "", directory, cluster } = options;
   const refuse = (message: string): StoreError => new StoreError("dataDirectory", `${directory} ${message}`, { cause: error });
   if (cluster === undefined)
-    return refuse(`does not belong to member "${name}" alone: give openStore the same name and cluster as at its first start`);
+    return refuse(
+      `does not belong to a single-member cluster of "${name}": pass openStore the same name and cluster as on its first start`,
+    );
   if (!error.message.includes(hexadecimal(clusterIdOf([name], clusterToken)))) return error;
   const founders = typeof cluster === "string" ? parseCluster(cluster) : cluster;
   const address = founders.find((founder) => founder.name === name)?.address ?? "10.0.0.1:2380";
   return refuse(
-    `was begun by member "${name}" alone, and others can join it: give cluster as "${name}=${address}" in every process; in the others also join: true, a name and peerAddress, and add them with store.node.membership.add`,
+    `was created as a single-member cluster of "${name}". To add members, pass cluster: "${name}=${address}" in every process; in the new ones, also pass join: true, name and peerAddress, and then add them with store.node.membership.add`,
   );
 }
 
@@ -142,7 +144,7 @@ function parseCluster(given: string): readonly Founder[] {
   return given.split(",").map((part) => {
     const [, name, address] = /^\s*([^=]+)=(.+?)\s*$/.exec(part) ?? [];
     if (name === undefined || address === undefined)
-      throw invalid(`cluster has "${part}": write each member as name=host:port, with commas between them`);
+      throw invalid(`cluster contains "${part}": write each member as name=host:port, separated by commas`);
     return { name, address };
   });
 }
@@ -152,7 +154,7 @@ function singleMemberError({ node }: QuorateServer, directory: string): StoreErr
   const { id, members } = node.status();
   const others = members.filter(({ name }) => name !== id).map(({ name, address }) => `${name} at ${address}`);
   if (others.length === 0) return null;
-  const why = `${directory} belongs to a cluster with ${others.join(", ")}: give openStore the option cluster, as at its first start`;
+  const why = `${directory} belongs to a cluster with ${others.join(", ")}: pass openStore the same cluster option as on its first start`;
   return new StoreError("dataDirectory", why);
 }
 
@@ -166,8 +168,9 @@ async function untilReady(
     const { obstacles, id, state, peers } = node.status();
     const missing = peers.filter(({ connected }) => !connected).map(({ name, address }) => `${name} at ${address}`);
     const silence = missing.length > 0 ? `no connection to ${missing.join(", ")}` : "no leader is known";
-    const why = obstacles.join("; ") || (state === "joining" ? "a member must add it, with node.membership.add" : silence);
-    warn(`the store of member ${id} still waits for its cluster: ${why}`);
+    const why =
+      obstacles.join("; ") || (state === "joining" ? "an existing member must add it with node.membership.add" : silence);
+    warn(`the store of member ${id} is still waiting for its cluster: ${why}`);
   };
   const timer = setTimeout(explain, WARN_AFTER_MS);
   const failure = failed.then((reason) => {

@@ -50,7 +50,7 @@ export async function startCluster(options: ClusterOptions = {}): Promise<TestCl
   if (stranger !== undefined)
     throw new RangeError(`startCluster has no option ${stranger}: it takes nodes, electionTimeoutMs and quotaBytes`);
   if (!Number.isInteger(nodes) || nodes < 1 || nodes > MOST_NODES)
-    throw new RangeError(`nodes is ${String(nodes)}: a cluster has 1 to ${MOST_NODES}`);
+    throw new RangeError(`nodes is ${String(nodes)}: it must be a whole number from 1 to ${MOST_NODES}`);
   const [ports, directory] = await Promise.all([freePorts(2 * nodes), makeTemporaryDirectory()]);
   const members = Array.from({ length: nodes }, (_, place) => ({
     name: String.fromCharCode("a".charCodeAt(0) + place),
@@ -135,7 +135,7 @@ class Cluster implements TestCluster {
       const timer = setTimeout(() => {
         end();
         const states = this.nodes.map(({ name, state, failure }) => `${name} is ${failure ?? state}`).join(", ");
-        reject(new Error(`no leader in ${timeoutMs} ms: ${states}`));
+        reject(new Error(`no leader was elected within ${timeoutMs} ms: ${states}`));
       }, timeoutMs);
       const end = (): void => {
         clearTimeout(timer);

@@ -89,7 +89,7 @@ export class TestNode implements ClusterNode {
         this.#thread = null;
         this.#become("killed");
         void thread.terminate();
-        reject(new Error(`node ${this.name} has ended: ${reason}`));
+        reject(new Error(`node ${this.name} has stopped: ${reason}`));
       };
       thread.on("message", (message: FromNode) => {
         if (this.#thread !== thread) return;

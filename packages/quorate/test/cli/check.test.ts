@@ -129,7 +129,7 @@ describe("the exit code is the verdict", () => {
     await expect(checkCommand({ ...settings, model }, terminal)).rejects.toMatchObject({
       name: "CommandFailure",
       exitCode: 2,
-      message: expect.stringMatching(/came to no verdict because of an internal error: Error: broken\n\s+at /),
+      message: expect.stringMatching(/reached no verdict because of an internal error: Error: broken\n\s+at /),
     });
   });
 });
@@ -231,7 +231,7 @@ describe("what it says for programs and pages", () => {
     const said = await say(["-", "--model", "register", "--html", page], STALE);
     expect(said.code).toBe(2);
     expect(said.out).toContain("not linearizable");
-    expect(said.error).toBe(`quorate: the page can't be written to ${page}: there is no such file\n`);
+    expect(said.error).toBe(`quorate: the HTML page can't be written to ${page}: there is no such file\n`);
   });
 });
 
@@ -246,7 +246,7 @@ describe("what can't be used: one sentence, exit code 2, and no verdict", () => 
     [
       "",
       ["-", "--model", "queue", "--initial", "1"],
-      "--initial can't be used: a queue always begins empty: it takes no initial value",
+      "--initial is invalid: a queue always begins empty: it takes no initial value",
     ],
     [
       "",
@@ -267,7 +267,7 @@ describe("what can't be used: one sentence, exit code 2, and no verdict", () => 
     [
       "nothing",
       ["-", "--model", "register", "--format", "jepsen-log"],
-      "standard input has no line that shows an event, like 0 :invoke :read nil",
+      "standard input contains no events: expected lines such as 0 :invoke :read nil",
     ],
     ["# nothing\n", ["-", "--model", "register"], "standard input: line 1: # must be followed by a tag, a set or _"],
     [
@@ -297,13 +297,13 @@ describe("what can't be used: one sentence, exit code 2, and no verdict", () => 
     const directory = await say([join(folder, "directory"), "--model", "register"]);
     expect(directory).toMatchObject({ code: 2, error: expect.stringContaining("can't be read: it is a directory\n") });
     const binary = await say([file("binary", Uint8Array.of(0x1f, 0x8b, 0x08, 0xff)), "--model", "register"]);
-    expect(binary).toMatchObject({ code: 2, error: expect.stringContaining("is not a text in UTF-8") });
+    expect(binary).toMatchObject({ code: 2, error: expect.stringContaining("is not valid UTF-8") });
   });
 
   it("more memory than Node.js would give", () => {
     const words = { model: "register", maxSeconds: "1", maxMemoryMb: "3000" };
     expect(() => checkSettings("-", words, 4000)).toThrow(
-      "--max-memory-mb is 3000, and Node.js has a heap of 4000 MB here: set NODE_OPTIONS=--max-old-space-size=4286",
+      "--max-memory-mb is 3000, but the Node.js heap is limited to 4000 MB: set NODE_OPTIONS=--max-old-space-size=4286",
     );
     expect(checkSettings("-", words, 4300).maxMemoryMb).toBe(3000);
     // Nobody asked for the default, so it gives way.

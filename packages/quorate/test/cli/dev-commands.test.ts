@@ -12,14 +12,11 @@ describe("the lines typed into quorate dev", () => {
     ["help", { kind: "help" }],
     ["", { kind: "nothing" }],
     ["   ", { kind: "nothing" }],
-    ["destroy a", { kind: "unknown", message: 'there is no command "destroy": use kill, restart, stop, cont, help or quit' }],
-    [
-      "constructor a",
-      { kind: "unknown", message: 'there is no command "constructor": use kill, restart, stop, cont, help or quit' },
-    ],
+    ["destroy a", { kind: "unknown", message: 'unknown command "destroy": use kill, restart, stop, cont, help or quit' }],
+    ["constructor a", { kind: "unknown", message: 'unknown command "constructor": use kill, restart, stop, cont, help or quit' }],
     ["kill", { kind: "unknown", message: "kill needs a node: one of a, b, c" }],
-    ["kill d", { kind: "unknown", message: 'there is no node "d": the nodes are a, b, c' }],
-    ["kill a b", { kind: "unknown", message: 'kill takes one node: "b" is too much' }],
+    ["kill d", { kind: "unknown", message: 'unknown node "d": the nodes are a, b, c' }],
+    ["kill a b", { kind: "unknown", message: 'kill takes one node: remove "b"' }],
   ])("%j", (line, command) => {
     expect(parseDevCommand(line, ["a", "b", "c"])).toEqual(command);
   });

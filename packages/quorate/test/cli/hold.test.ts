@@ -65,7 +65,7 @@ test.concurrent("the command has a token and standard input, and its exit code i
   const late = hold(["lock", "tokens", "--timeout-ms", "50"], "echo never");
   expect(await late.ended).toMatchObject({ code: 124 });
   expect(late.lines).toEqual([]);
-  expect(late.errors).toMatch(/^quorate: lock "tokens" was not free within 50 ms: it waits for the key "tokens\/\w+"\n$/);
+  expect(late.errors).toMatch(/^quorate: lock "tokens" was not acquired within 50 ms: waiting for the key "tokens\/\w+"\n$/);
   const next = hold(["lock", "tokens"], 'echo "$QUORATE_TOKEN"');
   first.send("hello");
   expect(await first.waitForLine(() => true, "what it was told")).toBe("hello");
@@ -105,7 +105,7 @@ test.concurrent("a lost lock ends all processes of the command, also one that do
   const pid = await pidOf(child);
   await takeAway("lost");
   expect(await child.ended).toMatchObject({ code: 125 });
-  expect(child.errors).toBe("quorate: the lock of lost is lost: stops sh\n");
+  expect(child.errors).toBe("quorate: lost the lock lost: stopping sh\n");
   expect(stateOf(pid)).toSatisfy(isGone);
 });
 
@@ -295,13 +295,13 @@ test.skipIf(!hasScript).concurrent("under nohup, the command survives the loss o
 test.concurrent("a cluster that is not there is not waited for", async () => {
   const child = processes.node("nobody", MAIN, ["lock", "nobody", "--endpoints", "127.0.0.1:1", "--", "true"]);
   expect(await child.ended).toMatchObject({ code: 125 });
-  expect(child.errors).toMatch(/^quorate: no server answers: 127.0.0.1:1: nothing listens there/);
+  expect(child.errors).toMatch(/^quorate: no server is reachable: 127.0.0.1:1: connection refused/);
 });
 
 test.concurrent("a command that can't be run has the exit codes of a shell", async () => {
   const run = (command: string): Child =>
     processes.node(command, MAIN, ["lock", command, "--endpoints", cluster.endpoints.join(), "--", command]);
   const [missing, directory] = [run("no-such-command"), run("/tmp")];
-  expect([await missing.ended, missing.errors]).toMatchObject([{ code: 127 }, expect.stringContaining("no such command")]);
+  expect([await missing.ended, missing.errors]).toMatchObject([{ code: 127 }, expect.stringContaining("command not found")]);
   expect([await directory.ended, directory.errors]).toMatchObject([{ code: 126 }, expect.stringContaining("not executable")]);
 });

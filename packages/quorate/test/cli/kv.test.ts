@@ -98,7 +98,7 @@ it("a transaction, as etcdctl takes it", async () => {
   const wrong = await quorate(["txn"], "\nputt t 1\n");
   expect(wrong).toMatchObject({
     code: 2,
-    errors: expect.stringMatching(/^quorate: line 2 of the transaction: "putt t 1" can't be done/),
+    errors: expect.stringMatching(/^quorate: line 2 of the transaction: "putt t 1" is not a valid operation/),
   });
 });
 
@@ -115,7 +115,7 @@ it("a read whose answer is lost is sent to the next endpoint, a write is not: it
     expect(await quorate(["put", "once", "1"], "", first)).toMatchObject({
       code: 1,
       errors: expect.stringMatching(
-        /may have been done or not, so look before you try again; quorate status says how the node is/,
+        /may or may not have been executed, so read before you retry; check the node with quorate status/,
       ),
     });
     expect(await quorate(["get", "once", "--count-only"], "", first)).toMatchObject(good("0\n"));

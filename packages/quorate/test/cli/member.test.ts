@@ -122,7 +122,7 @@ describe("quorate member, with real nodes", () => {
     await membership.add({ address: addressB }, { waitFor: "committed" });
     const late = run([endpoint], { kind: "add", members: [{ address: "127.0.0.1:1" }], learner: true }, 2000);
     await expect(late.code).rejects.toThrow(
-      "not done within 2000 ms: another change of the members is not finished: wait for it (quorate member wait) or take it back (quorate member cancel)",
+      "timed out after 2000 ms: another change of the members is not finished: wait for it (quorate member wait) or take it back (quorate member cancel)",
     );
     const patient = run([endpoint], { kind: "remove", names: ["127.0.0.1:2"] });
     await until(
@@ -146,11 +146,11 @@ describe("quorate member, with real nodes", () => {
   });
 
   it.each([
-    [{ kind: "cancel" }, "no change is under way: there is nothing to take back"],
-    [{ kind: "remove", names: ["x"] }, "x is no member: quorate member list shows who is"],
-    [{ kind: "promote", names: ["x", "y"] }, "x, y are no members: quorate member list shows who is"],
-    [{ kind: "remove", names: ["a", "y"] }, "y is no member: quorate member list shows who is"],
-    [{ kind: "promote", names: ["a"] }, "a is a voter already"],
+    [{ kind: "cancel" }, "no membership change is in progress, so there is nothing to cancel"],
+    [{ kind: "remove", names: ["x"] }, "x is not a member: run quorate member list to see the members"],
+    [{ kind: "promote", names: ["x", "y"] }, "x, y are not members: run quorate member list to see the members"],
+    [{ kind: "remove", names: ["a", "y"] }, "y is not a member: run quorate member list to see the members"],
+    [{ kind: "promote", names: ["a"] }, "a is already a voter"],
     [{ kind: "remove", names: ["a"] }, "the change would leave no voter"],
     [{ kind: "remove", names: [] }, "that is how it is already"],
     [
@@ -303,7 +303,7 @@ describe("quorate member, with nodes that fail in the middle", () => {
         response.end(`${JSON.stringify({ error })}\n`);
       },
     );
-    await expect(run([endpoint], REMOVE_B, 2000).code).rejects.toThrow("not done within 2000 ms: b is not ready");
+    await expect(run([endpoint], REMOVE_B, 2000).code).rejects.toThrow("timed out after 2000 ms: b is not ready");
   });
 
   it("--json: the members in the end, and nothing on the way", async () => {
@@ -332,13 +332,13 @@ describe("quorate member, with nodes that fail in the middle", () => {
       () => {},
     );
     await expect(run([rubbish], null).code).rejects.toThrow(
-      `no endpoint answers (--endpoints names others): ${rubbish}: answers with something that can't be read`,
+      `no endpoint is available (check --endpoints): ${rubbish}: sent a malformed response`,
     );
     const mute = await played(
       () => {},
       () => {},
     );
-    await expect(run([mute], null, 200).code).rejects.toThrow(`${mute}: no answer within 200 ms`);
+    await expect(run([mute], null, 200).code).rejects.toThrow(`${mute}: no response within 200 ms`);
     const none = await played(
       (response) => {
         response.statusCode = 404;
@@ -346,7 +346,9 @@ describe("quorate member, with nodes that fail in the middle", () => {
       },
       () => {},
     );
-    await expect(run([none], null).code).rejects.toThrow("is no quorate node that knows this command; for an etcd use etcdctl");
+    await expect(run([none], null).code).rejects.toThrow(
+      "is not a Quorate node that supports this command; for etcd, use etcdctl",
+    );
   });
 });
 

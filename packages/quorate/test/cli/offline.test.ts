@@ -181,7 +181,7 @@ describe("recover", () => {
       "--to",
       path("new"),
     );
-    expect(asked).toMatchObject({ code: 2, errors: expect.stringMatching(/nothing was done: say --yes/) });
+    expect(asked).toMatchObject({ code: 2, errors: expect.stringMatching(/nothing was done: .*pass --yes/) });
     expect(existsSync(path("new"))).toBe(false);
     const done = await quorate(
       "recover",
@@ -265,7 +265,7 @@ describe("backup and restore", () => {
     expect(await everything(ports[11] ?? 0)).toEqual(expected());
     await stop(other);
     const silent = await quorate("backup", `127.0.0.1:${ports[11]}`, path("none.backup"));
-    expect(silent).toMatchObject({ code: 1, errors: expect.stringMatching(/nothing listens there.*; no backup was written/) });
+    expect(silent).toMatchObject({ code: 1, errors: expect.stringMatching(/connection refused.*; no backup was written/) });
     expect(readdirSync(folder).filter((name) => name.startsWith("none"))).toEqual([]);
     const client = new Etcd3({ hosts: `http://127.0.0.1:${ports[9]}` });
     // One revision a write, from 1 on.

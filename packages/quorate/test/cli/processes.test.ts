@@ -329,7 +329,7 @@ describe("quorate dev", () => {
     const { child } = start(await freeBases());
     expect(await child.ended).toEqual({ code: 2, signal: null });
     expect(child.errors).toBe(
-      `quorate: ${join(folder, "data")} holds a cluster that was made with --nodes 5 --base-peer-port 2380: give these, or choose another directory with --data\n`,
+      `quorate: ${join(folder, "data")} contains a cluster that was created with --nodes 5 --base-peer-port 2380: use the same options, or choose another directory with --data\n`,
     );
   });
 
@@ -344,6 +344,6 @@ describe("quorate dev", () => {
     // Nobody makes folders there, not even root; and a naive recursive mkdir never returns.
     const ended = await outcome(["dev", "--data", "/proc/quorate/data", ...(await freeBaseWords())]);
     expect(ended.code).toBe(1);
-    expect(ended.errors).toBe("quorate: /proc/quorate does not exist and can't be made: choose another directory\n");
+    expect(ended.errors).toBe("quorate: /proc/quorate does not exist and cannot be created: choose another directory\n");
   });
 });

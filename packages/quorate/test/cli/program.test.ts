@@ -219,7 +219,7 @@ describe("the commands", () => {
   });
 
   it.each([
-    [["--seed", "1", "--minutes", "2"], /--seed runs that one seed: leave out/],
+    [["--seed", "1", "--minutes", "2"], /--seed runs a single seed: omit/],
     [["--nodes", "8"], /--nodes is "8": it must be a whole number from 1 to 7/],
     [["--seeds", "none"], /--seeds is "none"/],
     [["--workload", "queues"], /--workload is "queues": it must be one of/],
@@ -408,15 +408,15 @@ describe("bad input: one sentence, exit code 2, nothing done", () => {
     [[...SERVE, "--cluster"], "option '--cluster <members>' argument missing; see quorate serve --help"],
     [
       [...SERVE, "--name", "d"],
-      '--name is "d", which is not in --cluster (a, b, c): give one of these; or, for a node that joins the running cluster, --join and --peer-address host:port',
+      '--name is "d", which is not in --cluster (a, b, c): use one of these names, or pass --join and --peer-address host:port to join a running cluster',
     ],
     [
       [...SERVE, "--name", "d", "--join"],
-      '--join is given, and --name "d" is not in --cluster (a, b, c): say with --peer-address host:port where its peers reach this node',
+      '--join is given, and --name "d" is not in --cluster (a, b, c): pass --peer-address host:port, the address at which peers reach this node',
     ],
     [
       [...SERVE, "--name", "d", "--peer-address", "127.0.0.1:4"],
-      '--name is "d", which is not in --cluster (a, b, c): give one of these; or, for a node that joins the running cluster, --join and --peer-address host:port',
+      '--name is "d", which is not in --cluster (a, b, c): use one of these names, or pass --join and --peer-address host:port to join a running cluster',
     ],
     [
       [...SERVE, "--peer-address", "d"],
@@ -424,14 +424,14 @@ describe("bad input: one sentence, exit code 2, nothing done", () => {
     ],
     [
       [...SERVE, "--cluster", "a=127.0.0.1"],
-      '--cluster has the part "a=127.0.0.1": write each member as name=host:port, with a port from 1 to 65535, joined by commas, like a=10.0.0.1:2380,b=10.0.0.2:2380,c=10.0.0.3:2380',
+      '--cluster contains "a=127.0.0.1": write each member as name=host:port, with a port from 1 to 65535, separated by commas, like a=10.0.0.1:2380,b=10.0.0.2:2380,c=10.0.0.3:2380',
     ],
     [
       [...SERVE, "--cluster", "a=tcp://127.0.0.1:2380"],
-      '--cluster has the part "a=tcp://127.0.0.1:2380": write each member as name=host:port, with a port from 1 to 65535, joined by commas, like a=10.0.0.1:2380,b=10.0.0.2:2380,c=10.0.0.3:2380',
+      '--cluster contains "a=tcp://127.0.0.1:2380": write each member as name=host:port, with a port from 1 to 65535, separated by commas, like a=10.0.0.1:2380,b=10.0.0.2:2380,c=10.0.0.3:2380',
     ],
-    [[...SERVE, "--cluster", "a=h:1,a=h:2"], '--cluster has the name "a" twice: each member has its own'],
-    [[...SERVE, "--cluster", "a=h:1,b=h:1"], '--cluster has the address "h:1" twice: each member has its own'],
+    [[...SERVE, "--cluster", "a=h:1,a=h:2"], '--cluster contains the name "a" twice: it must be unique'],
+    [[...SERVE, "--cluster", "a=h:1,b=h:1"], '--cluster contains the address "h:1" twice: it must be unique'],
     [
       [...SERVE, "--client-listen", "2379"],
       '--client-listen is "2379": write it as host:port, with a port from 1 to 65535, like 127.0.0.1:2379',
@@ -442,7 +442,7 @@ describe("bad input: one sentence, exit code 2, nothing done", () => {
     ],
     [
       [...SERVE, "--client-listen", "0.0.0.0:2379"],
-      '--client-listen is "0.0.0.0:2379", which is every address of this machine: say with --advertise-client at which URL clients reach this node, like http://10.0.0.1:2379',
+      '--client-listen is "0.0.0.0:2379", which is a wildcard address: set --advertise-client to a URL that clients can connect to, such as http://10.0.0.1:2379',
     ],
     [
       [...SERVE, "--peer-listen", "h:0"],
@@ -452,7 +452,7 @@ describe("bad input: one sentence, exit code 2, nothing done", () => {
       [...SERVE, "--advertise-client", "h:2379"],
       '--advertise-client is "h:2379": write it as a URL with a port and no path, like http://10.0.0.1:2379',
     ],
-    [[...SERVE, "--data", ""], "--data is empty: name the directory that holds this node's data"],
+    [[...SERVE, "--data", ""], "--data is empty: specify this node's data directory"],
     [[...SERVE, "--heartbeat-ms", "fast"], '--heartbeat-ms is "fast": it must be a whole number of at least 0'],
     [[...SERVE, "--segment-bytes", "1e6"], '--segment-bytes is "1e6": it must be a whole number of at least 0'],
     [["dev", "--nodes", "0"], '--nodes is "0": it must be a whole number from 1 to 5'],
@@ -460,7 +460,7 @@ describe("bad input: one sentence, exit code 2, nothing done", () => {
     [["dev", "--base-client-port", "65500"], '--base-client-port is "65500": it must be a whole number from 1 to 65495'],
     [
       ["dev", "--base-client-port", "12380"],
-      "--base-client-port is 12380 and --base-peer-port is 2380: port 32380 would be used twice; choose two that follow each other, like 12380 and 12381",
+      "--base-client-port is 12380 and --base-peer-port is 2380: port 32380 would be used twice; choose consecutive ports, such as 12380 and 12381",
     ],
     [
       ["status", "--endpoints", "nowhere"],
@@ -471,11 +471,11 @@ describe("bad input: one sentence, exit code 2, nothing done", () => {
       '--endpoints is "h": write it as host:port, with a port from 1 to 65535, like 127.0.0.1:2379',
     ],
     [["log", "inspect", "./a", "--from", "0"], '--from is "0": it must be a whole number of at least 1'],
-    [["log", "inspect", "./a", "--from", "9", "--to", "3"], "--from is 9 and --to is 3: give them in this order"],
-    [["backup", "./a"], "the file is missing: give the path of the backup"],
+    [["log", "inspect", "./a", "--from", "9", "--to", "3"], "--from is 9 and --to is 3: --from must not be greater than --to"],
+    [["backup", "./a"], "the file argument is missing: specify the path of the backup to create"],
     [
       ["restore", "f", "--name", "a", "--cluster", CLUSTER, "--data", "./a"],
-      `--cluster is "${CLUSTER}": a restored cluster begins with one member, --name a; the others are added when it runs (quorate member add)`,
+      `--cluster is "${CLUSTER}": it must list only the member a (--name); add the others with quorate member add once the cluster is running`,
     ],
     [
       ["recover", "./a", "--name", "a", "--peer-address", "h"],
@@ -491,7 +491,7 @@ describe("bad input: one sentence, exit code 2, nothing done", () => {
     ],
     [["member", "add"], "missing required argument 'host:port'; see quorate member add --help"],
     [["member", "remove"], "missing required argument 'name'; see quorate member remove --help"],
-    [["member", "remove", ""], 'a name is "": a member\'s name has 1 to 64 bytes, this has 0'],
+    [["member", "remove", ""], 'a name is "": a member name must be 1 to 64 bytes long, not 0'],
     [
       ["member", "replace", "--add", "h:1"],
       "required option '--remove <names>' not specified; see quorate member replace --help",
@@ -607,7 +607,7 @@ describe("failures from below", () => {
       "an unwritable directory",
       system({ code: "EACCES", path: "/root/x" }),
       1,
-      "no permission for /root/x: choose another, or change who may use it",
+      "permission denied for /root/x: choose another path or port, or change its permissions",
     ],
     ["a failure that the command explains itself", new CommandFailure("it is so"), 1, "it is so"],
   ])("%s", async (_, thrown, code, sentence) => {

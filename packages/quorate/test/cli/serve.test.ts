@@ -187,7 +187,7 @@ describe("quorate serve", () => {
     server.close = () => new Promise(() => {});
     const host = { print: () => {}, report: () => {}, stopRequested: Promise.resolve("SIGTERM") };
     await expect(serve(SETTINGS, async () => server, host, 50)).rejects.toThrow(
-      "node a did not stop within 50 ms; ended without waiting longer",
+      "node a did not stop within 50 ms; exiting anyway",
     );
   });
 

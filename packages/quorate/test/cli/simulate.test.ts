@@ -65,6 +65,6 @@ it("a file that holds no plan is refused with one sentence", async () => {
   const { code, out, errors } = await simulate("--replay", file);
   expect({ code, out }).toEqual({ code: 2, out: "" });
   expect(errors).toMatch(
-    /^quorate: --replay is .*nonsense.json: it holds no plan; give a file that quorate simulate has written\n$/,
+    /^quorate: --replay is .*nonsense.json: it does not contain a plan; pass a plan file written by quorate simulate\n$/,
   );
 });

@@ -61,9 +61,9 @@ it("a reader that has seen enough ends it, without a word and with its own exit 
 it("a disk that takes nothing, or not all, is an error", () => {
   expect(shell("$inspect > /dev/full")).toMatchObject({
     status: 4,
-    stderr: expect.stringMatching(/^quorate: what was printed is not complete: ENOSPC[^\n]*\n$/),
+    stderr: expect.stringMatching(/^quorate: the output is incomplete: ENOSPC[^\n]*\n$/),
   });
   const cut = shell("ulimit -f 64; $inspect > cut");
-  expect(cut).toMatchObject({ status: 4, stderr: expect.stringContaining("is not complete: EFBIG") });
+  expect(cut).toMatchObject({ status: 4, stderr: expect.stringContaining("is incomplete: EFBIG") });
   expect(readFileSync(join(folder, "cut")).length).toBeGreaterThan(0);
 });

@@ -119,7 +119,7 @@ describe("quorate status", () => {
     expect(JSON.parse(json.lines[0] ?? "")).toMatchObject({
       endpoints: [
         { endpoint: a, reachable: true, memberId: "fffffffffffffff1", dbSizeBytes: 20_480, isLeader: true },
-        { endpoint: "127.0.0.1:1", reachable: false, error: expect.stringContaining("nothing listens there") },
+        { endpoint: "127.0.0.1:1", reachable: false, error: expect.stringContaining("connection refused") },
       ],
     });
   });
@@ -150,11 +150,11 @@ describe("quorate status", () => {
     const { code, lines } = await ask([good, closed, mute, rude], 500);
     expect(code).toBe(1);
     expect(lines.slice(2)).toEqual([
-      `unreachable: ${closed}: nothing listens there; is the node running?`,
-      `unreachable: ${mute}: no answer within 500 ms`,
+      `unreachable: ${closed}: connection refused; is the node running?`,
+      `unreachable: ${mute}: no response within 500 ms`,
       expect.stringMatching(
         new RegExp(
-          `^unreachable: ${rude}: the connection was (reset|closed without an answer); is that its port for clients, and not the one for peers\\?$`,
+          `^unreachable: ${rude}: the connection was (reset|closed without a response); check that this is the client port, not the peer port$`,
         ),
       ),
     ]);
@@ -176,7 +176,7 @@ describe("quorate status", () => {
     expect(lines).toEqual([
       `unreachable: ${refusing}: refuses: etcdserver: zu früh (gRPC code 14)`,
       `unreachable: ${other}: refuses: unknown service etcdserverpb.Maintenance (gRPC code 12)`,
-      expect.stringMatching(new RegExp(`^unreachable: ${rubbish}: answers with something that can't be read: `)),
+      expect.stringMatching(new RegExp(`^unreachable: ${rubbish}: sent a malformed response: `)),
       expect.stringMatching(
         new RegExp(`^unreachable: ${web}: (does not speak HTTP/2; is it the client port\\?|the connection was .*)$`),
       ),

@@ -46,7 +46,7 @@ test("when nobody answers the error names each server, and says that nothing was
   // Long enough to try both on a busy machine.
   await expect(store.put("a", "1", { timeoutMs: 3000 })).rejects.toMatchObject({
     code: "unavailable",
-    message: expect.stringMatching(new RegExp(`${ports[0]}: nothing listens there.*${ports[1]}: nothing listens there`)),
+    message: expect.stringMatching(new RegExp(`${ports[0]}: connection refused.*${ports[1]}: connection refused`)),
     outcome: "not-executed",
     retry: "now",
   });
@@ -61,13 +61,13 @@ test("an attempt that had no time left does not hide why the others failed", asy
   let attempts = 0;
   const unary = async (): Promise<Uint8Array> => {
     attempts += 1;
-    if (attempts < 3) throw new CallError(CallCode.UNAVAILABLE, "nothing listens there", false);
+    if (attempts < 3) throw new CallError(CallCode.UNAVAILABLE, "connection refused", false);
     clock.mockReturnValue(150);
-    throw new CallError(CallCode.DEADLINE_EXCEEDED, "no answer within 1 ms", false);
+    throw new CallError(CallCode.DEADLINE_EXCEEDED, "no response within 1 ms", false);
   };
   const calls = new Calls({ unary, stream: () => expect.unreachable(), close() {} });
   const put = calls.call("/etcdserverpb.KV/Put", new Uint8Array(0), "write", { timeoutMs: 150 });
-  await expect(put).rejects.toMatchObject({ message: "nothing listens there", outcome: "not-executed" });
+  await expect(put).rejects.toMatchObject({ message: "connection refused", outcome: "not-executed" });
   expect(attempts).toBe(3);
 });
 

@@ -107,13 +107,13 @@ describe.concurrent.each(WAYS)("%s", (_, reach) => {
     expect(tokens).toEqual(tokens.toSorted((a, b) => a - b));
   });
 
-  test("who has a lock hears that somebody has deleted its key", async () => {
+  test("who has a lock hears that its key was deleted", async () => {
     const { store, other } = reached;
     const lock = await store.lock("deleted", { ttlMs: 600_000 });
     const lost = new Promise((resolve) => lock.signal.addEventListener("abort", resolve));
     await other.deleteAll("deleted/");
     await lost;
-    expect(() => lock.check()).toThrow("somebody has deleted its key");
+    expect(() => lock.check()).toThrow("its key was deleted");
     await lock.release();
     await (await other.lock("deleted", { timeoutMs: 60_000 })).release();
   });
@@ -159,7 +159,7 @@ describe.concurrent.each(WAYS)("%s", (_, reach) => {
     await store.put("mixed/plain", "data");
     await expect(other.lock("mixed", { timeoutMs: 0 })).rejects.toMatchObject({
       code: "timeout",
-      message: expect.stringContaining(`waits for the key "${holder?.key}"`),
+      message: expect.stringContaining(`waiting for the key "${holder?.key}"`),
     });
     const next = other.lock("mixed");
     await lock.release();

@@ -52,7 +52,9 @@ test("others join what one process began alone", async () => {
   const founders = `a=127.0.0.1:${first},b=127.0.0.1:${second}`;
   await expect(openStore({ ...SINGLE_MEMBER_TIMEOUTS, directory, cluster: founders })).rejects.toMatchObject({
     code: "dataDirectory",
-    message: expect.stringContaining(`give cluster as "a=127.0.0.1:${first}" in every process; in the others also join: true`),
+    message: expect.stringContaining(
+      `pass cluster: "a=127.0.0.1:${first}" in every process; in the new ones, also pass join: true`,
+    ),
   });
 
   const cluster = `a=127.0.0.1:${first}`;
@@ -74,7 +76,7 @@ test("others join what one process began alone", async () => {
 
   await expect(openStore({ directory })).rejects.toMatchObject({
     code: "dataDirectory",
-    message: expect.stringContaining(`belongs to a cluster with b at ${peerAddress}: give openStore the option cluster`),
+    message: expect.stringContaining(`belongs to a cluster with b at ${peerAddress}: pass openStore the same cluster option`),
   });
 });
 
@@ -145,7 +147,7 @@ test.each<[string, unknown, string]>([
   ["nothing", undefined, 'it needs at least { directory: "data" }'],
   ["no directory", {}, "directory is missing"],
   ["a misspelled option", { directory: "x", clusters: "" }, "openStore has no option clusters"],
-  ["half a member", { directory: "x", cluster: "a=127.0.0.1:1,b" }, 'cluster has "b": write each member as name=host:port'],
+  ["half a member", { directory: "x", cluster: "a=127.0.0.1:1,b" }, 'cluster contains "b": write each member as name=host:port'],
   ["a single node with a cluster", { directory: "x", singleNode: true, cluster: "a=127.0.0.1:1" }, "remove one of them"],
   [
     "a name that is not in the cluster",

@@ -68,7 +68,7 @@ describe.skipIf(!hasOpenssl)("connect", () => {
     const address = await start(server);
     expect(await failure(address, trustsOurs)).toBeNull();
     expect(await failure(`https://${address}`)).toMatch(
-      /its certificate does not come from an authority that this side trusts: name the file of its authority \(tls\.trustedCaFile/,
+      /its certificate does not come from an authority that this side trusts: pass its CA certificate \(tls\.trustedCaFile/,
     );
     expect(await failure(address, { trustedCaFile: folder.authority("theirs").certFile })).toMatch(
       /does not come from an authority/,
@@ -84,7 +84,7 @@ describe.skipIf(!hasOpenssl)("connect", () => {
     expect(await failure(`http://${await start(server)}`)).toMatch(/^this server requires TLS: use an https:\/\/ address/);
     const plain = await openSingle(true, {}, { warn: () => undefined });
     open.add(plain);
-    expect(await failure(`https://127.0.0.1:${plain.port}`)).toMatch(/it does not speak TLS: write http:\/\/ before its address/);
+    expect(await failure(`https://127.0.0.1:${plain.port}`)).toMatch(/it does not speak TLS: use http:\/\/ in its address/);
   });
 
   test("without a certificate, where one is asked for, it hears so; replaced files are taken up for new connections", async () => {

@@ -99,7 +99,7 @@ test("a paused node can be killed", async () => {
   await only?.restart();
   expect(await alone.waitForLeader()).toBe(only);
   await only?.kill();
-  await expect(alone.waitForLeader({ timeoutMs: 1 })).rejects.toThrow("no leader in 1 ms: a is killed");
+  await expect(alone.waitForLeader({ timeoutMs: 1 })).rejects.toThrow("no leader was elected within 1 ms: a is killed");
 });
 
 test("a leader on the small side of a partition is replaced, and follows when the network is healed", async () => {
@@ -119,8 +119,8 @@ test("a leader on the small side of a partition is replaced, and follows when th
 });
 
 test.each<[ClusterOptions, string]>([
-  [{ nodes: 0 }, "nodes is 0: a cluster has 1 to 15"],
-  [{ nodes: 1.5 }, "nodes is 1.5: a cluster has 1 to 15"],
+  [{ nodes: 0 }, "nodes is 0: it must be a whole number from 1 to 15"],
+  [{ nodes: 1.5 }, "nodes is 1.5: it must be a whole number from 1 to 15"],
   [{ node: 3 } as ClusterOptions, "startCluster has no option node: it takes nodes"],
   [{ electionTimeoutMs: 1 }, "electionTimeoutMs is 1: it must be a whole number from 10"],
 ])("%j is refused", async (options, sentence) => {

@@ -34,7 +34,7 @@ export async function checkCommand(settings: CheckSettings, terminal: CheckTermi
     if (error instanceof CommandFailure) throw error;
     // An internal error is not a verdict, so it must not end with 1.
     const what = error instanceof Error ? (error.stack ?? error.message) : String(error);
-    throw new CommandFailure(`check came to no verdict because of an internal error: ${what}`, 2, error);
+    throw new CommandFailure(`check reached no verdict because of an internal error: ${what}`, 2, error);
   }
 }
 
@@ -57,7 +57,7 @@ function read(text: string, { history, reading }: CheckSettings): readonly Opera
   const operations = inWords(history, () => parseHistory(text, reading));
   // Lines of a log without an event are skipped. A text of another kind must not pass as a history without errors.
   if (operations.length === 0 && text.trim() !== "" && guessFormat(text) === null)
-    throw usage(`${nameOf(history)} has no line that shows an event, like 0 :invoke :read nil`);
+    throw usage(`${nameOf(history)} contains no events: expected lines such as 0 :invoke :read nil`);
   return operations;
 }
 

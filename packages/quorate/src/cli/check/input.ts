@@ -16,7 +16,7 @@ export async function readHistoryText(history: string, standardInput: StandardIn
     return new TextDecoder(encodingOf(bytes), { fatal: true }).decode(bytes);
   } catch {
     throw usage(
-      `${name} is not a text in UTF-8, nor in UTF-16 with its mark: give a history as text (docs/guides/checker.md has the formats)`,
+      `${name} is not valid UTF-8, or UTF-16 with a byte order mark: see docs/guides/checker.md for the history formats`,
     );
   }
 }
@@ -52,7 +52,7 @@ function readFile(path: string): Uint8Array {
 }
 
 function tooLong(name: string): CommandFailure {
-  return usage(`${name} is longer than ${LONGEST_BYTES / 2 ** 20} MiB: check it key by key, in files of their own`);
+  return usage(`${name} is larger than ${LONGEST_BYTES / 2 ** 20} MiB: split it by key, and check each file separately`);
 }
 
 /** Fails with 2: the verdict is known, and 1 would mean "not linearizable". */
@@ -60,18 +60,18 @@ export function writePage(path: string, html: string): void {
   try {
     writeFileSync(path, html);
   } catch (error) {
-    throw new CommandFailure(`the page can't be written to ${path}: ${reasonOf(error)}`, 2);
+    throw new CommandFailure(`the HTML page can't be written to ${path}: ${reasonOf(error)}`, 2);
   }
 }
 
 const REASONS: Readonly<Record<string, string>> = {
   ENOENT: "there is no such file",
   EISDIR: "it is a directory",
-  ENOTDIR: "it is not below a directory",
-  EACCES: "no permission",
-  EPERM: "no permission",
+  ENOTDIR: "a parent path is not a directory",
+  EACCES: "permission denied",
+  EPERM: "permission denied",
   EROFS: "the file system is read-only",
-  ENOSPC: "there is no room left",
+  ENOSPC: "no space is left on the device",
   ERR_FS_FILE_TOO_LARGE: "it is too large",
 };
 

@@ -58,9 +58,9 @@ function memoryOf({ maxMemoryMb }: CheckArgs, heapLimitMb: number): number {
   if (maxMemoryMb === undefined) return Math.min(DEFAULT_MEMORY_MB, highest);
   const asked = parseWhole("--max-memory-mb", maxMemoryMb, 1, 1_000_000);
   if (asked <= highest) return asked;
-  const heap = `Node.js has a heap of ${Math.floor(heapLimitMb)} MB here`;
+  const heap = `the Node.js heap is limited to ${Math.floor(heapLimitMb)} MB`;
   throw usage(
-    `--max-memory-mb is ${asked}, and ${heap}: set NODE_OPTIONS=--max-old-space-size=${Math.ceil(asked / SHARE_OF_HEAP)}`,
+    `--max-memory-mb is ${asked}, but ${heap}: set NODE_OPTIONS=--max-old-space-size=${Math.ceil(asked / SHARE_OF_HEAP)}`,
   );
 }
 
@@ -69,7 +69,7 @@ function modelOf({ model, initial }: CheckArgs): Model<unknown> {
   try {
     return modelByName(model, initial === undefined ? {} : { initial: parseInitial(initial) });
   } catch (error) {
-    if (error instanceof HistoryError) throw usage(`--initial can't be used: ${error.message}`);
+    if (error instanceof HistoryError) throw usage(`--initial is invalid: ${error.message}`);
     throw error;
   }
 }

@@ -160,8 +160,7 @@ export class GuardedCommand {
 }
 
 function failureToStart(program: string, { code, message }: Extract<FromGuard, { type: "failed" }>): CommandFailure {
-  if (code === "ENOENT")
-    return new CommandFailure(`${program}: there is no such command; check its spelling and PATH`, NOT_FOUND);
+  if (code === "ENOENT") return new CommandFailure(`${program}: command not found; check its spelling and PATH`, NOT_FOUND);
   if (code === "EACCES")
     return new CommandFailure(`${program} is not executable: chmod +x it, or run it with its interpreter`, NOT_EXECUTABLE);
   return new CommandFailure(`${program} could not be started: ${message}`, NOT_EXECUTABLE);

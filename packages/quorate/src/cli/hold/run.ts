@@ -93,7 +93,7 @@ class HeldCommand {
   }
 
   tellWaiting(): void {
-    if (this.#held === null) this.#warn(`waits until nobody else has the lock of ${this.#settings.name}`);
+    if (this.#held === null) this.#warn(`waiting for the lock ${this.#settings.name}`);
   }
 
   async run(held: Held): Promise<number> {
@@ -102,7 +102,7 @@ class HeldCommand {
     this.#running = running;
     this.#held = held;
     const lost = (): void => {
-      this.#warn(`${kind === "lock" ? "the lock" : "the leadership"} of ${name} is lost: stops ${command[0]}`);
+      this.#warn(`lost ${kind === "lock" ? "the lock" : "the leadership of"} ${name}: stopping ${command[0]}`);
       running.stop();
     };
     held.signal.addEventListener("abort", lost, { once: true });

@@ -28,7 +28,7 @@ export function holdSettings(
   [program, ...args]: readonly string[],
   { ttl, timeoutMs, waitChildren, ...connection }: HoldArgs,
 ): HoldSettings {
-  if (name === "") throw usage("the name is empty: give the name that all who exclude each other use");
+  if (name === "") throw usage("the name is empty: specify the name of the lock or election");
   if (program === undefined) throw usage(`there is no command to run: quorate ${kind} ${name} -- COMMAND`);
   return {
     kind,

@@ -21,12 +21,12 @@ export function withFailover({ endpoints, tls }: Connection, timeoutMs: number):
         const reason = describeCallFailure(error);
         if (kind === "write" && outcome === "unknown")
           throw new CommandFailure(
-            `${endpoint}: ${reason}; it may have been done or not, so look before you try again; quorate status says how the node is`,
+            `${endpoint}: ${reason}; the request may or may not have been executed, so read before you retry; check the node with quorate status`,
           );
         if (!isTransient) throw new CommandFailure(`${endpoint} ${reason}`);
         reasons.push(`${endpoint}: ${reason}`);
       }
     }
-    throw new CommandFailure(`no endpoint answers (--endpoints names others): ${reasons.join("; ")}`);
+    throw new CommandFailure(`no endpoint is available (check --endpoints): ${reasons.join("; ")}`);
   };
 }

@@ -12,7 +12,7 @@ export async function readBytes(input: AsyncIterable<Uint8Array>): Promise<Uint8
     chunks.push(chunk);
     bytes += chunk.length;
     if (bytes > MAX_BYTES)
-      throw usage(`standard input holds more than ${MAX_BYTES / 2 ** 20} MiB: no server takes that in one request`);
+      throw usage(`standard input is larger than ${MAX_BYTES / 2 ** 20} MiB: servers do not accept requests of that size`);
   }
   return Buffer.concat(chunks);
 }

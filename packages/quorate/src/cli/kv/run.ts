@@ -58,7 +58,9 @@ export async function kvCommand({ timeoutMs, json, command, ...connection }: KvS
     return 0;
   } catch (error) {
     if (!(error instanceof ProtobufError)) throw error;
-    throw new CommandFailure(`the answer can't be read: ${error.message}; is it the client port of a quorate or an etcd?`);
+    throw new CommandFailure(
+      `the response is malformed: ${error.message}; check that the endpoint is the client port of a Quorate or etcd server`,
+    );
   }
 }
 

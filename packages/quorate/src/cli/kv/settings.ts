@@ -62,12 +62,12 @@ const ZERO = Uint8Array.of(0);
 const LOST_BYTES = "\uFFFD";
 
 function bytesOf(what: string, text: string, remedy: string): Uint8Array {
-  if (text.includes(LOST_BYTES)) throw usage(`${what} is ${shown(text)}, which was not UTF-8: ${remedy}`);
+  if (text.includes(LOST_BYTES)) throw usage(`${what} is ${shown(text)}, which is not valid UTF-8: ${remedy}`);
   return Buffer.from(text, "utf8");
 }
 
 function keyBytes(text: string): Uint8Array {
-  return bytesOf("the key", text, "keys are given as UTF-8 here; other ones take an etcd client");
+  return bytesOf("the key", text, "use an etcd client for binary keys");
 }
 
 /** The range of keys from `key` on, in the form of etcd's requests. */
@@ -77,10 +77,10 @@ export function rangeOf(
   args: RangeArgs,
 ): { readonly key: Uint8Array; readonly rangeEnd: Uint8Array } {
   const given = [end !== undefined && "a second key", args.prefix && "--prefix", args.fromKey && "--from-key"].filter(Boolean);
-  if (given.length > 1) throw usage(`${given.join(" and ")} exclude each other: each says where the range ends`);
+  if (given.length > 1) throw usage(`${given.join(" and ")} cannot be combined: each sets the end of the range`);
   const begin = keyBytes(key);
   const everything = begin.length === 0 && given.length > 0;
-  if (begin.length === 0 && !everything) throw usage("the key is empty: with --prefix that is every key");
+  if (begin.length === 0 && !everything) throw usage("the key is empty: specify a key, or add --prefix to select all keys");
   const first = everything ? ZERO : begin;
   if (args.fromKey === true || (everything && args.prefix === true)) return { key: first, rangeEnd: ZERO };
   if (args.prefix === true) return { key: first, rangeEnd: endOfPrefix(begin) };
@@ -114,9 +114,9 @@ const ORDERS = { ASCEND: SortOrder.ASCEND, DESCEND: SortOrder.DESCEND };
 const CONSISTENCIES = { L: false, S: true };
 
 export function getOperation(key: string, end: string | undefined, args: GetArgs): KvOperation {
-  if (args.keysOnly === true && args.countOnly === true) throw usage("--keys-only and --count-only exclude each other");
+  if (args.keysOnly === true && args.countOnly === true) throw usage("--keys-only and --count-only cannot be combined");
   if (args.printValueOnly === true && (args.keysOnly === true || args.countOnly === true))
-    throw usage(`--print-value-only and ${args.keysOnly === true ? "--keys-only" : "--count-only"} exclude each other`);
+    throw usage(`--print-value-only and ${args.keysOnly === true ? "--keys-only" : "--count-only"} cannot be combined`);
   const request: RangeRequest = {
     ...rangeOf(key, end, args),
     limit: parseWhole("--limit", args.limit),
@@ -135,10 +135,10 @@ export function getOperation(key: string, end: string | undefined, args: GetArgs
 }
 
 export function putOperation(key: string, value: string | undefined, args: PutArgs): KvOperation {
-  if (key === "") throw usage("the key is empty: a value needs one");
+  if (key === "") throw usage("the key is empty: put needs a non-empty key");
   const request = { key: keyBytes(key), lease: 0n, prevKv: args.prevKv === true, ignoreValue: false, ignoreLease: false };
   const fromInput = value === undefined || value === "-";
-  return { kind: "put", request, value: fromInput ? null : bytesOf("the value", value, "give it on standard input") };
+  return { kind: "put", request, value: fromInput ? null : bytesOf("the value", value, "pass it on standard input") };
 }
 
 export function delOperation(key: string, end: string | undefined, args: DelArgs): KvOperation {

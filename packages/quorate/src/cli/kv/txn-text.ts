@@ -83,7 +83,7 @@ export function parseComparison(line: string): Compare {
   const target = Object.hasOwn(TARGETS, name) ? TARGETS[name] : undefined;
   const result = RESULTS[sign];
   if (target === undefined || result === undefined || operand === "")
-    throw usage(`${shown(line)} is no comparison: write it like value("key") = "text", or mod("key") > "7"`);
+    throw usage(`${shown(line)} is not a comparison: write it like value("key") = "text", or mod("key") > "7"`);
   const given = unquoted(operand);
   return {
     result,
@@ -118,7 +118,7 @@ async function parseOperation(line: string): Promise<KvOperation> {
   }
   const [operation] = found;
   if (operation === undefined)
-    throw usage(`${shown(line)} can't be done${complaint === "" ? "" : ` (${complaint})`}: write get, put or del`);
+    throw usage(`${shown(line)} is not a valid operation${complaint === "" ? "" : ` (${complaint})`}: use get, put or del`);
   return operation;
 }
 
@@ -136,7 +136,7 @@ export function splitWords(line: string): string[] {
     else words.push(text);
     end = match.index + match[0].length;
   }
-  if (line.slice(end).trim() !== "") throw usage(`${shown(line)} has a quotation mark without a closing one`);
+  if (line.slice(end).trim() !== "") throw usage(`${shown(line)} has an unclosed quotation mark`);
   return words;
 }
 

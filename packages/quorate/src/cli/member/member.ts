@@ -32,7 +32,7 @@ export async function memberCommand(settings: MemberSettings, host: MemberHost):
   return 0;
 }
 
-const NOTHING_HEARD = "no answer yet";
+const NOTHING_HEARD = "no response yet";
 
 class ChangeRun {
   readonly #settings: MemberSettings;
@@ -70,7 +70,7 @@ class ChangeRun {
       const found = await findMembers([...this.#endpoints], Math.min(left, LOOK_TIMEOUT_MS), this.#credentials);
       if ("why" in found) {
         if (!this.#reached) throw unanswered(found.why);
-        await this.#pause(`no node answers (${found.why})`);
+        await this.#pause(`no node is reachable (${found.why})`);
         continue;
       }
       this.#learn(found);
@@ -169,14 +169,14 @@ class ChangeRun {
     const { timeoutMs } = this.#settings;
     return this.#failure(
       this.#goesOn
-        ? `not done within ${timeoutMs} ms: ${this.#why}; the change may continue without this command: quorate member wait waits for it, quorate member cancel takes it back`
-        : `not done within ${timeoutMs} ms: ${this.#why}`,
+        ? `timed out after ${timeoutMs} ms: ${this.#why}; the change may still be in progress: run quorate member wait to wait for it, or quorate member cancel to cancel it`
+        : `timed out after ${timeoutMs} ms: ${this.#why}`,
     );
   }
 }
 
 function unanswered(why: string): CommandFailure {
-  return new CommandFailure(`no endpoint answers (--endpoints names others): ${why}`);
+  return new CommandFailure(`no endpoint is available (check --endpoints): ${why}`);
 }
 
 /** Adapts the node's general refusal to the requested change. */
@@ -184,12 +184,14 @@ function refusalSentence(wanted: WantedMemberChange, code: string, message: stri
   if (code === "unknownMember" && ("names" in wanted || wanted.kind === "replace")) {
     const named = wanted.kind === "replace" ? wanted.remove : wanted.names;
     const strangers = named.filter((name) => !members.some((member) => member.name === name));
-    const who = strangers.length > 1 ? `${strangers.join(", ")} are no members` : `${strangers[0] ?? oneOf(named)} is no member`;
-    return `${who}: quorate member list shows who is`;
+    const who =
+      strangers.length > 1 ? `${strangers.join(", ")} are not members` : `${strangers[0] ?? oneOf(named)} is not a member`;
+    return `${who}: run quorate member list to see the members`;
   }
-  if (code === "nothingToDo" && wanted.kind === "cancel") return "no change is under way: there is nothing to take back";
-  if (code === "nothingToDo" && wanted.kind === "promote") return `${oneOf(wanted.names)} is a voter already`;
-  if (code === "nothingToDo" && wanted.kind === "demote") return `${oneOf(wanted.names)} is a learner already`;
+  if (code === "nothingToDo" && wanted.kind === "cancel")
+    return "no membership change is in progress, so there is nothing to cancel";
+  if (code === "nothingToDo" && wanted.kind === "promote") return `${oneOf(wanted.names)} is already a voter`;
+  if (code === "nothingToDo" && wanted.kind === "demote") return `${oneOf(wanted.names)} is already a learner`;
   return inCommandWords(message);
 }
 

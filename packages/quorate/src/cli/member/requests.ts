@@ -69,9 +69,9 @@ async function look(endpoint: string, timeoutMs: number, credentials: TlsCredent
   try {
     const { status, body } = await httpRequest(endpoint, MEMBERS_PATH, null, { timeoutMs, credentials });
     const content = await text(body);
-    if (status === 404) return "is no quorate node that knows this command; for an etcd use etcdctl";
+    if (status === 404) return "is not a Quorate node that supports this command; for etcd, use etcdctl";
     if (status !== 200) return content.trim();
-    return parseMembersView(content) ?? "answers with something that can't be read";
+    return parseMembersView(content) ?? "sent a malformed response";
   } catch (error) {
     if (!(error instanceof CallError)) throw error;
     return withPortHint(error.message);
@@ -100,11 +100,11 @@ export async function askForChange(
     if (status !== 200) return { refused: (await text(body)).trim() };
     for await (const line of lines(body)) {
       const said = parseChangeLine(line);
-      if (said === null) return { broken: "answers with something that can't be read", arrived: true };
+      if (said === null) return { broken: "sent a malformed response", arrived: true };
       if (!("progress" in said)) return said;
       onProgress(said.progress);
     }
-    return { broken: "the answer ended early", arrived: true };
+    return { broken: "the response was truncated", arrived: true };
   } catch (error) {
     if (!(error instanceof CallError)) throw error;
     return { broken: error.message, arrived: error.reachedServer };

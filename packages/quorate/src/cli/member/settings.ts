@@ -83,6 +83,6 @@ function newMember(text: string): Peer & { readonly name?: string } {
 
 function checkName(option: string, name: string): string {
   const bytes = Buffer.byteLength(name, "utf8");
-  if (bytes < 1 || bytes > 64) throw usage(`${option} is ${shown(name)}: a member's name has 1 to 64 bytes, this has ${bytes}`);
+  if (bytes < 1 || bytes > 64) throw usage(`${option} is ${shown(name)}: a member name must be 1 to 64 bytes long, not ${bytes}`);
   return name;
 }

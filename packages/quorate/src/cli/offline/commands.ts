@@ -118,7 +118,7 @@ function addInspect(log: Command, take: Take): void {
     .action((directory: string, args: { readonly from?: string; readonly to?: string; readonly json?: true }) => {
       const from = args.from === undefined ? null : parseWhole("--from", args.from, 1);
       const to = args.to === undefined ? Number.MAX_SAFE_INTEGER : parseWhole("--to", args.to, 1);
-      if (from !== null && from > to) throw usage(`--from is ${from} and --to is ${to}: give them in this order`);
+      if (from !== null && from > to) throw usage(`--from is ${from} and --to is ${to}: --from must not be greater than --to`);
       const range = { from: from ?? (args.to === undefined ? -20 : 1), to };
       return take({ kind: "inspect", directory, range, json: args.json === true });
     });
@@ -140,7 +140,7 @@ function addBackup(program: Command, take: Take): void {
     .option("--json", JSON_OPTION)
     .action((source: string, file: string | undefined, args: BackupArgs) => {
       if (args.check === true) return take({ kind: "check", file: source, ...asJson(args) });
-      if (file === undefined) throw usage("the file is missing: give the path of the backup");
+      if (file === undefined) throw usage("the file argument is missing: specify the path of the backup to create");
       const tls = tlsOf(args);
       const about = { ...(tls !== undefined && { tls }), ...asJson(args) };
       return take({ kind: "backup", source, file, uncommitted: args.uncommitted === true, ...about });
@@ -175,7 +175,7 @@ function addRestore(program: Command, take: Take): void {
         const [only] = members;
         if (members.length !== 1 || only === undefined || only.name !== args.name)
           throw usage(
-            `--cluster is ${shown(args.cluster)}: a restored cluster begins with one member, --name ${args.name}; the others are added when it runs (quorate member add)`,
+            `--cluster is ${shown(args.cluster)}: it must list only the member ${args.name} (--name); add the others with quorate member add once the cluster is running`,
           );
         const address = checkPeerAddress("--cluster", only.address);
         const cluster = { name: only.name, address, token: args.clusterToken ?? null };

@@ -102,7 +102,7 @@ async function verify(command: Command<"verify">, host: OfflineHost): Promise<Ex
 /** A wrong path must not be reported as whole. */
 function someNodes(found: ScannedDirectory): ScannedDirectory {
   if (found.owner === null && found.snapshots.length === 0 && found.segments.length === 0 && found.findings.length === 0)
-    throw new Refusal(`${found.location} holds no data of a node: check the path`);
+    throw new Refusal(`${found.location} is not a node's data directory: check the path`);
   return found;
 }
 
@@ -226,7 +226,10 @@ async function recover(command: Command<"recover">, host: OfflineHost): Promise<
 
 async function agreed(ask: OfflineHost["ask"]): Promise<boolean> {
   if (ask === null)
-    throw new CommandFailure("nothing was done: say --yes if this is what you want; there is no terminal to ask at", 2);
+    throw new CommandFailure(
+      "nothing was done: cannot ask for confirmation without a terminal or with --json; pass --yes to proceed",
+      2,
+    );
   return (await ask("type yes to go on: ")).trim() === "yes";
 }
 

@@ -50,7 +50,7 @@ export function simulateSettings(args: SimulateArgs, freshSeed: () => number, co
   const minutes = args.minutes === undefined ? null : parseWhole("--minutes", args.minutes, 1, 100_000);
   const one = args.seed === undefined ? null : parseWhole("--seed", args.seed, 0, HIGHEST_SEED);
   if (one !== null && (args.firstSeed !== undefined || args.seeds !== undefined || minutes !== null))
-    throw usage("--seed runs that one seed: leave out --first-seed, --seeds and --minutes");
+    throw usage("--seed runs a single seed: omit --first-seed, --seeds and --minutes");
   const seeds = args.seeds === undefined ? null : parseWhole("--seeds", args.seeds, 1, 1_000_000_000);
   return {
     seeds: one !== null ? 1 : (seeds ?? (minutes === null ? DEFAULT_SEEDS : null)),

@@ -196,7 +196,7 @@ function readPlan(file: string): Plan {
     if (typeof plan === "object" && plan !== null && "seed" in plan && "incidents" in plan && "options" in plan)
       return plan as Plan;
   } catch (error) {
-    throw usage(`--replay is ${file}: it can't be read as a plan (${error instanceof Error ? error.message : String(error)})`);
+    throw usage(`--replay is ${file}: it cannot be read as a plan (${error instanceof Error ? error.message : String(error)})`);
   }
-  throw usage(`--replay is ${file}: it holds no plan; give a file that quorate simulate has written`);
+  throw usage(`--replay is ${file}: it does not contain a plan; pass a plan file written by quorate simulate`);
 }

@@ -2,22 +2,22 @@
 
 import { NO_TLS, tlsErrorText, UNTRUSTED } from "@quorate/raft/tls";
 
-const CLOSED = "the connection was closed without an answer";
+const CLOSED = "the connection was closed without a response";
 
 const BREAKS: Readonly<Record<string, string>> = {
-  ECONNREFUSED: "nothing listens there; is the node running?",
+  ECONNREFUSED: "connection refused; is the node running?",
   ECONNRESET: "the connection was reset",
-  ENOTFOUND: "the host is unknown",
+  ENOTFOUND: "the host name could not be resolved",
   EHOSTUNREACH: "no route to the host",
   ENETUNREACH: "no route to the host",
-  ETIMEDOUT: "the connection could not be made in time",
+  ETIMEDOUT: "the connection attempt timed out",
   ERR_HTTP2_ERROR: "does not speak HTTP/2; is it the client port?",
   ERR_HTTP2_STREAM_CANCEL: CLOSED,
 };
 
 const REMEDIES: Readonly<Record<string, string>> = {
-  [NO_TLS]: `${NO_TLS}: write http:// before its address`,
-  [UNTRUSTED]: `${UNTRUSTED}: name the file of its authority (tls.trustedCaFile; at the command line --cacert)`,
+  [NO_TLS]: `${NO_TLS}: use http:// in its address`,
+  [UNTRUSTED]: `${UNTRUSTED}: pass its CA certificate (tls.trustedCaFile, or --cacert on the command line)`,
 };
 
 /** Null: it was closed without a reason. */
@@ -31,7 +31,5 @@ export function describeConnectionError(error: Error | null): string {
 
 /** Why a server that has never answered does not. A node closes connections of clients at its port for peers. */
 export function withPortHint(why: string): string {
-  return /^the connection was (closed|reset)/.test(why)
-    ? `${why}; is that its port for clients, and not the one for peers?`
-    : why;
+  return /^the connection was (closed|reset)/.test(why) ? `${why}; check that this is the client port, not the peer port` : why;
 }

@@ -78,7 +78,7 @@ export class Connection implements CallHost {
         reject(new CallError(CallCode.UNAVAILABLE, reason, false));
       });
     });
-    const deadline = setTimeout(() => this.destroy(new Error(`no answer within ${connectTimeoutMs} ms`)), connectTimeoutMs);
+    const deadline = setTimeout(() => this.destroy(new Error(`no response within ${connectTimeoutMs} ms`)), connectTimeoutMs);
     const ticks = setInterval(() => this.#tick(), TICK_MS).unref();
     session.once("connect", () => {
       if (!session.destroyed) session.setLocalWindowSize(CONNECTION_WINDOW_BYTES);

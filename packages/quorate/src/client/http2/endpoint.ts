@@ -41,7 +41,7 @@ export interface CallTarget {
 export class Endpoint {
   readonly address: string;
   /** Why the last connection ended or could not be made. */
-  failure = "it was not asked yet";
+  failure = "no connection has been attempted yet";
 
   readonly #connectTimeoutMs: number;
   readonly #needsLeader: boolean;

@@ -54,6 +54,6 @@ export class FrameCutter {
 function messageLength(bytes: Buffer): number {
   const length = bytes.readUInt32BE(1);
   if (bytes[0] !== 0 || length > MAX_MESSAGE_BYTES)
-    throw new CallError(CallCode.INTERNAL, "the server answers with something that is not a plain gRPC message");
+    throw new CallError(CallCode.INTERNAL, "the server sent a compressed or malformed gRPC message");
   return length;
 }

@@ -35,7 +35,10 @@ export class RemoteChannel implements Channel {
       };
       const aborted = (): void => giveUp(new CallError(CallCode.CANCELLED, "the call was aborted", call.hasLeft));
       const expired = (): void =>
-        giveUp(new CallError(CallCode.DEADLINE_EXCEEDED, `no answer within ${Math.round(timeoutMs)} ms`, call.hasLeft), "silent");
+        giveUp(
+          new CallError(CallCode.DEADLINE_EXCEEDED, `no response within ${Math.round(timeoutMs)} ms`, call.hasLeft),
+          "silent",
+        );
       const timer = setTimeout(expired, timeoutMs);
       const call = new RoutedCall({
         message: (bytes) => {
@@ -44,7 +47,7 @@ export class RemoteChannel implements Channel {
         ended: (error) =>
           settle(() => {
             if (error !== null) reject(error);
-            else if (answer === null) reject(new CallError(CallCode.INTERNAL, "the server answered with nothing"));
+            else if (answer === null) reject(new CallError(CallCode.INTERNAL, "the server sent no response message"));
             else resolve(answer);
           }),
       });
@@ -86,7 +89,7 @@ export class RemoteChannel implements Channel {
     const next = this.#next(isResponsive) ?? this.#next(({ isConnected }) => isConnected);
     if (next !== null) return next;
     const reasons = this.#endpoints.map(({ address, failure }) => `${address}: ${failure}`);
-    throw new CallError(CallCode.UNAVAILABLE, `no server answers: ${reasons.join("; ")}`, false);
+    throw new CallError(CallCode.UNAVAILABLE, `no server is reachable: ${reasons.join("; ")}`, false);
   }
 
   #next(isFit: (endpoint: Endpoint) => boolean): Endpoint | null {

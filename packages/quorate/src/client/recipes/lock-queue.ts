@@ -38,7 +38,7 @@ const MIN_REQUEST_MS = 5000;
 const POLL_MS = 1000;
 /** How long a caller that gives up waits for its key to be removed, so that the key does not block its next attempt. */
 const WITHDRAW_MS = 1000;
-const KEY_DELETED = "the lock was lost: somebody has deleted its key";
+const KEY_DELETED = "the lock was lost: its key was deleted";
 
 /** Rejects with the outcome `not-executed`: whatever became of single requests, the caller does not hold the lock. */
 export async function acquireLock(context: LockContext, name: string, options: LockOptions): Promise<Lock> {
@@ -106,7 +106,7 @@ class LockQueue {
       const turn = await this.#searchTurn(key, token, signal);
       if (turn.is === "over") return null;
       if (turn.is === "waits") {
-        this.#checkDeadline(`it waits for the key "${keyText(turn.for)}"`);
+        this.#checkDeadline(`waiting for the key "${keyText(turn.for)}"`);
         await untilChanged(this.#context.watches, turn.for, turn.header, signal, this.#remainingMs());
         continue;
       }
@@ -146,7 +146,7 @@ class LockQueue {
         return keys.find(({ lease }) => live.has(lease));
       }
       if (revision >= token) caughtUp.add(memberId);
-      else if (this.#remainingMs() < -MIN_REQUEST_MS) throw this.#outage("its members lag behind");
+      else if (this.#remainingMs() < -MIN_REQUEST_MS) throw this.#outage("its members are lagging");
       else await calls.pause(100, signal);
     }
   }
@@ -171,7 +171,7 @@ class LockQueue {
 
   #checkDeadline(reason: string): void {
     if (this.#remainingMs() > 0) return;
-    throw new StoreError("timeout", `lock "${this.#name}" was not free within ${this.#options.timeoutMs} ms: ${reason}`, {
+    throw new StoreError("timeout", `lock "${this.#name}" was not acquired within ${this.#options.timeoutMs} ms: ${reason}`, {
       retry: "now",
     });
   }

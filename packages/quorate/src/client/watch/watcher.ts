@@ -100,7 +100,7 @@ export class Watcher {
     if (compactRevision > 0) {
       const message = `the watch needs revision ${this.nextRevision}, but the history before revision ${compactRevision} was compacted. ${START_OVER}`;
       this.end(new StoreError("compacted", message, { retry: "now" }));
-    } else this.end(new StoreError("refused", `the server refuses to watch: ${cancelReason || "it gives no reason"}`));
+    } else this.end(new StoreError("refused", `the server rejected the watch: ${cancelReason || "no reason given"}`));
   }
 
   /** The consumer gets the buffered events first, and then the error. Null: the watch ends without an error. */
