@@ -1,7 +1,7 @@
 /** Prints warnings of the client as messages of this program, not in the format of Node.js. */
 import { inOptionWords } from "./failure.js";
 
-/** Until the returned function is called. */
+/** Stays in effect until the returned function is called. */
 export function showClientWarnings(write: (text: string) => void): () => void {
   const usual = process.listeners("warning");
   const show = (warning: Error): void => {

@@ -11,7 +11,7 @@ export interface ConnectionArgs {
 }
 
 export interface Connection {
-  /** In the form of client/address.ts. */
+  /** Normalized addresses (see client/address.ts). */
   readonly endpoints: readonly string[];
   /** Absent if no TLS option was given. */
   readonly tls?: ConnectTlsOptions;

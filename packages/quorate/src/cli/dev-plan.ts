@@ -1,6 +1,6 @@
 /**
- * The cluster that `quorate dev` runs: names, ports and directories. The ports are those of etcd's example of a local cluster
- * (its Procfile: clients at 2379, 22379, 32379, peers at 2380, 22380, 32380), so that instructions written for that work here.
+ * The names, ports and directories of the cluster that `quorate dev` runs. The ports match the local cluster in etcd's Procfile
+ * (clients at 2379, 22379, 32379; peers at 2380, 22380, 32380), so that instructions written for etcd work here too.
  */
 
 import { existsSync, mkdirSync, readFileSync, statSync, writeFileSync } from "node:fs";
@@ -36,7 +36,7 @@ export interface DevPlan {
   readonly nodes: readonly NodePlan[];
   /** Null: no TLS. */
   readonly tls: TemporaryTlsFiles | null;
-  /** More options for each node. */
+  /** Additional command-line options for each node. */
   readonly options: readonly string[];
 }
 
@@ -79,7 +79,7 @@ export function devPlan(args: DevArgs): DevPlan {
       directory: join(directory, name),
     };
   });
-  // Checked here, so that a mistake is reported once and not by each node.
+  // Validate these options here, so that an error is reported once instead of by every node.
   spaceSettings(args);
   const tls = args.tls === true ? temporaryTlsFiles(directory) : null;
   return { directory, basePeerPort, nodes, tls, options: [...memoryArguments(count), ...spaceArguments(args)] };
@@ -105,11 +105,11 @@ function tlsArguments(tls: TemporaryTlsFiles | null): readonly string[] {
   return ["--cert-file", certificate, "--key-file", key, ...peers];
 }
 
-/** Stored next to the nodes' directories, because the members and addresses of a founded cluster can't change here. */
+/** The settings that must match on the next run, because `dev` cannot change the members or addresses of an existing cluster. */
 const kept = z.object({ nodes: z.number().int(), basePeerPort: z.number().int() });
 const KEPT_FILE = "dev.json";
 
-/** Makes the directory, or checks that its cluster is the planned one. */
+/** Creates the directory, or checks that the existing cluster in it matches the plan. */
 export function prepareDirectory(plan: DevPlan): void {
   const file = join(plan.directory, KEPT_FILE);
   if (existsSync(file)) {
@@ -120,7 +120,9 @@ export function prepareDirectory(plan: DevPlan): void {
   writeFileSync(file, `${JSON.stringify({ nodes: plan.nodes.length, basePeerPort: plan.basePeerPort })}\n`);
 }
 
-/** One folder after the other: mkdir's `recursive` never returns if the system fails with ENOENT (below /proc). */
+/**
+ * Creates one level at a time, because mkdir's `recursive` option hangs if the system keeps failing with ENOENT (as under /proc).
+ */
 function makeDirectory(path: string): void {
   try {
     mkdirSync(path);

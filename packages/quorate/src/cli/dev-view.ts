@@ -11,9 +11,9 @@ export type ProcessState =
   | { readonly phase: "running" }
   | { readonly phase: "paused" }
   | { readonly phase: "stopping" }
-  /** It ended in an orderly way when asked to. */
+  /** The process shut down cleanly on request. */
   | { readonly phase: "stopped" }
-  /** `how`: the signal or the exit code. `reason`: its last line of output, if any. */
+  /** `how` is the signal or exit code. `reason` is the process's last line of error output, if any. */
   | { readonly phase: "dead"; readonly how: string; readonly reason: string | null };
 
 export interface NodeView {
@@ -28,7 +28,7 @@ export interface NodeView {
 }
 
 export interface RecentLine {
-  /** Whether a node wrote the line itself, or the command wrote it as an answer. */
+  /** Whether the line came from a node, or from `quorate dev` itself in response to a command. */
   readonly source: "node" | "command";
   readonly name: string;
   readonly level: EventLevel;
@@ -38,13 +38,13 @@ export interface RecentLine {
 export interface ViewState {
   readonly directory: string;
   readonly nodes: readonly NodeView[];
-  /** The last lines from nodes and from the command, the oldest first. */
+  /** The most recent lines from the nodes and from `quorate dev`, oldest first. */
   readonly recent: readonly RecentLine[];
-  /** The file with the authority of the nodes' certificates. Absent: no TLS. */
+  /** The CA certificate file, if the nodes use TLS. */
   readonly authority?: string;
 }
 
-/** How `quorate serve` ends when its node was removed. */
+/** The exit status of `quorate serve` when its node has been removed. */
 const REMOVED = "exit 3";
 /** A running node reports once a second. After this long without a report, something is wrong. */
 export const SILENT_AFTER_MS = 3000;
@@ -56,12 +56,12 @@ interface Row {
   readonly state: string;
 }
 
-/** Folded lines continue under the second column. */
+/** Wrapped lines are indented to the second column. */
 const INDENT = 6;
 const HEADINGS = ["NODE", "PID", "ROLE", "TERM", "COMMIT", "APPLIED", "CLIENTS"];
 const RIGHT_ALIGNED = new Set(["TERM", "COMMIT", "APPLIED"]);
 
-/** The view for a terminal of this size. The oldest lines are left out if there is no room. */
+/** Renders the view for a terminal of this size. The oldest log lines are dropped if they do not fit. */
 export function renderView(state: ViewState, columns: number, maxLines = Number.POSITIVE_INFINITY): string[] {
   const rows = state.nodes.map(rowOf);
   const widths = HEADINGS.map((heading, at) => Math.max(heading.length, ...rows.map(({ cells }) => (cells[at] ?? "").length)));
@@ -98,7 +98,7 @@ export function leaderLine(state: ViewState): string {
   return "leader: none yet";
 }
 
-/** Commands to copy. Each is one line, with as many endpoints as fit. */
+/** Example commands for the user to copy. Each lists as many endpoints as fit on one line. */
 export function tryLines(state: ViewState, columns = Number.POSITIVE_INFINITY): readonly string[] {
   const { authority, nodes } = state;
   const commands =
@@ -119,7 +119,7 @@ function urlOf({ authority }: ViewState, clientAddress: string): string {
   return `${authority === undefined ? "http" : "https"}://${clientAddress}`;
 }
 
-/** The running node that leads the highest term. A paused node may still believe that it leads an old one. */
+/** The running leader with the highest term. A node that was paused may still believe that it leads an older term. */
 export function leaderOf(nodes: readonly NodeView[]): { readonly name: string; readonly term: number } | null {
   let leader: { readonly name: string; readonly term: number } | null = null;
   for (const node of nodes) {
@@ -187,11 +187,11 @@ export function recentLine({ name, level, text }: RecentLine): string {
 
 export interface ChangeReport {
   readonly lines: readonly string[];
-  /** What the reader knows after these lines: `previous`, updated for the printed nodes. */
+  /** The state as printed so far: `previous`, with the nodes that appear in `lines` updated. */
   readonly known: ViewState;
 }
 
-/** For a pipe: one line for each node whose state differs. `movesToo`: also if only its indexes changed. */
+/** Produces piped output: one line for each node whose state changed. With `movesToo`, a change of its indexes counts as well. */
 export function reportChanges(previous: ViewState | null, next: ViewState, movesToo: boolean): ChangeReport {
   const lines: string[] = [];
   const nodes = next.nodes.map((node) => {

@@ -1,6 +1,6 @@
 /**
- * `quorate dev`: a whole cluster on this machine, with one process per node, to try out and to break. The data stays, and the
- * next run continues with it.
+ * `quorate dev`: runs a local cluster with one process per node, for experiments and fault injection. The data is kept for the
+ * next run.
  */
 import { relative } from "node:path";
 import { fileURLToPath } from "node:url";
@@ -22,7 +22,7 @@ export interface DevHost {
 
 const MAIN = fileURLToPath(new URL("./main.js", import.meta.url));
 const MAX_RECENT = 8;
-/** The view is updated this often even if no child reports, because silence matters too. */
+/** The view is refreshed at this interval even without reports, so that it can show an unresponsive node. */
 const LOOK_EVERY_MS = 500;
 
 export async function dev(plan: DevPlan, host: DevHost, open: (input: ScreenInput) => Screen = openScreen): Promise<ExitCode> {

@@ -1,11 +1,11 @@
-/** Turns a node's events into log lines. Most events are only for programs and have none. */
+/** Formats a node's events as log lines. Most events are meant for programs and are not logged. */
 import type { NodeEvent } from "@quorate/raft";
 import type { EventLevel } from "./report.js";
 
 export interface EventLine {
   readonly level: EventLevel;
   readonly text: string;
-  /** Of several warnings of one kind, the one with the highest weight is printed. */
+  /** When repeated warnings are combined, the one with the highest weight is printed. */
   readonly weight?: number;
 }
 

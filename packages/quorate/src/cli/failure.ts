@@ -1,16 +1,18 @@
 /**
- * How a command fails: with one sentence that says what was wrong and what to do, and an exit code. 1: the command could not be
- * carried out. 2: the options or arguments are wrong, and nothing was changed. 3: only for `serve`, the node was removed from its
- * cluster. 4: the output could not be written, whatever else happened.
+ * A failed command prints one line that says what went wrong and what to do. It exits with 1 if the operation failed, 2 if an
+ * option or argument is invalid (nothing was changed), 3 if `serve`'s node was removed from its cluster, and 4 if the output
+ * could not be written, regardless of any other result.
  */
 
 /** `lock` and `lead` also pass on the exit codes of their command (hold/run.ts). */
 export type ExitCode = number;
 
-/** A code of its own, because in some commands 1 and 2 are verdicts. */
+/** A separate exit code, because some commands use 1 and 2 for their verdicts. */
 export const OUTPUT_LOST = 4;
 
-/** The message is one sentence for a person, without codes or a stack. It is printed after `quorate: `. */
+/**
+ * An expected failure. Its message is one human-readable line without codes or a stack trace, and is printed after `quorate: `.
+ */
 export class CommandFailure extends Error {
   override readonly name = "CommandFailure";
   readonly exitCode: ExitCode;
@@ -21,12 +23,12 @@ export class CommandFailure extends Error {
   }
 }
 
-/** An option or argument that can't be used. The message names the option, the value and the remedy. */
+/** A usage error. The message should give the option, its value and the fix. */
 export function usage(message: string): CommandFailure {
   return new CommandFailure(message, 2);
 }
 
-/** Errors of the library name its fields. On the command line these are options. */
+/** Maps the option names in the library's errors to command-line flags. */
 const OPTION_OF_FIELD: Readonly<Record<string, string>> = {
   heartbeatIntervalMs: "--heartbeat-ms",
   electionTimeoutMs: "--election-ms",
@@ -62,7 +64,7 @@ const NO_SUCH_FILE = "there is no such file or directory";
 /** The form of the library's disk errors: `list /data: ENOENT there is no such …`. */
 const DISK_WORDS = /^[a-z]+ (\/[^\n]*?): (?:ENOENT|EEXIST|ENOSPC|EIO|EACCES|EROFS|ENOTDIR) /;
 
-/** A disk error without the system call and its code, which are for programs. */
+/** Removes the system call and the error code from a disk error's message. */
 export function withoutCodes(message: string): string {
   const plain = message.replace(DISK_WORDS, "$1: ");
   return plain.endsWith(NO_SUCH_FILE) ? `${plain}: check the path` : plain;
@@ -71,7 +73,7 @@ export function withoutCodes(message: string): string {
 /** Rewrites an error of the library for the command line. */
 export function inOptionWords(message: string): string {
   const named = withoutCodes(message).replaceAll(FIELD, (field) => OPTION_OF_FIELD[field] ?? field);
-  // Field names are also ordinary words, so they are replaced only at the beginning.
+  // These field names are also ordinary words, so they are replaced only at the start of the message.
   return named
     .replace(/^id is\b/, "--name is")
     .replace(/^address is\b/, "--peer-address is")
@@ -79,7 +81,7 @@ export function inOptionWords(message: string): string {
     .replace(/^directory is\b/, "--data is");
 }
 
-/** A warning of a running server about its certificates. The node knows only those for its peers, and calls them `tls`. */
+/** Rewrites a server's certificate warning for the command line. The Raft node calls its peer TLS options `tls`. */
 export function tlsInOptionWords(warning: string): string {
   const named = warning.replaceAll(/\btls\.(?=[a-z])/g, "peerTls.");
   return /\b(client|peer)Tls\./.test(named) ? inOptionWords(named) : warning;

@@ -1,7 +1,9 @@
-/** `quorate help member add`: the parser's own help command prints the general help for a command that does not exist. */
+/**
+ * Implements `quorate help member add`. Commander's built-in help command would print the general help for an unknown command.
+ */
 import type { Command } from "commander";
 
-/** Gives it to a command and to all below it that have commands of their own. Call it when they are all there. */
+/** Adds a `help` subcommand to every command that has subcommands. Call it after all commands are defined. */
 export function addHelpCommands(command: Command): void {
   if (command.commands.length === 0) return;
   for (const each of command.commands) addHelpCommands(each);

@@ -4,8 +4,8 @@ import { foldLine } from "./table.js";
 const USUAL_COLUMNS = 80;
 
 /**
- * For `addHelpText`. Paragraphs are folded to fit the terminal. Lines that begin with a space are to be copied and stay as they
- * are.
+ * Formats text for `addHelpText`. Paragraphs are wrapped to the terminal's width. Indented lines are examples, and are left
+ * unchanged.
  */
 export function notes(text: string): () => string {
   return () => foldNotes(text, process.stdout.columns || USUAL_COLUMNS);

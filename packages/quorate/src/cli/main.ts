@@ -16,15 +16,15 @@ const output = new StandardOutput(process.stdout);
 const errors = new StandardOutput(process.stderr);
 
 /**
- * Closing a terminal ends what runs in it. Without a terminal, SIGHUP is ignored: nohup ignores it, but Node.js restores it at
- * its start.
+ * With a terminal, SIGHUP means that it was closed, and stops the process. Without one, SIGHUP must be ignored explicitly,
+ * because Node.js resets the disposition that nohup sets.
  */
 const hasTerminal = [0, 1, 2].some((fd) => isatty(fd));
 if (!hasTerminal) process.on("SIGHUP", () => {});
 
 let hungUp = false;
 
-/** Resolves at the first signal to stop. A second one ends the process at once. */
+/** Resolves on the first termination signal. A second signal exits immediately. */
 function stopSignal(): Promise<string> {
   const signals = hasTerminal ? (["SIGINT", "SIGTERM", "SIGHUP"] as const) : (["SIGINT", "SIGTERM"] as const);
   return new Promise((resolve) => {
@@ -45,11 +45,11 @@ function stopSignal(): Promise<string> {
 
 const readerGone = output.readerGone.then(() => "its output has no reader any more");
 
-/** Resolves when the process that started this one, and holds a channel to it, has ended. */
+/** Resolves when the parent process closes the IPC channel, which happens when it exits. */
 function parentGone(): Promise<string> {
   return new Promise((resolve) => {
     const gone = (): void => resolve("the process that started it has ended");
-    // False and not undefined: there was a channel, and it closed before anybody could listen.
+    // `connected` is undefined without a channel. False means that the channel closed before a listener could be added.
     if (process.connected === false) gone();
     else if (process.connected) process.once("disconnect", gone);
   });
@@ -65,7 +65,7 @@ function redrawLine(line: string): void {
   void output.write(redrawn.replace(line, process.stdout.columns));
 }
 
-/** A node keeps serving, and ends normally, even if nobody reads its log or the disk behind the log is full. */
+/** Set by `serve`. A node keeps running and exits normally even if its log has no reader or is written to a full disk. */
 let servedUntilNow = false;
 const LAST_WORDS_MS = 1000;
 
@@ -101,7 +101,7 @@ const actions: Actions = {
       redraw: process.stdout.isTTY ? redrawLine : null,
       nowMs: () => performance.now(),
     });
-    // The change continues in the cluster, and its outcome is unknown.
+    // If the reader goes away, exit with 1: the change continues in the cluster, but its outcome is unknown.
     return await Promise.race([done, readerGone.then(() => 1 as const)]);
   },
   kv: async (settings) => {
@@ -135,12 +135,12 @@ const actions: Actions = {
       stopRequested,
     });
   },
-  // The search does not check for signals. They end it at once.
+  // No signal handlers: the search is synchronous, so the default action must terminate it.
   check: async (settings) => {
     const { checkCommand } = await import("./check/check.js");
     return await checkCommand(settings, { print: printLine, standardInput: process.stdin, nowMs: () => performance.now() });
   },
-  // No signals here either: each command is completed, or has no effect when it is ended.
+  // No signal handlers here either: an offline command either completes or has no effect.
   offline: async (command) => {
     const { offlineCommand } = await import("./offline/run.js");
     return await offlineCommand(command, {
@@ -163,7 +163,7 @@ else {
   await errors.finish();
   if (lost !== null) process.exit(OUTPUT_LOST);
 }
-// Node.js crashes if it exits after its terminal is gone. The signal ends it too.
+// Node.js crashes on a normal exit after its terminal has closed, so terminate with the signal instead.
 if (hungUp) {
   process.removeAllListeners("SIGHUP");
   process.kill(process.pid, "SIGHUP");

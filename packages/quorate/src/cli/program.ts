@@ -1,6 +1,6 @@
 /**
- * The commands and options of `quorate`. The actions are passed in, so that parsing can be tested without running anything. Every
- * failure ends here as one sentence on standard error and an exit code.
+ * Defines the commands and options of `quorate`. The actions are injected, so that parsing can be tested without running
+ * anything. Every failure is reported here, as one line on standard error and an exit code.
  */
 import { readFileSync } from "node:fs";
 import { availableParallelism } from "node:os";
@@ -84,7 +84,7 @@ Exits with 0 after a requested shutdown, 1 if the node failed, 2 if an option is
 cluster. Do not restart a removed node; you can delete its data directory.
 `;
 
-/** Runs a command line (without the program's name) and returns the exit code. Never throws for a mistake of the user. */
+/** Runs a command line (without the program name) and returns the exit code. Never throws for a user error. */
 export async function run(args: readonly string[], actions: Actions, output: Output): Promise<ExitCode> {
   let exitCode: ExitCode = 0;
   const program = build(actions, output, (code) => {
@@ -126,7 +126,7 @@ function build(actions: Actions, output: Output, ended: (code: ExitCode) => void
   return program;
 }
 
-/** An error names the help of the command that was misused. Defaults are shown without quotes, as they are typed. */
+/** Makes usage errors refer to the right subcommand's help, and shows defaults without quotes, as a user would type them. */
 function configureTexts(command: Command, path: string, output: Output): void {
   for (const option of command.options)
     if (typeof option.defaultValue === "string") option.defaultValueDescription ??= option.defaultValue;
@@ -320,7 +320,7 @@ function addSimulate(program: Command, actions: Actions, ended: (code: ExitCode)
     .option("--replay <file>", "replay the plan in this file, and describe what happens")
     .option("--json", "print the result as one line of JSON")
     .action(async (args: SimulateArgs) => {
-      // Loaded when used, because the simulator is most of this program.
+      // Loaded lazily, because the simulator is the largest part of this program.
       const { simulateSettings } = await import("./simulate/settings.js");
       ended(await actions.simulate(simulateSettings(args, () => Date.now() % 2 ** 40, availableParallelism())));
     });

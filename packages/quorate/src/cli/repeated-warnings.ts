@@ -1,11 +1,11 @@
-/** Limits warnings that a busy machine repeats several times a second: one of each kind per minute is printed. */
+/** Rate-limits warnings, which an overloaded machine may produce several times a second, to one of each kind per minute. */
 import type { EventLine } from "./event-lines.js";
 
 const EVERY_MS = 60_000;
 
 interface Held {
   readonly timer: NodeJS.Timeout;
-  /** The gravest one since the last was printed. */
+  /** The most severe warning that has been suppressed since the last one was printed. */
   line: EventLine | null;
   count: number;
 }
@@ -19,7 +19,8 @@ export class RepeatedWarnings {
   }
 
   /**
-   * Prints the first warning of a kind at once, and those within the next minute as one. Other lines are printed as they come.
+   * Prints the first warning of a kind immediately, and combines repeats within the next minute into one line. Other lines are
+   * never delayed.
    */
   say(line: EventLine): void {
     if (line.level !== "warning") return this.#tell(line);
@@ -35,7 +36,7 @@ export class RepeatedWarnings {
     if (held.line === null || (line.weight ?? 0) >= (held.line.weight ?? 0)) held.line = line;
   }
 
-  /** Prints what was held back. */
+  /** Prints the suppressed warnings. */
   close(): void {
     for (const kind of [...this.#held.keys()]) {
       this.#tellHeld(kind);

@@ -1,7 +1,6 @@
 /**
- * What a `serve` process reports to the process that started it, once a second and at each change: over the channel of child
- * processes, if there is one, and as lines of JSON with `--json-status`. The receiver validates it, because it comes from another
- * process.
+ * The reports that a `serve` process sends to its parent, once a second and on every change. They go over the IPC channel if
+ * there is one, and to standard output with `--json-status`. The receiver validates them, because they come from another process.
  */
 import { z } from "zod";
 

@@ -1,15 +1,15 @@
 /**
- * The display of `quorate dev`. On a terminal it redraws the view in place, above an input line. Otherwise it prints lines as
- * things change. It also passes on the commands that are typed or piped in.
+ * The display of `quorate dev`. On a terminal, it redraws the view in place above an input line. Otherwise, it prints a line for
+ * each change. It also reads the commands that are typed or piped in.
  */
 import { createInterface, type Interface } from "node:readline";
 import type { ReadStream, WriteStream } from "node:tty";
 import { type RecentLine, recentLine, renderView, reportChanges, type ViewState } from "./dev-view.js";
 
 export interface Screen {
-  /** Shows the state, at once or a little later. */
+  /** Schedules a display of the state. Updates are rate-limited. */
   update(state: ViewState): void;
-  /** Prints a line. On a terminal, the state's `recent` has it already. */
+  /** Prints a line. On a terminal this does nothing, because the view already includes the state's `recent` lines. */
   say(line: RecentLine): void;
   close(): void;
 }
@@ -43,13 +43,13 @@ export class TerminalScreen implements Screen {
     this.#output = output;
     this.#readline = createInterface({ input: stdin, output, prompt: "> ", terminal: true });
     this.#readline.on("line", (line) => {
-      // Enter moved the cursor below the input line, so the next view begins one line further up.
+      // Enter moved the cursor down a line, so the next redraw must move up one more line.
       this.#drawnLines += 1;
       input.line(line);
       this.#draw();
     });
     this.#readline.on("SIGINT", input.quit);
-    // The settings of a closed terminal can't be restored.
+    // Readline emits an error when it tries to restore the settings of a terminal that has been closed.
     this.#readline.on("error", input.quit);
     this.#readline.on("close", () => {
       if (!this.#closed) input.quit();
@@ -77,7 +77,7 @@ export class TerminalScreen implements Screen {
   }
 
   readonly #redrawAfterResize = (): void => {
-    // The terminal has wrapped the old view again, so its beginning is unknown.
+    // The terminal has rewrapped the old view, so its position is unknown. Clear the whole screen.
     this.#drawnLines = 0;
     this.#output.write("\x1b[2J\x1b[H");
     this.#draw();
@@ -88,7 +88,7 @@ export class TerminalScreen implements Screen {
     // Some terminals report no size.
     const { columns, rows } = this.#output;
     const [width, height] = [columns || 80, rows || 24];
-    // A view that is higher than the terminal could not be redrawn.
+    // A view that is taller than the terminal could not be redrawn in place.
     const lines = renderView(this.#state, Math.max(20, width) - 1, Math.max(1, height - 2));
     const up = this.#drawnLines > 0 ? `\x1b[${this.#drawnLines}A` : "";
     this.#output.write(`${up}${CURSOR_TO_START_AND_CLEAR_BELOW}${lines.join("\n")}\n`);
@@ -108,7 +108,7 @@ export class LineScreen implements Screen {
 
   constructor(stdin: NodeJS.ReadableStream, output: NodeJS.WritableStream, input: ScreenInput) {
     this.#output = output;
-    // The end of input is not a command to quit, and neither is an error: without a terminal there may never have been any input.
+    // Neither end of input nor a read error means quit, because a process without a terminal may have no input at all.
     this.#readline = createInterface({ input: stdin, terminal: false });
     this.#readline.on("line", input.line);
     this.#readline.on("error", () => {});
@@ -122,7 +122,7 @@ export class LineScreen implements Screen {
     }, DRAW_EVERY_MS);
   }
 
-  /** Informational lines would bury what matters. A terminal has room for them. */
+  /** Omits the nodes' informational lines, which would bury the important ones in piped output. */
   say(line: RecentLine): void {
     if (line.source === "command" || line.level !== "info") this.#write(recentLine(line));
   }

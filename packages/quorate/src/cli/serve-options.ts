@@ -42,7 +42,7 @@ export interface ServeSettings extends SpaceSettings, TlsSettings {
   readonly listenPeer?: string;
   /** Where peers reach this node, if not at its address in `cluster`. */
   readonly peerAddress?: string;
-  /** The node is not a founder: a leader must add it. */
+  /** The node is not an initial member, and waits to be added. */
   readonly join?: boolean;
   readonly clusterToken?: string;
   readonly leases?: true;
@@ -107,7 +107,7 @@ function progressInterval(text = "0"): Pick<ServeSettings, "watchProgressNotifyI
   return { watchProgressNotifyIntervalMs: Math.round(ms) };
 }
 
-/** A node is either a founder or joins explicitly, so that a misspelt name does not become a new member. */
+/** A node must be an initial member or pass --join, so that a misspelled name does not silently become a new member. */
 function checkMembership({ name, join, peerAddress }: ServeArgs, cluster: readonly Member[]): void {
   if (cluster.some((founder) => founder.name === name)) return;
   const names = cluster.map((founder) => founder.name).join(", ");
@@ -121,7 +121,7 @@ function checkMembership({ name, join, peerAddress }: ServeArgs, cluster: readon
     );
 }
 
-/** The URL for clients. Derived from the listening address, unless that is "every address". */
+/** The client URL to advertise. It defaults to the listen address, unless that is a wildcard. */
 function advertised(args: ServeArgs, listenClient: string, scheme: "http" | "https"): string {
   if (args.advertiseClient !== undefined) return checkUrl("--advertise-client", args.advertiseClient);
   if (isEveryHost(splitAddress(listenClient)?.host ?? "")) {

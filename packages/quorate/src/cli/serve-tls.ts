@@ -54,7 +54,7 @@ export function tlsSettings(args: TlsArgs): TlsSettings {
   return { ...(clientTls !== undefined && { clientTls }), ...(peerTls !== undefined && { peerTls }) };
 }
 
-/** Undefined if no file is given. The server reports a missing one. */
+/** Returns undefined if no file is given. If only some files are given, the server reports the missing ones. */
 function given<Options>(optional: boolean, files: Readonly<Record<string, string | undefined>>): Options | undefined {
   const some = Object.entries(files).filter(([, file]) => file !== undefined);
   return some.length === 0 ? undefined : ({ ...Object.fromEntries(some), ...(optional && { optional }) } as Options);

@@ -1,6 +1,6 @@
 /**
- * `quorate serve`: runs one node in this process until it is told to stop or fails. It prints what happens, and reports its state
- * to the process that started it.
+ * `quorate serve`: runs one node in this process until it is stopped or fails. It logs the node's events, and reports its status
+ * to the parent process.
  */
 import type { NodeEvent, NodeStatus } from "@quorate/raft";
 import { describeEvent, type EventLine, formatEventLine, roleWord } from "./event-lines.js";
@@ -52,7 +52,7 @@ const SHOWS: ReadonlySet<NodeEvent["type"]> = new Set([
   "removed",
 ]);
 
-/** Events that may change this node's kind of membership. */
+/** Events that may change whether this node is a voter or a learner. */
 const MOVES_MEMBERS: ReadonlySet<NodeEvent["type"]> = new Set(["configurationChanged", "snapshotRestored", "founded"]);
 
 export async function serve(
@@ -70,7 +70,7 @@ export async function serve(
   const server = await open(settings, { warn: (text) => tell({ level: "warning", text }) });
   print({ level: "info", text: greeting(settings) });
   const warned = new RepeatedWarnings(tell);
-  // What happened before events could be observed.
+  // Log the initial state and the warnings from before the event subscription.
   const { role, currentTerm, warnings, ...opened } = server.node.status();
   print({ level: "info", text: `is ${roleWord(role)}, term ${currentTerm}` });
   if (opened.state === "joining") print({ level: "info", text: joiningLine(settings) });
@@ -119,7 +119,7 @@ export async function serve(
   return 0;
 }
 
-/** Ending the process hard loses no data. A process that never ends after it was told to stop would be worse. */
+/** Bounds the time that a shutdown may take. A forced exit loses no data, and is better than hanging. */
 async function within(limitMs: number, work: Promise<void>, sentence: () => string): Promise<void> {
   let timer: NodeJS.Timeout | undefined;
   const late = new Promise<never>((_, reject) => {
@@ -159,7 +159,7 @@ function standingOf({ id, state, learners }: NodeStatus): Standing {
   return learners.includes(id) ? "learner" : "voter";
 }
 
-/** Null: no change worth a line. A leader that was removed prints its own. */
+/** The log line for a promotion or demotion, or null. A removal is logged separately. */
 function standingLine(before: Standing, now: Standing): EventLine | null {
   if (before === now || now === "stranger") return null;
   return { level: "info", text: now === "voter" ? "is a voter now" : "is a learner now: it receives the log and does not vote" };
@@ -185,8 +185,8 @@ class Reporter {
   }
 
   /**
-   * Checks the state after an event. A new leader is reported at once; indexes, which change all the time, wait for the next
-   * tick.
+   * Checks the state after an event. A change of role, term, state or leader is reported immediately. Indexes change constantly,
+   * so they wait for the next tick.
    */
   look(): void {
     const report = this.#read();

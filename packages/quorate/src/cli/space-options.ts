@@ -1,4 +1,4 @@
-/** The options for the size of the data and the length of the history. `--auto-compaction-…` are named as in etcd. */
+/** The quota and compaction options. The `--auto-compaction-…` flags have the same names as in etcd. */
 import { parseDuration } from "./duration.js";
 import { usage } from "./failure.js";
 import { parseWhole, shown } from "./values.js";
@@ -12,7 +12,7 @@ export interface SpaceArgs {
 /** Absent: the server's default. */
 export interface SpaceSettings {
   readonly quotaBytes?: number;
-  /** Null: never. */
+  /** Null disables automatic compaction. */
   readonly autoCompaction?:
     | { readonly mode: "periodic"; readonly periodMs: number }
     | { readonly mode: "revision"; readonly revisions: number }

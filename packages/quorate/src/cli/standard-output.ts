@@ -1,11 +1,11 @@
 /**
- * Makes sure that all output has left the process. `process.exit` drops what a pipe has not taken yet, and Node.js writes to a
- * file without checking how much the disk took.
+ * Ensures that all output is written before the process exits. `process.exit` discards data that a pipe has not accepted yet, and
+ * Node.js does not check for short writes to a file.
  */
 import { writeSync } from "node:fs";
 import { Socket } from "node:net";
 
-/** How much of a log may wait for a slow reader. */
+/** The maximum amount of log output to buffer for a slow reader. */
 const MAX_WAITING_LOG_BYTES = 1024 * 1024;
 
 /** The reader closed the pipe, or the terminal is gone. */
@@ -14,7 +14,7 @@ const READER_GONE: ReadonlySet<string> = new Set(["EPIPE", "EIO", "ECONNRESET", 
 export type StandardStream = NodeJS.WriteStream & { readonly fd: number };
 
 export class StandardOutput {
-  /** Resolves when the output has no reader any more, as behind `| head -1`. */
+  /** Resolves when the reader has closed the output, as with `| head -1`. */
   readonly readerGone: Promise<void>;
   readonly #stream: StandardStream;
   #gone: () => void = () => {};
@@ -29,14 +29,17 @@ export class StandardOutput {
     stream.on("error", (error: Error) => this.#failed(error));
   }
 
-  /** Resolves when there is room for more. `finish` reports a reader that is gone, or a full disk. */
+  /** Resolves when the stream can accept more. Failures are reported by `readerGone` and `finish`. */
   async write(data: string | Uint8Array): Promise<void> {
     if (!(this.#stream instanceof Socket)) return this.#writeToFile(data);
     if (this.#stream.write(data)) return;
     await new Promise<void>((resolve) => this.#stream.write("", () => resolve()));
   }
 
-  /** Writes a line of a log. A node continues without a reader, and drops lines before they fill its memory. */
+  /**
+   * Writes a log line without blocking. If the reader is too slow, lines are dropped so that they cannot exhaust the node's
+   * memory.
+   */
   log(line: string): void {
     if (this.#stream.writableLength > MAX_WAITING_LOG_BYTES) {
       this.#linesLeftOut += 1;

@@ -1,9 +1,9 @@
-/** What `quorate status` prints: a table of the endpoints that answered, and a line for each of the others. */
+/** The output of `quorate status`: a table of the reachable endpoints, and a line for each unreachable one. */
 import { alignColumns } from "./table.js";
 
 export interface EndpointStatus {
   readonly endpoint: string;
-  /** Null if the member list does not have it. */
+  /** Null if the member is not in the member list. */
   readonly name: string | null;
   readonly memberId: bigint;
   readonly version: string;

@@ -1,6 +1,6 @@
 /**
- * Runs the child processes of `quorate dev`, one per node. A child that dies is not restarted until the user asks for it, because
- * a silent restart would hide what the cluster does. Only processes started here are signalled, each through its own handle.
+ * Runs the child processes of `quorate dev`, one per node. A child that dies is not restarted until the user asks, because an
+ * automatic restart would hide how the cluster handles the failure. Signals go only to these children, through their own handles.
  */
 import { type ChildProcess, spawn } from "node:child_process";
 import type { NodeView, ProcessState } from "./dev-view.js";
@@ -68,7 +68,7 @@ export class SupervisedChild {
   #reportedAt = 0;
   #lastWords = "";
   #restarting: Promise<void> | null = null;
-  /** Prevents a restart that waits for the end of the process from starting another one. */
+  /** Keeps a pending restart from starting a new process after shutdown has begun. */
   #retired = false;
   everReported = false;
 
@@ -95,8 +95,8 @@ export class SupervisedChild {
 
   start(): void {
     if (this.#process !== null || this.#retired) return;
-    // In a process group of its own, so that Ctrl-C only reaches this command, which then ends its children in order. If this
-    // command dies, the channel closes and the node stops.
+    // Each child gets its own process group, so that Ctrl-C reaches only this process, which then stops the children gracefully.
+    // If this process dies, the IPC channel closes and the node stops.
     const child = spawn(process.execPath, this.#plan.arguments, {
       detached: true,
       stdio: ["ignore", "ignore", "pipe", "ipc"],
@@ -112,33 +112,33 @@ export class SupervisedChild {
     child.on("message", (message) => this.#hear(message));
     this.#ended = new Promise((resolve) => {
       const over = (how: string): void => {
-        // A failed start may be reported twice, and another process may run by then.
+        // A failed start may be reported twice, and a new process may be running by the second report.
         if (this.#process === child) this.#die(how);
         resolve();
       };
       child.on("error", (error) => {
-        // Also emitted if a signal or a message could not be sent. Only without a pid has the start failed.
+        // "error" is also emitted if a signal or message could not be sent. The start failed only if there is no pid.
         if (child.pid === undefined) over(error.message);
       });
-      // "close" and not "exit", because then all output has arrived.
+      // Unlike "exit", "close" is emitted only after all output has arrived.
       child.on("close", (code, signal) => over(signal ?? `exit ${code}`));
     });
     this.#events.changed();
   }
 
-  /** Sends SIGKILL, like a crash. False: nothing to kill. */
+  /** Sends SIGKILL, to simulate a crash. Returns false if the process is not running. */
   kill(): boolean {
     return this.#process?.kill("SIGKILL") ?? false;
   }
 
-  /** Sends SIGSTOP. False: not running. */
+  /** Sends SIGSTOP. Returns false if the process is not running. */
   pause(): boolean {
     if (this.#processState.phase !== "running" || this.#process?.kill("SIGSTOP") !== true) return false;
     this.#setLife({ phase: "paused" });
     return true;
   }
 
-  /** Sends SIGCONT. False: not paused. */
+  /** Sends SIGCONT. Returns false if the process is not paused. */
   resume(): boolean {
     if (this.#processState.phase !== "paused" || this.#process?.kill("SIGCONT") !== true) return false;
     this.#reportedAt = performance.now();
@@ -146,7 +146,7 @@ export class SupervisedChild {
     return true;
   }
 
-  /** Ends it in an orderly way if it runs, and starts it. Two requests at once restart it once. */
+  /** Stops the process gracefully if it is running, and starts it again. Concurrent calls cause a single restart. */
   restart(): Promise<void> {
     this.#restarting ??= this.end().then(() => {
       this.#restarting = null;
@@ -155,7 +155,7 @@ export class SupervisedChild {
     return this.#restarting;
   }
 
-  /** Ends it for good. */
+  /** Stops the process permanently. */
   retire(): Promise<void> {
     this.#retired = true;
     return this.end();

@@ -1,4 +1,4 @@
-/** Aligns text in columns, and folds long lines. */
+/** Aligns text in columns, and wraps long lines. */
 
 /** The headings, followed by the rows. The last column is not padded. */
 export function alignColumns(
@@ -16,7 +16,7 @@ export function alignColumns(
   );
 }
 
-/** Folds a line after a word or a comma. Continuation lines are indented by `indent`. */
+/** Wraps a line after a word or a comma. Continuation lines are indented by `indent`. */
 export function foldLine(line: string, columns: number, indent: number): string[] {
   const lines: string[] = [];
   let rest = line;

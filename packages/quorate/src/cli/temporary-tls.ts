@@ -1,6 +1,6 @@
 /**
- * Makes an authority and one certificate for all nodes of `quorate dev --tls`. Uses openssl, because Node.js can't sign
- * certificates. The authority's key is deleted at once, so that nobody can make more.
+ * Generates a CA and one certificate for all nodes of `quorate dev --tls`. It uses openssl, because Node.js cannot sign
+ * certificates. The CA's private key is deleted immediately, so that no other certificate can be issued with it.
  */
 import { spawnSync } from "node:child_process";
 import { generateKeyPairSync, randomBytes } from "node:crypto";

@@ -4,7 +4,7 @@ import { foldLine } from "./table.js";
 
 const USUAL_COLUMNS = 80;
 
-/** Asks, and resolves with the answer. Ctrl-C and Ctrl-D give "". */
+/** Prompts the user and resolves with the reply, or with "" after Ctrl-C or Ctrl-D. */
 export function ask(question: string, input: NodeJS.ReadableStream, output: NodeJS.WritableStream): Promise<string> {
   return new Promise((resolve) => {
     const terminal = createInterface({ input, output, terminal: true });
@@ -20,7 +20,7 @@ export function ask(question: string, input: NodeJS.ReadableStream, output: Node
   });
 }
 
-/** A line that is redrawn in place. It is folded at the edge of the terminal, so that all of it can be read. */
+/** A line that is redrawn in place. It wraps at the terminal's width instead of being truncated. */
 export class RedrawnLine {
   #height = 1;
 

@@ -1,7 +1,7 @@
 /**
- * Parses the values of options: addresses, URLs, lists of members, whole numbers, node names. Errors name the option, the value
- * and the expected form. The node checks the ranges of its own numbers before it changes anything, and failure.ts rewrites its
- * errors for the command line.
+ * Parses option values: addresses, URLs, member lists and integers. An error gives the option, its value and the expected form.
+ * The node validates the ranges of its own numeric options before it changes anything, and failure.ts rewrites those errors for
+ * the command line.
  */
 import { z } from "zod";
 import { splitPeerUrl } from "../api/cluster/peer-url.js";
@@ -21,7 +21,7 @@ export interface Member {
 
 const ADDRESS = /^(\[[0-9a-fA-F:.]+\]|[^:[\]\s/,=]+):(\d{1,5})$/;
 
-/** The given value, short enough for a sentence. */
+/** Quotes a value for an error message, and truncates it if it is long. */
 export function shown(text: string): string {
   return `"${text.length > 80 ? `${text.slice(0, 80)}…` : text}"`;
 }
@@ -42,7 +42,7 @@ export function checkAddress(option: string, text: string): string {
   return text;
 }
 
-/** Whether the host means "every address of this machine", which works for listening and not for connecting. */
+/** Whether the host is a wildcard address, which a server can listen on but a client cannot connect to. */
 export function isEveryHost(host: string): boolean {
   return /^(\*|0+(\.0+){0,3}|\[[0:]+\])$/.test(host);
 }
@@ -87,7 +87,7 @@ const whole = z
   .transform(Number)
   .refine(Number.isSafeInteger);
 
-/** A whole number in decimal digits. By default any is accepted. */
+/** Parses a decimal integer within the given range, which defaults to all non-negative safe integers. */
 export function parseWhole(option: string, text: string, lowest = 0, highest = Number.MAX_SAFE_INTEGER): number {
   const parsed = whole.safeParse(text);
   if (!parsed.success || parsed.data < lowest || parsed.data > highest) {

@@ -1,6 +1,6 @@
 /**
- * The address of a server as text: host:port, or https://host:port if it speaks TLS. Programs may also write http://, and may
- * omit https:// if they give TLS options.
+ * Server addresses. The normalized form is host:port for plaintext and https://host:port for TLS. Users may also write http://,
+ * and may omit https:// if they pass TLS options.
  */
 
 export interface ParsedAddress {
@@ -13,7 +13,7 @@ export interface ParsedAddress {
 const SECURE = "https://";
 const PLAIN = "http://";
 
-/** Null: not an address. */
+/** Returns null if the address is invalid. */
 export function parseAddress(address: string): ParsedAddress | null {
   const isSecure = address.startsWith(SECURE);
   const [, inner, host = inner, digits] =
@@ -22,7 +22,7 @@ export function parseAddress(address: string): ParsedAddress | null {
   return host === undefined || !(port >= 1 && port <= 65_535) ? null : { isSecure, host, port };
 }
 
-/** The given text in the form that the other functions expect. It may still be no address. */
+/** Converts user input to the form that the other functions expect. It does not validate the address. */
 export function normalizeAddress(given: string, hasTls: boolean): string {
   const bare = given.trim().replace(/\/$/, "");
   if (bare.startsWith(PLAIN)) return bare.slice(PLAIN.length);

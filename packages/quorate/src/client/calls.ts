@@ -1,6 +1,6 @@
 /**
- * Calls with a time limit. Reads, and requests that have no effect when repeated, are retried always; other writes only if the
- * first attempt was certainly not executed.
+ * Sends calls with a deadline, and retries them. Reads and idempotent writes are retried after any transient failure. Other
+ * writes are retried only if no earlier attempt can have been executed.
  */
 import { setTimeout as wait } from "node:timers/promises";
 import type { DescMessage, DescMethodUnary, MessageInitShape, MessageShape } from "@bufbuild/protobuf";
@@ -22,7 +22,7 @@ export interface RequestOptions {
 export interface InternalOptions extends RequestOptions {
   /** Called before each attempt. */
   readonly onSend?: () => void;
-  /** The call cleans up, and is allowed while the store is closing. */
+  /** Marks a cleanup call, which is still allowed while the store is closing. */
   readonly whileClosing?: boolean;
   /** Any member may respond, even without a leader. */
   readonly isStale?: boolean;
@@ -30,13 +30,13 @@ export interface InternalOptions extends RequestOptions {
   readonly alsoRetry?: (error: CallError) => boolean;
 }
 
-/** `repeatable`: a write that may be executed twice without harm. */
+/** `repeatable` is an idempotent write, which is safe to execute twice. */
 export type CallKind = "read" | "repeatable" | "write";
 
 export const DEFAULT_TIMEOUT_MS = 10_000;
 /**
- * After this long, a repeatable call is tried at another server. The time doubles with each attempt, because some answers take
- * long.
+ * The timeout of the first attempt of a retryable call, after which another server is tried. It doubles with each attempt,
+ * because some requests are legitimately slow.
  */
 const FIRST_ATTEMPT_MS = 3000;
 /** An attempt with less time would probably time out in flight, and turn a known outcome into an unknown one. */
@@ -65,7 +65,7 @@ export class Calls {
     const deadline = performance.now() + timeoutMs;
     let attemptMs = kind === "write" ? timeoutMs : FIRST_ATTEMPT_MS;
     let known: CallError | null = null;
-    // Over all attempts: a later rejection proves nothing about an earlier attempt.
+    // The outcome covers all attempts, because a later rejection proves nothing about an earlier attempt.
     let outcome: Outcome = "not-executed";
     for (const pause of pauses()) {
       if (!whileClosing) this.check(signal, outcome);
@@ -83,7 +83,7 @@ export class Calls {
         if (!whileClosing) this.check(signal, outcome);
         const mayRepeat =
           (verdict.isTransient || alsoRetry?.(error) === true) && (kind !== "write" || outcome === "not-executed");
-        // The last attempt may have had no time to get anywhere. The one before it knows more.
+        // If the last attempt timed out before it reached a server, the previous error is more informative.
         const reason: CallError = error.reachedServer || error.code !== CallCode.DEADLINE_EXCEEDED ? error : (known ?? error);
         if (!mayRepeat || performance.now() + pause + Math.min(MIN_ATTEMPT_MS, timeoutMs / 10) >= deadline)
           throw fromCallError(reason, outcome);
@@ -95,7 +95,7 @@ export class Calls {
     throw new Error("unreachable");
   }
 
-  /** Like `call`, with a decoded response. A response that cannot be decoded proves nothing about a write. */
+  /** Like `call`, but decodes the response. If the response is malformed, the outcome of a write is unknown. */
   async request<Response>(
     path: string,
     request: Uint8Array,
@@ -130,20 +130,21 @@ export class Calls {
   }
 
   /**
-   * Ends early, without an error, if the store is closed or the signal aborted. `isBackground`: does not keep the process alive.
+   * Sleeps, and resolves early if the store is closed or the signal is aborted. With `isBackground`, the timer does not keep the
+   * process alive.
    */
   async pause(ms: number, signal?: AbortSignal, isBackground = false): Promise<void> {
     using either = link(this.closing, signal);
     await wait(ms, undefined, { signal: either.signal, ref: !isBackground }).catch(() => undefined);
   }
 
-  /** From now on only calls that clean up are allowed. `channel.close()` ends these too. */
+  /** Rejects all further calls except cleanup calls. `channel.close()` cancels those too. */
   beginToClose(): void {
     this.#closing.abort();
   }
 }
 
-/** Growing pauses, random so that clients do not retry together. */
+/** Exponential backoff, with jitter so that clients do not retry in lockstep. */
 export function* pauses(): Generator<number, never> {
   for (let ms = FIRST_PAUSE_MS; ; ms = Math.min(ms * 2, LONGEST_PAUSE_MS)) yield ms * (0.5 + Math.random() / 2);
 }

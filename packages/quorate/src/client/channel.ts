@@ -1,4 +1,4 @@
-/** Carries calls to a cluster. Everything above it works the same across a network and within this process. */
+/** The transport interface of the client. The code above it works the same for remote and in-process clusters. */
 
 /** The gRPC status codes that a client distinguishes. */
 export const CallCode = {
@@ -17,11 +17,11 @@ export const CallCode = {
   UNAUTHENTICATED: 16,
 } as const;
 
-/** A call that ended without an answer. */
+/** A failed call. */
 export class CallError extends Error {
   override readonly name = "CallError";
   readonly code: number;
-  /** False: certainly no server has seen the call. */
+  /** False only if the call certainly reached no server. */
   readonly reachedServer: boolean;
 
   constructor(code: number, message: string, reachedServer = true) {
@@ -47,7 +47,7 @@ export class HttpError extends CallError {
 export interface CallOptions {
   readonly timeoutMs: number;
   readonly signal?: AbortSignal | undefined;
-  /** A member may respond from its own copy, even if it knows no leader. */
+  /** Allows a member to respond from its local state, even if it knows no leader. */
   readonly isStale?: boolean | undefined;
 }
 
@@ -55,17 +55,17 @@ export interface StreamListener {
   message(bytes: Uint8Array): void;
   /** Part of a message has arrived. On a slow link, that is the only sign of life for a long time. */
   heard?(): void;
-  /** The call is over. Null: status OK. Called once, last, and not after `cancel`. */
+  /** The last callback of a call, with null for status OK. It is called once, and never after `cancel`. */
   ended(error: CallError | null): void;
 }
 
-/** A call with any number of messages in both directions. */
+/** A bidirectional streaming call. */
 export interface ClientStream {
   send(message: Uint8Array): void;
-  /** Stops and restarts the server's messages. A few may still arrive after `pause`. */
+  /** Pauses the server's messages until `resume`. A few may still arrive after `pause`. */
   pause(): void;
   resume(): void;
-  /** Cancels the call. `silent`: the server did not answer in time, so the next calls should go to another. */
+  /** Cancels the call. Pass `silent` if the server did not respond in time, so that later calls prefer another server. */
   cancel(reason?: "silent"): void;
 }
 

@@ -1,4 +1,4 @@
-/** Connects a store to servers elsewhere, Quorate's or an etcd's. */
+/** Connects a store to a remote Quorate or etcd cluster. */
 import { checkOptionNames } from "@quorate/raft/runtime";
 import { normalizeAddress, parseAddress } from "./address.js";
 import { type Codec, text } from "./codec.js";

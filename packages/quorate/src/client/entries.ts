@@ -74,7 +74,7 @@ const FIRST_KEYS = 100;
 const MOST_KEYS = 10_000;
 const PAGE_BYTES = 4 * 1024 * 1024;
 
-/** Reads a range at one revision, in answers of moderate size. */
+/** Reads a range at one revision, in pages of bounded size. */
 export async function* readPages(
   calls: Calls,
   { key, rangeEnd }: KeyRange,

@@ -1,6 +1,6 @@
 /**
- * All ways in which the store can fail, as a closed union with `code`. As in @quorate/raft, `outcome` says what became of the
- * request ("unknown": only reading tells), and `retry` says whether the same request may succeed later ("now") or not ("never").
+ * The store's errors, discriminated by `code`. As in @quorate/raft, `outcome` says whether the request was executed (after
+ * "unknown", only a read can tell), and `retry` says whether the same request may succeed later ("now") or not ("never").
  */
 import { type Outcome, RaftError, type RaftErrorCode, type Retry } from "@quorate/raft/runtime";
 import type { CallError } from "./channel.js";
@@ -70,7 +70,7 @@ export function fromRaftError(error: unknown): unknown {
   return new StoreError(known ? code : "failed", message, { outcome, retry, cause: error });
 }
 
-/** `outcome`: what became of the request over all of its attempts. `error` is the failure that is reported. */
+/** `error` is the failure to report, and `outcome` is the combined outcome of all attempts. */
 export function fromCallError(error: CallError, outcome: Outcome): StoreError {
   const { code, isTransient } = verdictOf(error);
   const isUnknown = outcome === "unknown";
@@ -86,7 +86,7 @@ export function hasCode(error: unknown, code: StoreErrorCode): error is StoreErr
   return error instanceof StoreError && error.code === code;
 }
 
-/** The same error for a larger operation, whose outcome differs from that of the step that failed. */
+/** Copies an error with a different outcome, for an operation whose outcome differs from that of its failed step. */
 export function withOutcome(error: unknown, outcome: Outcome): unknown {
   if (!(error instanceof StoreError) || error.outcome === outcome) return error;
   return new StoreError(error.code, error.message, { outcome, retry: error.retry, cause: error.cause });

@@ -1,11 +1,12 @@
 /**
- * Signals that fire in time, even after a pause: a stopped process, a suspended machine, a long garbage collection.
+ * Aborts signals on time even after the process was paused by SIGSTOP, a system suspend or a long garbage collection.
  *
- * After a pause, Node.js handles what has arrived before it looks at timers. With only a timer, a holder would continue to work
- * with a lock that others have by now. So while there is a signal to fire, the clock is also checked before each callback and
- * each continuation of an `await`. Only the code that the pause interrupted continues without having been told.
+ * After a pause, Node.js handles pending I/O before it runs timers. With only a timer, a holder would keep working under a lock
+ * that another process has since acquired. While any deadline is pending, an async hook therefore also checks the clock before
+ * every callback and every continuation of an `await`. Only the code that the pause interrupted resumes without this check.
  *
- * Bun and Deno do not call the hook for every callback. There, listeners may run late, but reading the signal checks the clock.
+ * Bun and Deno do not call the hook for every callback. On those runtimes listeners may run late, but reading the signal still
+ * checks the clock.
  */
 import { createHook, executionAsyncResource } from "node:async_hooks";
 
@@ -23,7 +24,7 @@ const NEVER: Moment = { monotonicMs: Number.POSITIVE_INFINITY, wallMs: Number.PO
 /** Timers follow the monotonic clock, so an idle process must wake up to notice that the machine was suspended. */
 const MAX_SLEEP_MS = 1000;
 const open = new Set<Expiry>();
-/** No open deadline ends before this. */
+/** No pending deadline is earlier than this. */
 let earliest = NEVER;
 let timer: NodeJS.Timeout | null = null;
 
@@ -33,10 +34,10 @@ const hook = createHook({ before: fireBeforeNext });
 function fireBeforeNext(): void {
   if (!isTime()) return;
   const next = executionAsyncResource() as { _onTimeout?: unknown; _onImmediate?: unknown };
-  // Our own timer does the same in a moment.
+  // Our own timer is about to run, and will fire the deadlines itself.
   if (next === timer) return;
   fireExpired();
-  // A listener may have cleared the next timer, which Node.js has already chosen. Without this it would call null.
+  // An abort listener may have cleared the timer that Node.js is about to run. Node.js would then try to call null.
   if (next._onTimeout === null) next._onTimeout = nothing;
   if (next._onImmediate === null) next._onImmediate = nothing;
 }
@@ -115,7 +116,10 @@ export class Expiry {
     if (first.monotonicMs < earliest.monotonicMs || first.wallMs < earliest.wallMs) lookAt(first);
   }
 
-  /** A deadline only moves later, so the next check can stay where it is. That is not true if the wall clock was set back. */
+  /**
+   * Extending a deadline normally needs no rescheduling, because an early check is harmless. The exception is a wall clock that
+   * was set back.
+   */
   extend(from: Moment, ms: number): void {
     const end = later(from, ms);
     if (end.monotonicMs <= this.end.monotonicMs) return;

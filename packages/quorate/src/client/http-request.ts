@@ -9,7 +9,7 @@ import { secureOptions, warnIfPlaintext } from "./tls.js";
 
 export interface HttpResponse {
   readonly status: number;
-  /** Rejects with a CallError if the body is cut short or takes too long. */
+  /** Iterating rejects with a CallError if the body is truncated or times out. */
   readonly body: AsyncIterable<Uint8Array>;
 }
 

@@ -1,4 +1,4 @@
-/** The store for programs: one interface, whether the cluster is in this process or across a network. */
+/** The client API. It is the same whether the cluster member is in this process or across a network. */
 
 export { normalizeAddress, parseAddress, urlOf } from "./address.js";
 export { MAX_TIMER_MS, type RequestOptions } from "./calls.js";

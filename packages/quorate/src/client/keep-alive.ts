@@ -52,7 +52,7 @@ export class KeepAlive {
     this.#stream = null;
   }
 
-  /** Each lease is renewed after a third of its time. Another third is for the answer, and the last one for another attempt. */
+  /** Schedules a renewal after a third of the TTL. That leaves one third to wait for the response, and one third for a retry. */
   #later(lease: RenewedLease): NodeJS.Timeout {
     return setTimeout(() => this.#renew(lease), lease.ttlMs / 3).unref();
   }
@@ -66,7 +66,7 @@ export class KeepAlive {
 
   #send(renewal: Renewal): void {
     renewal.request.sent();
-    // Without a stream, the renewal is sent with the others when there is one.
+    // If the stream is being reopened, this renewal is sent with the others once it is open.
     if (this.#again !== null) return;
     this.#stream ??= this.#open();
     this.#stream.send(encode(KEEP_ALIVE.input, { ID: renewal.lease.id }));
@@ -102,7 +102,7 @@ export class KeepAlive {
     renewal.timer = this.#later(renewal.lease);
   }
 
-  /** Opens another stream, if possible at another server, for all renewals under way. */
+  /** Opens a new stream, preferably to another server, and resends all renewals in flight. */
   #restart(reason?: "silent"): void {
     this.#stream?.cancel(reason);
     this.#stream = null;

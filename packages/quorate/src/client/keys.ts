@@ -1,4 +1,4 @@
-/** Keys as text and as bytes, and the keys that a name stands for. */
+/** Converts keys between strings and bytes, and key selectors to ranges. */
 import { invalid } from "./errors.js";
 
 /**
@@ -9,7 +9,7 @@ export type Keys = string | { readonly prefix: string };
 
 export interface KeyRange {
   readonly key: Uint8Array;
-  /** Empty: only `key`. A single zero byte: everything from `key` on. */
+  /** If empty, the range is just `key`. If a single zero byte, it is all keys greater than or equal to `key`. */
   readonly rangeEnd: Uint8Array;
 }
 

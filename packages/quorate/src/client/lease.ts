@@ -1,4 +1,4 @@
-/** A lease: keys written with it exist as long as this process runs and reaches the cluster. */
+/** Leases. Keys attached to a lease exist as long as this process runs and can reach the cluster. */
 
 import { Lease as LeaseService } from "../protocol/gen/lease_pb.js";
 import { LeaseRequest, type Validity } from "../protocol/index.js";
@@ -19,7 +19,7 @@ export interface LeaseOptions extends RequestOptions {
 
 const DEFAULT_TTL_MS = 10_000;
 const LONGEST_TTL_MS = 24 * 3_600_000;
-/** How long closing a store waits for a cluster that does not answer. */
+/** How long closing a store waits for an unresponsive cluster to revoke a lease. */
 const CLOSE_TIMEOUT_MS = 2000;
 
 /** All leases of a store. */
@@ -81,7 +81,7 @@ interface Granted {
   readonly ttlMs: number;
   readonly keepAlive: KeepAlive;
   readonly revoke: () => Promise<void>;
-  /** Closing the store has nothing left to revoke then. */
+  /** Stops tracking the lease, so that closing the store does not try to revoke it. */
   readonly forget: () => void;
 }
 

@@ -14,8 +14,8 @@ import { warnOnce } from "./warnings.js";
 import type { WatchEvent } from "./watch/messages.js";
 
 /**
- * A proxy may reject requests for a moment, for example with 404 while its routes change. These retries take a few seconds. They
- * are limited because a read-only proxy may reject every transaction.
+ * A proxy may reject requests briefly, for example with 404 while its routes change. These retries span a few seconds. They are
+ * limited because a read-only proxy may reject every transaction.
  */
 const MAX_PROXY_RETRIES = 10;
 
@@ -28,7 +28,7 @@ export interface LockKeyOptions {
   readonly includeLockKeys?: boolean | undefined;
 }
 
-/** A key that the caller names exactly is never omitted. */
+/** A watch or listing of a single key never omits that key. */
 export function omitsLockKeys({ rangeEnd }: KeyRange, { includeLockKeys = false }: LockKeyOptions): boolean {
   return rangeEnd.length > 0 && !includeLockKeys;
 }
@@ -45,7 +45,7 @@ export function warnIfOmitted(write: Pick<KeyValue, "key" | "lease">): void {
 export class LockKeyFilter {
   readonly #calls: Calls;
   readonly #signal: AbortSignal | undefined;
-  /** False: the watch started without a listing, so lock keys may exist that it has not seen. */
+  /** False if the watch started without a listing, in which case lock keys may exist that the filter has not seen. */
   readonly #hasListing: boolean;
   /** The lock keys that currently exist, as Latin-1 text, which preserves every byte. */
   readonly #lockKeys = new Set<string>();
@@ -56,7 +56,7 @@ export class LockKeyFilter {
     this.#signal = signal;
   }
 
-  /** For the entries of the initial listing. */
+  /** Whether a key is visible to the caller. Records the key if it is a lock key. */
   admits(keyValue: KeyValue): boolean {
     if (!isNamedAfterItsLease(keyValue)) return true;
     this.#lockKeys.add(idOf(keyValue));

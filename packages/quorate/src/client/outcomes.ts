@@ -10,7 +10,7 @@ import type { StoreErrorCode } from "./errors.js";
 
 export interface Verdict {
   readonly code: StoreErrorCode;
-  /** What became of the request if it was a write. */
+  /** Whether the request took effect, if it was a write. */
   readonly outcome: Outcome;
   /** The same request may succeed a moment later, or on another server. */
   readonly isTransient: boolean;
@@ -31,7 +31,7 @@ function status(...codes: readonly number[]): Match {
   return (error) => error instanceof RefusedCall && codes.includes(error.code);
 }
 
-/** etcd's clients tell errors apart by their text, so these texts are part of its API. */
+/** etcd's clients distinguish errors by their messages, so the messages are part of its API. */
 function says(pattern: RegExp): Match {
   return (error) => error instanceof RefusedCall && pattern.test(error.message.replace(/^etcdserver: /, ""));
 }

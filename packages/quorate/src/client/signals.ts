@@ -1,9 +1,9 @@
-/** Helpers for abort signals: many listeners on one, and several combined into one. */
+/** Helpers for sharing and combining abort signals. */
 import { setMaxListeners } from "node:events";
 
-/** Node.js warns of more than ten listeners. Here each open call is one, and removes itself when it ends. */
+/** Node.js warns when a signal has more than ten listeners. Here every call in flight adds one, and removes it when done. */
 export function allowManyListeners(...signals: readonly AbortSignal[]): void {
-  // Without arguments, setMaxListeners would change the default for everything.
+  // Without a target, setMaxListeners would change the process-wide default.
   if (signals.length > 0) setMaxListeners(0, ...signals);
 }
 
@@ -14,11 +14,11 @@ export function createController(): AbortController {
 }
 
 export interface Linked extends Disposable {
-  /** Aborted with the first of them, and with its reason. */
+  /** Aborted as soon as any source is, with that source's reason. */
   readonly signal: AbortSignal;
 }
 
-/** Unlike AbortSignal.any, which keeps the result as long as its sources live, this one can be released. */
+/** Combines signals. Unlike the result of AbortSignal.any, which lives as long as its sources, this one can be disposed of. */
 export function link(...signals: readonly (AbortSignal | undefined)[]): Linked {
   const controller = createController();
   const sources = signals.filter((each) => each !== undefined);

@@ -1,4 +1,4 @@
-/** The store as programs see it, embedded or remote. */
+/** The public interface of an embedded or remote store. */
 import { isAtRevision, isNamedAfterItsLease, putOp } from "../protocol/index.js";
 import { warnAboutOptions } from "./call-options.js";
 import { Calls, type RequestOptions } from "./calls.js";
@@ -25,14 +25,14 @@ export interface WriteOptions extends RequestOptions {
 
 type Work<Held, Result> = (held: Held) => Result | Promise<Result>;
 
-/** When the store is closed, how long the work of a leader or of a lock holder may take to end. */
+/** How long `close` waits for the functions passed to `lead` and `lock` to finish. */
 const WORK_END_MS = 10_000;
 
 /** Shared by all views of a store. */
 interface Shared extends LockContext {
-  /** Functions that run while they lead or hold a lock, or wait for it. */
+  /** The pending `lead` and `lock` calls that were given a function. */
   readonly working: Set<Promise<unknown>>;
-  /** Closes everything that the store was opened with. */
+  /** Releases the resources that the store was opened with, such as an embedded server. */
   readonly closeRest: () => Promise<void>;
   closed: Promise<void> | null;
 }

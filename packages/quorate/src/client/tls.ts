@@ -1,4 +1,4 @@
-/** The client's side of TLS: the authorities it trusts, and its certificate. */
+/** Client-side TLS: the trusted CAs and the client certificate. */
 import { isIP } from "node:net";
 import type { ConnectionOptions } from "node:tls";
 import { checkOptionNames } from "@quorate/raft/runtime";
@@ -19,8 +19,8 @@ export interface ConnectTlsOptions {
 const NAMES = ["trustedCaFile", "certFile", "keyFile"];
 
 /**
- * Null: no options, which is enough for servers with publicly trusted certificates. Throws a RaftError that names an invalid
- * file.
+ * Returns null if there are no TLS options, which suffices for servers with publicly trusted certificates. Throws a RaftError if
+ * a file is invalid.
  */
 export function clientCredentials(tls: ConnectTlsOptions | undefined): TlsCredentials | null {
   if (tls === undefined) return null;
@@ -39,7 +39,7 @@ export function secureOptions(host: string, credentials: TlsCredentials | null):
   };
 }
 
-/** Uses replaced files, and reports what is wrong with them if that lasts. */
+/** Reloads the certificate files if they were replaced, and warns if they remain invalid. */
 export async function renew(credentials: TlsCredentials | null): Promise<void> {
   const message = (await credentials?.look()) ?? null;
   if (message !== null) warn(message);

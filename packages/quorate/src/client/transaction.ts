@@ -1,6 +1,6 @@
 /**
- * Optimistic transactions. The function reads one state of the store and decides what to write. The writes happen at once, and
- * only if nobody has changed what the function has read. Otherwise it runs again.
+ * Optimistic transactions. The function reads from one revision of the store and buffers its writes. The writes are committed
+ * atomically, and only if nothing that the function read has changed. Otherwise the function runs again.
  */
 import {
   deleteOp,
@@ -40,9 +40,9 @@ class Attempt<Value> implements Transaction<Value> {
   readonly #read = new Map<string, number>();
   readonly #listed: Keys[] = [];
   readonly #writes = new Map<string, RequestOp>();
-  /** The revision of the state that is read. 0: nothing was read yet. */
+  /** The revision that all reads use, or 0 before the first read. */
   #revision = 0;
-  /** Resolves with the first read, which determines the revision. */
+  /** Pending while the first read, which determines the revision, is in flight. */
   #first: Promise<void> | null = null;
 
   constructor(calls: Calls, codec: Codec<Value>, options: RequestOptions) {
@@ -79,7 +79,8 @@ class Attempt<Value> implements Transaction<Value> {
   }
 
   /**
-   * Makes all reads use one revision, even if they begin together. `read` gets it; 0 means the latest, which the answer tells.
+   * Pins all reads to one revision, even if they start concurrently. The first read is passed 0, which means the latest revision,
+   * and its response determines the revision for the others.
    */
   async #atOneRevision<T>(read: (revision: number) => Promise<{ readonly revision: number; readonly found: T }>): Promise<T> {
     while (this.#first !== null) await this.#first;
@@ -106,7 +107,7 @@ class Attempt<Value> implements Transaction<Value> {
     this.#writes.set(key, deleteOp({ key: keyBytes(key) }));
   }
 
-  /** False: somebody has changed what was read. */
+  /** Returns false if something that the transaction read has changed. */
   async commit(): Promise<boolean> {
     if (this.#writes.size === 0) return true;
     const compare = [
@@ -135,7 +136,7 @@ export async function transact<Value, Result>(
       const result = await work(attempt);
       if (await attempt.commit()) return result;
     } catch (error) {
-      // The state that was being read has been compacted.
+      // If the transaction's revision was compacted, retry at a newer one.
       if (!(error instanceof StoreError && error.code === "compacted")) throw error;
     }
     if (performance.now() + pause >= deadline)

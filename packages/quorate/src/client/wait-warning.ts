@@ -1,6 +1,6 @@
 /**
- * Some calls wait without a limit, for a lock or for the next change. Callers can't see what a promise waits for, so a warning
- * says when no server has been useful for a while.
+ * Some calls, such as locks and watches, wait indefinitely. To keep an outage from looking like a hang, the store warns when its
+ * requests have been failing for a while.
  */
 import { warn } from "./warnings.js";
 
@@ -10,7 +10,7 @@ export class WaitWarning {
   #failingSince: number | null = null;
   #hasWarned = false;
 
-  /** A server has answered. */
+  /** Called when a server has responded. */
   served(): void {
     this.#failingSince = null;
     this.#hasWarned = false;

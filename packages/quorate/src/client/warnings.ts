@@ -1,6 +1,6 @@
 /** Warnings about mistakes that must not throw, because released programs that make them have to keep running. */
 
-/** Enough for every mistake in a program. Texts that contain a key could otherwise grow without limit. */
+/** Bounds the set of reported warnings, which could otherwise grow without limit because some messages contain a key. */
 const MAX_REMEMBERED = 1000;
 
 const reported = new Set<string>();

@@ -1,2 +1,2 @@
-/** The store inside a program: a cluster member in this process, behind the client's interface. */
+/** The embedded store: a cluster member in this process, accessed through the client API. */
 export { type EmbeddedStore, openStore, type StoreOptions } from "./open-store.js";

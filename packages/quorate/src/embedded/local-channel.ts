@@ -1,6 +1,6 @@
 /**
- * Calls a member in this process. It uses the same services as the client port, without a socket. As from a network, messages
- * arrive later (in another microtask), so neither side is called during its own call.
+ * A channel to a member in this process. It calls the same services as the client port, without a socket. Messages are delivered
+ * asynchronously (in a later microtask), so neither side is ever reentered.
  */
 import {
   CallCode,
@@ -14,9 +14,12 @@ import {
 } from "../client/index.js";
 import { type CallContext, GrpcError, IN_PROCESS, type Method, mappedError, type Reply, type Routes } from "../server/index.js";
 
-/** The services apply the time limit and know the outcome of the call. This is a fallback for one that does not. */
+/**
+ * The services enforce the timeout themselves, because they know the call's outcome. The channel's own timer is only a fallback,
+ * and fires this much later.
+ */
 const GRACE_MS = 500;
-/** After this many waiting messages, the service is told that the reader is slow. */
+/** The number of queued messages at which the sender gets backpressure. */
 const MOST_WAITING = 16;
 
 export class LocalChannel implements Channel {
@@ -96,12 +99,12 @@ function asCallError(error: unknown): CallError {
 
 type StreamMethod = Extract<Method, { readonly kind: "stream" }>;
 
-/** One call: a pipe for each direction, and an end that both sides learn of once. */
+/** Opens a streaming call, with a pipe for each direction. Each side is notified of the end of the call at most once. */
 function openStream(findMethod: () => StreamMethod, context: CallContext, client: StreamListener): LocalStream {
   let method: StreamMethod | null = null;
   let server: ReturnType<StreamMethod["open"]> | null = null;
   let isOver = false;
-  /** Undefined: the client has cancelled the call and expects no answer. */
+  /** `error` is undefined if the client canceled the call, in which case the client is not notified. */
   const finish = (error: CallError | null | undefined): void => {
     if (isOver) return;
     isOver = true;
@@ -170,7 +173,7 @@ class Pipe {
     this.#drained = drained;
   }
 
-  /** False: the sender should wait. */
+  /** Returns false if the sender should wait for the pipe to drain. */
   push(message: Uint8Array): boolean {
     if (this.#end !== null) return false;
     this.#waiting.push(message);

@@ -1,4 +1,4 @@
-/** The store inside a program: a member of the cluster in this process, with the client's interface. */
+/** Opens an embedded store: starts a cluster member in this process, and connects a Store to it. */
 import type { Founder, RaftNode } from "@quorate/raft";
 import { checkOptionNames, clusterIdOf, hexadecimal } from "@quorate/raft/runtime";
 import { type Codec, fromRaftError, invalid, Store, StoreError, text, warn } from "../client/index.js";
@@ -43,7 +43,7 @@ export type EmbeddedStore<Value = string> = Store<Value> & {
 
 /** The default name of the only member. */
 const FIRST_NAME = "a";
-/** The address of a member without peers. Nobody dials it; a later `cluster` option gives the real one. */
+/** A placeholder peer address for a single-member cluster. It is never dialed, and a later `cluster` option replaces it. */
 const NO_ADDRESS = "127.0.0.1:1";
 /** Short timeouts, because a single member has nobody to wait for after a restart. */
 const SINGLE_MEMBER_TIMEOUTS = { electionTimeoutMs: 100, heartbeatIntervalMs: 50 };
@@ -89,7 +89,10 @@ async function openMember(options: StoreOptions<unknown>): Promise<QuorateServer
 /** These options only make sense in a cluster of several processes. */
 const PEER_OPTIONS = ["name", "join", "peerAddress", "listenPeer", "peerTls", "clusterToken"] as const;
 
-/** Typically an unset environment variable. Not an error, because released programs may run like this on purpose. */
+/**
+ * The usual cause is an unset environment variable. This is only a warning, because existing programs may run this way on
+ * purpose.
+ */
 function warnIfClusterIsMissing(options: StoreOptions<unknown>): void {
   const given = PEER_OPTIONS.filter((option) => options[option] !== undefined && options[option] !== false);
   if (!("cluster" in options) && given.length === 0) return;
@@ -103,7 +106,7 @@ function warnIfClusterIsMissing(options: StoreOptions<unknown>): void {
   );
 }
 
-/** The Raft library's errors use the names of its own options. */
+/** Translates the Raft library's option names in an error to those of `openStore`. */
 function inOwnOptionNames(error: unknown, options: StoreOptions<unknown>): unknown {
   if (!(error instanceof StoreError)) return error;
   const message = error.message
@@ -121,8 +124,8 @@ function inOwnOptionNames(error: unknown, options: StoreOptions<unknown>): unkno
 }
 
 /**
- * The directory belongs to another cluster. Most likely a process started alone, and now others should join it, or the other way
- * round.
+ * Explains a data directory that belongs to another cluster. Usually the member was first started without `cluster` and now has
+ * that option, or the reverse.
  */
 function explainClusterMismatch(error: unknown, options: StoreOptions<unknown>): unknown {
   if (!(error instanceof StoreError) || !error.message.includes("belongs to cluster")) return error;
@@ -149,7 +152,7 @@ function parseCluster(given: string): readonly Founder[] {
   });
 }
 
-/** A directory from a larger cluster can't be used alone. */
+/** A data directory from a multi-member cluster cannot be opened without the `cluster` option. */
 function singleMemberError({ node }: QuorateServer, directory: string): StoreError | null {
   const { id, members } = node.status();
   const others = members.filter(({ name }) => name !== id).map(({ name, address }) => `${name} at ${address}`);
@@ -158,7 +161,7 @@ function singleMemberError({ node }: QuorateServer, directory: string): StoreErr
   return new StoreError("dataDirectory", why);
 }
 
-/** Callers can't see what the promise waits for, so after a while a warning explains it. */
+/** Waits until the cluster serves reads. If that takes long, a warning says what the member is waiting for. */
 async function untilReady(
   store: Store<unknown>,
   { node, failed }: QuorateServer,

@@ -3,10 +3,10 @@
  * (api/v3rpc/rpctypes/error.go).
  */
 
-/** The gRPC codes that the store uses, by name. The services know the numbers. */
+/** The names of the gRPC status codes that the store uses. The API layer maps them to numbers. */
 export type FaultCode = "InvalidArgument" | "OutOfRange" | "NotFound" | "FailedPrecondition" | "ResourceExhausted" | "Internal";
 
-/** A refused request. Nothing was changed, unless the message says otherwise. */
+/** A rejected request. Nothing was changed, unless the message says otherwise. */
 export interface StoreFault {
   readonly code: FaultCode;
   readonly message: string;
@@ -28,20 +28,20 @@ export const LEASE_NOT_FOUND = fault("NotFound", "requested lease not found");
 export const LEASE_EXISTS = fault("FailedPrecondition", "lease already exists");
 export const LEASE_TTL_TOO_LARGE = fault("OutOfRange", "too large lease TTL");
 
-/** Ours, not etcd's. */
+/** Specific to Quorate. */
 export const TOO_MANY_LEASES: StoreFault = {
   code: "ResourceExhausted",
   message: "quorate: there are a million leases, which is the limit: revoke some, or attach more keys to each",
 };
 
-/** Not in etcd: an answer that would not fit into memory. The writes of a transaction were still made. */
+/** Specific to Quorate: the response would not fit in memory. A transaction's writes have still been applied. */
 export const RESPONSE_TOO_LARGE: StoreFault = {
   code: "ResourceExhausted",
   message:
     "quorate: the answer is too large; ask for less with limit, keys_only or a narrower range (a transaction's writes were made)",
 };
 
-/** Not in etcd: bytes in the log that are not a command of this version. */
+/** Specific to Quorate: a log entry is not a valid command in this version. */
 export const malformed = (why: string): StoreFault => ({
   code: "InvalidArgument",
   message: `quorate: malformed command: ${why}`,

@@ -1,7 +1,7 @@
 /**
- * The keys in the index. A key is bytes. In the index it is a string with one character, U+0000 to U+00FF, per byte: V8 stores
- * such a string as one flat object without pointers and compares it natively, and the order of the characters is that of the
- * bytes. A typed array would need a hundred bytes per key and a slow comparison.
+ * Keys as the index stores them: strings with one character (U+0000 to U+00FF) per byte. V8 stores such a string as one flat
+ * object and compares it natively, in the same order as the bytes. A typed array would need about a hundred bytes per key, and
+ * would be slow to compare.
  */
 
 /** fromCharCode takes each element as an argument, and the stack is limited. */
@@ -38,7 +38,7 @@ export function compareBytes(a: Uint8Array, b: Uint8Array): number {
   return a.length - b.length;
 }
 
-/** The end of a range that means "from the key on, without end". */
+/** Whether `rangeEnd` is the single zero byte that makes a range unbounded. */
 export function isOpenEnd(rangeEnd: Uint8Array): boolean {
   return rangeEnd.length === 1 && rangeEnd[0] === 0;
 }

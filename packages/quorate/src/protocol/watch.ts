@@ -25,7 +25,7 @@ export interface WatchCreateRequest {
   readonly fragment: boolean;
 }
 
-/** `empty`: a request without content, or with unknown content. */
+/** `empty` is a request that has no content, or only unknown fields. */
 export type WatchRequest =
   | { readonly kind: "create"; readonly request: WatchCreateRequest }
   | { readonly kind: "cancel"; readonly watchId: bigint }
@@ -109,7 +109,7 @@ function decodeCreate(bytes: Uint8Array): WatchCreateRequest {
     else if (tag === 0x18) startRevision = reader.int64();
     else if (tag === 0x20) progressNotify = reader.bool();
     else if (tag === 0x28) filters.push(reader.int32());
-    // Repeated numbers are either packed or separate fields.
+    // A repeated numeric field may be packed or unpacked.
     else if (tag === 0x2a)
       for (const packed = new WireReader(reader.view()); packed.at < packed.end; ) filters.push(packed.int32());
     else if (tag === 0x30) prevKv = reader.bool();

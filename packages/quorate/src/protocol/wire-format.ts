@@ -1,10 +1,11 @@
 /**
- * The wire format of Protocol Buffers (protobuf.dev, "Encoding"), as far as the key-value service needs it: varints,
- * length-delimited fields, and skipping unknown fields. Written by hand, because every request uses these messages. The tests
- * compare it with a generated codec.
+ * The Protocol Buffers wire format (protobuf.dev, "Encoding"), limited to what the hot-path codecs need: varints,
+ * length-delimited fields, and skipping unknown fields. It is hand-written for speed, and the tests compare it with a generated
+ * codec.
  *
- * The reader is strict. It throws a ProtobufError for a truncated field, a length beyond the end, a varint of more than 64 bits,
- * a known field with a wrong wire type, or a group without an end. It never reads outside the given bytes and never copies.
+ * The reader is strict. It throws a ProtobufError for a truncated field, a length that exceeds the message, a varint of more than
+ * 64 bits, a known field with the wrong wire type, or an unterminated group. It never reads outside the given bytes and never
+ * copies them.
  */
 
 /** The bytes are not a message of the expected type. */
@@ -41,7 +42,7 @@ export class WireReader {
     this.end = end;
   }
 
-  /** The next field's number times eight plus its wire type. 0 at the end of the message. */
+  /** Reads the next tag (field number times eight, plus wire type). Returns 0 at the end of the message. */
   tag(): number {
     if (this.at === this.end) return 0;
     this.varint();
@@ -60,10 +61,7 @@ export class WireReader {
     return this.low | 0;
   }
 
-  /**
-   * An int64. A value that a number can't represent exactly becomes the largest or smallest safe integer, which revisions never
-   * reach.
-   */
+  /** Reads an int64, clamped to the range of safe integers. Revisions never reach those bounds. */
   int64(): number {
     this.varint();
     if (this.high === 0) return this.low;
@@ -97,7 +95,7 @@ export class WireReader {
     return this.bytes.subarray(this.spanStart, this.spanEnd);
   }
 
-  /** Skips an unknown field. `expect` refuses a known one with a wrong wire type. */
+  /** Skips a field of any wire type. Use `unknown` to also reject known fields that have the wrong wire type. */
   skip(tag: number, depth = 0): void {
     switch (tag & 7) {
       case VARINT:
@@ -117,8 +115,8 @@ export class WireReader {
   }
 
   /**
-   * For the default branch of a decoder that knows the fields up to `knownFields`. Skips unknown fields, and refuses known ones
-   * with a wrong type.
+   * Handles a tag that a decoder did not match. Skips the field if its number is above `knownFields`. Otherwise it is a known
+   * field with the wrong wire type, and this throws.
    */
   unknown(tag: number, knownFields: number): void {
     if (tag >>> 3 <= knownFields) throw new ProtobufError(`field ${tag >>> 3} has wire type ${tag & 7}`);
@@ -219,7 +217,8 @@ export function putExactVarint(bytes: Uint8Array, start: number, value: bigint):
   const high = Number(bits >> 32n);
   let low = Number(bits & 0xffff_ffffn);
   if (high === 0) return putVarint(bytes, start, low);
-  // Four times seven bits of the lower half, then the rest of it with the first bits of the upper half.
+  // Write the low 28 bits as four bytes. The fifth byte combines the remaining 4 bits of the lower half with 3 bits of the upper
+  // half.
   for (let place = 0; place < 4; place += 1) {
     bytes[start + place] = (low & 0x7f) | 0x80;
     low >>>= 7;
@@ -233,10 +232,13 @@ export function putExactVarint(bytes: Uint8Array, start: number, value: bigint):
   return putVarint(bytes, start + 5, high >>> 3);
 }
 
-/** V8 keeps arrays of up to this size in its heap. */
+/** V8 stores typed arrays of up to this size on its heap. */
 const MOST_HEAP_BYTES = 64;
 
-/** A view, or a copy if the array is small: for a view, V8 would first move it out of its heap, which takes ten times as long. */
+/**
+ * Returns a view, or a copy if the array is small. To create a view of a small array, V8 must first move it off the heap, which
+ * is ten times slower than copying.
+ */
 export function partOf(bytes: Uint8Array, start: number, end: number): Uint8Array {
   return bytes.length <= MOST_HEAP_BYTES ? bytes.slice(start, end) : bytes.subarray(start, end);
 }
@@ -248,15 +250,15 @@ export class WriterFullError extends Error {
 
 const MOST_COPIED_SINGLY = 64;
 const MOST_COPIED_BY_WORDS = 256;
-/** Room for a tag, a length and padding. */
+/** Spare capacity for a tag, a length and padding. */
 const WORDS_SLACK = 20;
 /** The byte order of a Uint32Array on this machine. */
 const LITTLE_ENDIAN = new Uint8Array(Uint32Array.of(1).buffer)[0] === 1;
 
-/** Writes a message in one pass into a growing buffer. Omits zero values, like proto3, except in `always…`. */
+/** Writes a message in one pass into a growing buffer. Zero values are omitted as in proto3, except by the `always…` methods. */
 export class WireWriter {
   private bytes: Uint8Array;
-  /** A view of `bytes`. Made when first needed, because it costs more than a small message. */
+  /** A view of `bytes`. It is created lazily, because creating it costs more than writing a small message. */
   private view: DataView | null = null;
   private at = 0;
   private limit: number;
@@ -276,8 +278,8 @@ export class WireWriter {
   }
 
   /**
-   * The bytes written since the last cut. The writer continues in another buffer, because a single buffer for a large answer
-   * would be copied whenever it grows. Must not be called within a message.
+   * Returns the bytes written since the last cut, and continues in a new buffer. A single buffer for a large response would be
+   * copied every time it grows. Must not be called inside a nested message.
    */
   cut(): Uint8Array {
     const piece = this.finish();
@@ -305,8 +307,8 @@ export class WireWriter {
   }
 
   /**
-   * Like `alwaysBytesField`, for bytes that are aligned and padded to eight in their buffer. Copying words takes a third of the
-   * time. The padding is copied too, and overwritten by what comes next.
+   * Like `alwaysBytesField`, for bytes that are aligned and padded to a multiple of eight in their buffer. Copying whole words is
+   * three times faster. The padding is copied too, and the next write overwrites it.
    */
   alwaysWordsField(field: number, bytes: Uint8Array, words: Uint32Array, start: number, length: number): void {
     const target = this.bytes;
@@ -377,8 +379,8 @@ export class WireWriter {
   }
 
   /**
-   * Opens a message field. Pass the result to `endMessage`, with the same `expected`. The length is inserted afterwards. A large
-   * message need not be moved for that if `expected` is close to its length.
+   * Opens a nested message. Pass the result to `endMessage`, with the same `expected`, to fill in the length. If `expected` is
+   * close to the actual length, the right number of bytes is reserved and the message does not have to be moved.
    */
   beginMessage(field: number, expected = 0): number {
     this.varint(field * 8 + LENGTH_DELIMITED);

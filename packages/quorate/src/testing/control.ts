@@ -1,6 +1,6 @@
 /**
- * Memory shared by the test and the threads of all nodes. It says which node is paused, and which nodes can't reach each other. A
- * paused node reads no messages, but sees this at once.
+ * Memory shared between the test and all node threads. It records which nodes are paused and which links are partitioned. Unlike
+ * a message, a change here is visible immediately, even to a paused node.
  */
 export class Control {
   readonly #words: Int32Array;

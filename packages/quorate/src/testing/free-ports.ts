@@ -1,6 +1,6 @@
 /**
- * Finds ports that are free and stay free until a node listens on them. After a connection is closed, the system does not assign
- * the port of the closing side again for a minute, but a program that asks for it by number gets it.
+ * Reserves free ports for nodes to listen on. A closed connection leaves its port in TIME_WAIT for a minute. During that time the
+ * operating system does not assign the port to anyone else, but a program can still bind it explicitly.
  */
 import { connect, createServer } from "node:net";
 

@@ -4,9 +4,9 @@ import type { ServerOptions } from "../server/index.js";
 /** The data that a thread is started with. */
 export interface NodeThreadData {
   readonly server: ServerOptions;
-  /** This node's number in the cluster. */
+  /** This node's index in the cluster. */
   readonly place: number;
-  /** The address of each node for its peers, by number. */
+  /** The name and peer address of each node, by index. */
   readonly members: readonly { readonly name: string; readonly address: string }[];
   /** See control.ts. */
   readonly control: SharedArrayBuffer;
@@ -24,7 +24,7 @@ export type FromNode =
   | { readonly type: "standsStill" }
   | { readonly type: "failed"; readonly reason: string };
 
-/** Messages to a node. Everything else is in the shared memory. */
+/** Tells a node to block until it is resumed. All other control state is in shared memory. */
 export const PAUSE = "standStill";
-/** Closes the node's connections and blocks it for good, so that its thread can be ended. */
+/** Tells a node to close its connections and block forever, so that its thread can be terminated. */
 export const CLOSE_AND_BLOCK = "fallSilent";

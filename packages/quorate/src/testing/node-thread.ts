@@ -1,7 +1,8 @@
 /**
- * One node of a test cluster, in its own thread. To kill it, the test ends the thread at any point in the program: nothing is
- * flushed, and the system closes its files and sockets, as after kill -9. To pause it, the thread waits for a word in shared
- * memory: no timer fires and no socket is read, as after SIGSTOP.
+ * A node of a test cluster, running in its own worker thread.
+ *
+ * To kill the node, the test terminates the thread: nothing is flushed, and its files and sockets are closed, as after kill -9.
+ * To pause the node, the thread blocks on a word in shared memory: no timer fires and no socket is read, as after SIGSTOP.
  */
 import { Socket } from "node:net";
 import { parentPort, workerData } from "node:worker_threads";
@@ -25,7 +26,8 @@ parentPort?.on("message", (message) => {
 });
 
 /**
- * Node.js aborts the whole process if HTTP/2 requests arrive in a thread that is being ended. So no connection may be open then.
+ * Node.js aborts the whole process if an HTTP/2 request arrives in a thread that is being terminated, so all connections must be
+ * closed first.
  */
 function closeAndBlock(): void {
   const { _getActiveHandles: handles } = process as unknown as { readonly _getActiveHandles: () => readonly unknown[] };
@@ -36,7 +38,7 @@ function closeAndBlock(): void {
 
 const places = new Map(members.flatMap(({ name, address }, at) => [[name, at] as const, [address, at] as const]));
 
-/** Members that were added later are not nodes of the test. */
+/** Members that were added after the cluster started are never partitioned. */
 function isCut(peer: string, ask: (at: number) => boolean): boolean {
   const at = places.get(peer);
   return at !== undefined && ask(at);

@@ -1,6 +1,6 @@
 /**
- * A directory that is removed when this process ends, for whatever reason. A shell waits for the end of its input, which comes
- * when the directory is disposed of or this process is gone (even by kill -9), and then removes the directory.
+ * A temporary directory that is removed however this process exits. A child shell blocks on its standard input, which closes when
+ * the directory is disposed of or this process dies (even by kill -9), and then removes the directory.
  */
 import { spawn } from "node:child_process";
 import { mkdtemp } from "node:fs/promises";
@@ -12,12 +12,12 @@ export interface TemporaryDirectory extends AsyncDisposable {
   readonly path: string;
 }
 
-/** Twice, because a file may be created during the first attempt. */
+/** Tries twice, because a file may be created during the first attempt. */
 const REMOVE_AT_THE_END = 'read -r _; rm -rf -- "$1" || rm -rf -- "$1"';
 
 export async function makeTemporaryDirectory(): Promise<TemporaryDirectory> {
   const path = await mkdtemp(join(tmpdir(), "quorate-test-"));
-  // In a process group of its own, because Ctrl-C in a terminal ends the group of the test.
+  // The shell gets its own process group, because Ctrl-C in a terminal kills the test's whole group.
   const shell = spawn("/bin/sh", ["-c", REMOVE_AT_THE_END, "sh", path], { detached: true, stdio: ["pipe", "ignore", "ignore"] });
   const ended = new Promise<void>((resolve, reject) => {
     shell.once("error", reject);

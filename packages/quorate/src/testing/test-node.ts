@@ -35,8 +35,8 @@ export interface TestNodeParts {
 }
 
 /**
- * The program of a node. Installed packages also have it as a single file (scripts/bundle-node.mjs). In a checkout, that file may
- * be older than the build.
+ * The script that a node's thread runs. Installed packages use the single-file bundle (scripts/bundle-node.mjs). A checkout does
+ * not, because its bundle may be older than its build.
  */
 function threadFile(): URL {
   const here = (path: string): URL => new URL(path, import.meta.url);
@@ -55,7 +55,7 @@ export class TestNode implements ClusterNode {
   #thread: Worker | null = null;
   #leadership: Leadership | null = null;
   #standsStill: () => void = () => undefined;
-  /** Why it ended without being killed. */
+  /** The reason why the node stopped, if it failed instead of being killed. */
   failure: string | null = null;
 
   constructor(parts: TestNodeParts) {
@@ -68,7 +68,7 @@ export class TestNode implements ClusterNode {
     return this.#state;
   }
 
-  /** The leader, as this node last reported it. Null: it reports none. */
+  /** The leader that this node last reported, or null if it knows none or is not running. */
   get leader(): string | null {
     return this.#state === "running" ? (this.#leadership?.leader ?? null) : null;
   }
@@ -79,7 +79,7 @@ export class TestNode implements ClusterNode {
     this.failure = null;
     this.#leadership = null;
     const workerData: NodeThreadData = { server, place, members, control: memory };
-    // The test's options and environment are not passed on: loaders, inspectors, coverage.
+    // Do not inherit the test's flags and environment, which may enable loaders, inspectors or coverage.
     const thread = new Worker(threadFile(), { workerData, execArgv: [], env: {}, name: `quorate ${this.name}` });
     this.#thread = thread;
     return new Promise((resolve, reject) => {
@@ -94,7 +94,7 @@ export class TestNode implements ClusterNode {
       thread.on("message", (message: FromNode) => {
         if (this.#thread !== thread) return;
         if (message.type === "listening") {
-          // A finished test need not wait for its nodes.
+          // Running nodes must not keep a finished test alive.
           thread.unref();
           this.#become("running");
           resolve();
@@ -119,7 +119,7 @@ export class TestNode implements ClusterNode {
     await thread.terminate();
   }
 
-  /** Resolves when the thread does nothing any more, even if it ended by itself. */
+  /** Resolves when the thread has closed its connections and blocked, or has exited. */
   #silence(thread: Worker): Promise<void> {
     const { control, place } = this.#parts;
     return new Promise((resolve) => {
@@ -129,7 +129,7 @@ export class TestNode implements ClusterNode {
       });
       thread.once("exit", () => resolve());
       thread.postMessage(CLOSE_AND_BLOCK);
-      // A paused node reads the message only after this.
+      // A paused node must be resumed before it can read the message.
       control.resume(place);
     });
   }

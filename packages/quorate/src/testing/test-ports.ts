@@ -1,4 +1,4 @@
-/** Wraps a node's ports in a test: a network that can be cut, and a disk that does not wait for syncs. */
+/** Wraps a node's ports for tests: the network can be partitioned, and the disk skips syncs. */
 import type { OpenExtras } from "@quorate/raft";
 
 type Ports = Parameters<NonNullable<OpenExtras["wrapPorts"]>>[0];
@@ -6,7 +6,7 @@ type Disk = Ports["disk"];
 type Transport = Ports["transport"];
 
 export interface Cuts {
-  /** The other node is given by name or address. */
+  /** `peer` is a name or an address. */
   isCutTo(peer: string): boolean;
   isCutFrom(peer: string): boolean;
 }
@@ -16,8 +16,8 @@ export function testPorts(ports: Ports, cuts: Cuts): Ports {
 }
 
 /**
- * A killed process loses nothing that it has written; only a loss of power would. So syncs are skipped, which makes tests fast on
- * slow disks. They complete in a later turn, as on a real disk.
+ * Skips syncs, which makes tests fast on slow disks. This is safe because only a power failure, not a killed process, loses
+ * unsynced writes. The callbacks still run asynchronously, as with a real disk.
  */
 function unsynced(disk: Disk): Disk {
   const later = (callback: (error: null) => void): void => void setImmediate(callback, null);
@@ -59,7 +59,7 @@ function cuttable(transport: Transport, cuts: Cuts): Transport {
         closed: (peer, channel, reason, refused) => handler.closed(peer, channel, reason, refused),
         silent: (peer) => handler.silent?.(peer),
         received: (hello, channel, payload) => {
-          // Messages that were under way when the network was cut are lost too.
+          // Messages that were in flight when the partition began are dropped too.
           if (!cuts.isCutFrom(hello.name)) handler.received(hello, channel, payload);
         },
         warning: (message) => handler.warning(message),

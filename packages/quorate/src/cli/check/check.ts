@@ -1,6 +1,6 @@
 /**
- * `quorate check`: is a recorded history linearizable? The exit code is the verdict: 0 yes, 1 no, 2 unknown, because the budget
- * ran out or the history can't be read. No other outcome ends with 0 or 1.
+ * `quorate check`: checks whether a recorded history is linearizable. The exit code is the verdict: 0 if it is, 1 if it is not,
+ * and 2 if the search hit a limit or the history could not be read. No other outcome may exit with 0 or 1.
  */
 import {
   type CheckResult,
@@ -21,7 +21,7 @@ import type { CheckSettings } from "./settings.js";
 export interface CheckTerminal {
   readonly print: (line: string) => void;
   readonly standardInput: StandardInput;
-  /** A clock that does not go back. */
+  /** A monotonic clock. */
   readonly nowMs: () => number;
 }
 
@@ -55,7 +55,7 @@ async function check(settings: CheckSettings, terminal: CheckTerminal): Promise<
 
 function read(text: string, { history, reading }: CheckSettings): readonly Operation[] {
   const operations = inWords(history, () => parseHistory(text, reading));
-  // Lines of a log without an event are skipped. A text of another kind must not pass as a history without errors.
+  // The log parser skips lines without an event, so an unrelated file would otherwise pass as an empty, linearizable history.
   if (operations.length === 0 && text.trim() !== "" && guessFormat(text) === null)
     throw usage(`${nameOf(history)} contains no events: expected lines such as 0 :invoke :read nil`);
   return operations;
@@ -83,7 +83,7 @@ function adviceOf(result: CheckResult<unknown>, { maxSeconds, maxMemoryMb }: Che
   return `that is neither good nor bad: give more than ${option}, or record more keys with fewer operations each\n`;
 }
 
-/** Plain data for programs. Operations are texts, for people to look up. */
+/** The result for `--json`. Operations are formatted as text, so that they can be found in the history. */
 function asData(result: CheckResult<unknown>, seconds: number): Readonly<Record<string, unknown>> {
   const operations = result.groups.reduce((sum, group) => sum + group.operations, 0);
   const common = {

@@ -1,8 +1,8 @@
-/** Reads a history from a file or standard input, and writes a page to a file. Errors are one sentence. */
+/** Reads a history from a file or standard input, and writes the HTML page. */
 import { readFileSync, writeFileSync } from "node:fs";
 import { CommandFailure, usage } from "../failure.js";
 
-/** What text is read from instead of a file. */
+/** The stream to read if the history's path is `-`. */
 export type StandardInput = AsyncIterable<Uint8Array>;
 
 /** Node.js can't hold a longer text in one string. */
@@ -55,7 +55,7 @@ function tooLong(name: string): CommandFailure {
   return usage(`${name} is larger than ${LONGEST_BYTES / 2 ** 20} MiB: split it by key, and check each file separately`);
 }
 
-/** Fails with 2: the verdict is known, and 1 would mean "not linearizable". */
+/** Fails with exit code 2, because 1 would mean "not linearizable". */
 export function writePage(path: string, html: string): void {
   try {
     writeFileSync(path, html);

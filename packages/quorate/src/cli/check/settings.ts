@@ -31,13 +31,13 @@ export interface CheckSettings {
   readonly reading: HistoryFormatOptions;
   readonly maxSeconds: number;
   readonly maxMemoryMb: number;
-  /** Where to write the page. Null: nowhere. */
+  /** Where to write the HTML page, or null for no page. */
   readonly html: string | null;
   readonly json: boolean;
 }
 
 const DEFAULT_MEMORY_MB = 1024;
-/** The share of the heap that memos may use, because states and the history are there too. */
+/** The fraction of the heap that the search's memo table may use. The rest is needed for the states and the history. */
 const SHARE_OF_HEAP = 0.7;
 
 /** `heapLimitMb` is the limit of this process's heap. Beyond it, Node.js would abort without an explanation. */

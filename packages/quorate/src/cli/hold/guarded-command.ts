@@ -13,7 +13,7 @@ import { groupTable, type ProcessInfo, systemTable } from "./process-table.js";
 import { ProcessTree } from "./process-tree.js";
 import type { HoldSettings } from "./settings.js";
 
-/** As in `timeout`: the failure is not the command's. */
+/** The exit code for a failure of `quorate` rather than of the command, as in timeout(1). */
 export const LOST = 125;
 /** The same as in shells. */
 const NOT_EXECUTABLE = 126;

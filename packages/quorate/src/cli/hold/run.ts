@@ -1,4 +1,4 @@
-/** `quorate lock` and `quorate lead`: run a command while nobody else runs one under the same name. */
+/** `quorate lock` and `quorate lead`: run a command under a named lock. */
 import { closeSync, constants as files, openSync } from "node:fs";
 import { constants, hostname } from "node:os";
 import { connect, StoreError } from "../../client/index.js";
@@ -7,9 +7,9 @@ import { TERMINATING } from "./guard-messages.js";
 import { GuardedCommand, type Held, LOST, SIGNAL_BASE } from "./guarded-command.js";
 import type { HoldSettings } from "./settings.js";
 
-/** As in `timeout`: others had the lock for too long. */
+/** The exit code if the lock was not acquired in time, as in timeout(1). */
 const NOT_FREE = 124;
-/** How long the cluster may take to give its first answer. */
+/** The timeout for the cluster's first response. */
 const REACH_MS = 5000;
 /** After this long, a user at a terminal is told what the command waits for. */
 const SILENT_MS = 1000;
@@ -35,7 +35,7 @@ export async function hold(settings: HoldSettings, { warn, isTerminal, hasTermin
   const options = { ttlMs, signal: command.stopped, value: `${hostname()} ${process.pid}` };
   const waitingTimer = isTerminal ? setTimeout(() => command.tellWaiting(), SILENT_MS) : undefined;
   try {
-    // A lock waits for a cluster that does not answer, because it may come back. But if it never answered, the endpoints are
+    // A lock waits out an outage, because the cluster may come back. If even the first request fails, though, the endpoints are
     // probably wrong.
     await store.revision({ signal: command.stopped, timeoutMs: REACH_MS });
     if (kind === "lead") return (await store.lead(name, (leadership) => command.run(leadership), options)) ?? LOST;
@@ -67,7 +67,7 @@ function meaningOfHangup(hasTerminal: boolean): Hangup {
   }
 }
 
-/** Passes signals to the command while it runs. Before and after, they end this process. */
+/** Forwards signals to the command while it runs. At other times, a terminating signal stops this process. */
 class HeldCommand {
   /** The signal that ended this process's work, before or while the command ran. */
   endedBy: NodeJS.Signals | null = null;
@@ -87,7 +87,7 @@ class HeldCommand {
     process.on("SIGCONT", this.#resume);
   }
 
-  /** Aborted when there is nothing left to wait for. */
+  /** Aborted when a signal has told this process to stop waiting for the lock. */
   get stopped(): AbortSignal {
     return this.#stopped.signal;
   }

@@ -16,7 +16,7 @@ export interface HoldSettings extends Connection {
   /** The program, and its arguments. */
   readonly command: readonly [string, ...string[]];
   readonly ttlMs: number;
-  /** How long to wait for the lock. Null: for ever. */
+  /** How long to wait for the lock, or null for no limit. */
   readonly timeoutMs: number | null;
   /** Whether the lock is held until the command's descendants have exited too. */
   readonly waitsForChildren: boolean;

@@ -17,7 +17,7 @@ export async function readBytes(input: AsyncIterable<Uint8Array>): Promise<Uint8
   return Buffer.concat(chunks);
 }
 
-/** The parts of a transaction, for a user who types one. */
+/** The prompts for the three parts of a transaction. */
 export const TXN_PARTS = [
   'comparisons, like mod("key") > "7"; an empty line ends them:',
   "operations if they hold (get, put, del):",

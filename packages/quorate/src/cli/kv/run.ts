@@ -38,11 +38,11 @@ import {
 } from "./view.js";
 
 export interface KvHost {
-  /** Resolves when there is room for more output. */
+  /** Resolves when the output can accept more. */
   readonly write: (bytes: string | Uint8Array) => Promise<void>;
   readonly standardInput: NodeJS.ReadableStream;
   readonly isTerminal: boolean;
-  /** Announces what is read next. */
+  /** Prompts for the next part of a transaction. */
   readonly prompt: (text: string) => void;
 }
 

@@ -38,7 +38,7 @@ export interface DelArgs extends RangeArgs {
 /** One operation, alone or in a transaction. */
 export type KvOperation =
   | { readonly kind: "range"; readonly request: RangeRequest; readonly valuesOnly: boolean }
-  /** `value` null: it is read from standard input. */
+  /** If `value` is null, the value is read from standard input. */
   | { readonly kind: "put"; readonly request: Omit<PutRequest, "value">; readonly value: Uint8Array | null }
   | { readonly kind: "deleteRange"; readonly request: DeleteRangeRequest };
 
@@ -55,10 +55,10 @@ export interface KvSettings extends Connection {
 }
 
 const NOTHING = new Uint8Array(0);
-/** As a key, the smallest one. As the end of a range: no end. */
+/** The smallest possible key. As a range end, it means that the range is unbounded. */
 const ZERO = Uint8Array.of(0);
 
-/** Node.js replaces invalid UTF-8 in arguments by this character. Such a key or value would be wrong. */
+/** Node.js replaces invalid UTF-8 in arguments with this character, so a key or value that contains it may be corrupted. */
 const LOST_BYTES = "\uFFFD";
 
 function bytesOf(what: string, text: string, remedy: string): Uint8Array {
@@ -70,7 +70,7 @@ function keyBytes(text: string): Uint8Array {
   return bytesOf("the key", text, "use an etcd client for binary keys");
 }
 
-/** The range of keys from `key` on, in the form of etcd's requests. */
+/** Converts a key and the range options to etcd's `key` and `range_end`. */
 export function rangeOf(
   key: string,
   end: string | undefined,
@@ -96,7 +96,7 @@ function endOfPrefix(prefix: Uint8Array): Uint8Array {
   return end;
 }
 
-/** Finds a name in any case, or the short form that etcdctl accepts. */
+/** Looks up an option's value by name, ignoring case. */
 function oneOf<Value>(option: string, text: string, names: Readonly<Record<string, Value>>): Value {
   const found = Object.entries(names).find(([name]) => name === text.toUpperCase());
   if (found === undefined) throw usage(`${option} is ${shown(text)}: it must be one of ${Object.keys(names).join(", ")}`);

@@ -1,5 +1,5 @@
 /**
- * Parses a typed transaction: comparisons, operations if they hold, and operations otherwise, with an empty line after each part.
+ * Parses the text form of a transaction: comparisons, success operations and failure operations, each followed by an empty line.
  */
 import { Command, CommanderError } from "commander";
 import { type Compare, CompareResult, CompareTarget, type RequestOp, type TxnRequest } from "../../protocol/index.js";

@@ -1,4 +1,4 @@
-/** What the commands for keys and values print: raw bytes for people and pipes, or JSON for programs. */
+/** The output of the key-value commands: raw bytes, or JSON with `--json`. */
 
 import { type AlarmMember, type AlarmType, AlarmTypeSchema } from "../../protocol/gen/maintenance_pb.js";
 import type {
@@ -11,7 +11,7 @@ import type {
   TxnResponse,
 } from "../../protocol/index.js";
 
-/** In parts, because an answer may be larger than a string can be. */
+/** Output in chunks, because a response may exceed the maximum length of a string. */
 export type Printed = Iterable<string | Uint8Array>;
 
 // ---- As text ----
@@ -41,7 +41,7 @@ export function* deletedText({ deleted, prevKvs }: DeleteRangeResponse): Printed
   for (const { key, value } of prevKvs) yield* [key, "\n", value, "\n"];
 }
 
-/** `shown`: what to print for each answer to a get. */
+/** `shown` says what to print for the get operation at each index. */
 export function* txnText({ succeeded, responses }: TxnResponse, shown: (place: number) => Shown): Printed {
   yield succeeded ? "SUCCESS\n" : "FAILURE\n";
   for (const [place, op] of responses.entries()) {
@@ -60,7 +60,7 @@ export function alarmsText(alarms: readonly AlarmMember[]): Printed {
 
 const utf8 = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
 
-/** Bytes that are not UTF-8 are marked, so that no text can be mistaken for them. */
+/** Invalid UTF-8 becomes an object instead of a string, so that its base64 form cannot be mistaken for text. */
 export function bytesJson(bytes: Uint8Array): string | { readonly base64: string } {
   try {
     return utf8.decode(bytes);
@@ -91,7 +91,7 @@ function* listJson(kvs: readonly KeyValue[], withValue: boolean): Printed {
   yield "]";
 }
 
-/** The fields of an answer, without braces. */
+/** The JSON fields of a response, without the enclosing braces. */
 export function* rangeFields({ kvs, count, more }: RangeResponse, shown: Shown): Printed {
   yield `"count":${count},"more":${more}`;
   if (shown === "count") return;

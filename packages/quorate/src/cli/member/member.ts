@@ -1,7 +1,8 @@
 /**
- * `quorate member`: shows and changes the members of a running cluster. It runs until the change is complete, over changes of the
- * leader and lost connections. Then it checks the members again, and either follows the change that is under way or requests it
- * again. A temporary refusal is retried until the time limit.
+ * `quorate member`: lists and changes the members of a running cluster.
+ *
+ * A change runs to completion even across leader changes and reconnects. After an interruption, the command reads the membership
+ * again, and either waits for the change in progress or resubmits it. Transient rejections are retried until the timeout.
  */
 import type { TlsCredentials } from "@quorate/raft/tls";
 import { clientCredentials } from "../../client/index.js";
@@ -13,14 +14,14 @@ import { isDone, renderDone, renderMembers, renderProgress, stageOf } from "./vi
 
 export interface MemberHost {
   readonly print: (line: string) => void;
-  /** Overwrites the current line. Null: no terminal. */
+  /** Overwrites the current line. Null if the output is not a terminal. */
   readonly redraw: ((line: string) => void) | null;
   readonly nowMs: () => number;
 }
 
 const LOOK_TIMEOUT_MS = 3000;
 const PAUSE_MS = 200;
-/** Refusals that are temporary. */
+/** Error codes of transient rejections. */
 const TRANSIENT: ReadonlySet<string> = new Set(["termNotCommitted", "changePending", "transferring", "notLeader"]);
 
 export async function memberCommand(settings: MemberSettings, host: MemberHost): Promise<ExitCode> {
@@ -40,10 +41,12 @@ class ChangeRun {
   readonly #host: MemberHost;
   readonly #printEnd: (line: string) => void;
   readonly #ends: number;
-  /** The given endpoints and those learned from the cluster, because the given ones may be the members that leave. */
+  /**
+   * The endpoints from the command line, plus those learned from the cluster, because the change may remove the original ones.
+   */
   readonly #endpoints: Set<string>;
   readonly #credentials: TlsCredentials | null;
-  /** A node may already have the request. */
+  /** True once a node may have received the request. */
   #asked = false;
   #reached = false;
   /** Why the change is not complete, and whether it may continue without this command. */
@@ -79,9 +82,9 @@ class ChangeRun {
     }
   }
 
-  /** True: the change is complete. */
+  /** Submits the change or waits for it. Returns true if it is complete. */
   async #ask({ endpoint, view }: Found): Promise<boolean> {
-    // The earlier request is under way, so it is followed. A second request would be refused.
+    // If the earlier request is in progress, wait for it. A second request would be rejected.
     const follow = this.#asked && (view.configuration.staged !== null || view.configuration.joint);
     const change: WantedMemberChange = follow ? { kind: "wait" } : this.#wanted;
     const end = await askForChange(
@@ -118,7 +121,7 @@ class ChangeRun {
 
   async #pause(why: string): Promise<void> {
     this.#goesOn = this.#asked;
-    // What the end has cut short says less than what was heard before.
+    // An attempt that the deadline interrupted is less informative than the previous one, so keep the previous reason.
     if (this.#why !== NOTHING_HEARD && this.#host.nowMs() >= this.#ends - 1) throw this.#tooLate();
     if (why !== this.#why && this.#host.redraw === null) this.#host.print(`not yet: ${why}`);
     this.#host.redraw?.(`not yet: ${why}`);
@@ -128,7 +131,7 @@ class ChangeRun {
 
   #show(progress: ChangeProgress): void {
     const { redraw, print } = this.#host;
-    // A leader has the change in its log if it waits for members, or if both majorities decide.
+    // If the leader is waiting for members or is in joint consensus, the change is in its log and continues without this command.
     const { waitingFor, catchingUp, joint } = progress;
     if (this.#wanted.kind === "cancel") return;
     if (waitingFor.length + catchingUp.length > 0 || joint) {
@@ -154,7 +157,7 @@ class ChangeRun {
     return 0;
   }
 
-  /** Removes members that the change was waiting for. */
+  /** Removes the members of a canceled change that never started. */
   #takeOff(names: readonly string[]): Promise<ExitCode> {
     const settings = { ...this.#settings, endpoints: [...this.#endpoints] };
     return new ChangeRun(settings, { kind: "remove", names: [...names] }, { ...this.#host, print: this.#printEnd }).run();
@@ -179,7 +182,7 @@ function unanswered(why: string): CommandFailure {
   return new CommandFailure(`no endpoint is available (check --endpoints): ${why}`);
 }
 
-/** Adapts the node's general refusal to the requested change. */
+/** Rephrases the node's generic error for the requested change. */
 function refusalSentence(wanted: WantedMemberChange, code: string, message: string, { members }: MembersView): string {
   if (code === "unknownMember" && ("names" in wanted || wanted.kind === "replace")) {
     const named = wanted.kind === "replace" ? wanted.remove : wanted.names;
@@ -199,7 +202,7 @@ function oneOf(names: readonly string[]): string {
   return names.length === 1 ? (names[0] ?? "") : `one of ${names.join(", ")}`;
 }
 
-/** Errors of the library name its methods. On the command line these are commands. */
+/** Replaces the library's method names in an error with the equivalent commands. */
 function inCommandWords(message: string): string {
   return message.replaceAll(/membership\.(wait|cancel)\b/g, "quorate member $1");
 }

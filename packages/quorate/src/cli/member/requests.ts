@@ -1,6 +1,6 @@
 /**
- * The client side of the members' JSON protocol (server/http/members/protocol.ts). Finds a node that answers, preferably the leader,
- * sends it a change, and reads its progress line by line.
+ * The client side of the JSON membership protocol (server/http/members/protocol.ts). It finds a reachable node, preferably the
+ * leader, submits a change, and reads the progress line by line.
  */
 import { text } from "node:stream/consumers";
 import type { TlsCredentials } from "@quorate/raft/tls";
@@ -15,19 +15,19 @@ import {
 } from "../../server/http/members/protocol.js";
 
 export interface Found {
-  /** host:port of the node that answered. */
+  /** The host:port of the node that responded. */
   readonly endpoint: string;
   readonly view: MembersView;
 }
 
-/** No endpoint answered. Has the reason for each. */
+/** No endpoint responded. `why` lists the reason for each. */
 export interface Unanswered {
   readonly why: string;
 }
 
 const LEADER_TIMEOUT_MS = 1000;
 
-/** The leader's view, if it can be reached; otherwise that of the first endpoint that answers. */
+/** Returns the leader's view if the leader is reachable, and otherwise the view of the first endpoint that responds. */
 export async function findMembers(
   endpoints: readonly string[],
   timeoutMs: number,
@@ -53,18 +53,18 @@ async function leadersView(
 ): Promise<Found | null> {
   for (const endpoint of addressesIn(clientUrls)) {
     const view = await look(endpoint, Math.min(timeoutMs, LEADER_TIMEOUT_MS), credentials);
-    // Another node may use that address by now.
+    // The address may now belong to a different node, so check that the leader itself responded.
     if (typeof view !== "string" && view.leader?.name === view.answeredBy) return { endpoint, view };
   }
   return null;
 }
 
-/** URLs in the form of endpoints. */
+/** Converts client URLs to endpoint addresses, and drops invalid ones. */
 export function addressesIn(clientUrls: readonly string[]): readonly string[] {
   return clientUrls.map((url) => normalizeAddress(url, false)).filter((address) => parseAddress(address) !== null);
 }
 
-/** The answer, or why there is none. */
+/** Returns the endpoint's view of the members, or a description of the failure. */
 async function look(endpoint: string, timeoutMs: number, credentials: TlsCredentials | null): Promise<MembersView | string> {
   try {
     const { status, body } = await httpRequest(endpoint, MEMBERS_PATH, null, { timeoutMs, credentials });
@@ -81,9 +81,9 @@ async function look(endpoint: string, timeoutMs: number, credentials: TlsCredent
 export type ChangeEnd =
   | Extract<ChangeLine, { readonly done: unknown }>
   | Extract<ChangeLine, { readonly error: unknown }>
-  /** Refused without being processed. */
+  /** The node rejected the request without processing it. */
   | { readonly refused: string }
-  /** The answer did not end. `arrived`: the node may have got the request. */
+  /** The response was incomplete. `arrived` is true if the node may have received the request. */
   | { readonly broken: string; readonly arrived: boolean };
 
 export async function askForChange(
@@ -94,7 +94,7 @@ export async function askForChange(
   onProgress: (line: Extract<ChangeLine, { readonly progress: unknown }>["progress"]) => void,
 ): Promise<ChangeEnd> {
   try {
-    // The node enforces the timeout. The limit here only ends a silent connection.
+    // The node enforces the timeout. The longer local timeout only guards against an unresponsive connection.
     const settings = { timeoutMs: timeoutMs + LEADER_TIMEOUT_MS, credentials };
     const { status, body } = await httpRequest(endpoint, CHANGE_PATH, JSON.stringify({ change, timeoutMs }), settings);
     if (status !== 200) return { refused: (await text(body)).trim() };

@@ -22,9 +22,9 @@ export interface ReplaceArgs extends MemberArgs {
 
 export interface MemberSettings extends Connection {
   readonly timeoutMs: number;
-  /** Null: only show the members. */
+  /** The requested change, or null to list the members. */
   readonly change: WantedMemberChange | null;
-  /** Print the members as JSON, and nothing before. */
+  /** Print only the final member list, as JSON. */
   readonly json?: true;
 }
 

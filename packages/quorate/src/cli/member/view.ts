@@ -28,7 +28,7 @@ function logOf({ lastLogIndex }: MembersView, { matchIndex, connected, started }
   if (!started) return "-";
   const link = connected ? "" : ", not connected";
   if (matchIndex === null) return `-${link}`;
-  // The leader of a new term assumes 0 for each member until it answers. That does not mean that its log is empty.
+  // A new leader assumes a match index of 0 for each member until that member responds, so 0 does not imply an empty log.
   return matchIndex === 0 ? `no answer yet${link}` : `${grouped(matchIndex)} of ${grouped(lastLogIndex)}${link}`;
 }
 
@@ -53,10 +53,10 @@ function remarks({ leader, configuration, answeredBy, state, recovering, members
 
 const BAR_CELLS = 30;
 
-/** One line. Without a bar in a pipe. */
+/** Renders the progress as one line, with a progress bar if `bar` is set. */
 export function renderProgress(progress: ChangeProgress, bar: boolean): string {
   const { waitingFor, obstacles = [], catchingUp, joint, committed, configurationIndex } = progress;
-  // Shown first, because a member that was refused never arrives.
+  // Obstacles take precedence, because a member whose connection was rejected will never catch up.
   if (obstacles.length > 0) return obstacles.join("; ");
   const parts = [
     ...waitingFor.map((name) => `waits for ${name} to start (quorate serve --join)`),
@@ -80,7 +80,7 @@ function catchUpLine(
   return `${name} catches up ${cells}${percent} (${count})`;
 }
 
-/** The parts of the progress that change rarely. In a pipe, a line is printed when this differs. */
+/** A coarse summary of the progress. When the output is piped, a line is printed only if this summary changes. */
 export function stageOf({ waitingFor, obstacles, catchingUp, joint, configurationIndex }: ChangeProgress): string {
   const tenths = catchingUp.map(({ name, matchIndex, lastLogIndex, receivesSnapshot }) => [
     name,
@@ -102,7 +102,7 @@ export function renderDone({ members, configuration }: MembersView): string {
   return `done (configuration ${configuration.index}): voters ${named(({ voter }) => voter)}${learners === "" ? "" : `; learners ${learners}`}`;
 }
 
-/** No change is under way, and the members are as requested. */
+/** Whether the membership is as requested, with no change in progress. */
 export function isDone({ members, configuration }: MembersView, wanted: WantedMemberChange): boolean {
   if (!configuration.committed || configuration.joint || configuration.staged !== null) return false;
   const is = (fits: (member: MemberView) => boolean, voter: boolean | null): boolean => {

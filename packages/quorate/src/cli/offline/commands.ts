@@ -1,4 +1,4 @@
-/** The commands for data directories that no node uses, and their options. */
+/** Defines the offline commands, which work on backups and on the data directories of stopped nodes. */
 import type { Command } from "commander";
 import { normalizeAddress, parseAddress } from "../../client/address.js";
 import type { ConnectTlsOptions } from "../../client/index.js";
@@ -16,11 +16,11 @@ export interface EntryRange {
 export interface NewClusterArgs {
   readonly name: string;
   readonly address: string;
-  /** Null: a random one is made and printed. */
+  /** If null, a random token is generated and printed. */
   readonly token: string | null;
 }
 
-/** `json`: prints data for programs instead of sentences. */
+/** With `json`, the command prints JSON instead of text. */
 export type OfflineCommand = { readonly json?: boolean } & (
   | { readonly kind: "inspect"; readonly directory: string; readonly range: EntryRange }
   | { readonly kind: "verify"; readonly directory: string }

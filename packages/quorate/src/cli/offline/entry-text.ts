@@ -1,4 +1,4 @@
-/** Describes entries of the log for people. */
+/** Formats log entries as human-readable text. */
 import { type Configuration, decodeConfiguration } from "@quorate/raft/core";
 import {
   decodeCompactionRequest,
@@ -98,7 +98,7 @@ function hexadecimal(lease: bigint): string {
   return BigInt.asUintN(64, lease).toString(16);
 }
 
-/** Quoted and shortened. Bytes that are not letters become \xhh. */
+/** Quotes and truncates the bytes. Unprintable bytes are escaped as \xhh. */
 function quoted(bytes: Uint8Array): string {
   let text = "";
   for (const byte of bytes.subarray(0, MOST_LETTERS))

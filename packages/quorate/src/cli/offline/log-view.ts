@@ -16,7 +16,7 @@ function shortList(texts: readonly string[]): string {
   return texts.length <= 12 ? texts.join(", ") : `${texts.slice(0, 10).join(", ")}, … ${texts.at(-1)}, ${texts.length} in all`;
 }
 
-/** 0: whole. 1: the last write is torn or doubtful. 2: damaged. */
+/** 0 if the data is intact, 1 if the last write is torn or doubtful, and 2 if the data is damaged. */
 export function exitCodeOf(found: ScannedDirectory): ExitCode {
   const worst = worstOf(found.findings);
   return worst === "damage" ? 2 : worst === "note" ? 0 : 1;

@@ -25,20 +25,20 @@ import { backupFacts, clusterFacts, type Facts, type MadeCluster, verifyFacts } 
 import { exitCodeOf, inspectJson, inspectLines, verifyLines } from "./log-view.js";
 import { NO_BUMP_WARNING, RevisionBump } from "./revision-bump.js";
 
-/** How long a server may be silent: it may have to take a snapshot first. */
+/** How long to wait for the next chunk of a backup. The server may have to take a snapshot first. */
 const SILENCE_MS = 60_000;
 
 export interface OfflineHost {
   readonly print: (line: string) => void;
   /** Writes to standard error. */
   readonly warn: (message: string) => void;
-  /** Asks the user and resolves with the answer. Null if nobody can be asked. */
+  /** Prompts the user and resolves with the reply. Null if there is no terminal. */
   readonly ask: ((question: string) => Promise<string>) | null;
 }
 
 type Command<Kind extends OfflineCommand["kind"]> = Extract<OfflineCommand, { readonly kind: Kind }>;
 
-/** Prints sentences for people, or data for programs. */
+/** Prints `lines`, or `facts` with `--json`. */
 function tell({ print }: OfflineHost, { json }: OfflineCommand, lines: readonly string[], facts: Facts): void {
   if (json === true) print(JSON.stringify(facts));
   else for (const line of lines) print(line);
@@ -51,16 +51,16 @@ export async function offlineCommand(command: OfflineCommand, host: OfflineHost)
   } catch (error) {
     const sentence = sentenceOf(error);
     if (sentence === null) throw error;
-    // A directory that can't be read does not count as whole.
+    // `inspect` and `verify` use 1 for a torn write, so an unreadable directory must exit with 2.
     throw new CommandFailure(sentence, isLooking ? 2 : 1, error);
   }
 }
 
-/** Null for a bug, which must be shown with its stack. */
+/** The message for an expected error. Returns null for a bug, which must be shown with its stack trace. */
 function sentenceOf(error: unknown): string | null {
   if (error instanceof Refusal)
     return error.message.replace(/^clusterToken is/, "--cluster-token is").replace(/^dropAfter is/, "--drop-after is");
-  // Errors of the disk, and those found while reading: another node's files, another version, a short read.
+  // Disk errors, and problems found while reading: another node's files, an unsupported version, or a short read.
   if (error instanceof Error && (error.name === "DiskError" || error.name === "Error")) return withoutCodes(error.message);
   return null;
 }
@@ -99,7 +99,7 @@ async function verify(command: Command<"verify">, host: OfflineHost): Promise<Ex
   return exitCodeOf(found);
 }
 
-/** A wrong path must not be reported as whole. */
+/** Rejects a directory without node data, so that a mistyped path is not reported as intact. */
 function someNodes(found: ScannedDirectory): ScannedDirectory {
   if (found.owner === null && found.snapshots.length === 0 && found.segments.length === 0 && found.findings.length === 0)
     throw new Refusal(`${found.location} is not a node's data directory: check the path`);
@@ -111,7 +111,7 @@ function summaryLine(file: string, { head, last, snapshotBytes, entries, bytes }
   return `${file}: whole, ${bytes} bytes: ${parts} and ${entries} entries, up to ${last.index} of term ${last.term}; of ${head.name} in cluster ${hexadecimal(head.clusterId)}, taken ${head.takenAt}`;
 }
 
-/** The parts of a backup that a running server sends. */
+/** Streams the chunks of a backup from a running server. */
 async function* backupFrom(endpoint: string, credentials: TlsCredentials | null): AsyncGenerator<Uint8Array> {
   using member = await MemberClient.open(endpoint, { timeoutMs: SILENCE_MS, credentials });
   for await (const { blob } of member.stream(Maintenance.method.snapshot, {})) if (blob.length > 0) yield Uint8Array.from(blob);

@@ -18,7 +18,7 @@ export interface SimulateArgs {
 }
 
 export interface SimulateSettings {
-  /** At most this many runs. Null: until `minutes` have passed. */
+  /** The maximum number of runs, or null to run until `minutes` have passed. */
   readonly seeds: number | null;
   readonly minutes: number | null;
   readonly firstSeed: number;
@@ -30,7 +30,7 @@ export interface SimulateSettings {
   /** A file with a plan to run once. */
   readonly replay: string | null;
   readonly coverage: boolean;
-  /** Print the result as JSON, and nothing before. */
+  /** Print only the result, as JSON. */
   readonly json?: true;
 }
 
@@ -43,7 +43,7 @@ export const WORKLOADS: ReadonlyMap<string, Workload<never>> = new Map(
 const DEFAULT_SEEDS = 100;
 const HIGHEST_SEED = 2 ** 48;
 
-/** `freshSeed` draws the first seed if none is given. `cores`: how many runs are made in parallel by default. */
+/** `freshSeed` generates the first seed if none is given. `cores` is the default number of parallel runs. */
 export function simulateSettings(args: SimulateArgs, freshSeed: () => number, cores: number): SimulateSettings {
   if (!WORKLOADS.has(args.workload))
     throw usage(`--workload is ${shown(args.workload)}: it must be one of ${[...WORKLOADS.keys()].join(", ")}`);

@@ -1,6 +1,6 @@
 /**
- * `quorate simulate`: runs seeds on all cores until they are done, the time is over, or one finds something. The plan of a
- * finding is made small, described in a few lines, and written to a file for `--replay`.
+ * `quorate simulate`: runs seeds on all cores until all have passed, time runs out, or one fails. The plan of a failing run is
+ * shrunk, summarized, and written to a file for `--replay`.
  */
 import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -22,7 +22,7 @@ import type { Outcome, Task } from "./worker.js";
 
 export interface SimulateTerminal {
   readonly print: (line: string) => void;
-  /** Replaces the last line on a terminal. Null: no terminal, and progress is printed from time to time. */
+  /** Overwrites the current line. Null if the output is not a terminal, in which case progress is printed periodically. */
   readonly redraw: ((line: string) => void) | null;
   readonly stopRequested: Promise<string>;
 }
@@ -37,7 +37,7 @@ export async function simulateCommand(settings: SimulateSettings, terminal: Simu
   return exitCode;
 }
 
-/** The result: an exit code, and data for programs. */
+/** The exit code, and the data that `--json` prints. */
 interface Simulated {
   readonly exitCode: ExitCode;
   readonly facts: Readonly<Record<string, unknown>>;
@@ -53,7 +53,7 @@ async function simulate(settings: SimulateSettings, terminal: SimulateTerminal):
   );
   const finding = await runSeeds(settings, tally, terminal, started);
   terminal.redraw?.("");
-  // A run with a finding is not counted. If it was the first, there is nothing to sum up.
+  // A failing run is not counted, so there is nothing to summarize if the first run failed.
   if (tally.runs > 0) for (const line of tally.summary(performance.now() - started)) terminal.print(line);
   if (settings.coverage) for (const line of tally.coverageLines()) terminal.print(line);
   const facts = { workload: settings.workload, firstSeed: settings.firstSeed, ...tally.facts(), finding: null };
@@ -105,7 +105,7 @@ async function runSeeds(
   return finding;
 }
 
-/** One thread. It gets one seed at a time until there are no more. */
+/** Runs one worker thread, and feeds it one seed at a time until none is left. */
 function work(next: () => Task | null, take: (outcome: Outcome) => void): Promise<void> {
   return new Promise((resolve, reject) => {
     const worker = new Worker(new URL("./worker.js", import.meta.url));

@@ -1,8 +1,8 @@
-/** Sums up many runs, and prints the totals. */
+/** Aggregates the statistics of many runs, and formats the totals. */
 import { type RunReport, SITUATIONS, type Situation } from "@quorate/raft/sim";
 
 const NAMES = Object.keys(SITUATIONS) as readonly Situation[];
-/** From this many runs on, a situation that never occurred is a gap in the simulation. */
+/** With at least this many runs, a situation that never occurred counts as a coverage gap. */
 export const LONG_RUN = 1000;
 
 const CRASHES = ["powerLost", "killed", "blackout"] as const satisfies readonly Situation[];
@@ -65,7 +65,7 @@ export class Tally {
     return { runs, events, simulatedMs: Math.round(simulatedMicros / 1000), writes, reads, undecided, situations };
   }
 
-  /** One line: progress, speed and faults. `part`: how much is done, from 0 to 1. */
+  /** Formats the progress, speed and fault counts as one line. `part` is the completed fraction, from 0 to 1. */
   progress(part: number, elapsedMs: number): string {
     const filled = Math.round(part * 20);
     const bar = `[${"#".repeat(filled)}${"-".repeat(20 - filled)}] ${String(Math.floor(part * 100)).padStart(3)} %`;

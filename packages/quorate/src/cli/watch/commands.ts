@@ -7,7 +7,7 @@ import { parseWhole } from "../values.js";
 
 export interface WatchSettings extends Connection {
   readonly range: { readonly key: Uint8Array; readonly rangeEnd: Uint8Array };
-  /** The first revision whose changes are printed; 0: the next one. */
+  /** The first revision to print, or 0 to print only new changes. */
   readonly startRevision: number;
   readonly json: boolean;
 }

@@ -1,4 +1,4 @@
-/** `quorate watch`: prints changes, as raw bytes or as JSON, until it is ended. */
+/** `quorate watch`: prints changes as raw bytes or JSON until it is interrupted. */
 import { Calls } from "../../client/calls.js";
 import { RemoteChannel } from "../../client/http2/remote-channel.js";
 import { range } from "../../client/kv.js";
@@ -9,7 +9,7 @@ import type { ExitCode } from "../failure.js";
 import { bytesJson, keyValueFields } from "../kv/view.js";
 import type { WatchSettings } from "./commands.js";
 
-/** `write` resolves when there is room for more. */
+/** `write` applies backpressure: it resolves when the output can accept more. */
 export async function watch(settings: WatchSettings, write: (bytes: Buffer) => Promise<void>): Promise<ExitCode> {
   const calls = new Calls(RemoteChannel.to(settings.endpoints, clientCredentials(settings.tls)));
   const shown = settings.json ? eventJson : eventText;

@@ -77,7 +77,7 @@ export class GrpcCall {
     });
   }
 
-  /** The client may still send messages, so the call would not end by itself. */
+  /** True while the client can still send messages, as on a watch or keep-alive stream. Such a call never finishes by itself. */
   get isLongLived(): boolean {
     return !this.#stream.writableEnded;
   }
@@ -86,7 +86,7 @@ export class GrpcCall {
     if (!this.#stream.destroyed && !this.#stream.writableEnded) this.#stream.write(frame(message));
   }
 
-  /** Ends the call, and tells the listener. Null: status OK. */
+  /** Ends the call and notifies the listener. A null error means status OK. */
   end(error: CallError | null): void {
     if (this.#isOver) return;
     this.cancel();
@@ -125,7 +125,7 @@ export class GrpcCall {
     }
   }
 
-  /** Null: the call ended with OK. */
+  /** The call's error, or null if it ended with status OK. */
   #result(): CallError | null {
     const { "grpc-status": code, "grpc-message": text = "" } = this.#trailers ?? this.#headers ?? {};
     if (code !== undefined && code !== "0") return new RefusedCall(Number(code), decodeText(String(text)));

@@ -1,4 +1,4 @@
-/** Why a connection brought no answer, phrased to follow "host:port: ". */
+/** Descriptions of connection failures, phrased to follow "host:port: ". */
 
 import { NO_TLS, tlsErrorText, UNTRUSTED } from "@quorate/raft/tls";
 
@@ -20,7 +20,7 @@ const REMEDIES: Readonly<Record<string, string>> = {
   [UNTRUSTED]: `${UNTRUSTED}: pass its CA certificate (tls.trustedCaFile, or --cacert on the command line)`,
 };
 
-/** Null: it was closed without a reason. */
+/** A null error means that the connection was closed without a reason. */
 export function describeConnectionError(error: Error | null): string {
   if (error === null) return CLOSED;
   const code = "code" in error && typeof error.code === "string" ? error.code : "";
@@ -29,7 +29,7 @@ export function describeConnectionError(error: Error | null): string {
   return BREAKS[code] ?? error.message;
 }
 
-/** Why a server that has never answered does not. A node closes connections of clients at its port for peers. */
+/** Adds a hint about the most likely cause of a dropped connection: a node closes client connections to its peer port. */
 export function withPortHint(why: string): string {
   return /^the connection was (closed|reset)/.test(why) ? `${why}; check that this is the client port, not the peer port` : why;
 }

@@ -1,6 +1,6 @@
 /**
- * One HTTP/2 connection and its calls. It detects a server that has gone silent, which the operating system would notice only
- * after minutes, and it drains when it must take no more calls.
+ * An HTTP/2 connection and its calls. It detects an unresponsive server, which the operating system would notice only after
+ * minutes, and drains gracefully when it can accept no more calls.
  */
 import { type ClientHttp2Session, connect, constants } from "node:http2";
 import type { Socket } from "node:net";
@@ -14,7 +14,10 @@ const PING_AFTER_MS = 1500;
 const PING_TIMEOUT_MS = 3000;
 /** etcd closes connections that ping more often than every 5 s. */
 const MIN_PING_INTERVAL_MS = 6000;
-/** Node.js cannot ping after a GOAWAY, so silence is all there is to go by. Servers time out a request after 7 s. */
+/**
+ * Node.js cannot ping after a GOAWAY, so a draining connection relies on this timeout alone. Servers time out a request after 7
+ * s.
+ */
 const DRAIN_SILENCE_MS = 10_000;
 /** The flow control windows for all calls of a connection, and for one call, so that a slow reader does not block others. */
 const CONNECTION_WINDOW_BYTES = 16 * 1024 * 1024;
@@ -137,10 +140,13 @@ export class Connection implements CallHost {
     this.isSilent = false;
   }
 
-  /** Takes no more calls, and ends when the requests in flight have finished. Watches and lease renewals move at once. */
+  /**
+   * Stops accepting calls, and closes when the requests in flight have finished. Watch and keep-alive streams fail immediately,
+   * so that they move to another connection.
+   */
   drain(): void {
     this.#isDraining = true;
-    // Later, so that a call that was just opened has been half-closed, and no caller is called back during its own call.
+    // Deferred, so that a unary call that was just opened has time to half-close, and so that no caller is reentered.
     queueMicrotask(() => {
       for (const call of this.#calls)
         if (call.isLongLived) call.end(new CallError(CallCode.UNAVAILABLE, "the connection is being replaced"));
@@ -148,7 +154,7 @@ export class Connection implements CallHost {
     });
   }
 
-  /** Fails all calls. Null: there is no particular reason. */
+  /** Closes the connection and fails all its calls. */
   destroy(error: Error | null): void {
     if (this.#end === null) return;
     this.#end(withPortHint(describeConnectionError(error)));
@@ -159,7 +165,7 @@ export class Connection implements CallHost {
     this.#socket.destroy();
   }
 
-  /** Keeps the process alive only while calls wait, so that a program may end without closing its store. */
+  /** Keeps the process alive only while calls are in flight, so that a program can exit without closing its store. */
   #updateRef(): void {
     if (this.#socket.destroyed) return;
     if (this.#foregroundCalls === 0) this.#socket.unref();

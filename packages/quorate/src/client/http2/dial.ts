@@ -14,7 +14,10 @@ export function dial({ host, port, isSecure }: ParsedAddress, credentials: TlsCr
     : connectPlain(options);
 }
 
-/** Node.js connects to the first record that accepts, which would be the same frozen or partitioned member every time. */
+/**
+ * Rotates the DNS records. Node.js uses the first address that accepts, which could be the same frozen or partitioned member
+ * every time.
+ */
 function rotatingLookup(attempt: number): LookupFunction {
   return (hostname, options, callback) => {
     dns.lookup(hostname, { ...options, all: true }, (error, records) => {

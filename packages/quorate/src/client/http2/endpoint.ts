@@ -24,9 +24,9 @@ const MAX_AVOID_MS = 5000;
 export interface EndpointOptions {
   /** Default 2,000. */
   readonly connectTimeoutMs?: number;
-  /** False: the server must answer even if it knows no leader. */
+  /** If false, the server responds even when it knows no leader. */
   readonly needsLeader?: boolean;
-  /** For servers with TLS. Null: the authorities that Node.js trusts. */
+  /** The TLS credentials. If null, TLS connections use the CAs that Node.js trusts. */
   readonly credentials?: TlsCredentials | null;
 }
 
@@ -48,7 +48,7 @@ export class Endpoint {
   readonly #credentials: TlsCredentials | null;
   /** The connection that takes new calls. */
   #current: Connection | null = null;
-  /** Also those that are connecting or draining. */
+  /** All connections, including those that are still connecting or draining. */
   readonly #connections = new Set<Connection>();
   #dialing: Promise<void> | null = null;
   #dials = 0;
@@ -60,7 +60,7 @@ export class Endpoint {
   #lastDialAt = 0;
   #failingSince: number | null = null;
 
-  /** `address`: in the form of address.ts. */
+  /** The address must be normalized (see address.ts). */
   constructor(address: string, { connectTimeoutMs = 2000, needsLeader = true, credentials = null }: EndpointOptions = {}) {
     warnIfPlaintext(address, credentials);
     this.address = address;
@@ -83,7 +83,7 @@ export class Endpoint {
     return this.isResponsive && (this.#failingSince === null || performance.now() >= this.#avoidUntil);
   }
 
-  /** Null: the endpoint is backing off after a failure. Rejects with a CallError. */
+  /** Connects if necessary. Returns null while the endpoint is backing off after a failure. Rejects with a CallError. */
   connect(): Promise<void> | null {
     if (this.#dialing !== null) return this.#dialing;
     if (this.isConnected) return Promise.resolve();
@@ -143,7 +143,7 @@ export class Endpoint {
     this.#lastDialAt = performance.now();
     if (this.#credentials !== null) await renew(this.#credentials);
     const target = parseAddress(this.address);
-    // Checked before a socket exists: `http2.connect` throws for a host such as 127.0.0.256, and would leave the socket unattended.
+    // Validate before creating the socket: `http2.connect` throws for a host such as 127.0.0.256, which would leak the socket.
     if (target === null || !URL.canParse(urlOf(this.address))) {
       this.failure = "it is not a valid address: check the host";
       throw new CallError(CallCode.UNAVAILABLE, this.failure, false);
@@ -176,7 +176,7 @@ export class Endpoint {
   }
 }
 
-/** Another member may do better. An overloaded cluster is not one member's fault. */
+/** Whether the error suggests trying another member. Overload does not, because it affects the whole cluster. */
 function blamesServer(error: CallError): boolean {
   return error instanceof HttpError || verdictOf(error).code === "unavailable";
 }

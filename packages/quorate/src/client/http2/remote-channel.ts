@@ -1,6 +1,6 @@
 /**
- * Calls to a cluster across the network. Calls are spread over the servers that answer. Each call goes to one server; calls.ts
- * decides about retries.
+ * A channel to a remote cluster. It balances calls over the responsive servers. Each call goes to one server; retries are handled
+ * in calls.ts.
  */
 import type { TlsCredentials } from "@quorate/raft/tls";
 import { CallCode, CallError, type CallOptions, type Channel, type StreamListener } from "../channel.js";
@@ -16,7 +16,7 @@ export class RemoteChannel implements Channel {
     this.#endpoints = endpoints;
   }
 
-  /** Each address in the form of address.ts. */
+  /** The addresses must be normalized (see address.ts). */
   static to(addresses: readonly string[], credentials: TlsCredentials | null = null): RemoteChannel {
     return new RemoteChannel(addresses.map((address) => new Endpoint(address, { credentials })));
   }
@@ -71,13 +71,13 @@ export class RemoteChannel implements Channel {
 
   #route(call: RoutedCall, target: CallTarget): void {
     const begin = (endpoint: Endpoint): void => call.begin((listener) => endpoint.open(target, listener));
-    // The usual case needs no promise.
+    // Fast path: if all endpoints are healthy, route the call synchronously.
     const endpoint = this.#endpoints.every(isHealthy) ? this.#next(isHealthy) : null;
     if (endpoint !== null) begin(endpoint);
     else this.#choose().then(begin, (error: CallError) => call.fail(error));
   }
 
-  /** Also dials servers that are not connected, so that calls spread over all. */
+  /** Picks an endpoint. Also dials the disconnected ones, so that later calls are balanced over all servers. */
   async #choose(): Promise<Endpoint> {
     if (this.#isClosed) throw new CallError(CallCode.CANCELLED, "the store is closed", false);
     const dialled = this.#endpoints.flatMap((endpoint) => (endpoint.isConnected ? [] : (endpoint.connect() ?? [])));
@@ -103,7 +103,7 @@ export class RemoteChannel implements Channel {
 const isHealthy = (endpoint: Endpoint): boolean => endpoint.isHealthy;
 const isResponsive = (endpoint: Endpoint): boolean => endpoint.isResponsive;
 
-/** A call that may still wait for a connection. Requests are queued until there is one. */
+/** A call that may still be waiting for a connection. Its operations are queued until it has one. */
 class RoutedCall implements Http2Call {
   readonly #listener: StreamListener;
   #call: Http2Call | null = null;
@@ -114,7 +114,7 @@ class RoutedCall implements Http2Call {
     this.#listener = listener;
   }
 
-  /** Whether a server may have seen it. */
+  /** Whether the call may have reached a server. */
   get hasLeft(): boolean {
     return this.#call !== null;
   }
@@ -134,7 +134,7 @@ class RoutedCall implements Http2Call {
   fail(error: CallError): void {
     if (this.#isOver) return;
     this.#isOver = true;
-    // Asynchronous like the end of any other call, so that callers are never called back during their own call.
+    // Notify asynchronously, like any other call, so that the caller is never reentered.
     queueMicrotask(() => this.#listener.ended(error));
   }
 

@@ -1,4 +1,4 @@
-/** Work that one process does at a time: the process that holds the lock with that name leads. */
+/** Leader election. The leader is the process that holds the lock with the election's name. */
 import { hasCode, withOutcome } from "../errors.js";
 import { checkClockOnRead } from "../expiry.js";
 import { link } from "../signals.js";
@@ -18,7 +18,7 @@ export interface Leadership {
 /** Options of `store.lead`. */
 export type LeadOptions = Omit<LockOptions, "timeoutMs">;
 
-/** Undefined: the store was closed. */
+/** Resolves with undefined if the store was closed. */
 export async function lead<Result>(
   context: LockContext,
   name: string,
@@ -43,7 +43,8 @@ export async function lead<Result>(
 }
 
 /**
- * Null: leadership was lost before the work ended, so the result does not count. Never starts again before the work has ended.
+ * Runs one term of leadership. Returns null, discarding the result, if leadership was lost before the work finished. It always
+ * waits for the work, so that two runs never overlap.
  */
 async function serve<Result>(
   lock: Lock,

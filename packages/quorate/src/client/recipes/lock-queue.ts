@@ -1,7 +1,7 @@
 /**
- * Waits for a lock, following etcd's recipe so that etcdctl and other clients take part. Each candidate writes a key of its own
- * below the name, attached to its lease, and holds the lock when no older candidate is left. The revision at which its key was
- * created is its fencing token.
+ * Acquires a lock with etcd's recipe, so that it interoperates with etcdctl and other clients. Each candidate creates its own key
+ * under the lock's name, attached to its lease, and holds the lock once no older candidate is left. The key's creation revision
+ * is the fencing token.
  */
 
 import { Lease as LeaseService } from "../../protocol/gen/lease_pb.js";
@@ -32,15 +32,17 @@ export interface LockContext {
   readonly backgroundWatches: Watches;
 }
 
-/** However short `timeoutMs` is, a request gets this long, which covers an election. */
+/** The minimum timeout of a request, however short `timeoutMs` is. It is long enough to outlast an election. */
 const MIN_REQUEST_MS = 5000;
-/** The end of a lease causes no event if no key is attached to it, so it is polled for. */
+/** A lease without attached keys expires without a watch event, so its expiry is detected by polling. */
 const POLL_MS = 1000;
 /** How long a caller that gives up waits for its key to be removed, so that the key does not block its next attempt. */
 const WITHDRAW_MS = 1000;
 const KEY_DELETED = "the lock was lost: its key was deleted";
 
-/** Rejects with the outcome `not-executed`: whatever became of single requests, the caller does not hold the lock. */
+/**
+ * Always rejects with the outcome `not-executed`: whatever happened to individual requests, the caller does not hold the lock.
+ */
 export async function acquireLock(context: LockContext, name: string, options: LockOptions): Promise<Lock> {
   const queue = new LockQueue(context, name, options);
   try {
@@ -70,7 +72,7 @@ class LockQueue {
     this.#deadline = performance.now() + (Number(timeoutMs) || 0);
   }
 
-  /** Null: the place in the queue was lost, because the lease expired or somebody deleted the key. */
+  /** Joins the queue and waits for the lock. Returns null if the candidate's lease expired or its key was deleted. */
   async enter(): Promise<Lock | null> {
     const { calls, leases } = this.#context;
     const { ttlMs, value = "", signal } = this.#options;
@@ -99,10 +101,10 @@ class LockQueue {
     return null;
   }
 
-  /** Resolves with the header of the read that confirmed the turn. Null: somebody has deleted the candidate's key. */
+  /** Resolves with the header of the read that confirmed ownership, or with null if the candidate's key was deleted. */
   async #waitForTurn(key: Uint8Array, token: number, signal: AbortSignal): Promise<ResponseHeader | null> {
     for (;;) {
-      // Also after the deadline: only a response tells a lock that is held from a cluster that is down.
+      // Query even after the deadline, because only a response distinguishes a held lock from an unavailable cluster.
       const turn = await this.#searchTurn(key, token, signal);
       if (turn.is === "over") return null;
       if (turn.is === "waits") {
@@ -129,8 +131,9 @@ class LockQueue {
   }
 
   /**
-   * etcd lists leases from the member's own copy, and fills in the header afterward. So a list is trusted only if the same member
-   * has already shown that it has applied the candidate's key, and with it every lease of an older candidate.
+   * Finds a detached key whose lease still exists. etcd lists leases from the member's local state, and fills in the header
+   * afterward. A list is therefore trusted only if an earlier response from the same member showed that it had applied the
+   * candidate's key, and with it the lease of every older candidate.
    */
   async #withLiveLease(keys: readonly DetachedKey[], token: number, signal: AbortSignal): Promise<DetachedKey | undefined> {
     if (keys.length === 0) return undefined;
@@ -151,7 +154,7 @@ class LockQueue {
     }
   }
 
-  /** Without `timeoutMs`, an outage does not end the wait. */
+  /** Retries the request until the deadline. Without `timeoutMs`, it waits out any outage. */
   async #request<T>(signal: AbortSignal | undefined, send: (options: RequestOptions) => Promise<T>): Promise<T> {
     for (;;) {
       try {
@@ -186,7 +189,10 @@ function describeDetached({ key, lease }: DetachedKey): string {
   return `the key "${keyText(key)}" may belong to a holder, because it is named after the live lease ${lease.toString(16)}, although it was rewritten without that lease. Delete the key if it is not a holder's`;
 }
 
-/** If somebody deletes a holder's key, the next candidate gets the lock although the holder's lease lives on. */
+/**
+ * Watches the holder's own key. If that key is deleted, the next candidate acquires the lock even though the lease is still
+ * alive.
+ */
 async function followOwnKey(
   { calls, backgroundWatches }: LockContext,
   key: Uint8Array,
@@ -220,8 +226,8 @@ async function isRevoked(calls: Calls, { id, signal }: Lease): Promise<boolean> 
 }
 
 /**
- * Resolves when the key is deleted or written, because a write may detach it from its lease, and then no deletion follows. Also
- * resolves after `timeoutMs` and if the signal is aborted. "unknown": the caller must read the key.
+ * Resolves when the key is deleted or written, when `timeoutMs` passes, or when the signal is aborted. A write counts because it
+ * may detach the key from its lease, in which case no deletion would follow. After "unknown", the caller must read the key.
  */
 async function untilChanged(
   watches: Watches,

@@ -65,7 +65,7 @@ export async function* watchChanges<Value>(
   }
 }
 
-/** Returns the point from which the changes follow. */
+/** Yields the initial listing, and returns the position at which the watch must start. */
 async function* currentEntries<Value>(
   { calls, codec }: WatchContext<Value>,
   range: KeyRange,

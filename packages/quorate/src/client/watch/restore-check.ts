@@ -20,18 +20,18 @@ export class RestoreCheck {
     this.#calls = calls;
   }
 
-  /** `revision`: that of the member which has just created the watcher. */
+  /** `revision` is the current revision of the member that has just created the watcher. */
   check(watcher: Watcher, revision: number): void {
     if (revision >= Math.max(watcher.clusterRevision, watcher.nextRevision - 1)) return;
     this.#suspects.add(watcher);
     if (!this.#isRunning) void this.#run();
   }
 
-  /** One read serves all suspects, of which a reconnect can produce thousands. */
+  /** A reconnect can produce thousands of suspects, so they share one read. */
   async #run(): Promise<void> {
     this.#isRunning = true;
     while (this.#suspects.size > 0 && !this.#calls.closing.aborted) {
-      // A linearizable read reflects only what was known before it started.
+      // Capture the positions first: a linearizable read is only guaranteed to reflect writes that completed before it started.
       const known = Array.from(this.#suspects, (watcher) => ({
         watcher,
         reached: watcher.clusterRevision,

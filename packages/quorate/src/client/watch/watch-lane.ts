@@ -6,7 +6,7 @@ import type { RestoreCheck } from "./restore-check.js";
 import { type StreamOwner, type StreamSettings, WatchStream } from "./watch-stream.js";
 import type { Watcher } from "./watcher.js";
 
-/** Errors that another stream would get too. */
+/** Errors that a new stream would fail with too, so retrying is pointless. */
 const FINAL: ReadonlySet<number> = new Set([
   CallCode.INVALID_ARGUMENT,
   CallCode.PERMISSION_DENIED,

@@ -1,4 +1,4 @@
-/** One call of etcdserverpb.Watch, shared by any number of watchers. When it fails, its lane opens another. */
+/** An etcdserverpb.Watch stream, shared by any number of watchers. If it fails, its WatchLane opens a new stream. */
 import { Watch } from "../../protocol/gen/watch_pb.js";
 import { pathOf } from "../../protocol/rpc.js";
 import type { Calls } from "../calls.js";
@@ -16,17 +16,20 @@ import type { Watcher } from "./watcher.js";
 
 const TICK_MS = 2000;
 /**
- * A proxy may answer pings while the server behind it is frozen. So a stream that has been silent for this many ticks is probed,
- * and abandoned after as many again.
+ * A proxy may answer pings while the server behind it is frozen. A stream is therefore probed after this many ticks of silence,
+ * and abandoned after twice as many.
  */
 const PROBE_AFTER_TICKS = 3;
 /** A request for an empty range, which every server rejects at once. */
 const PROBE = encodeWatchCreate({ key: Uint8Array.of(1), rangeEnd: Uint8Array.of(1), startRevision: 0, watchId: 0 });
 const PROBE_ID = -2;
-/** How often to ask for the member's version before giving up on progress requests for this stream. */
+/** How many times to ask for the member's version before disabling progress requests on this stream. */
 const MAX_VERSION_CHECKS = 3;
 
-/** etcd's gRPC proxy ignores progress requests and logs each one. After this many without a response, only every such one is sent. */
+/**
+ * etcd's gRPC proxy ignores progress requests and logs each one. After this many ticks without a response, the stream sends only
+ * one request per this many ticks.
+ */
 const PROGRESS_BACKOFF_TICKS = 15;
 
 export interface StreamSettings {
@@ -37,7 +40,7 @@ export interface StreamSettings {
 }
 
 export interface StreamOwner {
-  /** The server has created this watcher at a member that is at `revision`. */
+  /** Called when the server confirms the watcher. `revision` is the current revision of that server. */
   created(watcher: Watcher, revision: number): void;
   /** Called once. Not called after `close`. */
   failed(error: CallError): void;
@@ -58,9 +61,9 @@ export class WatchStream {
   readonly #timer: NodeJS.Timeout;
   readonly #byId = new Map<number, Registration>();
   readonly #byWatcher = new Map<Watcher, Registration>();
-  /** The IDs of create requests without a response, oldest first. A rejection carries no ID, and belongs to the oldest. */
+  /** The IDs of unanswered create requests, oldest first. A rejection carries no ID, so it is matched with the oldest request. */
   readonly #creating = new Set<number>();
-  /** Counts from 0, as servers do that ignore the ID in a request. */
+  /** Starts at 0, to match the IDs assigned by servers that ignore the ID in the request. */
   #nextId = 0;
   #silentTicks = 0;
   #memberId = 0n;
@@ -80,7 +83,7 @@ export class WatchStream {
     this.#stream = calls.channel.stream(
       pathOf(Watch.method.watch),
       {
-        // A copy, because a buffered event would otherwise retain the whole network buffer that it shares with others.
+        // Copy the message. Otherwise a buffered event would retain the whole network buffer that it was sliced from.
         message: (bytes) => this.#received(decodeWatchResponse(new Uint8Array(bytes))),
         heard: () => {
           this.#silentTicks = 0;
@@ -169,8 +172,9 @@ export class WatchStream {
   }
 
   /**
-   * The response covers the watchers that the server had when it handled the request. In etcd, the confirmation of a younger
-   * watcher can overtake it. Such a watcher may still lack events, so it must not advance.
+   * Handles a progress notification, which covers only the watchers that existed when the server handled the request. In etcd,
+   * the confirmation of a newer watcher can overtake the notification. That watcher may still be missing events, so it must not
+   * advance.
    */
   #progressed(response: WatchResponse): void {
     this.#progressResponses += 1;
@@ -179,7 +183,8 @@ export class WatchStream {
     for (const registration of this.#byId.values()) {
       const { created } = registration;
       if (created === null) continue;
-      // Servers ignore a request while a watcher lags, so the counts can drift apart. A later revision is proof as well.
+      // Servers ignore a progress request while a watcher lags, so the counts can drift apart. A revision later than the
+      // watcher's creation also proves that the notification covers it.
       const isCovered = this.#progressResponses > created.progressRequests || response.header.revision > created.revision;
       if (isCovered) this.#deliver(registration, response);
     }

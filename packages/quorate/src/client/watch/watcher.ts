@@ -1,4 +1,4 @@
-/** One watch: how much of the history it has received, and the events that wait for its consumer. */
+/** The state of one watch: its position in the history, and the events buffered for its consumer. */
 import type { ResponseHeader } from "../../protocol/index.js";
 import { StoreError } from "../errors.js";
 import type { KeyRange } from "../keys.js";
@@ -9,7 +9,7 @@ const MAX_BUFFERED_BYTES = 4 * 1024 * 1024;
 /** The approximate memory of an event's objects. */
 const EVENT_OVERHEAD_BYTES = 300;
 
-/** Where a watch starts: after `revision`. `clusterId` is known if the revision comes from a response. */
+/** A watch starts after `revision`. `clusterId` is set if the revision came from a server's response. */
 export interface WatchStart {
   readonly revision: number;
   readonly clusterId?: bigint;
@@ -23,11 +23,11 @@ export class Watcher {
   clusterRevision: number;
   /** The buffer has been full at least once. */
   hasOverflowed = false;
-  /** 0: not known yet. */
+  /** 0 until the first response. */
   #clusterId: bigint;
   /** Events of `nextRevision` whose remaining fragments have not arrived. */
   #partial: WatchEvent[] = [];
-  /** Complete revisions. */
+  /** Events of complete revisions, ready for the consumer. */
   #buffered: WatchEvent[] = [];
   #bufferedBytes = 0;
   #end: { readonly error: Error | null } | null = null;
@@ -63,11 +63,12 @@ export class Watcher {
       if (modRevision === this.nextRevision) this.#partial.push(event);
     }
     if (fragment) return;
-    // The header of a response with events may be ahead of them. Only a progress notification vouches for its revision.
+    // The header of a response with events may be ahead of those events. Only a progress notification guarantees that everything
+    // up to the header's revision has been sent.
     this.#complete(events.at(-1)?.keyValue.modRevision ?? header.revision);
   }
 
-  /** No more events of this revision or an earlier one will arrive. */
+  /** Records that all events up to and including this revision have arrived. */
   #complete(revision: number): void {
     if (revision < this.nextRevision) return;
     this.nextRevision = revision + 1;
@@ -82,7 +83,7 @@ export class Watcher {
   }
 
   #observe({ clusterId, revision }: ResponseHeader): void {
-    // etcd's gRPC proxy makes up headers without a cluster ID.
+    // etcd's gRPC proxy synthesizes headers that have no cluster ID.
     if (clusterId === 0n) return;
     if (this.#clusterId === 0n) this.#clusterId = clusterId;
     if (clusterId === this.#clusterId) this.clusterRevision = Math.max(this.clusterRevision, revision);
@@ -103,13 +104,13 @@ export class Watcher {
     } else this.end(new StoreError("refused", `the server rejected the watch: ${cancelReason || "no reason given"}`));
   }
 
-  /** The consumer gets the buffered events first, and then the error. Null: the watch ends without an error. */
+  /** Ends the watch, with an error unless `error` is null. The consumer receives the buffered events before the error. */
   end(error: Error | null): void {
     this.#end ??= { error };
     this.#wake?.();
   }
 
-  /** Resolves with all buffered events, which are whole revisions. Null: the watch has ended. */
+  /** Resolves with all buffered events, which form whole revisions, or with null if the watch has ended. */
   async take(): Promise<readonly WatchEvent[] | null> {
     while (this.#buffered.length === 0 && this.#end === null) {
       await new Promise<void>((resolve) => {

@@ -1,9 +1,10 @@
 /**
- * The watches of a store. They share one stream, because servers limit the streams of a connection, and lease renewals need one
- * too.
+ * The watches of a store. They share one stream, because servers limit the number of streams per connection, and lease renewals
+ * need a stream too.
  *
- * A shared stream must never be paused, so a watcher whose consumer falls behind is canceled there. It continues on a stream of
- * its own, where flow control can slow the server down. Canceling it again and again would transfer the same events many times.
+ * The shared stream must never be paused, so a watcher whose consumer falls behind is canceled on it. That watcher resumes on a
+ * dedicated stream, where flow control applies backpressure to the server. Canceling it repeatedly instead would transfer the
+ * same events many times.
  */
 import type { Calls } from "../calls.js";
 import type { KeyRange } from "../keys.js";
@@ -36,8 +37,9 @@ export class Watches {
   }
 
   /**
-   * Yields every event after `start`, in order and once, in batches of whole revisions. Ends when the store is closed. Rejects
-   * with a StoreError: `compacted` if the history is gone, `aborted` by the signal, or `refused` by the server.
+   * Yields every event after `start` exactly once and in order, in batches of whole revisions. Returns when the store is closed.
+   * Rejects with code `compacted` if the history is gone, `aborted` if the signal is aborted, or `refused` if the server rejects
+   * the watch.
    */
   async *follow(range: KeyRange, start: WatchStart, signal?: AbortSignal): AsyncGenerator<readonly WatchEvent[], void> {
     if (this.#calls.closing.aborted) return;

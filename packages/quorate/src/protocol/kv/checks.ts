@@ -1,7 +1,7 @@
 /**
- * Checks requests for errors that do not depend on the store's content, like etcd's server before it proposes (server
- * api/v3rpc/key.go). Services call these to refuse early. The state machine calls them again, because it must not trust the log's
- * writer.
+ * Validates requests without looking at the store's contents, as etcd does before it proposes them (api/v3rpc/key.go). The
+ * services call these checks to reject a request early. The state machine repeats them, because it must not trust whoever wrote
+ * the log entry.
  */
 import {
   DUPLICATE_KEY,
@@ -24,7 +24,10 @@ import {
   type TxnRequest,
 } from "./messages.js";
 
-/** The limit for comparisons, and for the operations of each branch. Nested transactions use what is left. etcd's default. */
+/**
+ * The maximum number of comparisons, and of operations per branch (etcd's default). A nested transaction gets what its parent
+ * leaves unused.
+ */
 export const MAX_TXN_OPS = 128;
 
 export function checkRangeRequest(request: RangeRequest): StoreFault | null {
@@ -53,7 +56,7 @@ export function checkTxnRequest(request: TxnRequest, maxTxnOps = MAX_TXN_OPS): S
   return checkOperations(request, maxTxnOps) ?? checkBranch(request.success) ?? checkBranch(request.failure);
 }
 
-/** Whether a transaction can't write in any branch. Then it need not be in the log. */
+/** Whether no branch of a transaction writes. Such a transaction does not have to go through the log. */
 export function isReadOnly({ success, failure }: TxnRequest): boolean {
   return [...success, ...failure].every((op) => op.kind === "range" || (op.kind === "txn" && isReadOnly(op.request)));
 }
@@ -63,7 +66,9 @@ export function mayPut({ success, failure }: TxnRequest): boolean {
   return [...success, ...failure].some((op) => op.kind === "put" || (op.kind === "txn" && mayPut(op.request)));
 }
 
-/** Whether everything that a transaction reads may be old. One that only compares asks for the current state. */
+/**
+ * Whether all reads of a transaction are serializable, and so may be stale. A transaction with only comparisons is linearizable.
+ */
 export function isSerializable({ success, failure }: TxnRequest): boolean {
   const ops = [...success, ...failure];
   return ops.length > 0 && ops.every((op) => op.kind === "range" && op.request.serializable);
@@ -108,12 +113,12 @@ interface Effects {
 }
 
 /**
- * Null if a branch puts a key twice, or puts a key that it also deletes. Then the result would depend on the order of operations
- * that happen at once. The branches of a nested transaction exclude each other, so both may put a key.
+ * Returns null if a branch puts a key twice, or both puts and deletes it, because the result would then depend on the order of
+ * operations within one revision. The branches of a nested transaction are mutually exclusive, so both may put the same key.
  *
- * Two cases follow etcd, so that the same requests are accepted: a delete "from key on" (range_end is a zero byte) does not count
- * as overlapping, and the deletes of a nested transaction are compared only with puts of later transactions and of the level
- * around it.
+ * Two quirks follow etcd, so that both accept the same requests. An unbounded delete (range_end is a zero byte) never counts as
+ * overlapping. The deletes of a nested transaction are compared only with the puts of later sibling transactions and of the
+ * enclosing level.
  */
 function effectsOf(branch: readonly RequestOp[]): Effects | null {
   const effects: Effects = { puts: new Set(), deletes: new Ranges() };
@@ -158,7 +163,7 @@ function rangeOf({ key, rangeEnd }: DeleteRangeRequest): readonly [string, strin
   return [start, rangeEnd.length === 0 ? `${start}\0` : keyFromBytes(rangeEnd)];
 }
 
-/** A set of keys as sorted ranges that do not touch, so that a lookup is a binary search. */
+/** A set of keys, stored as sorted, disjoint ranges so that a lookup is a binary search. */
 class Ranges {
   private readonly starts: string[] = [];
   private readonly ends: string[] = [];
@@ -181,7 +186,7 @@ class Ranges {
     return end !== undefined && key < end;
   }
 
-  /** The union. Reuses one of the two. */
+  /** Returns the union, modifying the larger of the two sets in place. */
   with(other: Ranges): Ranges {
     const [larger, smaller] = this.starts.length >= other.starts.length ? [this, other] : [other, this];
     smaller.starts.forEach((start, place) => {
@@ -191,7 +196,7 @@ class Ranges {
   }
 }
 
-/** How many of the sorted keys are below `key`, or also equal to it with `orEqual`. */
+/** Counts the sorted keys that are less than `key`, or less than or equal to it with `orEqual`. */
 function countUntil(keys: readonly string[], key: string, orEqual: boolean): number {
   let low = 0;
   let high = keys.length;

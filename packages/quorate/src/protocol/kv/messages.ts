@@ -1,7 +1,7 @@
 /**
- * The requests and answers of the key-value service (etcdserverpb.KV) as plain data. Fields have etcd's names in camel case.
- * Missing scalars are zero, as in protobuf. Revisions, versions, counts and limits are safe integers. Lease ids use all 64 bits
- * and are bigints. Enumerations have etcd's numbers.
+ * The requests and responses of etcdserverpb.KV as plain data. Fields have etcd's names in camel case, and enums have etcd's
+ * numbers. Missing scalars are zero, as in protobuf. Revisions, versions, counts and limits are safe integers. Lease IDs use all
+ * 64 bits, so they are bigints.
  */
 
 export interface KeyValue {
@@ -20,7 +20,7 @@ export const CompareTarget = { VERSION: 0, CREATE: 1, MOD: 2, VALUE: 3, LEASE: 4
 
 export interface RangeRequest {
   readonly key: Uint8Array;
-  /** Empty: only `key`. A single zero byte: everything from `key` on. */
+  /** If empty, the range is just `key`. If a single zero byte, it is all keys greater than or equal to `key`. */
   readonly rangeEnd: Uint8Array;
   /** 0: no limit. */
   readonly limit: number;

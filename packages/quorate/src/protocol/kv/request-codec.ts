@@ -1,6 +1,6 @@
 /**
- * Requests of etcdserverpb.KV to and from protobuf. Decoded byte strings are views of the request, not copies. If a field occurs
- * twice, the last one counts, as always in protobuf; in a oneof, the last alternative.
+ * Encodes and decodes the requests of etcdserverpb.KV. Decoded byte strings are views of the input, not copies. If a field or a
+ * oneof occurs more than once, the last occurrence wins, as usual in protobuf.
  */
 import { ProtobufError, WireReader, WireWriter } from "../wire-format.js";
 import {
@@ -15,8 +15,8 @@ import {
 } from "./messages.js";
 
 /**
- * How deep transactions may be nested. Each level of a valid one has at least one operation, and a level's operations count
- * against those inside it (etcd's max-txn-ops, 128), so no valid transaction is deeper.
+ * The maximum nesting depth of transactions. Each level uses up at least one of the 128 operations that etcd's max-txn-ops
+ * allows, so no valid transaction reaches this depth.
  */
 export const TXN_DEPTH_LIMIT = 160;
 
@@ -155,7 +155,7 @@ function decodeRequestOp(bytes: Uint8Array, start: number, end: number, depth: n
   return op;
 }
 
-/** The field of the union for each target. If another one is set, the value counts as missing. */
+/** The field number in Compare's oneof for each target. If a different field is set, the value is treated as missing. */
 const UNION_FIELD: { readonly [target: number]: number } = {
   [CompareTarget.VERSION]: 4,
   [CompareTarget.CREATE]: 5,

@@ -1,7 +1,7 @@
 /**
- * Answers of etcdserverpb.KV to and from protobuf. An answer is its header (field 1) followed by its body. The store writes
- * bodies (`write…Body`), and the service that answers a client adds the header. Inner answers of a transaction have headers of
- * their own, with only a revision.
+ * Encodes and decodes the responses of etcdserverpb.KV. A response is a header (field 1) followed by a body. The store writes the
+ * body (`write…Body`), and the API service adds the header. Responses nested in a transaction have their own headers, which
+ * contain only a revision.
  */
 import { ProtobufError, putVarint, varintSize, WireReader, WireWriter } from "../wire-format.js";
 import type { DeleteRangeResponse, KeyValue, PutResponse, RangeResponse, ResponseOp, TxnResponse } from "./messages.js";
@@ -14,7 +14,7 @@ export interface ResponseHeader {
   readonly raftTerm: number;
 }
 
-/** An answer with its header. */
+/** A decoded response with its header. */
 export interface Decoded<Response> {
   readonly header: ResponseHeader;
   readonly response: Response;
@@ -22,10 +22,10 @@ export interface Decoded<Response> {
 
 const NO_HEADER: ResponseHeader = { clusterId: 0n, memberId: 0n, revision: 0, raftTerm: 0 };
 const NOTHING: Uint8Array = new Uint8Array(0);
-/** How deep inner answers may be nested, as for requests (request-codec.ts). */
+/** The maximum nesting depth of responses, which is the same as for requests (request-codec.ts). */
 const DEPTH_LIMIT = 160;
 
-/** The encoded ids of the last header. A server puts the same two into every answer. */
+/** Caches the encoded cluster and member IDs, which are the same in every response from a server. */
 let lastIds: { readonly clusterId: bigint; readonly memberId: bigint; readonly bytes: Uint8Array } = {
   clusterId: 0n,
   memberId: 0n,
@@ -50,7 +50,7 @@ export function writeHeader(writer: WireWriter, header: ResponseHeader): void {
   writer.endMessage(start);
 }
 
-/** An answer with this header and body, in a buffer of its size. Used by every write. */
+/** Prepends a header to a response body, in a buffer of exactly the right size. This is on the path of every write. */
 export function withHeader(header: ResponseHeader, body: Uint8Array): Uint8Array {
   const { revision, raftTerm } = header;
   const ids = idsOf(header);
@@ -64,7 +64,7 @@ export function withHeader(header: ResponseHeader, body: Uint8Array): Uint8Array
   return bytes;
 }
 
-/** For a number that is omitted if it is zero. */
+/** The encoded size of an integer field, which is omitted if it is zero. */
 function fieldSize(value: number): number {
   return value === 0 ? 0 : 1 + varintSize(value);
 }
@@ -75,7 +75,7 @@ function putField(bytes: Uint8Array, at: number, field: number, value: number): 
   return putVarint(bytes, at + 1, value);
 }
 
-/** The header of an inner answer, which has only the revision. */
+/** Writes the header of a nested response, which contains only the revision. */
 export function writeInnerHeader(writer: WireWriter, revision: number): void {
   const start = writer.beginMessage(1);
   writer.int64Field(3, revision);
@@ -113,7 +113,7 @@ export function writeDeleteRangeBody(writer: WireWriter, response: DeleteRangeRe
   for (const keyValue of response.prevKvs) writeKeyValueField(writer, 3, keyValue);
 }
 
-/** `revision` goes into the header of every inner answer. */
+/** `revision` goes into the header of every nested response. */
 function writeTxnBody(writer: WireWriter, response: TxnResponse, revision: number): void {
   writer.boolField(2, response.succeeded);
   for (const op of response.responses) {
@@ -150,7 +150,7 @@ export function encodeDeleteRangeResponse(response: DeleteRangeResponse, header:
   return writer.finish();
 }
 
-/** Inner answers have `header.revision`. */
+/** Nested responses get `header.revision`. */
 export function encodeTxnResponse(response: TxnResponse, header: ResponseHeader): Uint8Array {
   const writer = new WireWriter(128);
   writeHeader(writer, header);
@@ -242,7 +242,7 @@ export function decodeDeleteRangeResponse(bytes: Uint8Array, start = 0, end = by
   return { header, response: { deleted, prevKvs } };
 }
 
-/** `innerRevisions`, if given, gets the revision in the header of each inner answer, in order. */
+/** If `innerRevisions` is given, the revision of each nested response is appended to it, in order. */
 export function decodeTxnResponse(bytes: Uint8Array, innerRevisions: number[] = []): Decoded<TxnResponse> {
   return decodeTxnAnswer(bytes, 0, bytes.length, 0, innerRevisions);
 }

@@ -1,8 +1,9 @@
 /**
- * Finds out whose turn it is when a lock's name also has data below it.
+ * Determines who holds a lock when ordinary data is also stored under the lock's name.
  *
  * The search is a generator that yields read-only transactions and receives their responses, so that the client and the server's
- * lock service share it. It errs on the side of waiting: mistaking a holder for data would give the lock to two callers.
+ * lock service can share it. It errs on the side of waiting, because mistaking a holder's key for data would grant the lock
+ * twice.
  */
 
 import { MAX_TXN_OPS } from "../kv/checks.js";
@@ -13,7 +14,10 @@ import { candidatesOf, isCandidate, leaseOfCandidate, turnOf, turnQuestion } fro
 
 export type Search<Result> = Generator<TxnRequest, Result, Decoded<TxnResponse>>;
 
-/** A key that is named like a candidate but was rewritten without that lease. It may be a holder's for as long as the lease exists. */
+/**
+ * A key that is named like a candidate, but was overwritten without its lease. It may belong to a holder as long as that lease
+ * exists.
+ */
 export interface DetachedKey {
   readonly key: Uint8Array;
   readonly lease: bigint;
@@ -29,7 +33,10 @@ export type SearchedTurn = { readonly header: ResponseHeader } & (
 /** Two comparisons for each key must fit into a transaction. */
 const KEYS_PER_CHECK = MAX_TXN_OPS / 2;
 
-/** Takes one request unless data is in the way, and otherwise time linear in the number of keys below the name. */
+/**
+ * Takes a single request in the usual case. If data keys hide the preceding candidate, it takes time linear in the number of keys
+ * under the name.
+ */
 export function* searchingTurn(name: Uint8Array, key: Uint8Array, token: number): Search<SearchedTurn> {
   const first = yield turnQuestion(name, key, token);
   const turn = turnOf(first, name, token);
@@ -52,13 +59,13 @@ export function* searchingTurn(name: Uint8Array, key: Uint8Array, token: number)
   return { is: "next", detached: keys.flatMap((each) => asDetached(name, each) ?? []), header };
 }
 
-/** Null: the key is a candidate, or certainly data. A candidate's first version is always attached to its lease. */
+/** Returns null if the key is a candidate or is certainly data. The first version of a candidate's key always has its lease. */
 export function asDetached(name: Uint8Array, keyValue: KeyValue): DetachedKey | null {
   const lease = leaseOfCandidate(name, keyValue.key);
   return lease === null || lease === keyValue.lease || keyValue.version === 1 ? null : { key: keyValue.key, lease };
 }
 
-/** Completes a listing without leases. Comparisons clear ordinary data without transferring its values. */
+/** Fills in the leases that a `keys_only` listing omitted. Comparisons rule out ordinary data without transferring its values. */
 function* readingLeases(name: Uint8Array, listed: readonly KeyValue[]): Search<readonly KeyValue[]> {
   const keys: KeyValue[] = [];
   for (let start = 0; start < listed.length; start += KEYS_PER_CHECK) {
@@ -69,7 +76,7 @@ function* readingLeases(name: Uint8Array, listed: readonly KeyValue[]): Search<r
     ]);
     const checked = yield txnRequest({ compare, failure: batch.map(({ key }) => rangeOp({ key })) });
     if (checked.response.succeeded) keys.push(...batch);
-    // A key that was deleted and created again since the listing is younger than the searching candidate.
+    // Ignore a key that was deleted and recreated since the listing, because it is newer than the searching candidate.
     else
       keys.push(
         ...keyValuesOf(checked).flatMap((found, index) =>

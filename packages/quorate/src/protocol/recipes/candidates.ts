@@ -1,6 +1,7 @@
 /**
- * etcd's recipe for locks and elections, which works across languages. Each candidate writes a key of its own below the name,
- * bound to its lease. Its turn comes when no older candidate is left. The revision at which its key was created is its token.
+ * etcd's recipe for locks and elections, which is compatible across client libraries. Each candidate creates its own key under
+ * the name, attached to its lease, and holds the lock once no older candidate is left. The key's creation revision is the fencing
+ * token.
  *
  * Source: etcd's client/v3/concurrency (mutex.go, election.go).
  */
@@ -19,7 +20,9 @@ export function candidateKey(name: Uint8Array, lease: bigint): Uint8Array {
   return Uint8Array.of(...name, SLASH, ...id);
 }
 
-/** The lease ID in the last segment of a key, as `candidateKey` writes it. Null: the segment is something else. */
+/**
+ * Parses the lease ID in the last segment of a key, as `candidateKey` writes it. Returns null if the segment is not a lease ID.
+ */
 export function leaseInName(key: Uint8Array): bigint | null {
   const start = key.lastIndexOf(SLASH) + 1;
   if (start === 0 || key.length - start > MAX_ID_LENGTH) return null;
@@ -34,7 +37,7 @@ export function isNamedAfterItsLease({ key, lease }: Pick<KeyValue, "key" | "lea
   return lease !== 0n && leaseInName(key) === lease;
 }
 
-/** The lease that a key below the name would have if it were a candidate. Null: it cannot be one. */
+/** The lease ID that a key under the name would have if it were a candidate, or null if the key cannot be a candidate. */
 export function leaseOfCandidate(name: Uint8Array, key: Uint8Array): bigint | null {
   return key.lastIndexOf(SLASH) === name.length ? leaseInName(key) : null;
 }
@@ -49,28 +52,28 @@ export function candidatesOf(name: Uint8Array): { readonly key: Uint8Array; read
   return { key: Uint8Array.of(...name, SLASH), rangeEnd: Uint8Array.of(...name, SLASH + 1) };
 }
 
-/** Becomes a candidate. May be repeated, because the key belongs to the lease. */
+/** The transaction that creates a candidate's key. It is idempotent, because the key is derived from the lease. */
 export function candidacy(key: Uint8Array, value: Uint8Array, lease: bigint): TxnRequest {
   return txnRequest({ compare: [wasCreatedAt(key, 0)], success: [putOp({ key, value, lease })], failure: [rangeOp({ key })] });
 }
 
 /**
- * The same for a call that may be cancelled while another one with the same lease begins. It writes an existing key again, which
- * tells the other call's `withdrawalOfUntouched` that the key is still needed.
+ * Like `candidacy`, for a call that may start while an earlier call with the same lease is being canceled. It overwrites an
+ * existing key, so that the earlier call's `withdrawalOfUntouched` does not delete it.
  */
 export function candidacyAnew(key: Uint8Array, value: Uint8Array, lease: bigint): TxnRequest {
   const request = candidacy(key, value, lease);
   return { ...request, failure: [putOp({ key, value, lease }), ...request.failure] };
 }
 
-/** Reads the answer to `candidacy`. `isNew`: the key did not exist before. */
+/** Interprets the response to `candidacy`. `isNew` is true if the key did not exist before. */
 export function candidacyOf({ header, response }: Decoded<TxnResponse>): { readonly token: number; readonly isNew: boolean } {
   const last = response.responses.at(-1);
   const before = last?.kind === "range" ? last.response.kvs[0] : undefined;
   return { token: before?.createRevision ?? header.revision, isNew: before === undefined };
 }
 
-/** Asks for the youngest key that is older than the candidate's. Not with `keys_only`, with which etcd 3.7 omits the lease. */
+/** Reads the newest key that is older than the candidate's. It avoids `keys_only`, because etcd 3.7 then omits the lease. */
 export function turnQuestion(name: Uint8Array, key: Uint8Array, token: number): TxnRequest {
   const youngestBefore = {
     ...candidatesOf(name),
@@ -84,14 +87,14 @@ export function turnQuestion(name: Uint8Array, key: Uint8Array, token: number): 
 
 export type Turn =
   | { readonly is: "now" }
-  /** Somebody has deleted the candidate's key, or its lease has ended. */
+  /** The candidate's key was deleted, or its lease has expired. */
   | { readonly is: "over" }
-  /** At least until the key `for` is deleted. */
+  /** The candidate must wait at least until the key `for` is deleted. */
   | { readonly is: "waits"; readonly for: Uint8Array }
-  /** That key may be data, which etcd's own clients would wait for. candidate-search.ts looks further. */
+  /** The preceding key may be ordinary data, on which etcd's own clients would block. candidate-search.ts resolves this case. */
   | { readonly is: "unknown" };
 
-/** Reads the answer to `turnQuestion`. */
+/** Interprets the response to `turnQuestion`. */
 export function turnOf({ response }: Decoded<TxnResponse>, name: Uint8Array, token: number): Turn {
   const [before, own] = response.responses.map((each) => (each.kind === "range" ? each.response.kvs[0] : undefined));
   if (own?.createRevision !== token) return { is: "over" };
@@ -99,12 +102,12 @@ export function turnOf({ response }: Decoded<TxnResponse>, name: Uint8Array, tok
   return isCandidate(name, before) ? { is: "waits", for: before.key } : { is: "unknown" };
 }
 
-/** Gives up the place in the queue, or the lock. */
+/** The transaction that leaves the queue or releases the lock. */
 export function withdrawal(key: Uint8Array, token: number): TxnRequest {
   return txnRequest({ compare: [wasCreatedAt(key, token)], success: [deleteOp({ key })] });
 }
 
-/** Gives up a place whose key was not written again since it was created. */
+/** Like `withdrawal`, but only if the key has not been overwritten since it was created. */
 export function withdrawalOfUntouched(key: Uint8Array, token: number): TxnRequest {
   return txnRequest({ compare: [isAtRevision(key, token)], success: [deleteOp({ key })] });
 }

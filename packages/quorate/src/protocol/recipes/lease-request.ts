@@ -1,18 +1,18 @@
 /**
- * How long a client may rely on its lease, by its own clock. The granted time counts from when the request was sent, because the
- * server can't have started it earlier.
+ * Computes how long a client may rely on its lease, by its own clock. The TTL is counted from when the request was sent, because
+ * the server cannot have started its timer any earlier.
  */
 
-/** This part of the time is not relied on, because clocks differ, and the holder needs a moment to stop. */
+/** The fraction of the TTL that is kept as a safety margin, because clocks drift and the holder needs time to stop. */
 const EARLY = 0.1;
 
-/** `from`: a time on the client's clock. */
+/** A lease is valid for `ms` milliseconds after `from`, a time on the client's clock. */
 export interface Validity<Moment> {
   readonly from: Moment;
   readonly ms: number;
 }
 
-/** Requests time for one lease, once or repeatedly. */
+/** Tracks the grant or keep-alive requests for one lease. */
 export class LeaseRequest<Moment> {
   private readonly now: () => Moment;
   private sentAt: Moment | null = null;
@@ -21,17 +21,17 @@ export class LeaseRequest<Moment> {
     this.now = now;
   }
 
-  /** A request was sent and not answered yet. */
+  /** Whether a request is in flight. */
   get isUnderWay(): boolean {
     return this.sentAt !== null;
   }
 
-  /** Must be called at each attempt. Answers to earlier ones must not count any more. */
+  /** Must be called for every attempt. The caller must then ignore responses to earlier attempts. */
   sent(): void {
     this.sentAt = this.now();
   }
 
-  /** The server has granted this much time. */
+  /** Records that the server granted this TTL. */
   answered(ttlMs: number): Validity<Moment> {
     const from = this.sentAt ?? this.now();
     this.sentAt = null;
