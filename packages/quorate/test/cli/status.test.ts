@@ -174,8 +174,8 @@ describe("quorate status", () => {
     const { code, lines } = await ask([refusing, other, rubbish, web]);
     expect(code).toBe(1);
     expect(lines).toEqual([
-      `unreachable: ${refusing}: refuses: etcdserver: zu früh (gRPC code 14)`,
-      `unreachable: ${other}: refuses: unknown service etcdserverpb.Maintenance (gRPC code 12)`,
+      `unreachable: ${refusing}: rejected the request: etcdserver: zu früh (gRPC code 14)`,
+      `unreachable: ${other}: rejected the request: unknown service etcdserverpb.Maintenance (gRPC code 12)`,
       expect.stringMatching(new RegExp(`^unreachable: ${rubbish}: sent a malformed response: `)),
       expect.stringMatching(
         new RegExp(`^unreachable: ${web}: (does not speak HTTP/2; is it the client port\\?|the connection was .*)$`),

@@ -19,7 +19,7 @@ test("a warning comes when no server was of use for ten seconds, and again only 
   expect(warn).not.toHaveBeenCalled();
   fail();
   fail();
-  expect(warn.mock.calls).toEqual([[expect.stringContaining("goes on: etcdserver: no leader"), "QuorateWarning"]]);
+  expect(warn.mock.calls).toEqual([[expect.stringContaining("still retrying: etcdserver: no leader"), "QuorateWarning"]]);
   waitWarning.served();
   fail();
   vi.advanceTimersByTime(10_000);
