@@ -44,22 +44,22 @@ export const MAX_DEV_NODES = 5;
 const HOST = "127.0.0.1";
 /** The second node's ports are two steps above the first's, as in etcd's example. */
 const PORT_STEP = 10_000;
-const HIGHEST_BASE_FOR_STEPS = 65_535 - MAX_DEV_NODES * PORT_STEP;
+const MAX_BASE_FOR_STEPS = 65_535 - MAX_DEV_NODES * PORT_STEP;
 /** Used if the normal step would exceed the last port. */
 const SHORT_STEP = 10;
-const HIGHEST_BASE_PORT = 65_535 - (MAX_DEV_NODES - 1) * SHORT_STEP;
+const MAX_BASE_PORT = 65_535 - (MAX_DEV_NODES - 1) * SHORT_STEP;
 
 function portsFrom(base: number, count: number): readonly number[] {
   return Array.from({ length: count }, (_, place) => {
-    if (base > HIGHEST_BASE_FOR_STEPS) return base + place * SHORT_STEP;
+    if (base > MAX_BASE_FOR_STEPS) return base + place * SHORT_STEP;
     return place === 0 ? base : base + (place + 1) * PORT_STEP;
   });
 }
 
 export function devPlan(args: DevArgs): DevPlan {
   const count = parseWhole("--nodes", args.nodes, 1, MAX_DEV_NODES);
-  const baseClientPort = parseWhole("--base-client-port", args.baseClientPort, 1, HIGHEST_BASE_PORT);
-  const basePeerPort = parseWhole("--base-peer-port", args.basePeerPort, 1, HIGHEST_BASE_PORT);
+  const baseClientPort = parseWhole("--base-client-port", args.baseClientPort, 1, MAX_BASE_PORT);
+  const basePeerPort = parseWhole("--base-peer-port", args.basePeerPort, 1, MAX_BASE_PORT);
   const clientPorts = portsFrom(baseClientPort, count);
   const peerPorts = portsFrom(basePeerPort, count);
   const shared = clientPorts.find((port) => peerPorts.includes(port));

@@ -20,7 +20,7 @@ import { type CallContext, GrpcError, IN_PROCESS, type Method, mappedError, type
  */
 const GRACE_MS = 500;
 /** The number of queued messages at which the sender gets backpressure. */
-const MOST_WAITING = 16;
+const MAX_WAITING = 16;
 
 export class LocalChannel implements Channel {
   readonly #routes: Routes;
@@ -178,7 +178,7 @@ class Pipe {
     if (this.#end !== null) return false;
     this.#waiting.push(message);
     this.#schedule();
-    if (this.#waiting.length >= MOST_WAITING) this.#isFull = true;
+    if (this.#waiting.length >= MAX_WAITING) this.#isFull = true;
     return !this.#isFull;
   }
 

@@ -233,14 +233,14 @@ export function putExactVarint(bytes: Uint8Array, start: number, value: bigint):
 }
 
 /** V8 stores typed arrays of up to this size on its heap. */
-const MOST_HEAP_BYTES = 64;
+const MAX_HEAP_BYTES = 64;
 
 /**
  * Returns a view, or a copy if the array is small. To create a view of a small array, V8 must first move it off the heap, which
  * is ten times slower than copying.
  */
 export function partOf(bytes: Uint8Array, start: number, end: number): Uint8Array {
-  return bytes.length <= MOST_HEAP_BYTES ? bytes.slice(start, end) : bytes.subarray(start, end);
+  return bytes.length <= MAX_HEAP_BYTES ? bytes.slice(start, end) : bytes.subarray(start, end);
 }
 
 /** The message exceeds the writer's limit. */
@@ -248,8 +248,8 @@ export class WriterFullError extends Error {
   override readonly name = "WriterFullError";
 }
 
-const MOST_COPIED_SINGLY = 64;
-const MOST_COPIED_BY_WORDS = 256;
+const MAX_BYTEWISE_COPY = 64;
+const MAX_WORDWISE_COPY = 256;
 /** Spare capacity for a tag, a length and padding. */
 const WORDS_SLACK = 20;
 /** The byte order of a Uint32Array on this machine. */
@@ -301,7 +301,7 @@ export class WireWriter {
     this.reserve(length);
     const { bytes: target, at } = this;
     // A view of a few bytes costs more than copying them, and a million views keep the garbage collector busy.
-    if (length > MOST_COPIED_SINGLY) target.set(start === 0 && end === bytes.length ? bytes : bytes.subarray(start, end), at);
+    if (length > MAX_BYTEWISE_COPY) target.set(start === 0 && end === bytes.length ? bytes : bytes.subarray(start, end), at);
     else for (let place = 0; place < length; place += 1) target[at + place] = bytes[start + place] as number;
     this.at = at + length;
   }
@@ -312,7 +312,7 @@ export class WireWriter {
    */
   alwaysWordsField(field: number, bytes: Uint8Array, words: Uint32Array, start: number, length: number): void {
     const target = this.bytes;
-    if (length > MOST_COPIED_BY_WORDS || this.at + length + WORDS_SLACK > target.length) {
+    if (length > MAX_WORDWISE_COPY || this.at + length + WORDS_SLACK > target.length) {
       this.alwaysBytesField(field, bytes, start, start + length);
       return;
     }

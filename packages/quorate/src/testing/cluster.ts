@@ -41,7 +41,7 @@ export interface TestCluster extends AsyncDisposable {
   close(): Promise<void>;
 }
 
-const MOST_NODES = 15;
+const MAX_NODES = 15;
 
 /** Starts a test cluster in this process, and resolves when it has a leader and accepts writes. */
 export async function startCluster(options: ClusterOptions = {}): Promise<TestCluster> {
@@ -49,8 +49,8 @@ export async function startCluster(options: ClusterOptions = {}): Promise<TestCl
   const [stranger] = Object.keys(unknown);
   if (stranger !== undefined)
     throw new RangeError(`startCluster has no option ${stranger}: it takes nodes, electionTimeoutMs and quotaBytes`);
-  if (!Number.isInteger(nodes) || nodes < 1 || nodes > MOST_NODES)
-    throw new RangeError(`nodes is ${String(nodes)}: it must be a whole number from 1 to ${MOST_NODES}`);
+  if (!Number.isInteger(nodes) || nodes < 1 || nodes > MAX_NODES)
+    throw new RangeError(`nodes is ${String(nodes)}: it must be a whole number from 1 to ${MAX_NODES}`);
   const [ports, directory] = await Promise.all([freePorts(2 * nodes), makeTemporaryDirectory()]);
   const members = Array.from({ length: nodes }, (_, place) => ({
     name: String.fromCharCode("a".charCodeAt(0) + place),

@@ -6,12 +6,12 @@ import { CommandFailure, usage } from "../failure.js";
 export type StandardInput = AsyncIterable<Uint8Array>;
 
 /** Node.js can't hold a longer text in one string. */
-const LONGEST_BYTES = 500 * 2 ** 20;
+const MAX_BYTES = 500 * 2 ** 20;
 
 export async function readHistoryText(history: string, standardInput: StandardInput): Promise<string> {
   const name = nameOf(history);
   const bytes = history === "-" ? await readAll(standardInput) : readFile(history);
-  if (bytes.length > LONGEST_BYTES) throw tooLong(name);
+  if (bytes.length > MAX_BYTES) throw tooLong(name);
   try {
     return new TextDecoder(encodingOf(bytes), { fatal: true }).decode(bytes);
   } catch {
@@ -38,7 +38,7 @@ async function readAll(input: StandardInput): Promise<Uint8Array> {
   for await (const chunk of input) {
     chunks.push(chunk);
     length += chunk.length;
-    if (length > LONGEST_BYTES) throw tooLong(nameOf("-"));
+    if (length > MAX_BYTES) throw tooLong(nameOf("-"));
   }
   return Buffer.concat(chunks);
 }
@@ -52,7 +52,7 @@ function readFile(path: string): Uint8Array {
 }
 
 function tooLong(name: string): CommandFailure {
-  return usage(`${name} is larger than ${LONGEST_BYTES / 2 ** 20} MiB: split it by key, and check each file separately`);
+  return usage(`${name} is larger than ${MAX_BYTES / 2 ** 20} MiB: split it by key, and check each file separately`);
 }
 
 /** Fails with exit code 2, because 1 would mean "not linearizable". */

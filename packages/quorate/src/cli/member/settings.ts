@@ -30,13 +30,13 @@ export interface MemberSettings extends Connection {
 
 const LOOK_TIMEOUT_MS = 3000;
 const CHANGE_TIMEOUT_MS = 60_000;
-const LONGEST_TIMEOUT_MS = 86_400_000;
+const MAX_TIMEOUT_MS = 86_400_000;
 
 export function memberSettings(args: MemberArgs, change: WantedMemberChange | null): MemberSettings {
   const usual = change === null ? LOOK_TIMEOUT_MS : CHANGE_TIMEOUT_MS;
   return {
     ...connectionOf(args),
-    timeoutMs: args.timeoutMs === undefined ? usual : parseWhole("--timeout-ms", args.timeoutMs, 1, LONGEST_TIMEOUT_MS),
+    timeoutMs: args.timeoutMs === undefined ? usual : parseWhole("--timeout-ms", args.timeoutMs, 1, MAX_TIMEOUT_MS),
     change,
     ...(args.json === true && { json: true }),
   };

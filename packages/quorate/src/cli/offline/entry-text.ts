@@ -18,7 +18,7 @@ import {
   decodeRaisedVersion,
 } from "../../store/index.js";
 
-const MOST_LETTERS = 60;
+const MAX_SHOWN_BYTES = 60;
 
 export interface EntryContent {
   readonly type: string | null;
@@ -101,9 +101,9 @@ function hexadecimal(lease: bigint): string {
 /** Quotes and truncates the bytes. Unprintable bytes are escaped as \xhh. */
 function quoted(bytes: Uint8Array): string {
   let text = "";
-  for (const byte of bytes.subarray(0, MOST_LETTERS))
+  for (const byte of bytes.subarray(0, MAX_SHOWN_BYTES))
     text += byte >= 0x20 && byte < 0x7f && byte !== 0x22 ? String.fromCharCode(byte) : `\\x${byte.toString(16).padStart(2, "0")}`;
-  return bytes.length > MOST_LETTERS ? `"${text}…" (${bytes.length} bytes)` : `"${text}"`;
+  return bytes.length > MAX_SHOWN_BYTES ? `"${text}…" (${bytes.length} bytes)` : `"${text}"`;
 }
 
 export function configurationText({ voters, votersOutgoing, learners, members, staged }: Configuration): string {

@@ -41,21 +41,21 @@ export const WORKLOADS: ReadonlyMap<string, Workload<never>> = new Map(
 );
 
 const DEFAULT_SEEDS = 100;
-const HIGHEST_SEED = 2 ** 48;
+const MAX_SEED = 2 ** 48;
 
 /** `freshSeed` generates the first seed if none is given. `cores` is the default number of parallel runs. */
 export function simulateSettings(args: SimulateArgs, freshSeed: () => number, cores: number): SimulateSettings {
   if (!WORKLOADS.has(args.workload))
     throw usage(`--workload is ${shown(args.workload)}: it must be one of ${[...WORKLOADS.keys()].join(", ")}`);
   const minutes = args.minutes === undefined ? null : parseWhole("--minutes", args.minutes, 1, 100_000);
-  const one = args.seed === undefined ? null : parseWhole("--seed", args.seed, 0, HIGHEST_SEED);
+  const one = args.seed === undefined ? null : parseWhole("--seed", args.seed, 0, MAX_SEED);
   if (one !== null && (args.firstSeed !== undefined || args.seeds !== undefined || minutes !== null))
     throw usage("--seed runs a single seed: omit --first-seed, --seeds and --minutes");
   const seeds = args.seeds === undefined ? null : parseWhole("--seeds", args.seeds, 1, 1_000_000_000);
   return {
     seeds: one !== null ? 1 : (seeds ?? (minutes === null ? DEFAULT_SEEDS : null)),
     minutes,
-    firstSeed: one ?? (args.firstSeed === undefined ? freshSeed() : parseWhole("--first-seed", args.firstSeed, 0, HIGHEST_SEED)),
+    firstSeed: one ?? (args.firstSeed === undefined ? freshSeed() : parseWhole("--first-seed", args.firstSeed, 0, MAX_SEED)),
     nodes: args.nodes === undefined ? null : parseWhole("--nodes", args.nodes, 1, 7),
     jobs: args.jobs === undefined ? Math.max(1, Math.min(cores, 64)) : parseWhole("--jobs", args.jobs, 1, 64),
     workload: args.workload,
