@@ -34,7 +34,7 @@ export interface DevPlan {
   readonly directory: string;
   readonly basePeerPort: number;
   readonly nodes: readonly NodePlan[];
-  /** Null: no TLS. */
+  /** Null without `--tls`. */
   readonly tls: TemporaryTlsFiles | null;
   /** Additional command-line options for each node. */
   readonly options: readonly string[];

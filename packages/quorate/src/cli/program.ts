@@ -355,7 +355,7 @@ function addCheck(program: Command, actions: Actions, ended: (code: ExitCode) =>
     );
 }
 
-/** Rewrites the parser's message as one sentence: "error: unknown option '--x'\n(Did you mean --y?)". */
+/** Reformats a Commander error, such as "error: unknown option '--x'\n(Did you mean --y?)", as one line. */
 function complaint(text: string, path: string): string {
   const sentence = text
     .trim()

@@ -6,7 +6,7 @@ import { type TlsArgs, type TlsSettings, tlsSettings } from "./serve-tls.js";
 import { type SpaceArgs, type SpaceSettings, spaceSettings } from "./space-options.js";
 import { checkAddress, checkUrl, isEveryHost, type Member, parseCluster, parseWhole, shown, splitAddress } from "./values.js";
 
-/** The options as given on the command line. Absent: not given. */
+/** The options as given on the command line. */
 export interface ServeArgs extends SpaceArgs, TlsArgs {
   readonly name: string;
   readonly cluster: string;
@@ -32,7 +32,7 @@ export interface ServeArgs extends SpaceArgs, TlsArgs {
   readonly jsonStatus?: true;
 }
 
-/** The options of the server. Absent: the server's default. */
+/** The server's options. An absent field selects the server's default. */
 export interface ServeSettings extends SpaceSettings, TlsSettings {
   readonly name: string;
   readonly cluster: readonly Member[];

@@ -9,7 +9,7 @@ export interface SpaceArgs {
   readonly autoCompactionRetention?: string;
 }
 
-/** Absent: the server's default. */
+/** An absent field selects the server's default. */
 export interface SpaceSettings {
   readonly quotaBytes?: number;
   /** Null disables automatic compaction. */

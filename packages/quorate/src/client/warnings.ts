@@ -1,4 +1,4 @@
-/** Warnings about mistakes that must not throw, because released programs that make them have to keep running. */
+/** Warnings for API misuse. They cannot be errors, because existing programs that make these mistakes must keep running. */
 
 /** Bounds the set of reported warnings, which could otherwise grow without limit because some messages contain a key. */
 const MAX_REMEMBERED = 1000;

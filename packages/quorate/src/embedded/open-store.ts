@@ -45,7 +45,7 @@ export type EmbeddedStore<Value = string> = Store<Value> & {
 const FIRST_NAME = "a";
 /** A placeholder peer address for a single-member cluster. It is never dialed, and a later `cluster` option replaces it. */
 const NO_ADDRESS = "127.0.0.1:1";
-/** Short timeouts, because a single member has nobody to wait for after a restart. */
+/** Short timeouts, because a single member can elect itself immediately after a restart. */
 const SINGLE_MEMBER_TIMEOUTS = { electionTimeoutMs: 100, heartbeatIntervalMs: 50 };
 const WARN_AFTER_MS = 5000;
 
@@ -67,7 +67,7 @@ async function openMember(options: StoreOptions<unknown>): Promise<QuorateServer
   try {
     checkOptionNames("openStore", options, [...SERVER_OPTION_NAMES, "codec", "signal", "singleNode"], '{ directory: "data" }');
     const { codec: _codec, signal: _signal, singleNode, cluster, name = FIRST_NAME, ...rest } = options;
-    // Without a client port, nobody can read metrics.
+    // Metrics are served on the client port, so they are disabled without it.
     const extras = rest.listenClient === undefined ? { clientPort: false, metrics: false } : {};
     if (cluster === undefined) {
       if (singleNode !== true) warnIfClusterIsMissing(options);

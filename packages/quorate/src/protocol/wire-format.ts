@@ -188,7 +188,7 @@ export function varintSize(value: number): number {
   return size;
 }
 
-/** Writes the varint of a safe, non-negative integer. Returns where it ends. */
+/** Writes the varint of a safe, non-negative integer, and returns the offset after it. */
 export function putVarint(bytes: Uint8Array, start: number, value: number): number {
   let at = start;
   let rest = value;

@@ -32,7 +32,7 @@ export async function checkCommand(settings: CheckSettings, terminal: CheckTermi
     return await check(settings, terminal);
   } catch (error) {
     if (error instanceof CommandFailure) throw error;
-    // An internal error is not a verdict, so it must not end with 1.
+    // An internal error is not a verdict, so it must not exit with 1.
     const what = error instanceof Error ? (error.stack ?? error.message) : String(error);
     throw new CommandFailure(`check reached no verdict because of an internal error: ${what}`, 2, error);
   }

@@ -20,7 +20,7 @@ const PASSED_ON = ["SIGINT", "SIGTERM", "SIGHUP", "SIGQUIT", "SIGUSR1", "SIGUSR2
 type Hangup = "terminate" | "ignore" | "reload";
 
 export interface HoldHost {
-  /** Prints a sentence to standard error. */
+  /** Prints a message to standard error. */
   readonly warn: (text: string) => void;
   /** Whether a person sees the warnings at once. */
   readonly isTerminal: boolean;
@@ -69,7 +69,7 @@ function meaningOfHangup(hasTerminal: boolean): Hangup {
 
 /** Forwards signals to the command while it runs. At other times, a terminating signal stops this process. */
 class HeldCommand {
-  /** The signal that ended this process's work, before or while the command ran. */
+  /** The terminating signal that this process received, if any. */
   endedBy: NodeJS.Signals | null = null;
   readonly #settings: HoldSettings;
   readonly #warn: (text: string) => void;

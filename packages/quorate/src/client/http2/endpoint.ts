@@ -40,7 +40,7 @@ export interface CallTarget {
 
 export class Endpoint {
   readonly address: string;
-  /** Why the last connection ended or could not be made. */
+  /** Why the last connection failed or was closed. */
   failure = "no connection has been attempted yet";
 
   readonly #connectTimeoutMs: number;

@@ -25,7 +25,7 @@ export class FrameCutter {
   /** How many bytes are needed before the next check. */
   #neededBytes = HEADER_BYTES;
 
-  /** True in the middle of a message: a call that ends here was cut short. */
+  /** True if a message is incomplete, so a call that ends now was truncated. */
   get isMidMessage(): boolean {
     return this.#heldBytes > 0;
   }

@@ -80,7 +80,7 @@ export interface Compare {
   readonly lease: bigint;
 }
 
-/** `empty`: an operation without a request, which etcd answers with "key not found". */
+/** `empty` is an operation without a request, which etcd rejects with "key not found". */
 export type RequestOp =
   | { readonly kind: "range"; readonly request: RangeRequest }
   | { readonly kind: "put"; readonly request: PutRequest }
