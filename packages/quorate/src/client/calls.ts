@@ -42,7 +42,7 @@ const FIRST_ATTEMPT_MS = 3000;
 /** An attempt with less time would probably time out in flight, and turn a known outcome into an unknown one. */
 const MIN_ATTEMPT_MS = 100;
 const FIRST_PAUSE_MS = 20;
-const LONGEST_PAUSE_MS = 500;
+const MAX_PAUSE_MS = 500;
 export const MAX_TIMER_MS = 2 ** 31 - 1;
 
 export class Calls {
@@ -146,5 +146,5 @@ export class Calls {
 
 /** Exponential backoff, with jitter so that clients do not retry in lockstep. */
 export function* pauses(): Generator<number, never> {
-  for (let ms = FIRST_PAUSE_MS; ; ms = Math.min(ms * 2, LONGEST_PAUSE_MS)) yield ms * (0.5 + Math.random() / 2);
+  for (let ms = FIRST_PAUSE_MS; ; ms = Math.min(ms * 2, MAX_PAUSE_MS)) yield ms * (0.5 + Math.random() / 2);
 }

@@ -71,7 +71,7 @@ export interface Page {
 }
 
 const FIRST_KEYS = 100;
-const MOST_KEYS = 10_000;
+const MAX_PAGE_KEYS = 10_000;
 const PAGE_BYTES = 4 * 1024 * 1024;
 
 /** Reads a range at one revision, in pages of bounded size. */
@@ -93,7 +93,7 @@ export async function* readPages(
     if (!more || last === undefined) return;
     start = keyAfter(last.key);
     const bytes = kvs.reduce((sum, each) => sum + each.key.length + each.value.length, 1);
-    limit = Math.max(1, Math.min(MOST_KEYS, Math.floor((PAGE_BYTES / bytes) * kvs.length)));
+    limit = Math.max(1, Math.min(MAX_PAGE_KEYS, Math.floor((PAGE_BYTES / bytes) * kvs.length)));
   }
 }
 

@@ -18,7 +18,7 @@ export interface LeaseOptions extends RequestOptions {
 }
 
 const DEFAULT_TTL_MS = 10_000;
-const LONGEST_TTL_MS = 24 * 3_600_000;
+const MAX_TTL_MS = 24 * 3_600_000;
 /** How long closing a store waits for an unresponsive cluster to revoke a lease. */
 const CLOSE_TIMEOUT_MS = 2000;
 
@@ -35,7 +35,7 @@ export class Leases {
 
   async grant(options: LeaseOptions = {}): Promise<Lease> {
     const { ttlMs = DEFAULT_TTL_MS } = options;
-    if (!(ttlMs >= 1 && ttlMs <= LONGEST_TTL_MS)) throw invalid(`ttlMs is ${ttlMs}: it must be from 1 to ${LONGEST_TTL_MS}`);
+    if (!(ttlMs >= 1 && ttlMs <= MAX_TTL_MS)) throw invalid(`ttlMs is ${ttlMs}: it must be from 1 to ${MAX_TTL_MS}`);
     const request = new LeaseRequest(now);
     const wanted = { TTL: BigInt(Math.ceil(ttlMs / 1000)) };
     // If the response is lost, the granted lease expires by itself.

@@ -251,7 +251,7 @@ describe("what can't be used: one sentence, exit code 2, and no verdict", () => 
     [
       "",
       ["-", "--model", "counter", "--initial", '"x"'],
-      '--initial can\'t be used: a counter begins with an integer, not with "x"',
+      '--initial is invalid: a counter begins with an integer, not with "x"',
     ],
     ["", ["-", "--model", "register", "--max-seconds", "0"], '--max-seconds is "0": it must be a whole number from 1 to 1000000'],
     [

@@ -337,7 +337,7 @@ describe("quorate dev", () => {
     writeFileSync(join(folder, "data"), "");
     const { child } = start(await freeBases());
     expect(await child.ended).toEqual({ code: 1, signal: null });
-    expect(child.errors).toBe(`quorate: ${join(folder, "data")} exists and is not a directory: choose another\n`);
+    expect(child.errors).toBe(`quorate: ${join(folder, "data")} exists and is not a directory: choose another path\n`);
   });
 
   it("a directory that the system refuses: one sentence, exit code 1", async () => {
