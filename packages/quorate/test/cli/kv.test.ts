@@ -132,7 +132,7 @@ describe("the words of a transaction", () => {
     [String.raw`put "say \"hi\"\n" ""`, ["put", 'say "hi"\n', ""]],
   ])("%s", (line, words) => expect(splitWords(line)).toEqual(words));
 
-  it("a quotation mark without its end", () => expect(() => splitWords('put "a b')).toThrow("without a closing one"));
+  it("a quotation mark without its end", () => expect(() => splitWords('put "a b')).toThrow("has an unclosed quotation mark"));
 
   it.each([
     ['mod("k") > "7"', { target: 2, result: 1, number: 7 }],
