@@ -3,7 +3,7 @@
  * Start reading at machine.ts (the replicated state machine) and mvcc/mvcc.ts (the store itself).
  */
 export { type Alarm, type AlarmName, AlarmType } from "./cluster/alarms.js";
-export { alarmCommand, announcementCommand, clusterRecordOf } from "./cluster/compat.js";
+export { alarmCommand, announcementCommand, decodeClusterRecord, leaseCheckpointCommand } from "./cluster/compat.js";
 export {
   announcedVersion,
   decodeRaisedVersion,

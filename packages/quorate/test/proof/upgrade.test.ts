@@ -100,12 +100,10 @@ async function untilAlarmed(client: ReturnType<typeof connect>): Promise<void> {
         .then(() => "accepted", String),
     };
   };
-  await expect
-    .poll(observe, { timeout: 60_000, interval: 200 })
-    .toEqual({
-      alarms: [{ memberID: "0", alarm: expect.stringMatching(/nospace/i) }],
-      write: expect.stringContaining("database space exceeded"),
-    });
+  await expect.poll(observe, { timeout: 60_000, interval: 200 }).toEqual({
+    alarms: [{ memberID: "0", alarm: expect.stringMatching(/nospace/i) }],
+    write: expect.stringContaining("database space exceeded"),
+  });
 }
 
 test.skipIf(OLD === "")(
@@ -272,6 +270,7 @@ test.skipIf(OLD === "")(
         .tuple(memberId, fc.constantFrom("NOSPACE", "CORRUPT"), fc.boolean())
         .map(([id, type, isActive]) => store.alarmCommand({ memberId: id, type }, isActive)),
       fc.record({ memberId, boot: fc.nat(), version: fc.integer({ min: 2, max: 9 }) }).map(store.announcementCommand),
+      fc.nat().map((index) => store.leaseCheckpointCommand({ clusterId: "c", ages: [{ index, ageMs: 100 }] })),
       memberId.map((id) =>
         store.encodeCommand("attributes", store.encodeAttributes({ memberId: id, name: "m", clientUrls: [] })),
       ),

@@ -10,8 +10,7 @@ import {
 import {
   type ClusterRecord,
   CommandKind,
-  clusterRecordOf,
-  decodeAttributes,
+  decodeClusterRecord,
   decodeLeaseExpiry,
   decodeLeaseGrant,
   decodeLeaseIds,
@@ -58,7 +57,7 @@ function commandText(command: Uint8Array): string {
     case CommandKind.compact:
       return `compact up to revision ${decodeCompactionRequest(command, 1).revision}`;
     case CommandKind.attributes:
-      return recordText(clusterRecordOf(decodeAttributes(command, 1)));
+      return recordText(decodeClusterRecord(command));
     case CommandKind.raiseFeatureVersion:
       return `raise the feature version to ${decodeRaisedVersion(command)}`;
     case CommandKind.leaseGrant: {

@@ -12,8 +12,8 @@
  *
  * Builds of feature version 2 read and write only the first URL of an announcement.
  */
-import { encodeAttributes, encodeCommand, type MemberAttributes } from "../commands.js";
-import { leaseCheckpointOf } from "../leases/checkpoint.js";
+import { CLIENT_URLS_LIMIT, decodeAttributes, encodeAttributes, encodeCommand, type MemberAttributes } from "../commands.js";
+import type { LeaseCheckpoint } from "../leases/checkpoint.js";
 import type { Alarm } from "./alarms.js";
 import { type Announcement, FeatureVersion } from "./feature-version.js";
 import type { ClusterRecord } from "./records.js";
@@ -24,10 +24,17 @@ export const MAX_CLUSTER_RECORDS = 256;
 /** The masks keep the records of one member apart from each other and from real members, whose ids are 64 random bits. */
 const ALARM_MASKS = { NOSPACE: 0x4e4f_5350_4143_4500n, CORRUPT: 0x434f_5252_5550_5400n } as const;
 const ANNOUNCEMENT_MASK = 0x4b4e_4f57_5300_0000n;
+const CHECKPOINT_ID = 0x4c45_4153_4541_4745n;
 
 const ALARM_URL = /^alarm:(NOSPACE|CORRUPT):([0-9a-f]{1,16})$/;
 const BOOT_URL = /^knows:leases:([0-9]{1,16})$/;
 const VERSION_URL = /^feature-version:([0-9]{1,9})$/;
+
+const CHECKPOINT_PREFIX = "lease-ages:";
+const AGE = /^([0-9]{1,16}):([0-9]{1,13})$/;
+/** An age takes at most 31 characters, and a URL may have 1,024. */
+const AGES_PER_URL = 32;
+const MAX_AGES = (CLIENT_URLS_LIMIT - 1) * AGES_PER_URL;
 
 /** The command that raises or clears an alarm. */
 export function alarmCommand({ memberId, type }: Alarm, isActive: boolean): Uint8Array {
@@ -39,12 +46,25 @@ export function announcementCommand({ memberId, boot, version }: Announcement): 
   return pseudoMemberCommand(memberId ^ ANNOUNCEMENT_MASK, [`knows:leases:${boot}`, `feature-version:${version}`]);
 }
 
+/** The command that stores a checkpoint. Beyond the size limit the oldest ages are left out, which only makes leases younger. */
+export function leaseCheckpointCommand({ clusterId, ages }: LeaseCheckpoint): Uint8Array {
+  const pairs = ages.slice(-MAX_AGES).map(({ index, ageMs }) => `${index}:${ageMs}`);
+  const clientUrls = [`${CHECKPOINT_PREFIX}${clusterId}`];
+  for (let start = 0; start < pairs.length; start += AGES_PER_URL)
+    clientUrls.push(pairs.slice(start, start + AGES_PER_URL).join());
+  return pseudoMemberCommand(CHECKPOINT_ID, clientUrls);
+}
+
 function pseudoMemberCommand(memberId: bigint, clientUrls: readonly string[]): Uint8Array {
   return encodeCommand("attributes", encodeAttributes({ memberId, name: "", clientUrls }));
 }
 
-/** The record that an `attributes` command or an entry of a snapshot's table stands for. */
-export function clusterRecordOf(attributes: MemberAttributes): ClusterRecord {
+/** The record in an `attributes` command. Throws a ProtobufError if the command is malformed. */
+export function decodeClusterRecord(command: Uint8Array): ClusterRecord {
+  return clusterRecordOf(decodeAttributes(command, 1));
+}
+
+function clusterRecordOf(attributes: MemberAttributes): ClusterRecord {
   // A real member always has a name.
   if (attributes.name === "" && attributes.clientUrls.length === 0) return { kind: "clearedAlarm" };
   const alarm = alarmOf(attributes);
@@ -67,6 +87,18 @@ function announcementOf({ memberId, clientUrls }: MemberAttributes): Announcemen
   if (boot === undefined) return null;
   const version = VERSION_URL.exec(clientUrls[1] ?? "")?.[1] ?? FeatureVersion.leases;
   return { memberId: memberId ^ ANNOUNCEMENT_MASK, boot: Number(boot), version: Number(version) };
+}
+
+function leaseCheckpointOf({ memberId, clientUrls }: MemberAttributes): LeaseCheckpoint | null {
+  const [head, ...lists] = clientUrls;
+  if (memberId !== CHECKPOINT_ID || head?.startsWith(CHECKPOINT_PREFIX) !== true) return null;
+  const ages = lists
+    .flatMap((list) => list.split(","))
+    .flatMap((pair) => {
+      const match = AGE.exec(pair);
+      return match === null ? [] : [{ index: Number(match[1]), ageMs: Number(match[2]) }];
+    });
+  return { clusterId: head.slice(CHECKPOINT_PREFIX.length), ages };
 }
 
 /** The replicated table. It keeps each entry as it arrived, so that every build writes the same snapshot. */

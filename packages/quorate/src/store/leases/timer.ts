@@ -4,8 +4,9 @@
  */
 
 import type { NodeStatus } from "@quorate/raft/runtime";
+import { leaseCheckpointCommand } from "../cluster/compat.js";
 import { encodeCommand } from "../commands.js";
-import { encodeLeaseCheckpoint, type LeaseCheckpoint } from "./checkpoint.js";
+import type { LeaseCheckpoint } from "./checkpoint.js";
 import { encodeLeaseExpiry, type LeaseExpiry } from "./commands.js";
 import { LeaseKeeper } from "./keeper.js";
 import type { LeaseTable } from "./table.js";
@@ -78,7 +79,7 @@ export class LeaseTimer {
   }
 
   private proposeCheckpoint(checkpoint: LeaseCheckpoint, term: number): void {
-    this.member.propose(encodeCommand("attributes", encodeLeaseCheckpoint(checkpoint)), term, () => {
+    this.member.propose(leaseCheckpointCommand(checkpoint), term, () => {
       this.isCheckpointing = false;
     });
   }
