@@ -248,11 +248,7 @@ describe("what can't be used: one sentence, exit code 2, and no verdict", () => 
       ["-", "--model", "queue", "--initial", "1"],
       "--initial is invalid: a queue always begins empty: it takes no initial value",
     ],
-    [
-      "",
-      ["-", "--model", "counter", "--initial", '"x"'],
-      '--initial is invalid: a counter begins with an integer, not with "x"',
-    ],
+    ["", ["-", "--model", "counter", "--initial", '"x"'], '--initial is invalid: a counter begins with an integer, not with "x"'],
     ["", ["-", "--model", "register", "--max-seconds", "0"], '--max-seconds is "0": it must be a whole number from 1 to 1000000'],
     [
       "",
