@@ -39,7 +39,7 @@ export function renderStatus(answers: readonly Answer[]): string[] {
   ];
 }
 
-/** One object. Ids are hexadecimal strings, sizes are in bytes. */
+/** Formats the statuses as one JSON object, with IDs in hexadecimal and sizes in bytes. */
 export function statusJson(answers: readonly Answer[]): string {
   const endpoints = answers.map((answer) => {
     if (isUnreachable(answer)) return { endpoint: answer.endpoint, reachable: false, error: answer.why };
@@ -63,7 +63,7 @@ function cellsOf(status: EndpointStatus): string[] {
   ];
 }
 
-/** In decimal units, with at most three digits. */
+/** Formats a size in decimal units, with at most three digits before the decimal point. */
 export function formatBytes(bytes: number): string {
   let value = bytes;
   for (const unit of ["B", "kB", "MB", "GB"]) {

@@ -12,7 +12,7 @@ const decoder = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
 /** Encodes strings as UTF-8. This is the default codec. */
 export const text: Codec<string> = {
   encode(value) {
-    // An object would become "[object Object]".
+    // Reject other types, because an object would be stored as "[object Object]".
     if (typeof value !== "string")
       throw new TypeError(`expected a string, but got ${typeof value}; use the json() codec for other values`);
     return encoder.encode(value);

@@ -101,7 +101,7 @@ export class LockKeyFilter {
         for (const each of response.responses)
           if (each.kind === "range") for (const found of each.response.kvs) this.admits(found);
       } catch (error) {
-        // Reporting the deletion of a lock key does less harm than dropping the deletion of data.
+        // If the lookup is impossible, let the events through: reporting a lock key's deletion is safer than hiding a data key's.
         if (!hasCode(error, "compacted") && !hasCode(error, "refused")) throw error;
       }
     }

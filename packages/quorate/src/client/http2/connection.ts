@@ -19,7 +19,10 @@ const MIN_PING_INTERVAL_MS = 6000;
  * s.
  */
 const DRAIN_SILENCE_MS = 10_000;
-/** The flow control windows for all calls of a connection, and for one call, so that a slow reader does not block others. */
+/**
+ * Flow control windows. The connection's window is much larger than a stream's, so that one slow reader does not block other
+ * calls.
+ */
 const CONNECTION_WINDOW_BYTES = 16 * 1024 * 1024;
 const STREAM_WINDOW_BYTES = 1024 * 1024;
 /** How much memory Node.js may use for a connection, in MB. */
@@ -120,7 +123,7 @@ export class Connection implements CallHost {
     this.#calls.add(call);
     if (!isBackground) this.#foregroundCalls += 1;
     this.#updateRef();
-    // Node.js assigns no ID when they have run out.
+    // Node.js assigns no stream ID once the connection has exhausted them.
     if ((stream.id ?? LAST_STREAM_ID) >= LAST_STREAM_ID) this.drain();
     return {
       send: (message) => call.send(message),

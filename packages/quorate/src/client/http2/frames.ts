@@ -22,7 +22,7 @@ export function frame(message: Uint8Array): Buffer {
 export class FrameCutter {
   #chunks: Buffer[] = [];
   #heldBytes = 0;
-  /** How many bytes are needed before the next check. */
+  /** The number of buffered bytes needed to complete the next header or message. */
   #neededBytes = HEADER_BYTES;
 
   /** True if a message is incomplete, so a call that ends now was truncated. */
@@ -30,7 +30,7 @@ export class FrameCutter {
     return this.#heldBytes > 0;
   }
 
-  /** Throws a CallError if the bytes are not such frames. */
+  /** Calls `onMessage` for each complete message. Throws a CallError if a frame is compressed or too large. */
   push(chunk: Buffer, onMessage: (message: Uint8Array) => void): void {
     this.#chunks.push(chunk);
     this.#heldBytes += chunk.length;
