@@ -403,9 +403,7 @@ export class KvMachine implements StateMachine {
     const { sizeInBytes } = this;
     if (sizeInBytes <= this.maxMemoryBytes) return;
     const [taken, room] = [sizeInBytes, this.maxMemoryBytes].map((bytes) => `${Math.ceil(bytes / 1e6)} MB`);
-    throw new Error(
-      `its data takes ${taken} of memory, and there is room for ${room}: give the process more memory and start it again`,
-    );
+    throw new Error(`its data takes ${taken} of memory, but the limit is ${room}: give the process more memory and restart it`);
   }
 
   private done(): Uint8Array {

@@ -68,10 +68,10 @@ describe.skipIf(!hasOpenssl)("connect", () => {
     const address = await start(server);
     expect(await failure(address, trustsOurs)).toBeNull();
     expect(await failure(`https://${address}`)).toMatch(
-      /its certificate does not come from an authority that this side trusts: pass its CA certificate \(tls\.trustedCaFile/,
+      /its certificate is not signed by a trusted CA: pass its CA certificate \(tls\.trustedCaFile/,
     );
     expect(await failure(address, { trustedCaFile: folder.authority("theirs").certFile })).toMatch(
-      /does not come from an authority/,
+      /is not signed by a trusted CA/,
     );
     const elsewhere = await start(ours.issue("elsewhere", { names: "DNS:b.example" }));
     expect(await failure(elsewhere, trustsOurs)).toMatch(/its certificate is for DNS:b\.example, and not for 127\.0\.0\.1/);

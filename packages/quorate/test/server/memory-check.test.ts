@@ -35,7 +35,7 @@ test("a store that outgrows its memory stops with a sentence, while it is restor
   const store = new TestStore();
   for (let at = 0; at < 30; at += 1) store.put({ key: `k${at}`, value: "x".repeat(100_000) });
   const small = new TestStore({ maxMemoryBytes: 2 * MB });
-  const words = /its data takes \d MB of memory, and there is room for 2 MB/;
+  const words = /its data takes \d MB of memory, but the limit is 2 MB/;
   expect(() => {
     for (const piece of store.machine.snapshot()) small.machine.restore(piece, false);
   }).toThrow(words);

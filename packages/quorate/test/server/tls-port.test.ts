@@ -172,7 +172,7 @@ describe.skipIf(!hasOpenssl)("a port that asks for certificates", () => {
     expect(await page("https", port, "/health", client)).toMatchObject({ status: 200 });
     const strangers: readonly (readonly [Certificate | undefined, string])[] = [
       [undefined, "provide one (quorate and etcdctl: --cert client.crt --key client.key)"],
-      [folder.authority("theirs").issue("stranger"), "this client's certificate does not come from an authority"],
+      [folder.authority("theirs").issue("stranger"), "this client's certificate is not signed by a trusted CA"],
       [ours.issue("late", { isExpired: true }), "this client's certificate has expired"],
       [server, "this client's certificate is not for this use"],
     ];
@@ -184,7 +184,7 @@ describe.skipIf(!hasOpenssl)("a port that asks for certificates", () => {
     expect(await page("https", port, "/metrics")).toMatchObject({ status: 403 });
     expect(warnings).toEqual([
       "a client at 127.0.0.1 is refused: it showed no certificate",
-      "a client at 127.0.0.1 is refused: its certificate does not come from an authority that this side trusts",
+      "a client at 127.0.0.1 is refused: its certificate is not signed by a trusted CA",
       "a client at 127.0.0.1 is refused: its certificate has expired, and must be replaced",
       expect.stringContaining("its certificate is not for this use"),
     ]);

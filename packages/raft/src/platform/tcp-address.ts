@@ -54,12 +54,12 @@ export function listenErrorText(error: Error, listen: HostAndPort): string {
     case "EADDRINUSE":
       return `the address ${place} is in use: another process listens there; stop it, or give this node another address to listen on`;
     case "EADDRNOTAVAIL":
-      return `the address ${place} can't be listened on: this machine has no such address; give one of its own, or 0.0.0.0 for all of them`;
+      return `the address ${place} can't be listened on: this machine has no such address; use a local address, or 0.0.0.0 for all interfaces`;
     case "EACCES":
-      return `the address ${place} can't be listened on: permission denied; ports below 1024 need a privilege, choose a higher one`;
+      return `the address ${place} can't be listened on: permission denied; ports below 1024 are privileged, so choose a higher one`;
     case "ENOTFOUND":
     case "EAI_AGAIN":
-      return `the address ${place} can't be listened on: the name ${listen.host} can't be resolved; write an IP address, or mend the name service`;
+      return `the address ${place} can't be listened on: the name ${listen.host} can't be resolved; use an IP address, or fix name resolution`;
     default:
       return `the address ${place} can't be listened on: ${error.message}; choose another address to listen on`;
   }

@@ -122,7 +122,7 @@ export class TcpListener {
     socket.on("error", () => undefined);
     socket.on("close", () => {
       if (connection.state === "handshake" && connection.reader.length > 0)
-        this.#turnAway(connection, "it left in the middle of the handshake");
+        this.#turnAway(connection, "it disconnected during the handshake");
       this.#drop(connection);
     });
   }
@@ -256,7 +256,7 @@ export class TcpListener {
 }
 
 const SPEAKS_PLAIN =
-  "it speaks without TLS, and this node only with it: start all members with certificates from one authority (docs/guides/operating.md)";
+  "it does not use TLS, but this node requires it: start all members with certificates from the same CA (docs/guides/operating.md)";
 
 const SPEAKS_TLS =
   "it speaks TLS, and this node does not: start all members with certificates, or all without (docs/guides/operating.md)";

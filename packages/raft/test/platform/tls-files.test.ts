@@ -29,12 +29,14 @@ describe.skipIf(!hasOpenssl)("replaced files", () => {
     const before = credentials.options;
     writeFileSync(files.certFile, "half a certificate");
     expect(await credentials.look()).toMatch(
-      /^tls\.certFile is ".*a\.crt", which holds no certificate in PEM: .*; what these files held before stays in use until they are right$/,
+      /^tls\.certFile is ".*a\.crt", which holds no certificate in PEM: .*; the previous certificates stay in use until the files are fixed$/,
     );
     expect(await credentials.look()).toBeNull();
     rmSync(files.keyFile);
     replaceFile(files.certFile, ours.issue("b").certFile);
-    expect(await credentials.look()).toMatch(/a\.key", which can't be read: there is no such file; what these files held before/);
+    expect(await credentials.look()).toMatch(
+      /a\.key", which can't be read: there is no such file; the previous certificates stay in use/,
+    );
     expect(credentials.options).toBe(before);
   });
 
@@ -66,8 +68,8 @@ describe.skipIf(!hasOpenssl)("replaced files", () => {
       () => ours.issue("elsewhere", { names: "IP:10.0.0.2" }),
       /is for IP Address:10\.0\.0\.2, and not for 127/,
     ],
-    ["that has ended", () => ours.issue("ended", { isExpired: true }), /has ended on 20/],
-    ["from another authority", () => folder.authority("new").issue("early"), /does not come from an authority in ".*ours\.crt"/],
+    ["that has ended", () => ours.issue("ended", { isExpired: true }), /expired on 20/],
+    ["from another authority", () => folder.authority("new").issue("early"), /is not signed by a CA in ".*ours\.crt"/],
   ])("with a certificate %s do not replace a good one", async (_, issue, words) => {
     const files = ours.issue("good");
     const credentials = new TlsCredentials(files, { patienceMs: 0, isMember: true, host: "127.0.0.1" });
@@ -86,7 +88,7 @@ describe.skipIf(!hasOpenssl)("a certificate", () => {
     const files = ours.issue("old", { isExpired: true });
     const credentials = new TlsCredentials(files);
     expect(await credentials.look()).toMatch(
-      /^tls\.certFile is ".*old\.crt", whose certificate has ended on 20\d\d-.*: replace the file and its key/,
+      /^tls\.certFile is ".*old\.crt", whose certificate expired on 20\d\d-.*: replace the file and its key/,
     );
     replace(files, ours.issue("new"));
     expect(await credentials.look()).toBeNull();
@@ -98,20 +100,20 @@ describe.skipIf(!hasOpenssl)("a certificate", () => {
     const authorities = new TlsCredentials({ trustedCaFile: ours.certFile });
     expect([await credentials.look(), await authorities.look()]).toEqual([null, null]);
     itIs(Date.now() + 0.95 * DAY_MS);
-    expect(await credentials.look()).toMatch(/^tls\.certFile is ".*short\.crt", whose certificate ends on 20/);
+    expect(await credentials.look()).toMatch(/^tls\.certFile is ".*short\.crt", whose certificate expires on 20/);
     expect(await credentials.look()).toBeNull();
     expect(await authorities.look()).toMatch(
-      /^tls\.trustedCaFile is ".*ours\.crt", whose authority ends on .*: add its successor/,
+      /^tls\.trustedCaFile is ".*ours\.crt", whose CA certificate expires on .*: add the new CA certificate/,
     );
   });
 
   test("that is not valid yet, or does not name this node, is reported", async () => {
     const files = ours.issue("early");
     expect(await new TlsCredentials(files, { host: "10.0.0.1" }).look()).toMatch(
-      /whose certificate is for IP Address:127\.0\.0\.1, DNS:localhost, and not for 10\.0\.0\.1: make one whose subjectAltName holds 10\.0\.0\.1, where others reach this node$/,
+      /whose certificate is for IP Address:127\.0\.0\.1, DNS:localhost, and not for 10\.0\.0\.1: issue one whose subjectAltName includes 10\.0\.0\.1, where others reach this node$/,
     );
     itIs(Date.now() - DAY_MS);
-    expect(await new TlsCredentials(files).look()).toMatch(/is valid only from .* on: is this machine's clock right\?$/);
+    expect(await new TlsCredentials(files).look()).toMatch(/is not valid until .*: check this machine's clock$/);
   });
 
   test("of a member must lead to an authority that the others trust, through those in the file", () => {
@@ -119,9 +121,7 @@ describe.skipIf(!hasOpenssl)("a certificate", () => {
     const { certFile, keyFile } = between.issue("below");
     const open = (trustedCaFile: string, chain = certFile): TlsCredentials =>
       new TlsCredentials({ certFile: chain, keyFile, trustedCaFile }, { isMember: true });
-    expect(() => open(ours.certFile)).toThrow(
-      /does not come from an authority in ".*ours\.crt", so the other members would refuse/,
-    );
+    expect(() => open(ours.certFile)).toThrow(/is not signed by a CA in ".*ours\.crt", so the other members would refuse/);
     expect(() => open(ours.certFile, folder.join("chain.pem", certFile, between.certFile))).not.toThrow();
     expect(() => open(between.certFile)).not.toThrow();
   });

@@ -126,7 +126,7 @@ describe.skipIf(!hasOpenssl)("files that can't be used", () => {
     writeFileSync(junk, "nothing of the kind");
     expect(await refusal("a.crt")).toMatch(/^tls was given "a\.crt": it needs at least \{ certFile/);
     expect(await refusal({ certFile: good.certFile, keyFile: good.keyFile })).toBe(
-      "tls.trustedCaFile is missing: name the PEM file with the authority that all certificates come from",
+      "tls.trustedCaFile is missing: name the PEM file with the certificate of the CA that signs all members' certificates",
     );
     expect(await refusal({ ...good, certFile: "/nowhere/a.crt" })).toBe(
       'tls.certFile is "/nowhere/a.crt", which can\'t be read: there is no such file',
@@ -139,7 +139,7 @@ describe.skipIf(!hasOpenssl)("files that can't be used", () => {
       /^tls\.keyFile is ".*other\.key", which is not the key of a certificate in ".*good\.crt"$/,
     );
     expect(await refusal(ours.issue("server", { extendedKeyUsage: "serverAuth" }))).toMatch(
-      /is not for servers and clients both, and members dial each other: make one with extendedKeyUsage = serverAuth, clientAuth$/,
+      /is not for servers and clients both, and members dial each other: issue one with extendedKeyUsage = serverAuth, clientAuth$/,
     );
   });
 });

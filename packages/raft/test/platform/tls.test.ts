@@ -68,7 +68,7 @@ describe.skipIf(!hasOpenssl)("members with certificates", () => {
   });
 
   test.each([
-    ["another authority", () => theirs.issue("stranger"), "does not come from an authority that this side trusts"],
+    ["another authority", () => theirs.issue("stranger"), "is not signed by a trusted CA"],
     [
       "the wrong name",
       () => ours.issue("elsewhere", { names: "IP:10.9.8.7,DNS:b.example" }),
@@ -84,7 +84,7 @@ describe.skipIf(!hasOpenssl)("members with certificates", () => {
   });
 
   test.each([
-    ["another authority", () => theirs.issue("caller"), "the caller's certificate does not come from an authority"],
+    ["another authority", () => theirs.issue("caller"), "the caller's certificate is not signed by a trusted CA"],
     ["an expired certificate", () => ours.issue("late-caller", { isExpired: true }), "the caller's certificate has expired"],
   ])("refuse to be called by one with %s, and both sides say why", async (_, issue, words) => {
     const [good, bad] = [await endpoint("a", { tls: a }), await endpoint("b", { tls: { ...issue(), trustedCaFile: both } })];
@@ -148,11 +148,8 @@ describe.skipIf(!hasOpenssl)("one with TLS and one without", () => {
     const [secure, plain] = [await endpoint("a", { tls: a }), await endpoint("b")];
     plain.transport.setPeers([{ name: "a", address: secure.address }]);
     await Promise.all([
-      warned(
-        plain,
-        "it refused this node and says: the caller speaks without TLS, and this node only with it: start all members",
-      ),
-      warned(secure, "b is refused: it speaks without TLS"),
+      warned(plain, "it refused this node and says: the caller does not use TLS, but this node requires it: start all members"),
+      warned(secure, "b is refused: it does not use TLS"),
     ]);
   });
 

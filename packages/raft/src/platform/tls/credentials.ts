@@ -106,7 +106,7 @@ export class TlsCredentials {
       const now = performance.now();
       this.#brokenSince ??= now;
       if (now - this.#brokenSince < patienceMs) return null;
-      return this.#tell(`${(error as Error).message}; what these files held before stays in use until they are right`);
+      return this.#tell(`${(error as Error).message}; the previous certificates stay in use until the files are fixed`);
     }
   }
 
@@ -143,7 +143,7 @@ export class TlsCredentials {
     const { code = "", message } = error as NodeJS.ErrnoException;
     const reasons: Readonly<Record<string, string>> = {
       ENOENT: "there is no such file",
-      EACCES: "this process may not read it; change its owner or its mode",
+      EACCES: "permission denied; change its owner or mode",
       EISDIR: "it is a directory",
     };
     return invalid(this.#sentence({ option, clause: `which can't be read: ${reasons[code] ?? message}` }));

@@ -4,8 +4,8 @@ import { isIP } from "node:net";
 import type { PeerCertificate } from "node:tls";
 
 /** The message for a certificate from an untrusted CA. It is exported so that each caller can append its own remedy. */
-export const UNTRUSTED = "its certificate does not come from an authority that this side trusts";
-const REFUSED = "it refuses this side's certificate, or misses one: give one from an authority that it trusts";
+export const UNTRUSTED = "its certificate is not signed by a trusted CA";
+const REFUSED = "it rejected this side's certificate, or received none: provide one signed by a CA that it trusts";
 
 const WORDS: Readonly<Record<string, string>> = {
   // Errors detected locally.
@@ -17,20 +17,19 @@ const WORDS: Readonly<Record<string, string>> = {
   DEPTH_ZERO_SELF_SIGNED_CERT: UNTRUSTED,
   CERT_SIGNATURE_FAILURE: UNTRUSTED,
   // Also reported if there was no certificate at all.
-  UNABLE_TO_GET_ISSUER_CERT: "it showed no certificate from an authority that this side trusts",
+  UNABLE_TO_GET_ISSUER_CERT: "it presented no certificate signed by a trusted CA",
   INVALID_PURPOSE:
-    "its certificate is not for this use: its extendedKeyUsage must hold serverAuth for servers and clientAuth for clients",
+    "its certificate is not for this use: its extendedKeyUsage must include serverAuth for servers and clientAuth for clients",
   // Errors detected by the remote side and reported in TLS alerts.
-  ERR_SSL_TLSV13_ALERT_CERTIFICATE_REQUIRED:
-    "it asks for a certificate, and this side has none: give one from an authority that it trusts",
+  ERR_SSL_TLSV13_ALERT_CERTIFICATE_REQUIRED: "it requires a client certificate: provide one signed by a CA that it trusts",
   ERR_SSL_TLSV1_ALERT_UNKNOWN_CA: REFUSED,
   ERR_SSL_SSLV3_ALERT_BAD_CERTIFICATE: REFUSED,
   ERR_SSL_SSLV3_ALERT_CERTIFICATE_UNKNOWN: REFUSED,
   ERR_SSL_SSLV3_ALERT_UNSUPPORTED_CERTIFICATE: REFUSED,
   ERR_SSL_SSLV3_ALERT_CERTIFICATE_EXPIRED: "it says that this side's certificate has expired: replace it",
-  ERR_SSL_SSLV3_ALERT_HANDSHAKE_FAILURE: "it ended the TLS handshake; it may ask for a certificate, and this side gave none",
-  ERR_SSL_TLSV1_ALERT_PROTOCOL_VERSION: "it speaks no TLS version from 1.2 on",
-  ERR_SSL_UNSUPPORTED_PROTOCOL: "it speaks no TLS version from 1.2 on",
+  ERR_SSL_SSLV3_ALERT_HANDSHAKE_FAILURE: "it aborted the TLS handshake, possibly because it requires a client certificate",
+  ERR_SSL_TLSV1_ALERT_PROTOCOL_VERSION: "it does not support TLS 1.2 or newer",
+  ERR_SSL_UNSUPPORTED_PROTOCOL: "it does not support TLS 1.2 or newer",
 };
 
 /** The message for a remote side that does not use TLS. */
@@ -66,5 +65,5 @@ export function otherNames(host: string, certificate: X509Certificate): string |
   const name =
     isIP(host) === 0 ? certificate.checkHost(host, { subject: "never", partialWildcards: false }) : certificate.checkIP(host);
   if (name !== undefined) return null;
-  return `is for ${certificate.subjectAltName ?? "no name at all"}, and not for ${host}: make one whose subjectAltName holds ${host}`;
+  return `is for ${certificate.subjectAltName ?? "no name at all"}, and not for ${host}: issue one whose subjectAltName includes ${host}`;
 }

@@ -45,14 +45,14 @@ export function checkTlsFiles(field: string, files: TlsFiles, needed: readonly F
   }
   if ((files.certFile === undefined) !== (files.keyFile === undefined)) {
     const [given, missing] = files.certFile === undefined ? ["keyFile", "certFile"] : ["certFile", "keyFile"];
-    throw invalid(`${field}.${given} is given without ${field}.${missing}: a certificate and its key belong together`);
+    throw invalid(`${field}.${given} is given without ${field}.${missing}: set both, or neither`);
   }
 }
 
 const WANTED: Readonly<Record<FileOption, string>> = {
   certFile: "name the PEM file with this node's certificate",
   keyFile: "name the PEM file with the certificate's private key",
-  trustedCaFile: "name the PEM file with the authority that all certificates come from",
+  trustedCaFile: "name the PEM file with the certificate of the CA that signs all members' certificates",
 };
 
 /** Parses and validates the files' contents. Throws a RaftError that names the file and the problem. */
@@ -81,7 +81,7 @@ export function materialOf(field: string, files: TlsFiles, texts: TlsTexts, isMe
     if (authorities !== null && !comesFrom(chain, authorities))
       throw wrong(
         "certFile",
-        `whose certificate does not come from an authority in ${shown(files.trustedCaFile)}, so the other members would refuse it: name the right authority there, and add the certificates of those between the two to ${shown(files.certFile)}`,
+        `whose certificate is not signed by a CA in ${shown(files.trustedCaFile)}, so the other members would refuse it: put the issuing CA in that file, and add any intermediate certificates to ${shown(files.certFile)}`,
       );
   }
   const options: SecureContextOptions = {
@@ -136,8 +136,8 @@ export function objectionToMember({ keyUsage, subjectAltName }: X509Certificate)
   // A certificate without the extended key usage extension is valid for every purpose.
   const uses = (keyUsage ?? []) as readonly string[];
   if (uses.length > 0 && !(uses.includes(SERVER_USE) && uses.includes(CLIENT_USE)))
-    return "is not for servers and clients both, and members dial each other: make one with extendedKeyUsage = serverAuth, clientAuth";
+    return "is not for servers and clients both, and members dial each other: issue one with extendedKeyUsage = serverAuth, clientAuth";
   if (!/(^|, )(DNS|IP Address):/.test(subjectAltName ?? ""))
-    return "names no host, and members dial each other: make one whose subjectAltName holds the member's address";
+    return "names no host, and members dial each other: issue one whose subjectAltName includes the member's address";
   return null;
 }

@@ -19,7 +19,7 @@ const DAY_MS = 86_400_000;
 const LAST_PART = 1 / 10;
 /** Caps the warning period, because a tenth of a CA's lifetime can be a year or more. */
 const LONGEST_NOTICE_MS = 60 * DAY_MS;
-const REPLACE = "replace the file and its key, and they are taken up without a restart";
+const REPLACE = "replace the file and its key; they are reloaded without a restart";
 
 /** `host` is the host that others use to reach this side, or undefined if it is unknown or this side is only a client. */
 export function faultsOf({ chain }: TlsMaterial, host: string | undefined): readonly Fault[] {
@@ -31,9 +31,9 @@ export function faultsOf({ chain }: TlsMaterial, host: string | undefined): read
   };
   const now = Date.now();
   const early = chain.find((each) => now < Date.parse(each.validFrom));
-  if (early !== undefined) add("early", `is valid only from ${dateOf(early.validFrom)} on: is this machine's clock right?`);
+  if (early !== undefined) add("early", `is not valid until ${dateOf(early.validFrom)}: check this machine's clock`);
   const ended = chain.find((each) => now >= Date.parse(each.validTo));
-  if (ended !== undefined) add("ended", `has ended on ${dateOf(ended.validTo)}: ${REPLACE}`);
+  if (ended !== undefined) add("ended", `expired on ${dateOf(ended.validTo)}: ${REPLACE}`);
   const names = host === undefined ? null : otherNames(host, own);
   if (names !== null) add("name", `${names}, where others reach this node`);
   return faults;
@@ -43,12 +43,12 @@ export function faultsOf({ chain }: TlsMaterial, host: string | undefined): read
 export function expiringSoon({ chain, authorities }: TlsMaterial): Remark | null {
   const own = byEnd(chain)[0];
   if (own !== undefined && isNearItsEnd(own))
-    return { option: "certFile", clause: `whose certificate ends on ${dateOf(own.validTo)}: ${REPLACE}` };
+    return { option: "certFile", clause: `whose certificate expires on ${dateOf(own.validTo)}: ${REPLACE}` };
   // Check only the CA that expires last, because the file may contain both an expiring CA and its successor.
   const last = byEnd(authorities).at(-1);
   if (last === undefined || !isNearItsEnd(last)) return null;
-  const remedy = "add its successor to the file, and renew the certificates that come from it";
-  return { option: "trustedCaFile", clause: `whose authority ends on ${dateOf(last.validTo)}: ${remedy}` };
+  const remedy = "add the new CA certificate to the file, and reissue the certificates that the old CA signed";
+  return { option: "trustedCaFile", clause: `whose CA certificate expires on ${dateOf(last.validTo)}: ${remedy}` };
 }
 
 function byEnd(certificates: readonly X509Certificate[]): readonly X509Certificate[] {

@@ -73,19 +73,19 @@ export const NEEDED =
 /** Returns the length in bytes. Throws for a lone surrogate, which cannot be encoded as UTF-8 and so cannot be stored or sent. */
 function utf8Length(field: string, text: string): number {
   const bytes = encodeUtf8(text);
-  if (bytes === null) throw invalid(`${field} holds half a character (a surrogate without its partner)`);
+  if (bytes === null) throw invalid(`${field} contains a lone surrogate, which is not valid Unicode`);
   return bytes.length;
 }
 
 const WANTED: ReadonlyMap<string, string> = new Map([
   ["id", 'name this node as cluster does, like "a"'],
   ["name", 'name this node as cluster does, like "a"'],
-  ["directory", 'say where this node keeps its data, like "data/a"'],
+  ["directory", `set it to this node's data directory, such as "data/a"`],
 ]);
 
 function checkText(field: string, value: unknown): void {
   if (typeof value === "string") return;
-  if (value !== undefined) throw invalid(`${field} is ${shown(value)}: it must be a text`);
+  if (value !== undefined) throw invalid(`${field} is ${shown(value)}: it must be a string`);
   const wanted = WANTED.get(field);
   throw invalid(`${field} is missing${wanted === undefined ? "" : `: ${wanted}`}`);
 }
@@ -95,7 +95,7 @@ export function checkName(field: string, name: string): void {
   checkText(field, name);
   const length = utf8Length(field, name);
   if (length < 1 || length > 64)
-    throw invalid(`${field} is "${name.slice(0, 80)}": a name has 1 to 64 bytes of UTF-8, this has ${length}`);
+    throw invalid(`${field} is "${name.slice(0, 80)}": a name must be 1 to 64 bytes of UTF-8, not ${length}`);
 }
 
 /** The longest address that an encoded configuration can hold. */
@@ -110,17 +110,17 @@ export function checkAddress(field: string, address: string): void {
     throw invalid(`${field} is "${address.slice(0, 80)}": write it as host:port, with a port from 1 to 65535`);
   const length = utf8Length(field, address);
   if (length > MAX_ADDRESS_BYTES)
-    throw invalid(`${field} is "${address.slice(0, 80)}…": it has at most ${MAX_ADDRESS_BYTES} bytes, this has ${length}`);
+    throw invalid(`${field} is "${address.slice(0, 80)}…": it must be at most ${MAX_ADDRESS_BYTES} bytes, not ${length}`);
 }
 
 function checkFounders(cluster: unknown): void {
   const example = '{ name: "a", address: "10.0.0.1:7400" }';
   if (!Array.isArray(cluster))
     throw invalid(
-      `cluster is ${cluster === undefined ? "missing" : shown(cluster)}: list the founding members, each as ${example}`,
+      `cluster is ${cluster === undefined ? "missing" : shown(cluster)}: list the initial members, each as ${example}`,
     );
   const wrong = cluster.findIndex((founder: unknown) => typeof founder !== "object" || founder === null);
-  if (wrong >= 0) throw invalid(`cluster lists ${shown(cluster[wrong])}: write each founding member as ${example}`);
+  if (wrong >= 0) throw invalid(`cluster lists ${shown(cluster[wrong])}: write each initial member as ${example}`);
 }
 
 /** Validates options and fills in defaults. `call` is the name of the public function, for error messages. */
@@ -130,7 +130,7 @@ export function checkNodeOptions(options: RaftNodeOptions, call = "openRaftNode"
   checkFactory(options.stateMachine);
   checkFounders(options.cluster);
   if (options.cluster.length < 1 || options.cluster.length > 15)
-    throw invalid(`cluster lists ${options.cluster.length} founders: between 1 and 15 are possible`);
+    throw invalid(`cluster lists ${options.cluster.length} members: it must list 1 to 15`);
   for (const { name, address } of options.cluster) {
     checkName("cluster: name", name);
     checkAddress(`cluster: address of ${name}`, address);
@@ -138,17 +138,17 @@ export function checkNodeOptions(options: RaftNodeOptions, call = "openRaftNode"
   for (const field of ["name", "address"] as const) {
     const values = options.cluster.map((each) => each[field]);
     const repeated = values.find((value, place) => values.indexOf(value) < place);
-    if (repeated !== undefined) throw invalid(`cluster: the ${field} "${repeated}" occurs twice: each founder has its own`);
+    if (repeated !== undefined) throw invalid(`cluster: the ${field} "${repeated}" occurs twice: it must be unique`);
   }
   const founder = options.cluster.find(({ name }) => name === options.id);
   const join = options.join ?? founder === undefined;
   const founders = options.cluster.map(({ name }) => name).join(", ");
   if (founder === undefined && !join)
-    throw invalid(`join is false, but id "${options.id}" is not among the founders in cluster (${founders})`);
+    throw invalid(`join is false, but id "${options.id}" is not an initial member in cluster (${founders})`);
   const address = options.address ?? founder?.address;
   if (address === undefined)
     throw invalid(
-      `id is "${options.id}", which is not among the founders in cluster (${founders}): a node that joins later needs address, where its peers reach it`,
+      `id is "${options.id}", which is not an initial member in cluster (${founders}): a node that joins later needs address, so that its peers can reach it`,
     );
   checkAddress("address", address);
   const clusterToken = options.clusterToken ?? "";
@@ -161,7 +161,7 @@ export function checkNodeOptions(options: RaftNodeOptions, call = "openRaftNode"
   for (const field of ["join", "leases"] as const)
     if (typeof (options[field] ?? false) !== "boolean")
       throw invalid(`${field} is ${shown(options[field])}: it must be true or false`);
-  if (options.directory === "") throw invalid("directory is empty: name the folder that holds this node's data");
+  if (options.directory === "") throw invalid("directory is empty: set it to this node's data directory");
   const numbers = checkNumbers(options);
   if (numbers.heartbeatIntervalMs * 2 > numbers.electionTimeoutMs) {
     throw invalid(

@@ -14,7 +14,7 @@ export function isEveryAddress(address: string): boolean {
 /** Returns an error message if `address` is a wildcard address, and null otherwise. */
 export function unreachable(field: string, address: string): string | null {
   if (!isEveryAddress(address)) return null;
-  return `${field} is "${address}", which is every address of this machine: say at which address its peers reach it, like 10.0.0.1:2380; listenAddress may still be ${address}`;
+  return `${field} is "${address}", which is every address of this machine: use an address that peers can reach, such as 10.0.0.1:2380; listenAddress may still be ${address}`;
 }
 
 /** Returns an error message for the first wildcard member address in the options, or null if there is none. */

@@ -217,7 +217,7 @@ export class MembershipWork {
       );
     this.#finish(
       pending,
-      new RaftError("changeCancelled", "the change was taken back, or another one has undone it", {
+      new RaftError("changeCancelled", "the change was cancelled, or another change has undone it", {
         outcome: "not-executed",
         retry: "never",
       }),
@@ -422,7 +422,7 @@ const WHY: Readonly<Record<MembershipRefusal, string>> = {
   termNotCommitted: "the leader has committed nothing in its term yet: ask again in a moment",
   changePending:
     "another change of the members is not finished: wait for it (membership.wait) or take it back (membership.cancel)",
-  transferring: "leadership is on its way to another member: ask again in a moment",
+  transferring: "a leadership transfer is in progress: try again shortly",
   configurationMoved: "the members have changed since the configuration that was expected: look at them and ask again",
   unknownMember: "no member has that name",
   alreadyMember: "a member has that name or id already; one that lost its data is removed first and then added",
@@ -453,6 +453,6 @@ function refusalError(refusal: MembershipRefusal, leader: LeaderHint | null): Ra
 function timedOut(timeoutMs: number): RaftError {
   return unknownOutcome(
     "timeout",
-    `the change was not finished within ${timeoutMs} ms; it goes on: membership.wait waits for it, membership.cancel takes back what is not joint yet`,
+    `the change was not finished within ${timeoutMs} ms; it is still in progress: wait for it with membership.wait, or cancel it with membership.cancel if it has not reached joint consensus`,
   );
 }

@@ -12,7 +12,7 @@ import { expiryOf, type Proposal, ProposalList } from "./proposal.js";
 import type { SessionReply } from "./sessions/table.js";
 
 /** A hint at the most common cause of a timeout. */
-export const WHO_IS_UP = "Is a majority of the members up, and at the very first start all founders?";
+export const WHO_IS_UP = "Is a majority of the members up? A new cluster needs all of its initial members to bootstrap.";
 /** Error codes for which a retry on the same node would fail again. */
 const FINAL: ReadonlySet<string> = new Set(["tooLarge", "closed", "failed"]);
 /** Proposals that were forwarded to a leader in one request, and await its response. */

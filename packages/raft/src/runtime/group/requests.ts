@@ -243,7 +243,7 @@ export function submitChange(
 }
 
 function notFounded({ obstacle }: Group): RaftError {
-  return notExecuted("notLeader", `the cluster is not founded yet: ${obstacle ?? "all founders must be up once"}`);
+  return notExecuted("notLeader", `the cluster is not bootstrapped yet: ${obstacle ?? "start all initial members"}`);
 }
 
 /** Validates the names, addresses and incarnations in a change. */
@@ -320,7 +320,10 @@ function refuseMore({ options, proposals, running }: Group, command: Uint8Array,
   if (proposals.count >= options.maxPendingProposals)
     return notExecuted("overloaded", `${proposals.count} commands wait already (maxPendingProposals): try again shortly`);
   if (proposals.count > 0 && proposals.bytes + command.length > options.maxPendingBytes)
-    return notExecuted("overloaded", `${proposals.bytes} bytes of commands wait already (maxPendingBytes): try again shortly`);
+    return notExecuted(
+      "overloaded",
+      `${proposals.bytes} bytes of commands are already pending (maxPendingBytes): try again shortly`,
+    );
   if (caller === "") return null;
   // A named caller may use only as much capacity as is still free, so one that floods the node leaves space for the others.
   const { count, bytes } = proposals.heldBy(caller);

@@ -30,15 +30,15 @@ type Refusal = Extract<RaftEvent, { type: "transferAnswered" }>["refusal"];
 
 /** The error to report for each refusal. */
 const REFUSALS: { readonly [Name in Exclude<Refusal, "self">]: readonly [RaftErrorCode, string] } = {
-  notLeader: ["notLeader", "no leader is known that could hand over"],
-  transferInProgress: ["transferring", "leadership is being handed over already: wait for its end"],
-  configurationChanging: ["changePending", "a change of the members is under way: wait for its end"],
-  unknownTarget: ["unknownMember", "the member that should lead is not one of the cluster's: see status().members"],
-  notVoter: ["notVoter", "the member that should lead is a learner: promote it first"],
-  noTarget: ["noTarget", "there is no other voter with a priority above 0 that has answered lately: name one"],
+  notLeader: ["notLeader", "leadership cannot be transferred, because no leader is known"],
+  transferInProgress: ["transferring", "a leadership transfer is already in progress: wait for it to finish"],
+  configurationChanging: ["changePending", "a membership change is in progress: wait for it to finish"],
+  unknownTarget: ["unknownMember", "the transfer target is not a member of the cluster: see status().members"],
+  notVoter: ["notVoter", "the transfer target is a learner: promote it first"],
+  noTarget: ["noTarget", "no other voter with a priority above 0 has responded recently: specify a target"],
   failed: [
     "transferFailed",
-    "the member that should lead did not take over in time; the old leader goes on, unless the word to campaign arrives there late",
+    "the transfer target did not take over in time; the current leader stays, unless the target receives the request late",
   ],
 };
 

@@ -141,7 +141,7 @@ export function* openDirectory(
     const block = yield* readBlock(disk);
     if (block !== null)
       throw new Error(
-        `${disk.location} must not be started (${block.reason}): this is said by its file ${BLOCK_PATH}. Nothing was changed`,
+        `${disk.location} must not be started (${block.reason}), according to its file ${BLOCK_PATH}. Nothing was changed`,
       );
     if (options.beforeChanges !== undefined) yield* perform(options.beforeChanges);
     return yield* openLocked(options, own, others);
@@ -185,7 +185,7 @@ function* openLocked(
       `${disk.location} ${foreign}. Nothing was changed; check the directory, the founders and the cluster token; and, with leases, the election timeout`,
     );
   if (found === null && segments > 0)
-    throw new Error(`${disk.location} holds a log but no identity: this node can't know who it is and how it voted. ${REMEDY}`);
+    throw new Error(`${disk.location} holds a log but no identity: this node's identity and votes are unknown. ${REMEDY}`);
   if (found !== null && found.boot > 0 && segments === 0)
     throw new Error(
       `${disk.location} was started ${found.boot} times, but its log is gone, and with it the votes it gave. ${REMEDY}`,
@@ -289,7 +289,7 @@ function* openLocked(
     for (const what of damage) warnings.push(`${what}; it was left behind`);
     if (recovered.get(group)?.recovering !== undefined)
       warnings.push("part of the log is lost: this member neither votes nor leads until the others have repaired it");
-    if (torn) warnings.push("the last write of the log was never finished and was left out; nobody was told of it");
+    if (torn) warnings.push("the last write to the log was never finished and was discarded; it had not been acknowledged");
     return warnings;
   };
 

@@ -67,7 +67,7 @@ export class Founding {
     if (known === incarnation || this.#said.get(name) === incarnation) return "nothing";
     this.#said.set(name, incarnation);
     return {
-      refused: `founder ${name} is recorded with another data directory: its disk was lost or replaced. Remove it from the cluster and add it again as a new member, or remove the data of all founders and begin anew`,
+      refused: `initial member ${name} is recorded with another data directory: its disk was lost or replaced. Remove it from the cluster and add it again as a new member, or delete the data of all initial members and bootstrap a new cluster`,
     };
   }
 
@@ -84,7 +84,7 @@ export class Founding {
     const recorded = notice.records.find((record) => record.name === own.name)?.incarnation;
     if (recorded === undefined || recorded === own.incarnation || this.#said.has(own.name)) return null;
     this.#said.set(own.name, recorded);
-    return `${name} has recorded this node with another data directory: its disk was lost or replaced, and it can't take part. Remove ${own.name} from the cluster, start it with an empty directory as one that joins, and add it again; or remove the data of all founders and begin anew`;
+    return `${name} has recorded this node with another data directory: its disk was lost or replaced, and it can't take part. Remove ${own.name} from the cluster, start it as a joining member with an empty directory, and add it again; or delete the data of all initial members and bootstrap a new cluster`;
   }
 }
 

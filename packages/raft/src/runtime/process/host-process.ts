@@ -169,7 +169,7 @@ export class HostProcess implements TransportHandler {
         this.#founding === null ? NO_CONFIGURATION : foundingConfiguration(cluster, this.#founding.records, leases);
       if (founding === null && snapshot === null)
         throw new Error(
-          `${storage.location} holds a log but no complete list of founders: the directory is damaged; remove this member and add it again as a new one`,
+          `${storage.location} holds a log but no complete list of initial members: the directory is damaged; remove this member and add it again as a new one`,
         );
       root.start(founding ?? NO_CONFIGURATION);
     }
@@ -218,7 +218,7 @@ export class HostProcess implements TransportHandler {
     }
     // Persist the record before announcing it, so that the same incarnation is remembered after a crash.
     root.storage?.recordFounder(name, incarnation, (error) => {
-      if (error !== null) return root.fail(`a founder could not be recorded: ${error.message}`);
+      if (error !== null) return root.fail(`an initial member could not be recorded: ${error.message}`);
       founding.recorded(name, incarnation);
       this.#notifyFounders();
       this.#considerFounding();
@@ -251,7 +251,7 @@ export class HostProcess implements TransportHandler {
   greet(hello: Hello): string | null {
     const { name, clusterId } = hello;
     if (hexadecimal(clusterId) !== hexadecimal(this.clusterId))
-      return `${name} belongs to another cluster (${hexadecimal(clusterId)}, this is ${hexadecimal(this.clusterId)}): the founders, the token or the use of leases differ; check --cluster, --cluster-token and --leases on both, and with leases --election-ms`;
+      return `${name} belongs to another cluster (${hexadecimal(clusterId)}, this is ${hexadecimal(this.clusterId)}): the initial members, the token or the use of leases differ; check --cluster, --cluster-token and --leases on both, and with leases --election-ms`;
     if (name === this.options.id)
       return `a peer calls itself ${name}, which is this node's name: check that each node has its own name and address`;
     if (this.peers.hasRestarted(hello)) this.#tellCores((raft, now) => raft.peerRestarted(now, memberOf(hello)));

@@ -75,7 +75,7 @@ export function* readIdentity(disk: Disk): Task<Identity | null> {
   const other = reasons.find((reason) => reason.startsWith("has format"));
   if (other !== undefined) throw new Error(`${disk.location} ${other}. Nothing was changed`);
   throw new Error(
-    `${disk.location}/${PATH} is damaged in both copies (${reasons[0]}): this node can't know who it is and how it voted. ${REMEDY}`,
+    `${disk.location}/${PATH} is damaged in both copies (${reasons[0]}): this node's identity and votes are unknown. ${REMEDY}`,
   );
 }
 

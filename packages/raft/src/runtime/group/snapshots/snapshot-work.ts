@@ -332,7 +332,7 @@ export function createSnapshotWork<Machine extends StateMachine>(parts: Snapshot
   // ---- On request ----
 
   const nothingToTake = (): Error =>
-    new Error(stopped ? "the node was closed" : "this node is no member yet: there is no state to take a snapshot of");
+    new Error(stopped ? "the node was closed" : "this node is not a member yet: there is no state to take a snapshot of");
 
   function takeNow(done: (error: Error | null, position: LogPosition | null) => void): void {
     if (stopped) return done(nothingToTake(), null);
