@@ -12,7 +12,7 @@ const OPTIONS: RaftNodeOptions = {
     throw new Error("is never made here");
   },
 };
-const DECLARATIONS = readFileSync(new URL("../../src/runtime/api/node.ts", import.meta.url), "utf8");
+const DECLARATIONS = readFileSync(new URL("../../src/runtime/api/node-options.ts", import.meta.url), "utf8");
 const UNITS: Readonly<Record<string, number>> = { KiB: 2 ** 10, MiB: 2 ** 20, GiB: 2 ** 30, TiB: 2 ** 40 };
 
 /** "64 KiB", "1 byte" or "1,000" as a number. */
