@@ -97,11 +97,15 @@ describe.skipIf(missing !== null)("traced by strace", () => {
     const cluster = await Cluster.make(processes, NAMES, { options: OPTIONS });
     const trace = join(cluster.folder, "b.trace");
     const environment = { ...STRACE_ENVIRONMENT, EARLY_SYNC: "1", EFFECTS: cluster.effects("b") };
-    await cluster.startAll((name) => (name === "b" ? { under: straceCommand(trace), environment } : {}));
+    // Only a follower acknowledges entries, so b must not win the election.
+    const traced = { under: straceCommand(trace), environment, options: { priority: 0 } };
+    await cluster.startAll((name) => (name === "b" ? traced : {}));
     await cluster.leader();
-    await cluster.ask("a", "load 8", "loading");
-    await has(cluster, "b", 200);
-    await cluster.ask("a", "stop", "loaded");
+    // One entry at a time: a follower that lags would acknowledge a whole load in one or two messages.
+    for (let round = 0; round < 30; round += 1) {
+      await cluster.add("a", 1);
+      await has(cluster, "b", (await cluster.status("a")).commitIndex);
+    }
     await cluster.closeAll();
     const { complaints } = judgeTrace("b", readTrace(cluster, "b", trace).effects);
     expect(complaints.join("\n")).toMatch(/acknowledges entry \d+ to \w, and the durable log ends at \d+/);
