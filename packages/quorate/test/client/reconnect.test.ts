@@ -52,7 +52,7 @@ test("a learner is avoided", async () => {
   await expect
     .poll(async () => (await store.put("a", "1")) && learner.requests, { timeout: 30_000, interval: 5 })
     .toBeGreaterThan(0);
-  // Time stands still, so the learner is not due for another try however slow the machine is.
+  // The clock is frozen, so the learner is not due for another try however slow the machine is.
   const clock = vi.spyOn(performance, "now").mockReturnValue(0);
   onTestFinished(() => clock.mockRestore());
   const before = learner.requests;

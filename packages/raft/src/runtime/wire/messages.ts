@@ -268,7 +268,7 @@ function entryStatusResponse(): Field<MessageOf<"EntryStatusResponse">> {
 const FIELDS = Object.values(MESSAGES) as readonly Field<Message>[];
 const NUMBERS = new Map(Object.keys(MESSAGES).map((type, place) => [type, place + 1]));
 
-/** Whether this is a request to the leader, whose sender would wait in vain if the leader were gone. */
+/** Whether this is a request to the leader, whose sender would get no response if the leader were gone. */
 export function isRequestToLeader({ type }: Message): boolean {
   return type === "ProposeRequest" || type === "ReadIndexRequest" || type === "ChangeRequest" || type === "TransferRequest";
 }

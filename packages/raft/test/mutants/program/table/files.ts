@@ -1,4 +1,4 @@
-/** The other files of a data directory: snapshots and the identity (storage rules WAL9 to WAL17). */
+/** The other files of a data directory: snapshots and the identity. */
 import type { Mutant } from "../mutant.js";
 
 export const FILES: readonly Mutant[] = [

@@ -1,4 +1,4 @@
-/** The write-ahead log: writing, segments, and reading after a start (storage rules WAL1 to WAL20). */
+/** The write-ahead log: writing, segments, and reading after a start. */
 import type { Mutant } from "../mutant.js";
 
 export const LOG: readonly Mutant[] = [

@@ -1,4 +1,4 @@
-/** Tools for directories that no node uses: what they say, and what they make (storage rules, D22, D28). */
+/** Tools for directories that no node uses: what they say, and what they make. */
 import type { Mutant } from "../mutant.js";
 
 export const OFFLINE: readonly Mutant[] = [

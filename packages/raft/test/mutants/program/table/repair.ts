@@ -1,4 +1,4 @@
-/** Lost entries and their repair (docs/internals/corruption-repair.md): storage rules, section 3, and "Protocol-Aware Recovery", FAST 2018. */
+/** Lost entries and their repair (docs/internals/corruption-repair.md); see "Protocol-Aware Recovery", FAST 2018. */
 import type { Mutant } from "../mutant.js";
 
 export const REPAIR: readonly Mutant[] = [
