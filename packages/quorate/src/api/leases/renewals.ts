@@ -35,7 +35,7 @@ export class Renewals {
     this.#mayExist = mayExist;
   }
 
-  /** Calls `settle` in the order of the calls. */
+  /** The `settle` callbacks run in the order in which the renewals were requested. */
   renew(id: bigint, settle: (renewed: Renewed) => void): void {
     this.#waiting.push({ id, settle });
     if (this.#isBusy) return;

@@ -30,7 +30,7 @@ export interface Bar {
   /** The time of its return; for an open operation, the end of the drawing. */
   readonly right: number;
   readonly row: number;
-  /** The position in the bar where it takes effect, if it is in the order. */
+  /** Where to draw the linearization point within the bar. Null if the operation is not linearized. */
   readonly point: number | null;
 }
 

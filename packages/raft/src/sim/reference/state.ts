@@ -161,7 +161,7 @@ export interface Server {
   readRequests: Map<string, { readonly asked: AskedRead; open: number }>;
   /** The configuration that the node has reported to be in force. */
   announced: Index;
-  /** The term at the beginning of its turn. */
+  /** The server's term when its current turn began. */
   turnTerm: Term;
   /** In this turn, it has entered a new term, must campaign, or must write a new log start. */
   termIsNew: boolean;
