@@ -145,6 +145,7 @@ function portsOf(options: Omit<RaftNodeOptions, "stateMachine">, { wrapPorts }: 
       listen,
       ...timeoutsFor(options.electionTimeoutMs),
       ...(options.tls !== undefined && { tls: options.tls }),
+      ...("secret" in options && { secret: options.secret }),
       ...(dialled !== null && { dialledHost: dialled.host }),
     }),
   };

@@ -39,6 +39,11 @@ export interface ServerOptions {
   /** Enables TLS between members (see RaftNodeOptions.tls). Disabled by default. */
   readonly peerTls?: PeerTlsOptions;
   /**
+   * A random string that all members share. It encrypts and authenticates peer connections without certificates (see
+   * RaftNodeOptions.secret), and does not protect the client port.
+   */
+  readonly secret?: string | readonly string[] | undefined;
+  /**
    * The client URL that this member advertises to the cluster. Defaults to `clientAddress` with http:// or https://. Required if
    * `listenClient` is a wildcard address such as 0.0.0.0.
    */
@@ -102,6 +107,7 @@ const NAMES: { readonly [Name in keyof ServerOptions]-?: true } = {
   listenClient: true,
   clientTls: true,
   peerTls: true,
+  secret: true,
   advertiseClient: true,
   leases: true,
   priority: true,

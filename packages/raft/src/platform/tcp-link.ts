@@ -13,8 +13,8 @@ import { connectionErrorText, isRefusal, parseAddress } from "./tcp-address.js";
 import { joinFrames } from "./tcp-frames.js";
 import { KEEP_ALIVE_DELAY_MS, type TcpContext } from "./tcp-options.js";
 import { RECEIPTS_SINCE_VERSION, ReceiptWatch } from "./tcp-receipts.js";
-import { NO_TLS, tlsErrorText } from "./tls/error-texts.js";
-import type { PeerTls } from "./tls/peer-tls.js";
+import { NO_TLS } from "./tls/error-texts.js";
+import type { PeerSecurity } from "./tls/peer-security.js";
 
 /** A connection attempt that takes longer than this suggests a lost packet or a distant peer. */
 const QUICK_CONNECT_MS = 20;
@@ -106,7 +106,7 @@ export class TcpLink {
     if (this.#state === "waiting") this.dial();
   }
 
-  #secure(socket: Socket, host: string, tls: PeerTls): void {
+  #secure(socket: Socket, host: string, tls: PeerSecurity): void {
     const inner = tls.dial(socket, host);
     this.#socket = inner;
     let isSecure = false;
@@ -121,7 +121,7 @@ export class TcpLink {
       else this.#fault(reason);
       this.#goesPlain = !isSecure && tls.isOptional;
     };
-    inner.on("error", (error: Error) => ended(tlsErrorText(error) ?? (isSecure ? connectionErrorText(error) : NO_WORD)));
+    inner.on("error", (error: Error) => ended(tls.errorText(error) ?? (isSecure ? connectionErrorText(error) : NO_WORD)));
     inner.on("close", () => ended(isSecure ? "it closed the connection" : NO_WORD));
   }
 

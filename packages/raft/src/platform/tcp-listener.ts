@@ -11,8 +11,8 @@ import { decodeOpening, encodeAccepted, encodeRefused, HandshakeReader } from ".
 import { formatAddress, type HostAndPort, listenErrorText } from "./tcp-address.js";
 import { KEEP_ALIVE_DELAY_MS, type TcpContext } from "./tcp-options.js";
 import { RECEIPTS_SINCE_VERSION, ReceiptWriter } from "./tcp-receipts.js";
-import { TLS_FIRST_BYTE } from "./tls/acceptor.js";
-import type { PeerTls } from "./tls/peer-tls.js";
+import { TLS_FIRST_BYTE } from "./tls/handshakes.js";
+import type { PeerSecurity } from "./tls/peer-security.js";
 
 /** How long a rejected connection stays open, so that the caller can read the reason. */
 const REFUSAL_LINGER_MS = 1000;
@@ -139,10 +139,10 @@ export class TcpListener {
    * Negotiates TLS. The handshake of a caller without TLS or with an invalid certificate is still read, so that the caller can be
    * told why it is rejected.
    */
-  #secure(connection: Connection, socket: Socket, tls: PeerTls): void {
+  #secure(connection: Connection, socket: Socket, tls: PeerSecurity): void {
     tls.acceptor.accept(socket, {
       secured: (inner, objection) => this.#hear(connection, inner, objection),
-      plain: () => this.#hear(connection, socket, tls.isOptional ? null : SPEAKS_PLAIN),
+      plain: () => this.#hear(connection, socket, tls.isOptional ? null : tls.plaintextObjection),
       failed: (reason) => this.#turnAway(connection, reason),
     });
   }
@@ -255,11 +255,8 @@ export class TcpListener {
   }
 }
 
-const SPEAKS_PLAIN =
-  "it does not use TLS, but this node requires it: start all members with certificates from the same CA (docs/guides/operating.md)";
-
 const SPEAKS_TLS =
-  "it speaks TLS, and this node does not: start all members with certificates, or all without (docs/guides/operating.md)";
+  "it speaks TLS, and this node does not: give all members certificates, or the same secret, or neither (docs/guides/security.md)";
 
 /** Rewrites a reason that starts with "it" or "its" to refer to "the caller". */
 function toCaller(objection: string): string {

@@ -3,7 +3,7 @@ import type { PeerTlsOptions } from "../runtime/api/node-options.js";
 import type { PeerHello, TransportHandler } from "../runtime/ports.js";
 import { DEFAULT_MAX_FRAME_BYTES } from "../runtime/wire/frame.js";
 import type { HostAndPort } from "./tcp-address.js";
-import type { PeerTls } from "./tls/peer-tls.js";
+import type { PeerSecurity } from "./tls/peer-security.js";
 
 const MEBIBYTE = 1024 * 1024;
 
@@ -42,6 +42,8 @@ export interface TcpTransportOptions extends Partial<TcpSettings> {
   readonly listen: HostAndPort;
   /** Enables TLS between members. Disabled by default. */
   readonly tls?: PeerTlsOptions;
+  /** Enables TLS with a pre-shared key instead of certificates. */
+  readonly secret?: string | readonly string[] | undefined;
   /** The host that peers use to reach this node. If it is set, the node checks that its own certificate lists it. */
   readonly dialledHost?: string;
 }
@@ -50,8 +52,8 @@ export interface TcpTransportOptions extends Partial<TcpSettings> {
 export interface TcpContext {
   readonly settings: TcpSettings;
   readonly handler: TransportHandler;
-  /** Null if TLS is disabled. */
-  readonly tls: PeerTls | null;
+  /** Null if there are neither certificates nor a secret. */
+  readonly tls: PeerSecurity | null;
   /** Records that data was read from a connection. */
   noteRead(): void;
   /** Emits a warning, unless there was one with the same key within the last minute. */

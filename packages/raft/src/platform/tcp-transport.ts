@@ -15,12 +15,14 @@ import { checkListening, TcpListener } from "./tcp-listener.js";
 import { DEFAULT_SETTINGS, type TcpContext, type TcpSettings, type TcpTransportOptions } from "./tcp-options.js";
 import { RECEIPTS_SINCE_VERSION } from "./tcp-receipts.js";
 import { WarningLimiter } from "./tcp-warnings.js";
-import { PeerTls } from "./tls/peer-tls.js";
+import { type PeerSecurity, peerSecurityOf } from "./tls/peer-security.js";
 
 export type { TcpTransportOptions } from "./tcp-options.js";
 
 const OPTIONAL_TLS =
   "members without TLS are accepted too, so nothing is protected yet: once all members have certificates, restart each without this option (tls.optional)";
+const UNSET_SECRET =
+  "the option secret is undefined (is an environment variable unset?), so peer connections are neither encrypted nor authenticated";
 
 /** A peer counts as silent only after this many unanswered flushes. */
 const SILENT_FLUSHES = 8;
@@ -40,7 +42,8 @@ interface Peer {
 export class TcpTransport implements Transport {
   readonly #settings: TcpSettings;
   readonly #listen: TcpTransportOptions["listen"];
-  readonly #tls: PeerTls | null;
+  readonly #tls: PeerSecurity | null;
+  readonly #isSecretUnset: boolean;
   #stopWatchingTls: () => void = () => undefined;
   readonly #limiter = new WarningLimiter(() => performance.now());
   /** The peers to dial once the node is listening. */
@@ -58,7 +61,8 @@ export class TcpTransport implements Transport {
   constructor(options: TcpTransportOptions) {
     this.#settings = { ...DEFAULT_SETTINGS, ...options };
     this.#listen = options.listen;
-    this.#tls = options.tls === undefined ? null : new PeerTls(options.tls, options.dialledHost);
+    this.#tls = peerSecurityOf(options, options.dialledHost);
+    this.#isSecretUnset = this.#tls === null && "secret" in options;
   }
 
   /** The listening port, or null before `listening` and after `close`. */
@@ -87,8 +91,9 @@ export class TcpTransport implements Transport {
       },
       isPeer: (name) => this.#peersCalled(name).length > 0,
     };
-    if (this.#tls !== null) this.#stopWatchingTls = this.#tls.credentials.watch((message) => context.warn(message, message));
+    if (this.#tls !== null) this.#stopWatchingTls = this.#tls.watch((message) => context.warn(message, message));
     if (this.#tls?.isOptional === true) context.warn("optional TLS", OPTIONAL_TLS);
+    if (this.#isSecretUnset) context.warn("unset secret", UNSET_SECRET);
     this.#listener = new TcpListener(context, this.#listen);
     this.#listener.start(() => {
       this.#dialling = context;

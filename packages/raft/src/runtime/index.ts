@@ -41,3 +41,4 @@ export { call, perform, runTask, type Task } from "./task.js";
 export const createFace = createNodeApi;
 /** @deprecated Use `createHostApi`. */
 export const createHostFace = createHostApi;
+export { checkSecret } from "./api/secret.js";

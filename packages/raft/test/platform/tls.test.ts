@@ -158,7 +158,7 @@ describe.skipIf(!hasOpenssl)("one with TLS and one without", () => {
     secure.transport.setPeers([{ name: "b", address: plain.address }]);
     await Promise.all([
       warned(secure, "it does not speak TLS"),
-      warned(plain, "it speaks TLS, and this node does not: start all members with certificates, or all without"),
+      warned(plain, "it speaks TLS, and this node does not: give all members certificates, or the same secret, or neither"),
     ]);
   });
 

@@ -1,5 +1,5 @@
 /** The TLS options of a server. Options and files are checked before anything is opened. */
-import { checkOptionNames, invalid } from "@quorate/raft/runtime";
+import { checkOptionNames, checkSecret, invalid } from "@quorate/raft/runtime";
 import { TlsCredentials } from "@quorate/raft/tls";
 import type { ListenAddress, ServerOptions } from "../options.js";
 
@@ -35,7 +35,8 @@ export function clientHostOf({ advertiseClient }: ServerOptions, listening: List
 }
 
 /** Reads the client and peer TLS files early, so that errors use the server's option names and occur before a port is opened. */
-export function checkTlsOptions({ clientTls, peerTls, advertiseClient }: ServerOptions): void {
+export function checkTlsOptions({ clientTls, peerTls, secret, advertiseClient }: ServerOptions): void {
+  if (secret !== undefined) checkSecret(secret, peerTls === undefined ? null : "peerTls");
   if (clientTls !== undefined) {
     readCredentials(clientTls);
     if (clientTls.optional !== true && advertiseClient?.startsWith("http://") === true)

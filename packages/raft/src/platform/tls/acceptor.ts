@@ -7,6 +7,7 @@ import type { Socket } from "node:net";
 import { createSecureContext, createServer, type Server, type TLSSocket } from "node:tls";
 import type { TlsCredentials } from "./credentials.js";
 import { tlsErrorText } from "./error-texts.js";
+import { Handshakes } from "./handshakes.js";
 
 export interface AcceptorOptions {
   readonly credentials: TlsCredentials;
@@ -34,18 +35,10 @@ export interface Accepted {
   failed(reason: string): void;
 }
 
-/** The first byte of a TLS handshake. */
-export const TLS_FIRST_BYTE = 0x16;
-
 /** The objection to a caller without a certificate, if one is required. */
 export const NO_CERTIFICATE = "it showed no certificate";
 
 const ENDED = "its TLS handshake came to no end; it may not trust this node's certificate";
-
-interface Handshake {
-  readonly socket: Socket;
-  readonly accepted: Accepted;
-}
 
 /** Negotiates TLS on connections that were accepted elsewhere. */
 export class TlsAcceptor {
@@ -54,8 +47,7 @@ export class TlsAcceptor {
   readonly #judge: NonNullable<AcceptorOptions["judge"]>;
   readonly #server: Server;
   #applied: TlsCredentials["options"];
-  /** Keyed by remote address and port, because a TLS server's events do not identify the underlying socket. */
-  readonly #handshakes = new Map<string, Handshake>();
+  readonly #handshakes: Handshakes;
 
   constructor({ credentials, asksForCertificate, judge = () => null, protocols }: AcceptorOptions) {
     this.#judge = judge;
@@ -70,40 +62,22 @@ export class TlsAcceptor {
       ...(protocols !== undefined && { ALPNProtocols: [...protocols] }),
     });
     useContext(this.#server, this.#applied);
-    this.#server.on("secureConnection", (inner) => this.#secured(inner));
-    this.#server.on("tlsClientError", (error, inner) => this.#failed(error, inner));
+    this.#handshakes = new Handshakes(this.#server, {
+      prepare: () => this.#applyCredentials(),
+      objection: (inner) => this.#objection(inner),
+      failure: (error) => (error === null ? null : tlsErrorText(error)) ?? ENDED,
+    });
   }
 
   /** Detects and negotiates TLS. There is no timeout, but the socket may be destroyed at any time. */
   accept(socket: Socket, accepted: Accepted): void {
-    socket.once("data", (first) => {
-      socket.pause();
-      socket.unshift(first);
-      if (first[0] === TLS_FIRST_BYTE) this.#shakeHands(socket, accepted);
-      else accepted.plain();
-    });
+    this.#handshakes.accept(socket, accepted);
   }
 
-  #shakeHands(socket: Socket, accepted: Accepted): void {
-    const caller = callerOf(socket);
-    this.#handshakes.set(caller, { socket, accepted });
-    socket.once("close", () => {
-      if (this.#take(caller, socket)) accepted.failed(ENDED);
-    });
-    if (this.#applied !== this.#credentials.options) {
-      this.#applied = this.#credentials.options;
-      useContext(this.#server, this.#applied);
-    }
-    this.#server.emit("connection", socket);
-  }
-
-  #secured(inner: TLSSocket): void {
-    const caller = callerOf(inner);
-    const handshake = this.#handshakes.get(caller);
-    this.#handshakes.delete(caller);
-    inner.on("error", () => undefined);
-    if (handshake === undefined) inner.destroy();
-    else handshake.accepted.secured(inner, this.#objection(inner));
+  #applyCredentials(): void {
+    if (this.#applied === this.#credentials.options) return;
+    this.#applied = this.#credentials.options;
+    useContext(this.#server, this.#applied);
   }
 
   #objection(inner: TLSSocket): string | null {
@@ -115,21 +89,6 @@ export class TlsAcceptor {
     const code = String(inner.authorizationError);
     return tlsErrorText(Object.assign(new Error(code), { code })) ?? `its certificate is not accepted (${code})`;
   }
-
-  #failed(error: Error, inner: TLSSocket): void {
-    const all = [...this.#handshakes];
-    // A destroyed socket has no address, so fall back to a pending handshake whose socket was destroyed.
-    const found = all.find(([caller]) => caller === callerOf(inner)) ?? all.find(([, { socket }]) => socket.destroyed);
-    if (found === undefined) return;
-    const [caller, { socket, accepted }] = found;
-    this.#take(caller, socket);
-    accepted.failed(tlsErrorText(error) ?? ENDED);
-    socket.destroy();
-  }
-
-  #take(caller: string, socket: Socket): boolean {
-    return this.#handshakes.get(caller)?.socket === socket && this.#handshakes.delete(caller);
-  }
 }
 
 /**
@@ -139,8 +98,4 @@ export class TlsAcceptor {
 function useContext(server: Server, options: TlsCredentials["options"]): void {
   server.setSecureContext(options);
   Object.assign(server, { _sharedCreds: createSecureContext({ ...options, honorCipherOrder: true }) });
-}
-
-function callerOf({ remoteAddress, remotePort }: Socket): string {
-  return `${remoteAddress} ${remotePort}`;
 }

@@ -4,7 +4,8 @@
  */
 
 export { WarningLimiter } from "../tcp-warnings.js";
-export { type Accepted, NO_CERTIFICATE, TLS_FIRST_BYTE, TlsAcceptor } from "./acceptor.js";
+export { type Accepted, NO_CERTIFICATE, TlsAcceptor } from "./acceptor.js";
 export { TlsCredentials } from "./credentials.js";
 export { checkServerName, NO_TLS, tlsErrorText, UNTRUSTED } from "./error-texts.js";
 export type { FileOption, TlsFiles } from "./files.js";
+export { TLS_FIRST_BYTE } from "./handshakes.js";

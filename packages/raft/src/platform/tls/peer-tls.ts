@@ -4,10 +4,13 @@ import { connect, type TLSSocket } from "node:tls";
 import type { PeerTlsOptions } from "../../runtime/api/node-options.js";
 import { TlsAcceptor } from "./acceptor.js";
 import { TlsCredentials } from "./credentials.js";
-import { checkServerName } from "./error-texts.js";
+import { checkServerName, tlsErrorText } from "./error-texts.js";
 import { objectionToMember } from "./files.js";
+import type { PeerSecurity } from "./peer-security.js";
 
-export class PeerTls {
+export class PeerTls implements PeerSecurity {
+  readonly plaintextObjection =
+    "it does not use TLS, but this node requires it: start all members with certificates from the same CA (docs/guides/operating.md)";
   readonly isOptional: boolean;
   readonly credentials: TlsCredentials;
   readonly acceptor: TlsAcceptor;
@@ -40,5 +43,13 @@ export class PeerTls {
       host,
       checkServerIdentity: (_name, peer) => checkServerName(host, peer),
     });
+  }
+
+  errorText(error: Error): string | null {
+    return tlsErrorText(error);
+  }
+
+  watch(warn: (message: string) => void): () => void {
+    return this.credentials.watch(warn);
   }
 }

@@ -35,8 +35,9 @@ export function checkOptionNames(call: string, given: unknown, known: readonly s
   for (const [name, value] of values) {
     if (known.includes(name)) continue;
     const meant = missing.filter((option) => isNear(name, option));
-    if (meant.length === 1)
-      throw invalid(`${call} has no option ${name} (it is ${shown(value)}): did you mean ${meant[0]}? If not, leave it out`);
+    if (meant.length !== 1) continue;
+    const detail = meant[0] === "secret" ? "" : ` (it is ${shown(value)})`;
+    throw invalid(`${call} has no option ${name}${detail}: did you mean ${meant[0]}? If not, leave it out`);
   }
 }
 

@@ -61,6 +61,13 @@ export interface RaftNodeOptions<Machine extends StateMachine = StateMachine> {
   readonly listenAddress?: string;
   /** Enables TLS between members. If you replace the files, new connections use them within seconds. Disabled by default. */
   readonly tls?: PeerTlsOptions;
+  /**
+   * A random string that all members share, such as the output of `openssl rand -hex 32`. It encrypts and authenticates peer
+   * connections without certificates, and cannot be combined with `tls`. At least 32 characters.
+   *
+   * To rotate it, pass several secrets, as a list or separated by commas. The node connects with the first and accepts all.
+   */
+  readonly secret?: string | readonly string[] | undefined;
 
   /** The interval between a leader's heartbeats, at most half of `electionTimeoutMs`. 5 to 60,000, default 100. */
   readonly heartbeatIntervalMs?: number;

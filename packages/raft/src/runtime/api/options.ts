@@ -6,6 +6,7 @@ import { encodeUtf8 } from "../../core/utf8.js";
 import { checkOptionNames, invalid, shown } from "./given-options.js";
 import { checkFactory } from "./machine-factory.js";
 import type { Founder, PeerTlsOptions, RaftNodeOptions } from "./node-options.js";
+import { checkSecret } from "./secret.js";
 
 const MEBIBYTE = 1024 * 1024;
 
@@ -59,6 +60,7 @@ const OTHERS: { readonly [Name in Exclude<keyof RaftNodeOptions, keyof typeof NU
   listenAddress: true,
   leases: true,
   tls: true,
+  secret: true,
 };
 
 const TLS_OPTION_NAMES = Object.keys({ certFile: true, keyFile: true, trustedCaFile: true, optional: true } satisfies {
@@ -157,6 +159,7 @@ export function checkNodeOptions(options: RaftNodeOptions, call = "openRaftNode"
   if (options.listenAddress !== undefined) checkAddress("listenAddress", options.listenAddress);
   if (options.tls !== undefined)
     checkOptionNames("tls", options.tls, TLS_OPTION_NAMES, '{ certFile: "a.crt", keyFile: "a.key", trustedCaFile: "ca.crt" }');
+  if (options.secret !== undefined) checkSecret(options.secret, options.tls === undefined ? null : "tls");
   checkText("directory", options.directory);
   for (const field of ["join", "leases"] as const)
     if (typeof (options[field] ?? false) !== "boolean")

@@ -1,0 +1,96 @@
+/**
+ * Mutual authentication by a shared secret, using TLS 1.3 with an external pre-shared key (RFC 8446, section 2.2). OpenSSL
+ * combines the key with an ephemeral Diffie-Hellman exchange, so a leaked secret does not decrypt recorded traffic.
+ */
+import { constants, hkdfSync } from "node:crypto";
+import type { Socket } from "node:net";
+import { connect, createSecureContext, createServer, type SecureContextOptions, type TLSSocket } from "node:tls";
+import { tlsErrorText } from "./error-texts.js";
+import { Handshakes } from "./handshakes.js";
+import type { PeerSecurity } from "./peer-security.js";
+
+const CONTEXT: SecureContextOptions = {
+  minVersion: "TLSv1.3",
+  // OpenSSL binds a key from `pskCallback` to SHA-256, and ignores the key if a suite with another hash is negotiated.
+  ciphers: "TLS_AES_128_GCM_SHA256:TLS_CHACHA20_POLY1305_SHA256",
+  // Without tickets, every connection has to prove that it knows a current secret.
+  secureOptions: constants.SSL_OP_NO_TICKET,
+  // Trust no CA. A TLS 1.3 server is free to ignore the key and present a certificate instead.
+  ca: [],
+};
+
+const SAME_SECRET = "give all members the same secret (docs/guides/security.md)";
+const WRONG_SECRET = `it uses a different secret: ${SAME_SECRET}`;
+const NO_SECRET = `it did not prove that it knows the secret: ${SAME_SECRET}`;
+const REJECTED = `it rejected this node's secret: ${SAME_SECRET}`;
+const CERTIFICATE = `it presented a certificate, but this node uses a secret: ${SAME_SECRET}`;
+
+/** The alerts of a server that has no matching key, and no certificate to fall back on. */
+const REJECTION = /ALERT_(HANDSHAKE_FAILURE|ILLEGAL_PARAMETER|DECRYPT_ERROR|UNKNOWN_PSK_IDENTITY)/;
+/** OpenSSL's verification errors, such as UNABLE_TO_VERIFY_LEAF_SIGNATURE. Without a trusted CA, every certificate causes one. */
+const VERIFICATION = /^(?!ERR_).*(CERT|SIGNATURE)/;
+
+interface Key {
+  /** Sent in plaintext, so that the server can choose among its keys. */
+  readonly identity: string;
+  readonly psk: Buffer;
+}
+
+function keyOf(secret: string): Key {
+  const derive = (purpose: string, bytes: number): Buffer => Buffer.from(hkdfSync("sha256", secret, "", purpose, bytes));
+  return { identity: derive("quorate peer identity 1", 16).toString("hex"), psk: derive("quorate peer key 1", 32) };
+}
+
+export class PeerSecret implements PeerSecurity {
+  readonly isOptional = false;
+  readonly plaintextObjection = `it does not use a secret, but this node requires one: ${SAME_SECRET}`;
+  readonly acceptor: Handshakes;
+  readonly #own: Key;
+  readonly #context = createSecureContext(CONTEXT);
+
+  /** Dials with the first secret, and accepts all of them. */
+  constructor(secrets: readonly [string, ...string[]]) {
+    this.#own = keyOf(secrets[0]);
+    const keys = new Map(secrets.map(keyOf).map(({ identity, psk }) => [identity, psk]));
+    const withUnknownKey = new WeakSet<Socket>();
+    const server = createServer({
+      ...CONTEXT,
+      pskCallback: (inner, identity) => {
+        const socket = this.acceptor.socketOf(inner);
+        if (socket !== undefined && !keys.has(identity)) withUnknownKey.add(socket);
+        return keys.get(identity) ?? null;
+      },
+    });
+    this.acceptor = new Handshakes(server, {
+      objection: (inner) => (usedKey(inner) ? null : NO_SECRET),
+      failure: (_error, socket) => (withUnknownKey.has(socket) ? WRONG_SECRET : NO_SECRET),
+    });
+  }
+
+  dial(socket: Socket): TLSSocket {
+    return connect({
+      socket,
+      secureContext: this.#context,
+      pskCallback: () => this.#own,
+      // Explicit, so that NODE_TLS_REJECT_UNAUTHORIZED=0 cannot make a certificate acceptable.
+      rejectUnauthorized: true,
+      // Node.js calls this only if the handshake did not use the key.
+      checkServerIdentity: () => new Error(CERTIFICATE),
+    });
+  }
+
+  errorText(error: Error): string | null {
+    const code = "code" in error ? String(error.code) : "";
+    if (error.message === CERTIFICATE || VERIFICATION.test(code)) return CERTIFICATE;
+    return REJECTION.test(code) ? REJECTED : tlsErrorText(error);
+  }
+
+  watch(): () => void {
+    return () => undefined;
+  }
+}
+
+/** TLS 1.3 reports a handshake with a pre-shared key as a resumed session. */
+function usedKey(inner: TLSSocket): boolean {
+  return inner.isSessionReused();
+}
