@@ -7,5 +7,5 @@ export type { Method, Routes, StreamCall, StreamListener } from "../transport/gr
 export { type GrpcLimits, GrpcServer } from "../transport/grpc/server.js";
 export { GrpcCode, GrpcError } from "../transport/grpc/status.js";
 export { SERVER_OPTION_NAMES, type ServerOptions } from "./options.js";
-export { openServer, type QuorateServer } from "./server.js";
+export { openServer, type QuorateServer, type Readiness } from "./server.js";
 export type { ClientTlsOptions } from "./tls/options.js";

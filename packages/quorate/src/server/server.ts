@@ -29,10 +29,18 @@ import { availableMemory, planMemory } from "./memory/plan.js";
 import type { ServerMetrics } from "./metrics/server-metrics.js";
 import { nodeOptions } from "./node-options.js";
 import { checkServerOptions, type ServerOptions, withoutPeerSchemes } from "./options.js";
+import { obstacleOf, untilCaughtUp } from "./readiness.js";
 import { guardOf } from "./tls/guard.js";
 import { clientHostOf, schemeOf } from "./tls/options.js";
 
+/** Whether a member is ready, and if not, what it is waiting for. */
+export interface Readiness {
+  readonly ready: boolean;
+  readonly reason: string | null;
+}
+
 export interface QuorateServer extends AsyncDisposable {
+  /** With `discover`, this throws until `started` has resolved. */
   readonly node: RaftNode<KvMachine>;
   /** The host:port of the client port. Empty if the port is disabled. */
   readonly clientAddress: string;
@@ -42,8 +50,17 @@ export interface QuorateServer extends AsyncDisposable {
   readonly endpoints: readonly Endpoint[];
   /** Resolves with the reason if the node fails or is removed from its cluster; otherwise never. */
   readonly failed: Promise<string>;
-  /** Gives in-flight calls a short grace period, and then closes the ports and the node. */
-  close(): Promise<void>;
+  /** Resolves when `node` exists. Stays pending if the server fails or closes first. */
+  readonly started: Promise<void>;
+  /** Resolves when the member is ready for the first time. Stays pending if the server fails or closes first. */
+  readonly ready: Promise<void>;
+  /** A member is ready if it has caught up with its cluster and knows a leader. */
+  readiness(): Readiness;
+  /**
+   * Gives in-flight calls a short grace period, and then closes the ports and the node. With `discover`, the member first gives up
+   * its vote, unless `leave` is false.
+   */
+  close(options?: { readonly leave?: boolean }): Promise<void>;
 }
 
 const GRACE_MS = 1000;
@@ -158,7 +175,16 @@ export async function openServer(options: ServerOptions, extras: ServerExtras = 
     })();
     return closing;
   };
-  return { node, clientAddress, routes, endpoints: pipeline.endpoints, failed, close, [Symbol.asyncDispose]: close };
+  let hasCaughtUp = false;
+  const caughtUp = untilCaughtUp(node).then(() => {
+    hasCaughtUp = true;
+  });
+  const readiness = (): Readiness => {
+    const reason = obstacleOf(node.status(), hasCaughtUp);
+    return { ready: reason === null, reason };
+  };
+  const lifecycle = { started: Promise.resolve(), ready: caughtUp, readiness, failed, close, [Symbol.asyncDispose]: close };
+  return { node, clientAddress, routes, endpoints: pipeline.endpoints, ...lifecycle };
 }
 
 async function openMetrics(...about: ConstructorParameters<typeof ServerMetrics>): Promise<ServerMetrics> {
