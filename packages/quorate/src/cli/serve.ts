@@ -3,9 +3,9 @@
  * to the parent process.
  */
 import type { NodeEvent, NodeStatus } from "@quorate/raft";
-import { describeEvent, type EventLine, formatEventLine, roleWord } from "./event-lines.js";
+import { describeEvent, type EventLine, formatEventLine, roleWord } from "../server/log/event-lines.js";
+import { RepeatedWarnings } from "../server/log/repeated-warnings.js";
 import { CommandFailure, type ExitCode, tlsInOptionWords } from "./failure.js";
-import { RepeatedWarnings } from "./repeated-warnings.js";
 import type { Report, StatusReport } from "./report.js";
 import type { ServeSettings } from "./serve-options.js";
 

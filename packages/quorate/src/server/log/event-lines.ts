@@ -1,9 +1,8 @@
 /** Formats a node's events as log lines. Most events are meant for programs and are not logged. */
 import type { NodeEvent } from "@quorate/raft";
-import type { EventLevel } from "./report.js";
 
 export interface EventLine {
-  readonly level: EventLevel;
+  readonly level: "info" | "warning" | "error";
   readonly text: string;
   /** When repeated warnings are combined, the one with the highest weight is printed. */
   readonly weight?: number;
