@@ -17,6 +17,7 @@ import { connect, createServer, type Server } from "node:net";
 import { tmpdir } from "node:os";
 import { join, resolve as resolvePath } from "node:path";
 
+/** A held lock on a directory. */
 export interface DirectoryLock {
   release(done: () => void): void;
 }
@@ -45,7 +46,7 @@ export async function lockDirectory(directory: string): Promise<DirectoryLock | 
  * A path to the directory that is short enough for socket addresses. The sockets themselves stay in the directory, so processes
  * exclude each other however they reach it.
  */
-function shortPathTo(directory: string): { readonly path: string; readonly dispose: () => void } {
+export function shortPathTo(directory: string): { readonly path: string; readonly dispose: () => void } {
   const fits = (path: string): boolean => Buffer.byteLength(join(path, temporaryName())) <= MAX_SOCKET_PATH_BYTES;
   if (fits(directory)) return { path: directory, dispose: () => {} };
   if (existsSync("/proc/self/fd")) {
@@ -100,7 +101,8 @@ function temporaryName(): string {
 /** Returns null if another process won the race, in which case the caller must check again. */
 async function claim(directory: string, sockets: string, number: number): Promise<DirectoryLock | null> {
   const temporary = temporaryName();
-  const server = createServer((socket) => socket.destroy()).listen(join(sockets, temporary));
+  // Without `exclusive`, the primary process of node:cluster would hold the socket, and close it when the worker disconnects.
+  const server = createServer((socket) => socket.destroy()).listen({ path: join(sockets, temporary), exclusive: true });
   await once(server, "listening");
   server.unref();
   const own = join(directory, `lock.${number}`);

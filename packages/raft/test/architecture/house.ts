@@ -84,6 +84,7 @@ export const DOORS: ReadonlyMap<string, Folder> = new Map<string, Folder>([
   ["@quorate/raft/runtime", "raft/runtime"],
   ["@quorate/raft/sim", "raft/sim"],
   ["@quorate/raft/check", "raft/check"],
+  ["@quorate/raft/directory-lock", "raft/platform"],
   ["@quorate/raft/tls", "raft/platform"],
 ]);
 
