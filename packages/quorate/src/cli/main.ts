@@ -74,7 +74,8 @@ const actions: Actions = {
     servedUntilNow = true;
     // Created first, because a signal may arrive at any time.
     const stopRequested = Promise.race([stopSignal(), parentGone()]);
-    const [{ serve }, { openServer }] = await Promise.all([import("./serve.js"), import("../server/index.js")]);
+    const [{ serve }, { allowV8Flags, openServer }] = await Promise.all([import("./serve.js"), import("../server/index.js")]);
+    allowV8Flags();
     return await serve(settings, openServer, {
       print: (line) => (jsonStatus ? errors : output).log(line),
       report: (report) => {

@@ -4,15 +4,24 @@ import { runInNewContext } from "node:vm";
 
 const LOOK_EVERY_MS = 25;
 
+/** Null unless the process is ours. V8 flags are process-wide, so a server inside an application must not change them. */
+let setV8Flag: ((flag: string) => void) | null = null;
+
+/** Only `quorate serve` may call this. */
+export function allowV8Flags(): void {
+  setV8Flag = setFlagsFromString;
+}
+
 /**
  * Forces a collection whenever buffers have grown by `bytes` since the last one. Returns a function that stops this.
  *
  * V8 starts collecting only after external memory has grown by 64 MB, and allocation continues until it has finished. With little
- * memory, the process could be killed because of unreachable buffers.
+ * memory, the process could be killed because of unreachable buffers. Inside an application, this has an effect only if Node.js
+ * was started with --expose-gc.
  */
 export function collectEarly(bytes: number): () => void {
-  setFlagsFromString("--expose-gc");
-  const collect: unknown = runInNewContext("gc");
+  setV8Flag?.("--expose-gc");
+  const collect: unknown = runInNewContext("globalThis.gc");
   if (!isCallable(collect)) return () => undefined;
   let left = getHeapStatistics().external_memory;
   const timer = setInterval(() => {
@@ -43,7 +52,8 @@ const growth = { percent: 0, servers: 0 };
  * V8 lets the heap grow in proportion to its live size. With a small heap, that means one or two major collections per second
  * under load, each pausing requests for 10 to 30 ms. With 64 clients, this doubled the p99 latency of puts.
  */
-export function collectLate(bytes: number, setFlag: (flag: string) => void = setFlagsFromString): () => void {
+export function collectLate(bytes: number, setFlag = setV8Flag): () => void {
+  if (setFlag === null) return () => undefined;
   // A value given on the command line is kept.
   if (process.execArgv.some((word) => /heap[-_]growing[-_]percent/.test(word))) return () => undefined;
   const set = (percent: number): void => {
