@@ -19,6 +19,7 @@ import type { ServerOptions } from "./server/index.js";
 export { type Founder, type NodeEvent, type NodeStatus, type PeerTlsOptions, RaftError } from "@quorate/raft";
 export {
   bytes,
+  type CallTrace,
   type Change,
   type Codec,
   type ConnectOptions,
@@ -40,6 +41,7 @@ export {
   type Store,
   StoreError,
   type StoreErrorCode,
+  setPauseChecks,
   type Transaction,
   text,
   type WatchOptions,

@@ -10,6 +10,7 @@ import { CallCode, CallError, type Channel } from "./channel.js";
 import { fromCallError, StoreError } from "./errors.js";
 import { verdictOf } from "./outcomes.js";
 import { allowManyListeners, createController, link } from "./signals.js";
+import { traced } from "./tracing.js";
 import { WaitWarning } from "./wait-warning.js";
 
 /** Options that every request to the store accepts. */
@@ -47,11 +48,12 @@ export const MAX_TIMER_MS = 2 ** 31 - 1;
 
 export class Calls {
   readonly channel: Channel;
-  readonly waitWarning = new WaitWarning();
+  readonly waitWarning: WaitWarning;
   readonly #closing = createController();
 
   constructor(channel: Channel) {
     this.channel = channel;
+    this.waitWarning = new WaitWarning(channel.warn);
   }
 
   /** Aborted when the store is closed. */
@@ -59,7 +61,11 @@ export class Calls {
     return this.#closing.signal;
   }
 
-  async call(path: string, request: Uint8Array, kind: CallKind, options: InternalOptions = {}): Promise<Uint8Array> {
+  call(path: string, request: Uint8Array, kind: CallKind, options: InternalOptions = {}): Promise<Uint8Array> {
+    return traced(path, request, () => this.#callWithRetries(path, request, kind, options));
+  }
+
+  async #callWithRetries(path: string, request: Uint8Array, kind: CallKind, options: InternalOptions): Promise<Uint8Array> {
     const { signal, timeoutMs = DEFAULT_TIMEOUT_MS, onSend, whileClosing = false, isStale, alsoRetry } = options;
     if (signal !== undefined) allowManyListeners(signal);
     const deadline = performance.now() + timeoutMs;

@@ -70,6 +70,8 @@ export interface ClientStream {
 }
 
 export interface Channel {
+  /** Receives warnings about the cluster's availability. Default: `process.emitWarning`. */
+  readonly warn?: ((message: string) => void) | undefined;
   /** Rejects with a CallError. */
   unary(path: string, request: Uint8Array, options: CallOptions): Promise<Uint8Array>;
   /** `isBackground`: the call does not keep the process alive. */

@@ -2,13 +2,18 @@
  * Aborts signals on time even after the process was paused by SIGSTOP, a system suspend or a long garbage collection.
  *
  * After a pause, Node.js handles pending I/O before it runs timers. With only a timer, a holder would keep working under a lock
- * that another process has since acquired. While any deadline is pending, an async hook therefore also checks the clock before
- * every callback and every continuation of an `await`. Only the code that the pause interrupted resumes without this check.
+ * that another process has since acquired. An async hook therefore also checks the clock before every callback and every
+ * continuation of an `await`. Only the code that the pause interrupted resumes without this check.
+ *
+ * The hook slows down every `await` in the process, and only abort listeners need it: `check()` and `signal.aborted` read the
+ * clock themselves. It is therefore enabled only while the application has a signal that it could be listening to.
  *
  * Bun and Deno do not call the hook for every callback. On those runtimes listeners may run late, but reading the signal still
  * checks the clock.
  */
 import { createHook, executionAsyncResource } from "node:async_hooks";
+import { inspect } from "node:util";
+import { invalid } from "./errors.js";
 
 /** A moment on both clocks: the monotonic clock stops while the machine is suspended, and the wall clock can be set. */
 export interface Moment {
@@ -29,6 +34,46 @@ let earliest = NEVER;
 let timer: NodeJS.Timeout | null = null;
 
 const hook = createHook({ before: fireBeforeNext });
+/** The signals that the application has obtained, until they are aborted. */
+const exposed = new Set<AbortSignal>();
+let wantsPauseChecks = true;
+
+function updateHook(): void {
+  if (wantsPauseChecks && exposed.size > 0) hook.enable();
+  else hook.disable();
+}
+
+/**
+ * Every public `signal` getter returns its signal through this function. The signal must eventually be aborted. Our own listeners
+ * do not need the hook, because the recipes call `check()` before they report that a lock is held.
+ */
+export function exposeSignal(signal: AbortSignal): AbortSignal {
+  if (exposed.has(signal) || signal.aborted) return signal;
+  const forget = (): void => {
+    exposed.delete(signal);
+    updateHook();
+  };
+  exposed.add(signal);
+  signal.addEventListener("abort", forget, { once: true });
+  updateHook();
+  return signal;
+}
+
+/**
+ * Turns pause checks on or off for the whole process. They are on by default: while your code has the `signal` of a lease, lock
+ * or leadership, the clock is checked before every callback and after every `await`, so that abort listeners run first after the
+ * process was paused. Without the checks, `await` runs at full speed, and other callbacks may run before those listeners.
+ * `check()`, `signal.aborted` and fencing tokens are not affected.
+ *
+ * ```ts
+ * setPauseChecks(false);
+ * ```
+ */
+export function setPauseChecks(enabled: boolean): void {
+  if (typeof enabled !== "boolean") throw invalid(`setPauseChecks was given ${inspect(enabled)}: pass true or false`);
+  wantsPauseChecks = enabled;
+  updateHook();
+}
 
 /** Node.js is about to run a callback, or the continuation of an `await`. */
 function fireBeforeNext(): void {
@@ -68,11 +113,7 @@ function lookAt(moment: Moment): void {
   earliest = moment;
   if (timer !== null) clearTimeout(timer);
   timer = null;
-  if (open.size === 0) {
-    hook.disable();
-    return;
-  }
-  hook.enable();
+  if (open.size === 0) return;
   const remainingMs = Math.min(moment.monotonicMs - performance.now(), moment.wallMs - Date.now());
   timer = setTimeout(onTimer, Math.max(1, Math.min(Math.ceil(remainingMs), MAX_SLEEP_MS))).unref();
 }

@@ -4,7 +4,7 @@ import { Lease as LeaseService } from "../protocol/gen/lease_pb.js";
 import { LeaseRequest, type Validity } from "../protocol/index.js";
 import type { Calls, RequestOptions } from "./calls.js";
 import { invalid, StoreError } from "./errors.js";
-import { checkClockOnRead, Expiry, fireExpired, type Moment, now } from "./expiry.js";
+import { checkClockOnRead, Expiry, exposeSignal, fireExpired, type Moment, now } from "./expiry.js";
 import { KeepAlive, type RenewedLease } from "./keep-alive.js";
 import { createController } from "./signals.js";
 
@@ -121,13 +121,18 @@ export class Lease implements AsyncDisposable, RenewedLease {
 
   /** Aborted before the lease can expire, as measured by this process's clock. Also aborted on release. */
   get signal(): AbortSignal {
+    return exposeSignal(this.#lost.signal);
+  }
+
+  /** @internal The same signal for our own code, which does not need pause checks (see expiry.ts). */
+  get ended(): AbortSignal {
     return this.#lost.signal;
   }
 
   /** Throws if the lease was released or may have expired. */
   check(): void {
     fireExpired();
-    this.signal.throwIfAborted();
+    this.ended.throwIfAborted();
   }
 
   /** Revokes the lease, which deletes its keys. If the cluster is unreachable, the keys are deleted when the lease expires. */

@@ -9,6 +9,11 @@ const WARN_AFTER_MS = 10_000;
 export class WaitWarning {
   #failingSince: number | null = null;
   #hasWarned = false;
+  readonly #warn: (message: string) => void;
+
+  constructor(report = warn) {
+    this.#warn = report;
+  }
 
   /** Called when a server has responded. */
   served(): void {
@@ -21,6 +26,6 @@ export class WaitWarning {
     this.#failingSince ??= now;
     if (this.#hasWarned || now - this.#failingSince < WARN_AFTER_MS) return;
     this.#hasWarned = true;
-    warn(`the cluster has been unavailable for ${WARN_AFTER_MS / 1000} s, still retrying: ${reason}`);
+    this.#warn(`the cluster has been unavailable for ${WARN_AFTER_MS / 1000} s, still retrying: ${reason}`);
   }
 }

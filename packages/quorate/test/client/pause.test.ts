@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { Processes } from "@quorate/test-support";
 import { connect } from "quorate";
 import { afterAll, beforeAll, expect, test, vi } from "vitest";
-import { Expiry, now } from "../../src/client/expiry.js";
+import { Expiry, exposeSignal, now } from "../../src/client/expiry.js";
 import { openSingle, type Single } from "../server/single.js";
 
 const processes = new Processes();
@@ -68,9 +68,11 @@ test.concurrent.each(["idle", "busy"])("SIGSTOP, while the holder is %s", async 
 
 test("time in which the machine slept counts, though the monotonic clock stood still", async () => {
   let fired = false;
-  const expiry = new Expiry(now(), 60_000, () => {
+  const lost = new AbortController();
+  exposeSignal(lost.signal).addEventListener("abort", () => {
     fired = true;
   });
+  const expiry = new Expiry(now(), 60_000, () => lost.abort());
   const clock = vi.spyOn(Date, "now").mockReturnValue(Date.now() + 61_000);
   expect(fired).toBe(false);
   await Promise.resolve();

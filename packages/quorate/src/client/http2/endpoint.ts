@@ -4,6 +4,7 @@
  * An address may lead to several members, through a load balancer or a name with several records. So if calls keep failing on a
  * live connection, for example because its member is partitioned, the endpoint replaces the connection.
  */
+import type { Socket } from "node:net";
 import type { TlsCredentials } from "@quorate/raft/tls";
 import { parseAddress, urlOf } from "../address.js";
 import { CallCode, CallError, HttpError, type StreamListener } from "../channel.js";
@@ -28,6 +29,8 @@ export interface EndpointOptions {
   readonly needsLeader?: boolean;
   /** The TLS credentials. If null, TLS connections use the CAs that Node.js trusts. */
   readonly credentials?: TlsCredentials | null;
+  /** Opens the socket in place of TCP, in which case the address only appears in messages. Rejects with a CallError. */
+  readonly openSocket?: () => Promise<Socket>;
 }
 
 export interface CallTarget {
@@ -46,6 +49,7 @@ export class Endpoint {
   readonly #connectTimeoutMs: number;
   readonly #needsLeader: boolean;
   readonly #credentials: TlsCredentials | null;
+  readonly #openSocket: (() => Promise<Socket>) | undefined;
   /** The connection that takes new calls. */
   #current: Connection | null = null;
   /** All connections, including those that are still connecting or draining. */
@@ -61,10 +65,12 @@ export class Endpoint {
   #failingSince: number | null = null;
 
   /** The address must be normalized (see address.ts). */
-  constructor(address: string, { connectTimeoutMs = 2000, needsLeader = true, credentials = null }: EndpointOptions = {}) {
+  constructor(address: string, options: EndpointOptions = {}) {
+    const { connectTimeoutMs = 2000, needsLeader = true, credentials = null, openSocket } = options;
     warnIfPlaintext(address, credentials);
     this.address = address;
     this.#credentials = credentials;
+    this.#openSocket = openSocket;
     this.#connectTimeoutMs = connectTimeoutMs;
     this.#needsLeader = needsLeader;
   }
@@ -139,8 +145,14 @@ export class Endpoint {
     return this.#dialing;
   }
 
-  async #dial(): Promise<void> {
-    this.#lastDialAt = performance.now();
+  async #openConnection(): Promise<Connection> {
+    if (this.#openSocket !== undefined) {
+      const socket = await this.#openSocket().catch((error: CallError) => {
+        this.failure = error.message;
+        throw error;
+      });
+      return new Connection("http://localhost", socket, this.#connectTimeoutMs);
+    }
     if (this.#credentials !== null) await renew(this.#credentials);
     const target = parseAddress(this.address);
     // Validate before creating the socket: `http2.connect` throws for a host such as 127.0.0.256, which would leak the socket.
@@ -149,7 +161,13 @@ export class Endpoint {
       throw new CallError(CallCode.UNAVAILABLE, this.failure, false);
     }
     if (this.#isClosed) throw new CallError(CallCode.CANCELLED, "the store is closed", false);
-    const connection = new Connection(urlOf(this.address), dial(target, this.#credentials, this.#dials), this.#connectTimeoutMs);
+    return new Connection(urlOf(this.address), dial(target, this.#credentials, this.#dials), this.#connectTimeoutMs);
+  }
+
+  async #dial(): Promise<void> {
+    this.#lastDialAt = performance.now();
+    const connection = await this.#openConnection();
+    if (this.#isClosed) connection.destroy(null);
     this.#dials += 1;
     this.#connections.add(connection);
     // Also limits the rate of dials to a server that accepts each connection and drops it at once.

@@ -1,6 +1,6 @@
 /** Leader election. The leader is the process that holds the lock with the election's name. */
 import { hasCode, withOutcome } from "../errors.js";
-import { checkClockOnRead } from "../expiry.js";
+import { checkClockOnRead, exposeSignal } from "../expiry.js";
 import { link } from "../signals.js";
 import type { Lock, LockOptions } from "./lock.js";
 import { acquireLock, type LockContext } from "./lock-queue.js";
@@ -51,9 +51,16 @@ async function serve<Result>(
   work: (leadership: Leadership) => Result | Promise<Result>,
   signal: AbortSignal | undefined,
 ): Promise<{ readonly result: Result } | null> {
-  using either = link(lock.signal, signal);
+  using either = link(lock.ended, signal);
+  checkClockOnRead(either.signal);
   try {
-    const result = await work({ signal: checkClockOnRead(either.signal), token: lock.token, check: () => lock.check() });
+    const result = await work({
+      get signal() {
+        return exposeSignal(either.signal);
+      },
+      token: lock.token,
+      check: () => lock.check(),
+    });
     return isLost(lock) ? null : { result };
   } catch (error) {
     if (isLost(lock) || signal?.aborted === true) return null;

@@ -77,7 +77,7 @@ class LockQueue {
     const { calls, leases } = this.#context;
     const { ttlMs, value = "", signal } = this.#options;
     const lease = await this.#request(signal, (options) => leases.grant({ ...options, ttlMs }));
-    using either = link(lease.signal, signal);
+    using either = link(lease.ended, signal);
     try {
       const key = candidateKey(this.#nameBytes, lease.id);
       const request = candidacy(key, new TextEncoder().encode(value), lease.id);
@@ -89,7 +89,7 @@ class LockQueue {
         return new Lock(this.#name, token, lease);
       }
     } catch (error) {
-      const isPlaceLost = lease.signal.aborted || hasCode(error, "lost");
+      const isPlaceLost = lease.ended.aborted || hasCode(error, "lost");
       if (!isPlaceLost || signal?.aborted === true || calls.closing.aborted) {
         const released = lease.release();
         if (hasCode(error, "timeout")) await Promise.race([released, calls.pause(WITHDRAW_MS, signal, true)]);
@@ -200,7 +200,7 @@ async function followOwnKey(
   confirmed: ResponseHeader,
   lease: Lease,
 ): Promise<void> {
-  const { signal } = lease;
+  const signal = lease.ended;
   const retryLater = (): Promise<void> => calls.pause(POLL_MS, signal, true);
   let isDetached = false;
   for (let seen = confirmed; !signal.aborted && !calls.closing.aborted; ) {
@@ -220,7 +220,7 @@ async function followOwnKey(
   }
 }
 
-async function isRevoked(calls: Calls, { id, signal }: Lease): Promise<boolean> {
+async function isRevoked(calls: Calls, { id, ended: signal }: Lease): Promise<boolean> {
   const response = await calls.rpc(LeaseService.method.leaseTimeToLive, { ID: id }, "read", { signal }).catch(() => null);
   return response !== null && response.TTL < 0;
 }

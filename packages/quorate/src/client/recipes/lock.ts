@@ -35,6 +35,11 @@ export class Lock implements AsyncDisposable {
     return this.#lease.signal;
   }
 
+  /** @internal The same signal for our own code, which does not need pause checks (see expiry.ts). */
+  get ended(): AbortSignal {
+    return this.#lease.ended;
+  }
+
   /** Throws a StoreError with code `lost` if the lock may have been lost. */
   check(): void {
     this.#lease.check();
