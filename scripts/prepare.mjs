@@ -1,4 +1,4 @@
-// Builds the two packages. npm runs this in a checkout after an install, and when another program installs this repository
+// Builds the two packages and the web pages. npm runs this in a checkout after an install, and when another program installs this repository
 // from git; `npm start` runs it again, which takes no time when nothing has changed.
 import { spawnSync } from "node:child_process";
 import { existsSync } from "node:fs";
@@ -14,6 +14,7 @@ if (existsSync(compiler)) {
   });
   if (status !== 0) process.exit(status ?? 1);
   await import("./executable.mjs");
+  await import("./build-pages.mjs");
   process.exit(0);
 }
 // An install for production over a finished build (a container image, say) needs no compiler.

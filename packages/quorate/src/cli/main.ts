@@ -136,6 +136,11 @@ const actions: Actions = {
       stopRequested,
     });
   },
+  playground: async (settings) => {
+    const stopRequested = stopSignal();
+    const { playground } = await import("./playground/run.js");
+    return await playground(settings, { print: printLine, stopRequested });
+  },
   // No signal handlers: the search is synchronous, so the default action must terminate it.
   check: async (settings) => {
     const { checkCommand } = await import("./check/check.js");

@@ -28,6 +28,7 @@ import {
   replaceChange,
 } from "./member/settings.js";
 import { addOffline, type OfflineCommand } from "./offline/commands.js";
+import { addPlayground, type PlaygroundSettings } from "./playground/commands.js";
 import { type ServeArgs, type ServeSettings, serveSettings } from "./serve-options.js";
 import { addServeTls } from "./serve-tls.js";
 import type { SimulateArgs, SimulateSettings } from "./simulate/settings.js";
@@ -46,6 +47,7 @@ export interface Actions {
   /** Runs a command under a lock, or as the leader. */
   readonly hold: (settings: HoldSettings) => Promise<ExitCode>;
   readonly simulate: (settings: SimulateSettings) => Promise<ExitCode>;
+  readonly playground: (settings: PlaygroundSettings) => Promise<ExitCode>;
   readonly check: (settings: CheckSettings) => Promise<ExitCode>;
   /** Commands for the directories of stopped nodes. */
   readonly offline: (command: OfflineCommand) => Promise<ExitCode>;
@@ -119,6 +121,7 @@ function build(actions: Actions, output: Output, ended: (code: ExitCode) => void
   addHold(program, async (settings) => ended(await actions.hold(settings)));
   addMember(program, actions, ended);
   addSimulate(program, actions, ended);
+  addPlayground(program, async (settings) => ended(await actions.playground(settings)));
   addCheck(program, actions, ended);
   addOffline(program, async (command) => ended(await actions.offline(command)));
   addHelpCommands(program);

@@ -38,6 +38,7 @@ const MANIFESTS = [
   "package.json",
   "packages/raft/package.json",
   "packages/quorate/package.json",
+  "packages/console/package.json",
   "packages/test-support/package.json",
   "bench/package.json",
   "examples/package.json",

@@ -14,7 +14,9 @@ export interface HttpResponse {
   readonly status: number;
   /** The content type. */
   readonly type: string;
-  readonly body: string | StreamedBody;
+  readonly body: string | Uint8Array | StreamedBody;
+  /** Additional headers, with lowercase names. */
+  readonly headers?: Readonly<Record<string, string>>;
 }
 
 /** A thrown GrpcError becomes a text response with the corresponding HTTP status. Any other error closes the connection. */

@@ -91,9 +91,9 @@ async function readBody(request: IncomingMessage, maxBytes: number): Promise<str
   return Buffer.concat(chunks).toString("utf8");
 }
 
-async function send(response: ServerResponse, { status, type, body }: HttpResponse): Promise<void> {
-  const headers = { "content-type": type, "x-content-type-options": "nosniff" };
-  if (typeof body === "string") {
+async function send(response: ServerResponse, { status, type, body, headers: extra }: HttpResponse): Promise<void> {
+  const headers = { ...extra, "content-type": type, "x-content-type-options": "nosniff" };
+  if (typeof body !== "function") {
     response.writeHead(status, { ...headers, "content-length": Buffer.byteLength(body) });
     response.end(body);
     return;

@@ -1,0 +1,29 @@
+import { fileURLToPath } from "node:url";
+import { defaultClientConditions, defineConfig } from "vite";
+
+const here = (path: string): string => fileURLToPath(new URL(path, import.meta.url));
+
+/** Each page is a folder of src with an index.html, and is built on its own. Vite's mode selects the page. */
+export default defineConfig(({ mode }) => {
+  const page = mode === "console" ? "console" : "playground";
+  return {
+    root: here(`src/${page}`),
+    cacheDir: here("../../node_modules/.cache/vite"),
+    // Relative URLs, so that any host can serve the files under any path.
+    base: "./",
+    resolve: { conditions: ["quorate-source", ...defaultClientConditions] },
+    oxc: { jsx: { runtime: "automatic", importSource: "preact" } },
+    worker: { format: "es" },
+    build: {
+      outDir: here(`../quorate/dist/web/${page}`),
+      emptyOutDir: true,
+      // The oldest browsers with light-dark(), on which the themes depend.
+      target: ["chrome123", "firefox120", "safari17.5"],
+      modulePreload: false,
+      reportCompressedSize: false,
+      // test/size.test.ts enforces the real budget.
+      chunkSizeWarningLimit: 1000,
+      license: { fileName: "licenses.txt" },
+    },
+  };
+});
