@@ -17,7 +17,8 @@ export interface Connection {
   readonly tls?: ConnectTlsOptions;
 }
 
-const ENDPOINTS = "the client addresses of the nodes: host:port,host:port,…; use https://host:port for TLS";
+const ENDPOINTS =
+  "the client addresses of the nodes: host:port,host:port,…; use https://host:port for TLS; or set QUORATE_ENDPOINTS";
 
 export function addConnection(command: Command): Command {
   return addTlsOptions(command.option("--endpoints <list>", ENDPOINTS, "127.0.0.1:2379"));

@@ -8,7 +8,7 @@ import { setTimeout } from "node:timers/promises";
 import { isatty } from "node:tty";
 import { showClientWarnings } from "./client-warnings.js";
 import { OUTPUT_LOST } from "./failure.js";
-import { type Actions, run } from "./program.js";
+import { type Actions, type Output, run } from "./program.js";
 import { StandardOutput } from "./standard-output.js";
 import { ask, RedrawnLine } from "./terminal.js";
 
@@ -158,10 +158,8 @@ const actions: Actions = {
 };
 
 showClientWarnings((text) => void errors.write(text));
-const exitCode = await run(process.argv.slice(2), actions, {
-  out: (text) => void output.write(text),
-  error: (text) => void errors.write(text),
-});
+const streams: Output = { out: (text) => void output.write(text), error: (text) => void errors.write(text) };
+const exitCode = await run(process.argv.slice(2), actions, streams, process.env);
 if (servedUntilNow) await Promise.race([Promise.all([output.finish(), errors.finish()]), setTimeout(LAST_WORDS_MS)]);
 else {
   const lost = await output.finish();

@@ -32,6 +32,8 @@ import { addPlayground, type PlaygroundSettings } from "./playground/commands.js
 import { type ServeArgs, type ServeSettings, serveSettings } from "./serve-options.js";
 import { addServeTls } from "./serve-tls.js";
 import type { SimulateArgs, SimulateSettings } from "./simulate/settings.js";
+import type { Environment } from "./sources/environment.js";
+import { OptionSources } from "./sources/option-sources.js";
 import type { StatusSettings } from "./status.js";
 import { parseWhole } from "./values.js";
 import { addWatch, type WatchSettings } from "./watch/commands.js";
@@ -82,14 +84,23 @@ Run one node of a three-node cluster:
   quorate serve --name a --data ./a --client-listen 10.0.0.1:2379 \\
     --cluster a=10.0.0.1:2380,b=10.0.0.2:2380,c=10.0.0.3:2380
 
+Every option can also be set by a variable, such as QUORATE_CLIENT_LISTEN, or in the --config file. Flags override variables,
+which override the file.
+
 Exits with 0 after a requested shutdown, 1 if the node failed, 2 if an option is invalid, and 3 if the node was removed from its
 cluster. Do not restart a removed node; you can delete its data directory.
 `;
 
 /** Runs a command line (without the program name) and returns the exit code. Never throws for a user error. */
-export async function run(args: readonly string[], actions: Actions, output: Output): Promise<ExitCode> {
+export async function run(
+  args: readonly string[],
+  actions: Actions,
+  output: Output,
+  environment: Environment = {},
+): Promise<ExitCode> {
   let exitCode: ExitCode = 0;
-  const program = build(actions, output, (code) => {
+  const sources = new OptionSources(environment, (message) => output.error(`quorate: warning: ${message}\n`));
+  const program = build(actions, output, sources, (code) => {
     exitCode = code;
   });
   try {
@@ -100,12 +111,12 @@ export async function run(args: readonly string[], actions: Actions, output: Out
     if (error instanceof CommanderError) return error.exitCode === 0 ? 0 : 2;
     const failure = describeFailure(error);
     if (failure === null) throw error;
-    output.error(`quorate: ${failure.message}\n`);
+    output.error(`quorate: ${sources.explain(failure.message)}\n`);
     return failure.exitCode;
   }
 }
 
-function build(actions: Actions, output: Output, ended: (code: ExitCode) => void): Command {
+function build(actions: Actions, output: Output, sources: OptionSources, ended: (code: ExitCode) => void): Command {
   const program = new Command("quorate")
     .description("A replicated key-value store that works with every etcd v3 client.")
     .version(version(), "-V, --version", "print the version")
@@ -114,7 +125,7 @@ function build(actions: Actions, output: Output, ended: (code: ExitCode) => void
     .addHelpText("after", notes(EXAMPLES))
     .exitOverride();
   addDev(program, actions, ended);
-  addServe(program, actions, ended);
+  sources.attachToServe(addServe(program, actions, ended));
   addStatus(program, actions, ended);
   addKv(program, async (settings) => ended(await actions.kv(settings)));
   addWatch(program, async (settings) => ended(await actions.watch(settings)));
@@ -124,6 +135,7 @@ function build(actions: Actions, output: Output, ended: (code: ExitCode) => void
   addPlayground(program, async (settings) => ended(await actions.playground(settings)));
   addCheck(program, actions, ended);
   addOffline(program, async (command) => ended(await actions.offline(command)));
+  sources.attachToClients(program);
   addHelpCommands(program);
   configureTexts(program, "quorate", output);
   return program;
@@ -158,7 +170,7 @@ function addSpaceOptions(command: Command): void {
     );
 }
 
-function addServe(program: Command, actions: Actions, ended: (code: ExitCode) => void): void {
+function addServe(program: Command, actions: Actions, ended: (code: ExitCode) => void): Command {
   const serve = program
     .command("serve")
     .description("Run one node of a cluster until SIGINT or SIGTERM.")
@@ -221,6 +233,7 @@ function addServe(program: Command, actions: Actions, ended: (code: ExitCode) =>
     .action(async (args: ServeArgs) => ended(await actions.serve(serveSettings(args), args.jsonStatus === true)));
   addSpaceOptions(serve);
   addServeTls(serve);
+  return serve;
 }
 
 function addDev(program: Command, actions: Actions, ended: (code: ExitCode) => void): void {

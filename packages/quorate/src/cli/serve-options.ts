@@ -6,7 +6,7 @@ import { type TlsArgs, type TlsSettings, tlsSettings } from "./serve-tls.js";
 import { type SpaceArgs, type SpaceSettings, spaceSettings } from "./space-options.js";
 import { checkAddress, checkUrl, isEveryHost, type Member, parseCluster, parseWhole, shown, splitAddress } from "./values.js";
 
-/** The options as given on the command line. */
+/** The options as given on the command line, in variables or in the config file. */
 export interface ServeArgs extends SpaceArgs, TlsArgs {
   readonly name: string;
   readonly cluster: string;
@@ -14,10 +14,10 @@ export interface ServeArgs extends SpaceArgs, TlsArgs {
   readonly clientListen: string;
   readonly peerListen?: string;
   readonly peerAddress?: string;
-  readonly join?: true;
+  readonly join?: boolean;
   readonly advertiseClient?: string;
   readonly clusterToken?: string;
-  readonly leases?: true;
+  readonly leases?: boolean;
   readonly priority?: string;
   readonly heartbeatMs?: string;
   readonly electionMs?: string;
@@ -29,7 +29,7 @@ export interface ServeArgs extends SpaceArgs, TlsArgs {
   readonly memoryBytes?: string;
   readonly maxConnections?: string;
   readonly watchProgressNotifyInterval?: string;
-  readonly jsonStatus?: true;
+  readonly jsonStatus?: boolean;
 }
 
 /** The server's options. An absent field selects the server's default. */

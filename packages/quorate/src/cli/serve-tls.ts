@@ -7,15 +7,17 @@ export interface TlsArgs {
   readonly certFile?: string;
   readonly keyFile?: string;
   readonly trustedCaFile?: string;
-  readonly clientCertAuth?: true;
+  readonly clientCertAuth?: boolean;
   readonly peerCertFile?: string;
   readonly peerKeyFile?: string;
   readonly peerTrustedCaFile?: string;
-  readonly peerClientCertAuth?: true;
-  readonly tlsOptional?: true;
+  readonly peerClientCertAuth?: boolean;
+  readonly tlsOptional?: boolean;
+  /** From QUORATE_SECRET, the config file, or the contents of --secret-file. */
+  readonly secret?: string;
 }
 
-export type TlsSettings = Pick<ServerOptions, "clientTls" | "peerTls">;
+export type TlsSettings = Pick<ServerOptions, "clientTls" | "peerTls" | "secret">;
 
 export function addServeTls(command: Command): void {
   command
@@ -51,7 +53,16 @@ export function tlsSettings(args: TlsArgs): TlsSettings {
     throw usage(
       "--tls-optional needs certificates: pass --cert-file and --key-file for clients, or --peer-cert-file, --peer-key-file and --peer-trusted-ca-file for peers",
     );
-  return { ...(clientTls !== undefined && { clientTls }), ...(peerTls !== undefined && { peerTls }) };
+  const { secret } = args;
+  if (secret !== undefined && peerTls !== undefined)
+    throw usage(
+      "secret and peer certificates are both set: members authenticate with one or the other, so remove the secret or the --peer-…-file options",
+    );
+  return {
+    ...(clientTls !== undefined && { clientTls }),
+    ...(peerTls !== undefined && { peerTls }),
+    ...(secret !== undefined && { secret }),
+  };
 }
 
 /** Returns undefined if no file is given. If only some files are given, the server reports the missing ones. */

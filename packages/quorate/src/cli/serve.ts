@@ -136,7 +136,7 @@ function greeting(settings: ServeSettings): string {
   const own = peerAddressOf(settings);
   const others = settings.cluster.filter(({ name }) => name !== settings.name).map(({ name, address }) => `${name}=${address}`);
   const peers = others.length === 0 ? "alone" : `peers ${others.join(", ")}`;
-  return `serves clients at ${settings.advertiseClient}, peers at ${settings.listenPeer ?? own}${settings.peerTls === undefined ? "" : " through TLS"} (${peers}), data in ${settings.directory}`;
+  return `serves clients at ${settings.advertiseClient}, peers at ${settings.listenPeer ?? own}${(settings.peerTls ?? settings.secret) === undefined ? "" : " through TLS"} (${peers}), data in ${settings.directory}`;
 }
 
 function peerAddressOf({ name, peerAddress, cluster }: ServeSettings): string {

@@ -5,6 +5,7 @@
 import { type ChildProcess, spawn } from "node:child_process";
 import type { NodeView, ProcessState } from "./dev-view.js";
 import { type EventReport, parseReport, type StatusReport } from "./report.js";
+import { withoutOptions } from "./sources/environment.js";
 
 export interface ChildPlan {
   readonly name: string;
@@ -99,6 +100,7 @@ export class SupervisedChild {
     // If this process dies, the IPC channel closes and the node stops.
     const child = spawn(process.execPath, this.#plan.arguments, {
       detached: true,
+      env: withoutOptions(process.env),
       stdio: ["ignore", "ignore", "pipe", "ipc"],
       serialization: "json",
     });

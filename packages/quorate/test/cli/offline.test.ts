@@ -257,6 +257,8 @@ describe("backup and restore", () => {
     expect(online.out).toMatch(
       /online\.backup: whole, \d+ bytes: a snapshot up to (\d+) \(\d+ bytes\) and 0 entries, up to \1 of term/,
     );
+    const endpoints = `127.0.0.1:${ports[11]},127.0.0.1:${ports[9]}`;
+    expect(await quorate("backup", "--endpoints", endpoints, path("second.backup"))).toMatchObject({ code: 0, errors: "" });
     const again = path("restored-again");
     const one = `s=127.0.0.1:${ports[10]}`;
     const second = await quorate("restore", path("online.backup"), "--name", "s", "--cluster", one, "--data", again);

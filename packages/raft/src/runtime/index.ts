@@ -41,4 +41,5 @@ export { call, perform, runTask, type Task } from "./task.js";
 export const createFace = createNodeApi;
 /** @deprecated Use `createHostApi`. */
 export const createHostFace = createHostApi;
+export { editDistance } from "./api/given-options.js";
 export { checkSecret } from "./api/secret.js";

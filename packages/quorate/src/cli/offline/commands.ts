@@ -6,7 +6,7 @@ import { MAX_BUMPED_REVISION } from "../../store/index.js";
 import { addTlsOptions, type ConnectionArgs, tlsOf } from "../connection.js";
 import { usage } from "../failure.js";
 import { notes } from "../help-notes.js";
-import { checkPeerAddress, parseCluster, parseWhole, shown } from "../values.js";
+import { checkPeerAddress, parseCluster, parseEndpoints, parseWhole, shown } from "../values.js";
 
 export interface EntryRange {
   readonly from: number;
@@ -28,6 +28,8 @@ export type OfflineCommand = { readonly json?: boolean } & (
       readonly kind: "backup";
       /** A directory, or the address of a server. */
       readonly source: string;
+      /** From `--endpoints`: servers to try in order. If set, `source` is the first of them. */
+      readonly endpoints?: readonly string[];
       readonly file: string;
       readonly uncommitted: boolean;
       /** Only for a server. */
@@ -124,7 +126,7 @@ function addInspect(log: Command, take: Take): void {
     });
 }
 
-interface BackupArgs extends JsonArgs, Omit<ConnectionArgs, "endpoints"> {
+interface BackupArgs extends JsonArgs, Partial<ConnectionArgs> {
   readonly uncommitted?: true;
   readonly check?: true;
 }
@@ -133,17 +135,37 @@ function addBackup(program: Command, take: Take): void {
   const backup = program
     .command("backup")
     .description("Back up a running server, or the data directory of a stopped node, to a file.")
-    .argument("<source>", "a server's client address (host:port) or a data directory; with --check, the backup file")
+    .argument(
+      "<source>",
+      "a server's client address (host:port) or a data directory; omit it with --endpoints; with --check, the backup file",
+    )
     .argument("[file]", "the backup file to create; an existing file is never overwritten")
+    .option(
+      "--endpoints <list>",
+      "back up the first of these servers that responds: host:port,host:port,…; or set QUORATE_ENDPOINTS",
+    )
     .option("--uncommitted", "for a directory: include entries that are not known to be committed")
     .option("--check", "verify an existing backup instead of creating one")
     .option("--json", JSON_OPTION)
     .action((source: string, file: string | undefined, args: BackupArgs) => {
       if (args.check === true) return take({ kind: "check", file: source, ...asJson(args) });
-      if (file === undefined) throw usage("the file argument is missing: specify the path of the backup to create");
       const tls = tlsOf(args);
-      const about = { ...(tls !== undefined && { tls }), ...asJson(args) };
-      return take({ kind: "backup", source, file, uncommitted: args.uncommitted === true, ...about });
+      const common = {
+        kind: "backup",
+        uncommitted: args.uncommitted === true,
+        ...(tls !== undefined && { tls }),
+        ...asJson(args),
+      } as const;
+      if (file !== undefined) {
+        // An explicit source overrides QUORATE_ENDPOINTS, but contradicts the flag.
+        if (backup.getOptionValueSource("endpoints") === "cli")
+          throw usage(`the source ${shown(source)} and --endpoints are both given: remove one of them`);
+        return take({ ...common, source, file });
+      }
+      if (args.endpoints === undefined || isEndpoint(source))
+        throw usage("the file argument is missing: specify the path of the backup to create");
+      const endpoints = parseEndpoints("--endpoints", args.endpoints, tls !== undefined);
+      return take({ ...common, source: endpoints[0] ?? "", endpoints, file: source });
     });
   addTlsOptions(backup);
 }

@@ -119,21 +119,23 @@ async function* backupFrom(endpoint: string, credentials: TlsCredentials | null)
 
 async function backUpServer(command: Command<"backup">, host: OfflineHost): Promise<ExitCode> {
   const { source, file, tls } = command;
-  const endpoint = normalizeAddress(source, tls !== undefined);
-  try {
-    const backup = await writeBackupFile(file, backupFrom(endpoint, clientCredentials(tls)));
-    tell(host, command, [summaryLine(file, backup)], backupFacts(file, backup));
-    return 0;
-  } catch (error) {
-    if (error instanceof CallError)
-      throw new CommandFailure(`${endpoint}: ${describeCallFailure(error)}; no backup was written`, 1, error);
-    throw error;
+  const failures: string[] = [];
+  for (const endpoint of command.endpoints ?? [normalizeAddress(source, tls !== undefined)]) {
+    try {
+      const backup = await writeBackupFile(file, backupFrom(endpoint, clientCredentials(tls)));
+      tell(host, command, [summaryLine(file, backup)], backupFacts(file, backup));
+      return 0;
+    } catch (error) {
+      if (!(error instanceof CallError)) throw error;
+      failures.push(`${endpoint}: ${describeCallFailure(error)}`);
+    }
   }
+  throw new CommandFailure(`${failures.join("; ")}; no backup was written`);
 }
 
 async function backUp(command: Command<"backup">, host: OfflineHost): Promise<ExitCode> {
   const { source, file, uncommitted } = command;
-  if (isEndpoint(source) && !existsSync(source)) return backUpServer(command, host);
+  if (command.endpoints !== undefined || (isEndpoint(source) && !existsSync(source))) return backUpServer(command, host);
   const backup = await backUpDirectory(source, file, { uncommitted });
   const { leftOut } = backup;
   const lines = [summaryLine(file, backup)];

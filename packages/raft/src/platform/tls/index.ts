@@ -9,3 +9,4 @@ export { TlsCredentials } from "./credentials.js";
 export { checkServerName, NO_TLS, tlsErrorText, UNTRUSTED } from "./error-texts.js";
 export type { FileOption, TlsFiles } from "./files.js";
 export { TLS_FIRST_BYTE } from "./handshakes.js";
+export { textOf } from "./pem.js";

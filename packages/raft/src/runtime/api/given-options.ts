@@ -54,7 +54,7 @@ function isNear(name: string, option: string): boolean {
   const wanted = name.toLowerCase();
   if (words.length > 2 && shorter.includes(wanted)) return true;
   const length = Math.min(name.length, option.length);
-  return distance(wanted, option.toLowerCase()) <= (length < 5 ? 0 : length < 8 ? 1 : 2);
+  return editDistance(wanted, option.toLowerCase()) <= (length < 5 ? 0 : length < 8 ? 1 : 2);
 }
 
 function wordsOf(name: string): readonly string[] {
@@ -62,7 +62,7 @@ function wordsOf(name: string): readonly string[] {
 }
 
 /** The Levenshtein distance between two strings. */
-function distance(one: string, other: string): number {
+export function editDistance(one: string, other: string): number {
   let row = Array.from({ length: other.length + 1 }, (_, place) => place);
   for (const [line, letter] of Array.from(one).entries()) {
     const next = [line + 1];
