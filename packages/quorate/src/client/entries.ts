@@ -74,18 +74,23 @@ const FIRST_KEYS = 100;
 const MAX_PAGE_KEYS = 10_000;
 const PAGE_BYTES = 4 * 1024 * 1024;
 
+export interface PageOptions extends ReadOptions {
+  readonly keysOnly?: boolean | undefined;
+}
+
 /** Reads a range at one revision, in pages of bounded size. */
 export async function* readPages(
   calls: Calls,
   { key, rangeEnd }: KeyRange,
-  { stale = false, ...options }: ReadOptions,
+  { stale = false, keysOnly = false, ...options }: PageOptions,
   at = 0,
 ): AsyncGenerator<Page, void> {
   let start = key;
   let limit = FIRST_KEYS;
   let revision = at;
   for (;;) {
-    const { header, response } = await range(calls, { key: start, rangeEnd, limit, revision, serializable: stale }, options);
+    const request = { key: start, rangeEnd, limit, revision, keysOnly, serializable: stale };
+    const { header, response } = await range(calls, request, options);
     if (revision === 0) revision = header.revision;
     const { kvs, more } = response;
     yield { keyValues: kvs, revision, clusterId: header.clusterId };

@@ -25,6 +25,7 @@ export type { Lease, LeaseOptions } from "./lease.js";
 export type { LockKeyOptions } from "./lock-keys.js";
 export { MemberClient, type MemberSettings } from "./member-client.js";
 export { verdictOf } from "./outcomes.js";
+export { type JobStatus, listJobs, listLocks } from "./recipes/inspect.js";
 export type { Leadership, LeadOptions } from "./recipes/lead.js";
 export type { Lock, LockOptions } from "./recipes/lock.js";
 export { Store, type WriteOptions } from "./store.js";

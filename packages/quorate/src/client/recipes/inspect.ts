@@ -1,0 +1,67 @@
+/** Lists the locks, leaders and scheduled jobs of a cluster, for the command line and the console. */
+import {
+  groupLocks,
+  isNamedAfterItsLease,
+  isNotAttachedTo,
+  JOBS_PREFIX,
+  type JobRecord,
+  type KeyValue,
+  type LockStatus,
+  leaseInName,
+  MAX_TXN_OPS,
+  ONCE_PREFIX,
+  parseJobRecord,
+  rangeOp,
+  semaphorePrefix,
+} from "../../protocol/index.js";
+import type { Calls, RequestOptions } from "../calls.js";
+import { readPages } from "../entries.js";
+import { keyText, rangeOf } from "../keys.js";
+import { txn } from "../kv.js";
+
+/**
+ * Lists the holders and waiters of all locks, elections and semaphores whose name starts with `prefix`. Nothing indexes lock
+ * keys, so this reads the name of every key with that prefix.
+ */
+export async function listLocks(calls: Calls, prefix = "", options: RequestOptions = {}): Promise<LockStatus[]> {
+  const prefixes = prefix === "" ? [""] : [prefix, JOBS_PREFIX + prefix, ONCE_PREFIX + prefix, semaphorePrefix(prefix)];
+  const found = new Map<string, KeyValue>();
+  for (const each of prefixes)
+    for await (const { keyValues } of readPages(calls, rangeOf({ prefix: each }), { ...options, keysOnly: true }))
+      for (const keyValue of await readLockKeys(calls, keyValues, options)) found.set(keyText(keyValue.key), keyValue);
+  return groupLocks([...found.values()], keyText).filter(({ name }) => name.startsWith(prefix));
+}
+
+/** etcd 3.7 omits leases from a `keys_only` listing. Comparisons rule out ordinary data without transferring its values. */
+async function readLockKeys(calls: Calls, listed: readonly KeyValue[], options: RequestOptions): Promise<KeyValue[]> {
+  const named = listed.filter(({ key }) => leaseInName(key) !== null);
+  const found: KeyValue[] = [];
+  for (let start = 0; start < named.length; start += MAX_TXN_OPS) {
+    const keys = named.slice(start, start + MAX_TXN_OPS).map(({ key }) => key);
+    const compare = keys.map((key) => isNotAttachedTo(key, leaseInName(key) ?? 0n));
+    const { response } = await txn(calls, { compare, failure: keys.map((key) => rangeOp({ key })) }, "read", options);
+    for (const each of response.responses)
+      if (each.kind === "range") found.push(...each.response.kvs.filter(isNamedAfterItsLease));
+  }
+  return found;
+}
+
+export interface JobStatus extends JobRecord {
+  readonly name: string;
+}
+
+/** Lists the last run of every job that has run at least once, sorted by name. A run whose process died is `interrupted`. */
+export async function listJobs(calls: Calls, options: RequestOptions = {}): Promise<JobStatus[]> {
+  const jobs: JobStatus[] = [];
+  const running = new Set<string>();
+  for await (const { keyValues } of readPages(calls, rangeOf(JOBS_PREFIX), options))
+    for (const each of keyValues) {
+      const name = keyText(each.key).slice(JOBS_PREFIX.length);
+      const record = parseJobRecord(keyText(each.value));
+      if (isNamedAfterItsLease(each)) running.add(name);
+      else if (record !== null) jobs.push({ ...record, name });
+    }
+  return jobs.map((job) =>
+    job.state === "running" && !running.has(`${job.name}/${job.lease}`) ? { ...job, state: "interrupted" } : job,
+  );
+}
