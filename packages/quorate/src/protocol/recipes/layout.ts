@@ -42,7 +42,7 @@ export function parseJobRecord(text: string): JobRecord | null {
     const record = JSON.parse(text) as JobRecord;
     const { cron, timeZone, tick, runner, lease, state, startedAt } = record;
     const isComplete = [cron, timeZone, tick, runner, lease, state, startedAt].every((field) => typeof field === "string");
-    return isComplete && !Number.isNaN(Date.parse(tick)) ? record : null;
+    return isComplete && /^\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{3}Z$/.test(tick) ? record : null;
   } catch {
     return null;
   }
