@@ -74,6 +74,7 @@ export {
   type RaftNodeOptions,
   type ReadOptions,
   type Session,
+  type SessionPosition,
   type SessionStatus,
   type StateMachine,
 } from "./runtime/index.js";

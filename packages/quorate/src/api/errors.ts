@@ -1,6 +1,7 @@
 /** The statuses that etcd's clients know, and the translation of the node's and the store's errors to them. */
 import { RaftError } from "@quorate/raft";
 import type { StoreFault } from "../protocol/index.js";
+import { RESULT_NOT_KEPT, SESSION_ENDED } from "../protocol/session.js";
 import { GrpcCode, GrpcError } from "../transport/grpc/status.js";
 
 export const MEMBER_STARTING = new GrpcError(GrpcCode.UNAVAILABLE, "etcdserver: the member is starting");
@@ -36,7 +37,10 @@ export function nodeError(error: unknown): unknown {
       return NO_LEADER;
     case "leadershipLost":
       return new GrpcError(GrpcCode.UNAVAILABLE, "etcdserver: request timed out, possibly due to previous leader failure");
+    case "sessionExpired":
+      return new GrpcError(GrpcCode.ABORTED, SESSION_ENDED);
     case "resultUnavailable":
+      if (error.outcome === "executed") return new GrpcError(GrpcCode.RESOURCE_EXHAUSTED, RESULT_NOT_KEPT);
       return new GrpcError(GrpcCode.UNAVAILABLE, "etcdserver: request timed out, possibly due to connection lost");
     case "notVoter":
     case "noTarget":
@@ -77,8 +81,6 @@ export function nodeError(error: unknown): unknown {
     case "closed":
     case "failed":
       return SERVER_STOPPED;
-    // The server opens no sessions.
-    case "sessionExpired":
     case "invalidArgument":
     case "dataDirectory":
     case "address":

@@ -9,6 +9,7 @@ import { electionRoutes, lockRoutes } from "./locks/routes.js";
 import { maintenanceRoutes } from "./maintenance/routes.js";
 import { type LeaderState, logUnexpectedErrors, mapNodeErrors, requireLeader, requireStarted } from "./pipeline/interceptors.js";
 import { type Interceptor, Pipeline } from "./pipeline/pipeline.js";
+import { sessionRoutes } from "./sessions.js";
 import { UnsupportedApi } from "./unsupported.js";
 import { type WatchOptions, WatchService } from "./watch/watch-service.js";
 
@@ -57,6 +58,7 @@ export function createServices({ backend, leader, electionTimeoutMs, watch, inte
     ...maintenanceRoutes(backendNow),
     ...lockRoutes(pipeline.methods, watches.hub),
     ...electionRoutes(pipeline.methods, watches.hub),
+    ...sessionRoutes(backendNow, pipeline.methods),
     ...healthRoutes(backendNow),
     ...unsupported.routes(),
   ]);

@@ -47,12 +47,14 @@ export async function propose(
   context: CallContext,
 ): Promise<Uint8Array> {
   let applied: { readonly result: Uint8Array; readonly term: number };
+  const { session } = context;
   try {
-    applied = await backend.node.propose(commandOf(kind, request), { timeoutMs: timeoutOf(context) });
+    applied = await backend.node.propose(commandOf(kind, request), { timeoutMs: timeoutOf(context), session });
   } catch (error) {
     backend.failedProposals += 1;
     throw error;
   }
+  if (session !== undefined) session.isRecorded = true;
   const result = decodeResult(applied.result);
   if (!result.ok) throw faultError(result.fault);
   return encodeResponseWithHeader(backend.origin(applied.term), result);

@@ -1,14 +1,16 @@
 /**
- * Sends calls with a deadline, and retries them. Reads and idempotent writes are retried after any transient failure. Other
- * writes are retried only if no earlier attempt can have been executed.
+ * Sends calls with a deadline, and retries them. Reads, idempotent writes and writes in a session (session/) are retried after
+ * any transient failure. Other writes are retried only if no earlier attempt can have been executed.
  */
 import { setTimeout as wait } from "node:timers/promises";
 import type { DescMessage, DescMethodUnary, MessageInitShape, MessageShape } from "@bufbuild/protobuf";
 import type { Outcome } from "@quorate/raft/runtime";
 import { decode, encode, pathOf } from "../protocol/rpc.js";
-import { CallCode, CallError, type Channel } from "./channel.js";
+import { SESSION_METHODS } from "../protocol/session.js";
+import { CallCode, CallError, type Channel, RecordedRefusal } from "./channel.js";
 import { fromCallError, StoreError } from "./errors.js";
-import { verdictOf } from "./outcomes.js";
+import { isSessionEnded, isUnimplemented, verdictOf } from "./outcomes.js";
+import { Sessions, type Ticket } from "./session/sessions.js";
 import { allowManyListeners, createController, link } from "./signals.js";
 import { traced } from "./tracing.js";
 import { WaitWarning } from "./wait-warning.js";
@@ -21,7 +23,7 @@ export interface RequestOptions {
 }
 
 export interface InternalOptions extends RequestOptions {
-  /** Called before each attempt. */
+  /** Called before each attempt that may execute anew. A retry in a session may return the result of an earlier attempt. */
   readonly onSend?: () => void;
   /** Marks a cleanup call, which is still allowed while the store is closing. */
   readonly whileClosing?: boolean;
@@ -31,7 +33,7 @@ export interface InternalOptions extends RequestOptions {
   readonly alsoRetry?: (error: CallError) => boolean;
 }
 
-/** `repeatable` is an idempotent write, which is safe to execute twice. */
+/** `repeatable` is an idempotent write, which is safe to execute twice. A `write` is executed at most once. */
 export type CallKind = "read" | "repeatable" | "write";
 
 export const DEFAULT_TIMEOUT_MS = 10_000;
@@ -40,6 +42,8 @@ export const DEFAULT_TIMEOUT_MS = 10_000;
  * because some requests are legitimately slow.
  */
 const FIRST_ATTEMPT_MS = 3000;
+/** A write in a session gets another millisecond per this many bytes, so that a slow upload is not restarted. */
+const SLOW_BYTES_PER_MS = 100;
 /** An attempt with less time would probably time out in flight, and turn a known outcome into an unknown one. */
 const MIN_ATTEMPT_MS = 100;
 const FIRST_PAUSE_MS = 20;
@@ -50,9 +54,11 @@ export class Calls {
   readonly channel: Channel;
   readonly waitWarning: WaitWarning;
   readonly #closing = createController();
+  readonly #sessions: Sessions;
 
   constructor(channel: Channel) {
     this.channel = channel;
+    this.#sessions = new Sessions(channel);
     this.waitWarning = new WaitWarning(channel.warn);
   }
 
@@ -68,37 +74,69 @@ export class Calls {
   async #callWithRetries(path: string, request: Uint8Array, kind: CallKind, options: InternalOptions): Promise<Uint8Array> {
     const { signal, timeoutMs = DEFAULT_TIMEOUT_MS, onSend, whileClosing = false, isStale, alsoRetry } = options;
     if (signal !== undefined) allowManyListeners(signal);
-    const deadline = performance.now() + timeoutMs;
-    let attemptMs = kind === "write" ? timeoutMs : FIRST_ATTEMPT_MS;
+    let now = performance.now();
+    const deadline = now + timeoutMs;
+    const method = kind === "write" ? SESSION_METHODS.indexOf(path) : -1;
+    let attemptMs = FIRST_ATTEMPT_MS + (method < 0 ? 0 : 1000 * Math.floor(request.length / SLOW_BYTES_PER_MS / 1000));
+    let ticket: Ticket | null = null;
     let known: CallError | null = null;
     // The outcome covers all attempts, because a later rejection proves nothing about an earlier attempt.
     let outcome: Outcome = "not-executed";
-    for (const pause of pauses()) {
-      if (!whileClosing) this.check(signal, outcome);
-      const limitMs = Math.max(1, Math.min(attemptMs, deadline - performance.now(), MAX_TIMER_MS));
-      onSend?.();
-      try {
-        const response = await this.channel.unary(path, request, { timeoutMs: limitMs, signal, isStale });
-        this.waitWarning.served();
-        return response;
-      } catch (error) {
-        if (!(error instanceof CallError)) throw error;
-        const verdict = verdictOf(error);
-        if (kind !== "read" && verdict.outcome !== "not-executed") outcome = verdict.outcome;
-        if (verdict.isTransient) this.waitWarning.failed(error.message);
+    let backoff: Generator<number, never> | null = null;
+    try {
+      for (; ; now = performance.now()) {
         if (!whileClosing) this.check(signal, outcome);
-        const mayRepeat =
-          (verdict.isTransient || alsoRetry?.(error) === true) && (kind !== "write" || outcome === "not-executed");
-        // If the last attempt timed out before it reached a server, the previous error is more informative.
-        const reason: CallError = error.reachedServer || error.code !== CallCode.DEADLINE_EXCEEDED ? error : (known ?? error);
-        if (!mayRepeat || performance.now() + pause + Math.min(MIN_ATTEMPT_MS, timeoutMs / 10) >= deadline)
-          throw fromCallError(reason, outcome);
-        known = reason;
+        let isSent = false;
+        try {
+          const isNew = ticket === null;
+          if (isNew && method >= 0) {
+            const taken = this.#sessions.take(now);
+            ticket = taken === undefined ? await this.#sessions.wait(timerMs(deadline - now), signal) : taken;
+            if (taken === undefined) now = performance.now();
+          }
+          if (isNew) onSend?.();
+          // A plain write cannot be retried after a timeout, so it gets all the time.
+          const limitMs = timerMs(kind === "write" && ticket === null ? deadline - now : Math.min(attemptMs, deadline - now));
+          isSent = true;
+          const response = await (ticket === null
+            ? this.channel.unary(path, request, { timeoutMs: limitMs, signal, isStale })
+            : ticket.session.send(ticket.sequence, method, request, limitMs, signal));
+          this.waitWarning.served();
+          return response;
+        } catch (error) {
+          if (!(error instanceof CallError)) throw error;
+          const verdict = verdictOf(error);
+          if (error instanceof RecordedRefusal) outcome = verdict.outcome;
+          else if (isSent && kind !== "read" && verdict.outcome !== "not-executed") outcome = verdict.outcome;
+          const isUnsupported = ticket !== null && isUnimplemented(error);
+          const isEnded = ticket !== null && isSessionEnded(error);
+          if (isUnsupported) this.#sessions.usePlainMethods();
+          else if (ticket !== null && isEnded) this.#sessions.ended(ticket);
+          else if (verdict.isTransient) this.waitWarning.failed(error.message);
+          // If an attempt may have been executed, only the same ticket makes another attempt safe.
+          if (ticket !== null && outcome === "not-executed") {
+            this.#sessions.release(ticket);
+            ticket = null;
+          }
+          if (!whileClosing) this.check(signal, outcome);
+          const isSafe = kind !== "write" || outcome === "not-executed" || (ticket !== null && !isEnded);
+          const mayRepeat = isSafe && (verdict.isTransient || isUnsupported || alsoRetry?.(error) === true);
+          // If the last attempt timed out before it reached a server, the previous error is more informative.
+          const isVague = isUnsupported || (!error.reachedServer && error.code === CallCode.DEADLINE_EXCEEDED);
+          const reason: CallError = isVague ? (known ?? error) : error;
+          backoff ??= pauses();
+          const pause = backoff.next().value;
+          if (!mayRepeat || performance.now() + pause + Math.min(MIN_ATTEMPT_MS, timeoutMs / 10) >= deadline)
+            throw fromCallError(reason, outcome);
+          known = reason;
+          // Only a timeout suggests that the request needs more time. After other failures, a frozen server is still left quickly.
+          if (error.code === CallCode.DEADLINE_EXCEEDED || method < 0) attemptMs *= 2;
+          await this.pause(pause, signal);
+        }
       }
-      attemptMs *= 2;
-      await this.pause(pause, signal);
+    } finally {
+      if (ticket !== null) this.#sessions.release(ticket);
     }
-    throw new Error("unreachable");
   }
 
   /** Like `call`, but decodes the response. If the response is malformed, the outcome of a write is unknown. */
@@ -144,10 +182,20 @@ export class Calls {
     await wait(ms, undefined, { signal: either.signal, ref: !isBackground }).catch(() => undefined);
   }
 
-  /** Rejects all further calls except cleanup calls. `channel.close()` cancels those too. */
+  /** Rejects all further calls except cleanup calls. `close` cancels those too. */
   beginToClose(): void {
     this.#closing.abort();
   }
+
+  /** Frees the session, and closes the channel. */
+  async close(): Promise<void> {
+    await this.#sessions.close();
+    this.channel.close();
+  }
+}
+
+function timerMs(ms: number): number {
+  return Math.max(1, Math.min(ms, MAX_TIMER_MS));
 }
 
 /** Exponential backoff, with jitter so that clients do not retry in lockstep. */

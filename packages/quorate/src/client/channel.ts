@@ -34,6 +34,9 @@ export class CallError extends Error {
 /** The call ended with a gRPC status from the server. `message` has its text. */
 export class RefusedCall extends CallError {}
 
+/** The status is the result that a session recorded for a write, so it also applies to the earlier attempts. */
+export class RecordedRefusal extends RefusedCall {}
+
 /** The response was plain HTTP instead of gRPC, usually from a proxy. */
 export class HttpError extends CallError {
   readonly status: number;

@@ -5,6 +5,7 @@
  * server version or proxy can make the client less precise, but never wrong.
  */
 import type { Outcome } from "@quorate/raft/runtime";
+import { RESULT_NOT_KEPT, SESSION_ENDED } from "../protocol/session.js";
 import { CallCode, type CallError, HttpError, RefusedCall } from "./channel.js";
 import type { StoreErrorCode } from "./errors.js";
 
@@ -36,6 +37,13 @@ function says(pattern: RegExp): Match {
   return (error) => error instanceof RefusedCall && pattern.test(error.message.replace(/^etcdserver: /, ""));
 }
 
+function saysExactly(text: string): Match {
+  return (error) => error instanceof RefusedCall && error.message === text;
+}
+
+export const isSessionEnded = saysExactly(SESSION_ENDED);
+export const isUnimplemented = status(CallCode.UNIMPLEMENTED);
+
 /** Codes with which a server rejects a request as a whole. gRPC libraries never produce them for a request in flight. */
 const REJECTED = [
   CallCode.INVALID_ARGUMENT,
@@ -63,6 +71,9 @@ const TABLE: readonly (readonly [Match, StoreErrorCode, Outcome, "transient" | "
   [says(/^rpc not supported for learner$/i), "unavailable", "not-executed", "transient"],
   [says(/^too many requests$|^the server holds \d+ bytes of unfinished requests/), "overloaded", "not-executed", "transient"],
   [says(/^request is too large$|^grpc: received message .*larger than max/), "tooLarge", "not-executed", "final"],
+
+  [isSessionEnded, "unavailable", "not-executed", "transient"],
+  [saysExactly(RESULT_NOT_KEPT), "tooLarge", "executed", "final"],
 
   // The state machine rejected the request.
   [says(/^mvcc: required revision has been compacted$/), "compacted", "not-executed", "final"],

@@ -255,6 +255,6 @@ async function closeAll({ calls, leases, working, closeRest }: Shared): Promise<
   await Promise.race([Promise.all(working), late]);
   clearTimeout(timer);
   await leases.releaseAll();
-  calls.channel.close();
+  await calls.close();
   await closeRest();
 }

@@ -1,7 +1,7 @@
 /** Derives the options of the Raft node from the server's options and its memory plan. */
 import type { RaftNodeOptions } from "@quorate/raft";
 import { type HistoryObserver, KvMachine } from "../store/index.js";
-import type { MemoryPlan } from "./memory/plan.js";
+import { type MemoryPlan, SESSION_LIMITS } from "./memory/plan.js";
 import type { ServerOptions } from "./options.js";
 
 export function nodeOptions(options: ServerOptions, memory: MemoryPlan, observer: HistoryObserver): RaftNodeOptions<KvMachine> {
@@ -18,6 +18,8 @@ export function nodeOptions(options: ServerOptions, memory: MemoryPlan, observer
     maxTrailingBytes,
     maxPendingBytes,
     segmentBytes,
+    maxSessions: memory.maxSessions,
+    ...SESSION_LIMITS,
     ...shared,
     id: name,
     stateMachine: () => new KvMachine({ maxMemoryBytes: memory.maxDataBytes, observer }),

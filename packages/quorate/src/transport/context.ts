@@ -1,4 +1,5 @@
 /** What every request carries besides its message, whichever transport it arrived on. */
+import type { CallCounts } from "./grpc/call-counts.js";
 
 /** gRPC metadata or HTTP headers. Names are in lower case. */
 export type Metadata = Readonly<Record<string, string | readonly string[] | undefined>>;
@@ -24,6 +25,19 @@ export interface CallContext {
   readonly timeoutMs: number | null;
   /** Set if a service makes this call on behalf of another request. */
   readonly parent?: CallContext;
+  /** Set if the call is an exactly-once write. */
+  readonly session?: CallInSession;
+  /** The transport's counters for a method, so that a request that carries other calls can count them. */
+  countsOf?(path: string): CallCounts | undefined;
+}
+
+/** The identity of a write in its client's session. */
+export interface CallInSession {
+  readonly id: number;
+  readonly sequence: number;
+  readonly lowestWaiting: number;
+  /** Set by the handler once it has the result that the session recorded. */
+  isRecorded: boolean;
 }
 
 /**

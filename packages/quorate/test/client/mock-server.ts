@@ -54,8 +54,10 @@ export async function mockServer(handle: Handler, host = "127.0.0.1", wantedPort
   const mock: MockServer = { port, address: `${host}:${port}`, sessions: [], requests: 0, handle };
   server.on("session", (session) => mock.sessions.push(session.on("error", () => undefined)));
   server.on("stream", (stream, headers) => {
-    mock.requests += 1;
     stream.on("error", () => undefined).resume();
+    // Like etcd, the server has no sessions.
+    if (headers[":path"]?.startsWith("/quoratepb.") === true) return refuse(12, "unknown service")(stream, headers);
+    mock.requests += 1;
     mock.handle(stream, headers);
   });
   return mock;

@@ -1,9 +1,11 @@
 /** An in-memory store behind a `Channel`, for tests on a fake clock. A test can delay responses and withhold watch events. */
+
 import { expect } from "vitest";
 import type { Backend } from "../../src/api/backend.js";
 import { WatchService } from "../../src/api/watch/watch-service.js";
 import { Calls } from "../../src/client/calls.js";
 import type { Channel, ClientStream, StreamListener } from "../../src/client/channel.js";
+import { RefusedCall } from "../../src/client/channel.js";
 import { Leases } from "../../src/client/lease.js";
 import type { LockContext } from "../../src/client/recipes/lock-queue.js";
 import { Watches } from "../../src/client/watch/watches.js";
@@ -74,6 +76,7 @@ export class ScriptedCluster implements Channel {
   }
 
   async unary(path: string, request: Uint8Array): Promise<Uint8Array> {
+    if (path.startsWith("/quoratepb.")) throw new RefusedCall(12, "unknown service");
     const name = path.slice(path.lastIndexOf("/") + 1);
     const method = name === "Txn" && isReadOnly(decodeTxnRequest(request)) ? "ReadTxn" : name;
     const response = this.#execute(method, request);

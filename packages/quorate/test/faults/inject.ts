@@ -7,7 +7,7 @@ import type { Step, Target } from "./plan.js";
 import type { Passing } from "./relay.js";
 
 const PATHS: Readonly<Record<Target, RegExp>> = {
-  write: /KV\/(Put|DeleteRange|Txn)$/,
+  write: /(KV\/(Put|DeleteRange|Txn)|Session\/Write)$/,
   read: /KV\/Range$/,
   watch: /Watch\/Watch$/,
   lease: /Lease\//,

@@ -20,6 +20,12 @@ const CONNECTION_BYTES = 64 * 1024;
 const MIN_CONNECTIONS = 1000;
 /** Equal to the limit on concurrent calls. */
 const MAX_CONNECTIONS = 65_536;
+/** The writes that one client may have in flight, and the bytes of their results that are kept for retries. */
+export const SESSION_LIMITS = { maxSessionRequests: 1024, maxSessionResultBytes: 128 * 1024 } as const;
+/** The memory of a session at both limits, rounded up. */
+const SESSION_BYTES = 512 * 1024;
+const MIN_SESSIONS = 64;
+const MAX_SESSIONS = 10_000;
 
 export interface MemoryPlan {
   /** If the data exceeds this size, the node stops with an error. */
@@ -38,6 +44,7 @@ export interface MemoryPlan {
   readonly maxUnfinishedBytes: number;
   readonly maxUnreadBytes: number;
   readonly maxConnections: number;
+  readonly maxSessions: number;
 }
 
 /** The smallest limit of this process, its cgroup (a container or a systemd slice) and the machine. */
@@ -76,5 +83,6 @@ export function planMemory(available: number, heapLimit = getHeapStatistics().he
     maxUnfinishedBytes: share(8, 256 * MEBIBYTE),
     maxUnreadBytes: share(4, 1024 * MEBIBYTE),
     maxConnections: Math.max(MIN_CONNECTIONS, share(4 * CONNECTION_BYTES, MAX_CONNECTIONS)),
+    maxSessions: Math.max(MIN_SESSIONS, share(8 * SESSION_BYTES, MAX_SESSIONS)),
   };
 }

@@ -19,6 +19,12 @@ export class CallCounts {
   readonly latencies: number[] = Array.from({ length: LATENCY_BOUNDS.length + 1 }, () => 0);
   latencySeconds = 0;
 
+  /** A unary call whose request has arrived. */
+  begin(requestBytes: number): void {
+    this.started += 1;
+    this.received(requestBytes);
+  }
+
   received(bytes: number): void {
     this.messagesReceived += 1;
     this.bytesReceived += bytes;

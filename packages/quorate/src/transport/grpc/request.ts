@@ -4,6 +4,7 @@
 
 import type { CallContext, Caller, Metadata } from "../context.js";
 import type { PreparedHeaders, RequestHeaders } from "../index.js";
+import type { CallCounts } from "./call-counts.js";
 import { ACCEPT_ENCODING, refusalOfEncoding } from "./compression.js";
 import { errorHeaders, WRONG_CONTENT_TYPE, WRONG_METHOD } from "./headers.js";
 import type { ServedMethod } from "./server.js";
@@ -25,6 +26,7 @@ export class GrpcRequest implements CallContext {
   /** The response to a request that can never be served. `code` is null if the request is not gRPC. */
   readonly refusal: { readonly code: number | null; readonly headers: PreparedHeaders } | null;
   readonly #headers: RequestHeaders;
+  readonly #methods: ReadonlyMap<string, ServedMethod>;
   #metadata: Metadata | null = null;
 
   constructor(
@@ -34,6 +36,7 @@ export class GrpcRequest implements CallContext {
     services: ReadonlySet<string>,
   ) {
     this.#headers = headers;
+    this.#methods = methods;
     this.headerBytes = headers.bytes > FREE_HEADER_BYTES ? headers.bytes : 0;
     this.path = headers.path;
     this.caller = caller;
@@ -47,6 +50,10 @@ export class GrpcRequest implements CallContext {
   get metadata(): Metadata {
     this.#metadata ??= gather(this.#headers);
     return this.#metadata;
+  }
+
+  countsOf(path: string): CallCounts | undefined {
+    return this.#methods.get(path)?.counts;
   }
 
   #refusal(services: ReadonlySet<string>, hasTimeout: boolean): GrpcRequest["refusal"] {

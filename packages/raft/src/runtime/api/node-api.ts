@@ -18,6 +18,7 @@ import {
   unexplained,
 } from "../group/requests.js";
 import { type ClientSession, openClientSession } from "../group/sessions/client-session.js";
+import { relayCommand } from "../group/sessions/relay.js";
 import type { BackupSource } from "../group/snapshots/online-backup.js";
 import { RaftError } from "./errors.js";
 import { invalid, shown } from "./given-options.js";
@@ -46,8 +47,12 @@ export function createNodeApi<Machine extends StateMachine>(node: Group<Machine>
 
   function propose(
     command: Uint8Array,
-    { timeoutMs, signal, caller = "", onlyInTerm = 0 }: ProposeOptions = NO_OPTIONS,
+    { timeoutMs, signal, caller = "", onlyInTerm = 0, session }: ProposeOptions = NO_OPTIONS,
   ): Promise<ProposeResult> {
+    if (session !== undefined) {
+      if (onlyInTerm !== 0) return Promise.reject(invalid("onlyInTerm cannot be combined with session: leave one of them out"));
+      return promised(signal, (settle) => relayCommand(node, session, command, timeoutMs, caller, settle));
+    }
     if (signal !== undefined)
       return promised(signal, (settle) => submitProposal(node, command, timeoutMs, settle, caller, onlyInTerm));
     const refusal = refuseProposal(node, command, timeoutMs, caller);
@@ -207,6 +212,7 @@ function sessionApi<Machine extends StateMachine>(session: ClientSession<Machine
   return {
     id: session.id,
     expireAfterMs: session.expireAfter / 1000,
+    maxRequests: session.maxRequests,
     get nextSequence() {
       return session.nextSequence;
     },

@@ -27,9 +27,24 @@ export interface ProposeOptions {
    * waits for the next leader.
    */
   readonly onlyInTerm?: Term;
+  /**
+   * Makes one attempt on behalf of a remote client that numbers and retries its own commands, possibly on other nodes. Open the
+   * session for it with `keepAlive: false`. The outcome of an error describes only this attempt. Cannot be combined with
+   * `onlyInTerm`.
+   */
+  readonly session?: SessionPosition | undefined;
   /** The promise always settles within this time. At most 86,400,000 (one day), default 5,000. */
   readonly timeoutMs?: number;
   readonly signal?: AbortSignalLike;
+}
+
+/** Identifies a command in a session. */
+export interface SessionPosition {
+  readonly id: Index;
+  /** A retry has the same number. It must be less than `lowestWaiting` plus the session's `maxRequests`. */
+  readonly sequence: number;
+  /** The lowest sequence number that the client may still send. Commands below it fail with `sessionExpired` from now on. */
+  readonly lowestWaiting: number;
 }
 
 /** The result of a command and its position in the log. */
@@ -67,6 +82,8 @@ export interface OpenSessionOptions {
 export interface Session {
   readonly id: Index;
   readonly expireAfterMs: number;
+  /** The range of sequence numbers that may be in flight: `maxSessionRequests` of the node that opened the session. */
+  readonly maxRequests: number;
   /** The sequence number of the next command. To support `resume`, persist it together with the command before you propose. */
   readonly nextSequence: number;
   /**

@@ -61,6 +61,10 @@ export function unknownOutcome(
   });
 }
 
+function replaced(): RaftError {
+  return notExecuted("notLeader", "the leader was replaced before it could commit this command; it was not executed");
+}
+
 export class Proposals {
   readonly #obstacle: () => string | null;
   /** Proposals that have been neither appended nor forwarded. */
@@ -70,6 +74,7 @@ export class Proposals {
   readonly #placed = new ProposalList();
   /** The most recently placed proposal, if it is still pending. The search for the next position starts there. */
   #lastPlaced: Proposal | null = null;
+  #appliedTerm: Term = 0;
   #count = 0;
   #bytes = 0;
   /** Proposals that are restricted to one term, in any state. */
@@ -202,15 +207,24 @@ export class Proposals {
 
   /** Settles the proposals at the index of an applied entry. */
   applied(index: Index, term: Term, result: Uint8Array | undefined, reply?: SessionReply): void {
+    if (term > this.#appliedTerm) this.#beginTerm(index, term);
     for (let proposal = this.#placedAt(index); proposal !== null; proposal = this.#placedAt(index)) {
       this.#forgetPlace(proposal);
       if (proposal.term === term) this.#settle(proposal, null, { result: result ?? EMPTY, index, term }, reply);
-      else
-        this.#settle(
-          proposal,
-          notExecuted("notLeader", "the leader was replaced before it could commit this command; it was not executed"),
-          null,
-        );
+      else this.#settle(proposal, replaced(), null);
+    }
+  }
+
+  /**
+   * The terms in a log never decrease, so after a committed entry of this term, no entry of an earlier term can be committed.
+   * Without this, such proposals would wait until the new leader's log has grown to their indexes, which may never happen.
+   */
+  #beginTerm(index: Index, term: Term): void {
+    this.#appliedTerm = term;
+    for (const proposal of [...this.#placed]) {
+      if (proposal.index <= index || proposal.term >= term || proposal.state !== "placed") continue;
+      this.#forgetPlace(proposal);
+      this.#settle(proposal, replaced(), null);
     }
   }
 

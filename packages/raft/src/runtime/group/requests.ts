@@ -335,7 +335,7 @@ function refuseMore({ options, proposals, running }: Group, command: Uint8Array,
   );
 }
 
-function checkCaller(caller: string): RaftError | null {
+export function checkCaller(caller: string): RaftError | null {
   if (typeof caller === "string" && caller.length <= MAX_CALLER_LENGTH) return null;
   return invalid(`caller has ${String(caller).length} characters: it is a text of at most ${MAX_CALLER_LENGTH}`);
 }

@@ -50,8 +50,8 @@ export function openClientSession<Machine extends StateMachine>(
 export class ClientSession<Machine extends StateMachine> {
   readonly id: Index;
   readonly expireAfter: Micros;
+  readonly maxRequests: number;
   readonly #node: Group<Machine>;
-  readonly #maxRequests: number;
   #nextSequence: number;
   /**
    * Sequence numbers below this one may have been used by a previous client, which did not learn the outcome of its last
@@ -76,7 +76,7 @@ export class ClientSession<Machine extends StateMachine> {
     this.#node = node;
     this.id = session;
     this.expireAfter = expireAfter;
-    this.#maxRequests = maxRequests;
+    this.maxRequests = maxRequests;
     this.#nextSequence = resumedAt ?? 1;
     this.#inDoubtBelow = resumedAt === null ? 0 : resumedAt + maxRequests;
     if (!keepAlive) return;
@@ -97,10 +97,10 @@ export class ClientSession<Machine extends StateMachine> {
       this.#over ??
       checkTimeout(timeoutMs) ??
       refuseSize(this.#node, command) ??
-      (sequence - lowestWaiting >= this.#maxRequests
+      (sequence - lowestWaiting >= this.maxRequests
         ? notExecuted(
             "overloaded",
-            `${this.#waiting.size} commands of this session wait, the first of them is ${this.#maxRequests} numbers back (maxSessionRequests): try again when it is answered`,
+            `${this.#waiting.size} commands of this session wait, the first of them is ${this.maxRequests} numbers back (maxSessionRequests): try again when it is answered`,
           )
         : null);
     // Even if this attempt was not executed, an attempt from before the client restarted may have been.
@@ -190,7 +190,7 @@ function isAnswer({ type }: SessionReply): boolean {
 }
 
 /** Converts a reply that carries no result into an error for the caller. */
-function errorOf(reply: SessionReply | null, session: Index, inDoubt: boolean): RaftError {
+export function errorOf(reply: SessionReply | null, session: Index, inDoubt: boolean): RaftError {
   switch (reply?.type) {
     case "expired":
       return ended(session, "has expired, was closed, or never was", inDoubt);

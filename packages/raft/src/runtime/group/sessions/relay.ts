@@ -1,0 +1,52 @@
+/** Proposes one attempt of a command whose session belongs to a remote client. That client numbers and retries its commands. */
+import type { RaftError } from "../../api/errors.js";
+import { invalid } from "../../api/given-options.js";
+import type { ProposeResult, SessionPosition } from "../../api/node.js";
+import type { Group } from "../group.js";
+import type { SettleProposal } from "../proposal.js";
+import {
+  checkCaller,
+  checkTimeout,
+  deadline,
+  type GiveUp,
+  refuseSize,
+  type Settle,
+  settleNow,
+  submitSessionRequest,
+} from "../requests.js";
+import { errorOf } from "./client-session.js";
+import { encodeSessionRequest } from "./request.js";
+
+/** A batch has entries of one type. In the lane of plain commands, these would split the batches wherever the types alternate. */
+const LANE = "remote sessions";
+
+export function relayCommand(
+  node: Group,
+  position: SessionPosition,
+  command: Uint8Array,
+  timeoutMs: number | undefined,
+  caller: string,
+  settle: Settle<ProposeResult>,
+): GiveUp | null {
+  const refusal = checkPosition(position) ?? checkTimeout(timeoutMs) ?? checkCaller(caller) ?? refuseSize(node, command);
+  if (refusal !== null) return settleNow(settle, refusal);
+  const { id, sequence, lowestWaiting } = position;
+  const request = encodeSessionRequest({ kind: "command", session: id, sequence, lowestWaiting, command });
+  const applied: SettleProposal = (error, _place, reply) => {
+    if (reply?.type === "result") settle(null, reply);
+    // A client does not send numbers that it has given up, so the ID now belongs to another client, or this copy is late.
+    else settle(error ?? errorOf(reply?.type === "forgotten" ? { type: "expired" } : (reply ?? null), id, false), null);
+  };
+  return submitSessionRequest(node, request, deadline(node, timeoutMs), applied, caller === "" ? LANE : caller);
+}
+
+function checkPosition({ id, sequence, lowestWaiting }: SessionPosition): RaftError | null {
+  if (isPositive(id) && isPositive(lowestWaiting) && isPositive(sequence) && sequence >= lowestWaiting) return null;
+  return invalid(
+    `session has id ${id}, sequence ${sequence} and lowestWaiting ${lowestWaiting}: they must be whole numbers from 1, and sequence must not be below lowestWaiting`,
+  );
+}
+
+function isPositive(value: number): boolean {
+  return Number.isSafeInteger(value) && value >= 1;
+}
