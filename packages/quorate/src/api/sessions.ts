@@ -58,7 +58,7 @@ async function close({ node }: Backend, id: number, context: CallContext): Promi
 function write({ session, lowestWaiting, calls }: SessionWrite, outer: CallContext, methods: Routes): Promise<Uint8Array> {
   const { caller, metadata, timeoutMs } = outer;
   const startedAt = performance.now();
-  const results = new Array<CallResult>(calls.length);
+  const results = calls.map((): CallResult => PENDING);
   let pending = calls.length;
   let responseBytes = 0;
   return new Promise((resolve, reject) => {
@@ -104,6 +104,7 @@ function write({ session, lowestWaiting, calls }: SessionWrite, outer: CallConte
   });
 }
 
+const PENDING = new Uint8Array(0);
 const TOO_LARGE: FailedCall = { code: GrpcCode.RESOURCE_EXHAUSTED, message: RESPONSE_TOO_LARGE.message, isRecorded: false };
 
 function unknownMethod(number: number): FailedCall {

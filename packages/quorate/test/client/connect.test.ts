@@ -77,8 +77,8 @@ test.each([
 ])("a write that a proxy answers with HTTP status %d is sent once, and the error is honest", async (status, error) => {
   let requests = 0;
   const proxy = createHttp2Server();
-  proxy.on("stream", (stream) => {
-    requests += 1;
+  proxy.on("stream", (stream, headers) => {
+    if (headers[":path"] === "/etcdserverpb.KV/Put") requests += 1;
     stream.respond({ ":status": status }, { endStream: true });
   });
   await new Promise<void>((resolve) => proxy.listen(0, "127.0.0.1", resolve));

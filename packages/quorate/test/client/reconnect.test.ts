@@ -119,7 +119,7 @@ test("a server that freezes with writes pending fails them, and does not crash t
   const front = await relay(server.port);
   await using store = connect({ endpoints: front.address });
   // Large flow control windows let the writes fill the socket's buffers.
-  await store.revision();
+  await store.put("a", "");
   server.sessions[0]?.setLocalWindowSize(64 * 1024 * 1024);
   await new Promise((resolve) => server.sessions[0]?.settings({ initialWindowSize: 2 * 1024 * 1024 }, resolve));
   front.freeze();
@@ -138,8 +138,8 @@ test("silence after GOAWAY is noticed", async () => {
   await using store = connect({ endpoints: front.address });
   const write = store.put("a", "1", FOREVER).catch((error: unknown) => error);
   while (server.requests === 0) await turn();
-  // GOAWAY with the last stream ID 1 and no error.
-  front.freeze(Uint8Array.of(0, 0, 8, 7, 0, 0, 0, 0, 0, 0, 0, 0, 1, 0, 0, 0, 0));
+  // GOAWAY with the last stream ID 3, which is the write's, and no error.
+  front.freeze(Uint8Array.of(0, 0, 8, 7, 0, 0, 0, 0, 0, 0, 0, 0, 3, 0, 0, 0, 0));
   expect(await advanceUntil(write)).toMatchObject({ outcome: "unknown", message: expect.stringContaining("stopped responding") });
 });
 

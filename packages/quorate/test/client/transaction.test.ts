@@ -1,6 +1,6 @@
 /** Transactions whose reads go on while others write, by a server that writes between two answers. */
 import { expect, test } from "vitest";
-import { CallCode, CallError, type Channel } from "../../src/client/channel.js";
+import { CallCode, CallError, type Channel, RefusedCall } from "../../src/client/channel.js";
 import { Store } from "../../src/client/store.js";
 import { text } from "../../src/index.js";
 import { decodeRangeRequest } from "../../src/protocol/index.js";
@@ -13,6 +13,7 @@ const ORIGIN = { clusterId: 1n, memberId: 2n, raftTerm: 3 };
 function open(server: TestStore, afterRead: () => void): Store {
   let reads = 0;
   const unary = async (path: string, request: Uint8Array): Promise<Uint8Array> => {
+    if (path.startsWith("/quoratepb.")) throw new RefusedCall(CallCode.UNIMPLEMENTED, "unknown service");
     if (path.endsWith("/Range")) {
       const answer = server.machine.rangeResponse(decodeRangeRequest(request), ORIGIN);
       if ("code" in answer) throw new CallError(CallCode.INTERNAL, answer.message);

@@ -26,6 +26,7 @@ export { clusterIdOf, hexadecimal } from "./cluster-id.js";
 export { crc32c } from "./crc32c.js";
 export { Group } from "./group/group.js";
 export { type ClientSession, openClientSession } from "./group/sessions/client-session.js";
+export { decodeSessionEntry } from "./group/sessions/request.js";
 export type { GroupLog, GroupLogHandler, RecoveredGroup } from "./log/group-log.js";
 export { LogDamage } from "./log/recovery.js";
 export { incarnationText, memberId, memberName } from "./member-id.js";

@@ -1,5 +1,6 @@
 /** Formats log entries as human-readable text. */
 import { type Configuration, decodeConfiguration } from "@quorate/raft/core";
+import { decodeSessionEntry } from "@quorate/raft/runtime";
 import {
   decodeCompactionRequest,
   decodeDeleteRangeRequest,
@@ -31,6 +32,7 @@ export function entryText({ type, data }: EntryContent): string {
     const configuration = decodeConfiguration(data);
     return configuration === null ? "an invalid configuration" : configurationText(configuration);
   }
+  if (type === "session") return sessionText(data);
   if (type !== "command") return "";
   try {
     return commandText(data);
@@ -38,6 +40,14 @@ export function entryText({ type, data }: EntryContent): string {
     if (error instanceof ProtobufError) return `a command that can't be read: ${error.message}`;
     throw error;
   }
+}
+
+function sessionText(data: Uint8Array): string {
+  const request = decodeSessionEntry(data);
+  if (request === null) return "an invalid session request";
+  if (request.kind === "open") return "open a session";
+  if (request.kind !== "command") return `${request.kind === "close" ? "close" : "renew"} session ${request.session}`;
+  return `${entryText({ type: "command", data: request.command })} (session ${request.session}, number ${request.sequence})`;
 }
 
 function commandText(command: Uint8Array): string {

@@ -9,6 +9,7 @@
  *   4 close       session u64
  */
 import { ByteReader, ByteWriter, DecodeError, decoding } from "../../../core/bytes.js";
+import { readStamp } from "../../../core/cluster-time.js";
 import type { Index, Micros } from "../../../core/types.js";
 import { constant, type Field, struct, u32, u64 } from "../../wire/fields.js";
 
@@ -79,4 +80,10 @@ export function decodeSessionRequest(bytes: Uint8Array): SessionRequest | null {
     return request;
   });
   return decoded.ok ? decoded.value : null;
+}
+
+/** The request in the data of a session entry, for tools that display the log. Returns null for a malformed entry. */
+export function decodeSessionEntry(data: Uint8Array): SessionRequest | null {
+  const stamp = readStamp(data);
+  return stamp === null ? null : decodeSessionRequest(stamp.request);
 }
