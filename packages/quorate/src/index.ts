@@ -47,8 +47,8 @@ export {
   type WatchOptions,
   type WriteOptions,
 } from "./client/index.js";
-export type { EmbeddedStore, StoreOptions } from "./embedded/index.js";
-export type { ClientTlsOptions, ServerOptions } from "./server/index.js";
+export type { EmbeddedStore, Logger, StoreOptions } from "./embedded/index.js";
+export type { ClientTlsOptions, Readiness, ServerOptions } from "./server/index.js";
 
 /** A running server. */
 export interface QuorateServer extends AsyncDisposable {
@@ -69,7 +69,7 @@ export interface QuorateServer extends AsyncDisposable {
 
 /**
  * Opens this process's member of the cluster. Resolves when the cluster has a leader; the first start needs all initial members
- * for that. Rejects with a StoreError: `invalidArgument` for an option, `dataDirectory` for an unusable directory, or `address`
+ * for that. With `waitUntilReady: false`, it resolves without waiting. Rejects with a StoreError: `invalidArgument` for an option, `dataDirectory` for an unusable directory, or `address`
  * for an unusable port.
  */
 export function openStore(options: StoreOptions): Promise<EmbeddedStore>;

@@ -17,5 +17,5 @@ const calls = tracingChannel<unknown, CallTrace>("quorate:call");
 export function traced<Result>(path: string, request: Uint8Array, call: () => Promise<Result>): Promise<Result> {
   if (!calls.hasSubscribers) return call();
   const [, service = "", method = ""] = path.split("/");
-  return calls.tracePromise(call, { service, method, requestBytes: request.length }) as unknown as Promise<Result>;
+  return calls.tracePromise(call, { service, method, requestBytes: request.length });
 }

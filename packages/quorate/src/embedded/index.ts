@@ -1,2 +1,4 @@
-/** The embedded store: a cluster member in this process, accessed through the client API. */
-export { type EmbeddedStore, openStore, type StoreOptions } from "./open-store.js";
+/** The embedded store: a cluster member on this machine, accessed through the client API. */
+export type { Logger } from "./logger.js";
+export { type EmbeddedStore, openStore } from "./open-store.js";
+export type { StoreOptions } from "./options.js";

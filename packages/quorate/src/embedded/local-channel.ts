@@ -12,7 +12,17 @@ import {
   RefusedCall,
   type StreamListener,
 } from "../client/index.js";
-import { type CallContext, GrpcError, IN_PROCESS, type Method, mappedError, type Reply, type Routes } from "../server/index.js";
+import {
+  type CallContext,
+  countsOf,
+  GrpcCode,
+  GrpcError,
+  IN_PROCESS,
+  type Method,
+  mappedError,
+  type Reply,
+  type Routes,
+} from "../server/index.js";
 
 /**
  * The services enforce the timeout themselves, because they know the call's outcome. The channel's own timer is only a fallback,
@@ -23,12 +33,20 @@ const GRACE_MS = 500;
 const MAX_WAITING = 16;
 
 export class LocalChannel implements Channel {
+  readonly warn: ((message: string) => void) | undefined;
   readonly #routes: Routes;
   readonly #streams = new Set<LocalStream>();
+  #isStarting: boolean;
   #isClosed = false;
 
-  constructor(routes: Routes) {
+  /** Calls are rejected, and therefore retried, until `replayed` resolves. */
+  constructor(routes: Routes, replayed?: Promise<void>, warn?: (message: string) => void) {
     this.#routes = routes;
+    this.warn = warn;
+    this.#isStarting = replayed !== undefined;
+    void replayed?.then(() => {
+      this.#isStarting = false;
+    });
   }
 
   unary(path: string, request: Uint8Array, { timeoutMs, signal }: CallOptions): Promise<Uint8Array> {
@@ -46,9 +64,19 @@ export class LocalChannel implements Channel {
       signal?.addEventListener("abort", abort, { once: true });
       const context = contextOf(path, timeoutMs);
       const answer = async (): Promise<Reply> => method.handle(request, context);
+      const counts = countsOf(method);
+      const startedAt = performance.now();
+      counts.started += 1;
       answer().then(
-        (reply) => give(() => resolve(joined(reply))),
-        (error: unknown) => give(() => reject(asCallError(mappedError(method, error, context)))),
+        (reply) => {
+          counts.end(GrpcCode.OK, startedAt);
+          give(() => resolve(joined(reply)));
+        },
+        (error: unknown) => {
+          const failure = asCallError(mappedError(method, error, context));
+          counts.end(failure.code, startedAt);
+          give(() => reject(failure));
+        },
       );
     });
   }
@@ -76,6 +104,7 @@ export class LocalChannel implements Channel {
 
   #method<Kind extends Method["kind"]>(path: string, kind: Kind): Extract<Method, { readonly kind: Kind }> {
     if (this.#isClosed) throw new CallError(CallCode.CANCELLED, "the store is closed", false);
+    if (this.#isStarting) throw new RefusedCall(CallCode.UNAVAILABLE, "the member is starting");
     const method = this.#routes.get(path);
     if (method?.kind !== kind) throw new RefusedCall(CallCode.UNIMPLEMENTED, `the server has no method ${path}`);
     return method as Extract<Method, { readonly kind: Kind }>;
@@ -104,10 +133,12 @@ function openStream(findMethod: () => StreamMethod, context: CallContext, client
   let method: StreamMethod | null = null;
   let server: ReturnType<StreamMethod["open"]> | null = null;
   let isOver = false;
+  const startedAt = performance.now();
   /** `error` is undefined if the client canceled the call, in which case the client is not notified. */
   const finish = (error: CallError | null | undefined): void => {
     if (isOver) return;
     isOver = true;
+    if (method !== null) countsOf(method).end(error === null ? GrpcCode.OK : (error?.code ?? GrpcCode.CANCELLED), startedAt);
     toClient.clear();
     toServer.clear();
     queueMicrotask(() => {
@@ -133,6 +164,7 @@ function openStream(findMethod: () => StreamMethod, context: CallContext, client
   );
   guarded(() => {
     method = findMethod();
+    countsOf(method).started += 1;
     server = method.open({
       context,
       send: (message) => !isOver && toClient.push(joined(message)),

@@ -1,12 +1,16 @@
 /** The etcd v3 services over gRPC, and the server that puts them in front of a node. */
 
-export { API_VERSION } from "../api/index.js";
+export { API_VERSION, SERVER_STOPPED, TOO_MANY_REQUESTS } from "../api/index.js";
 export { type CallContext, IN_PROCESS, mappedError } from "../transport/context.js";
+export { countsOf } from "../transport/grpc/call-counts.js";
 export type { Reply } from "../transport/grpc/frame.js";
 export type { Method, Routes, StreamCall, StreamListener } from "../transport/grpc/router.js";
 export { type GrpcLimits, GrpcServer } from "../transport/grpc/server.js";
 export { GrpcCode, GrpcError } from "../transport/grpc/status.js";
+export { describeEvent, type EventLine } from "./log/event-lines.js";
+export { RepeatedWarnings } from "./log/repeated-warnings.js";
+export { untilReplayed } from "./member-tasks.js";
 export { allowV8Flags } from "./memory/garbage.js";
-export { SERVER_OPTION_NAMES, type ServerOptions } from "./options.js";
+export { checkServerOptions, SERVER_OPTION_NAMES, type ServerOptions } from "./options.js";
 export { openServer, type QuorateServer, type Readiness } from "./server.js";
 export type { ClientTlsOptions } from "./tls/options.js";

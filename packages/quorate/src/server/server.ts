@@ -50,6 +50,8 @@ export interface QuorateServer extends AsyncDisposable {
   readonly endpoints: readonly Endpoint[];
   /** Resolves with the reason if the node fails or is removed from its cluster; otherwise never. */
   readonly failed: Promise<string>;
+  /** Null if metrics are disabled. */
+  readonly metrics: Pick<ServerMetrics, "text"> | null;
   /** Resolves when `node` exists. Stays pending if the server fails or closes first. */
   readonly started: Promise<void>;
   /** Resolves when the member is ready for the first time. Stays pending if the server fails or closes first. */
@@ -184,7 +186,7 @@ export async function openServer(options: ServerOptions, extras: ServerExtras = 
     return { ready: reason === null, reason };
   };
   const lifecycle = { started: Promise.resolve(), ready: caughtUp, readiness, failed, close, [Symbol.asyncDispose]: close };
-  return { node, clientAddress, routes, endpoints: pipeline.endpoints, ...lifecycle };
+  return { node, clientAddress, routes, endpoints: pipeline.endpoints, metrics, ...lifecycle };
 }
 
 async function openMetrics(...about: ConstructorParameters<typeof ServerMetrics>): Promise<ServerMetrics> {

@@ -1,5 +1,6 @@
 /**
- * The back ends of the client's contract tests: the embedded store, a Quorate server and real etcd, with and without TLS.
+ * The back ends of the client's contract tests: the embedded store (in this thread, in a worker thread, and shared), a Quorate
+ * server and real etcd, with and without TLS. The worker thread runs the build.
  * `ETCD_PROGRAMS` lists the etcd binaries, separated by commas. The default is the one on PATH.
  */
 import { spawnSync } from "node:child_process";
@@ -7,7 +8,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { type Certificate, CertificateFolder, etcdArguments, freePorts, hasOpenssl, Processes } from "@quorate/test-support";
-import { connect, openStore, type Store } from "quorate";
+import { connect, type EmbeddedStore, openStore, type Store, type StoreOptions } from "quorate";
 import { Calls } from "../../src/client/calls.js";
 import { clientCredentials, normalizeAddress, RemoteChannel } from "../../src/client/index.js";
 import { rangeOf } from "../../src/client/keys.js";
@@ -52,11 +53,14 @@ function withOperator(store: Store, other: Store, server: Server, tls?: Certific
   };
 }
 
-async function embedded(): Promise<Reached> {
+async function embedded(placement: Pick<StoreOptions, "shared" | "thread">): Promise<Reached> {
   const directory = mkdtempSync(join(tmpdir(), "quorate-store-"));
-  const store = await openStore({ directory, listenClient: "127.0.0.1:0", segmentBytes: 1024 * 1024 });
+  const open = (): Promise<EmbeddedStore> =>
+    openStore({ ...placement, directory, listenClient: "127.0.0.1:0", segmentBytes: 1024 * 1024 });
+  const owner = await open();
+  const store = placement.shared === true ? await open() : owner;
   const close = async (): Promise<void> => rmSync(directory, { recursive: true, force: true });
-  return withOperator(store, store, { endpoint: store.clientAddress ?? "", close });
+  return withOperator(store, owner, { endpoint: store.clientAddress ?? "", close });
 }
 
 async function quorate(tls?: Certificate): Promise<Server> {
@@ -106,7 +110,9 @@ const ETCDS = (process.env["ETCD_PROGRAMS"] ?? "etcd").split(",").flatMap((progr
 const WITH_TLS = process.env["CONTRACT_TLS"] === "1" && hasOpenssl;
 
 export const WAYS: readonly (readonly [string, () => Promise<Reached>])[] = [
-  ["embedded", embedded],
+  ["embedded", () => embedded({})],
+  ["thread", () => embedded({ thread: true })],
+  ["shared", () => embedded({ shared: true })],
   ...[["remote", quorate] as const, ...ETCDS].flatMap(([name, start]) => [
     [name, () => remote(start, false)] as const,
     ...(WITH_TLS ? [[`${name} with TLS`, () => remote(start, true)] as const] : []),

@@ -3,18 +3,18 @@ import type { EventLine } from "./event-lines.js";
 
 const EVERY_MS = 60_000;
 
-interface Held {
+interface Held<Line> {
   readonly timer: NodeJS.Timeout;
   /** The most severe warning that has been suppressed since the last one was printed. */
-  line: EventLine | null;
+  line: Line | null;
   count: number;
 }
 
-export class RepeatedWarnings {
-  readonly #tell: (line: EventLine) => void;
-  readonly #held = new Map<string, Held>();
+export class RepeatedWarnings<Line extends EventLine = EventLine> {
+  readonly #tell: (line: Line) => void;
+  readonly #held = new Map<string, Held<Line>>();
 
-  constructor(tell: (line: EventLine) => void) {
+  constructor(tell: (line: Line) => void) {
     this.#tell = tell;
   }
 
@@ -22,7 +22,7 @@ export class RepeatedWarnings {
    * Prints the first warning of a kind immediately, and combines repeats within the next minute into one line. Other lines are
    * never delayed.
    */
-  say(line: EventLine): void {
+  say(line: Line): void {
     if (line.level !== "warning") return this.#tell(line);
     const kind = line.text.replaceAll(/\d+/g, "#");
     const held = this.#held.get(kind);

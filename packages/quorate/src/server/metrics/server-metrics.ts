@@ -112,12 +112,17 @@ export class ServerMetrics implements HealthTally {
   }
 
   readonly page: HttpHandler = async () => {
+    const parts = [await this.text(), await processMetrics()];
+    return { status: 200, type: this.#registry.contentType, body: parts.join("\n") };
+  };
+
+  /** Leaves out the metrics of the process, which an application that embeds the store reports itself. */
+  async text(): Promise<string> {
     this.#facts = await factsOf(this.#backend());
     for (const { name, address } of this.#facts?.node.members ?? [])
       if (name !== this.#facts?.node.id) this.#probe.probe(name, address);
-    const parts = [await this.#registry.metrics(), this.#latencies(), await processMetrics()];
-    return { status: 200, type: this.#registry.contentType, body: parts.join("\n") };
-  };
+    return [await this.#registry.metrics(), this.#latencies()].join("\n");
+  }
 
   #registerServer(): void {
     const gauge = (name: string, help: string, value: (facts: Facts) => number | null): void => {

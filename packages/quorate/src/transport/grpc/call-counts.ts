@@ -51,3 +51,12 @@ export class CallCounts {
     this.latencies[place] = (this.latencies[place] ?? 0) + 1;
   }
 }
+
+const countsByMethod = new WeakMap<object, CallCounts>();
+
+/** The counters belong to the method, so that they include its calls from the client port, local sockets and this process. */
+export function countsOf(method: object): CallCounts {
+  const counts = countsByMethod.get(method) ?? new CallCounts();
+  countsByMethod.set(method, counts);
+  return counts;
+}

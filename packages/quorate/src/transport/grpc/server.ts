@@ -7,7 +7,7 @@
 import type { Duplex } from "node:stream";
 import { callerOf } from "../caller.js";
 import { Connection } from "../index.js";
-import { CallCounts } from "./call-counts.js";
+import { type CallCounts, countsOf } from "./call-counts.js";
 import { Deadlines } from "./deadlines.js";
 import { ReceiveBudget } from "./frame.js";
 import { type GrpcRequest, serviceOf } from "./request.js";
@@ -79,7 +79,7 @@ export class GrpcServer {
   #onLastClosed: (() => void) | null = null;
 
   constructor(options: GrpcServerOptions) {
-    this.methods = new Map([...options.routes].map(([path, method]) => [path, { method, counts: new CallCounts() }]));
+    this.methods = new Map([...options.routes].map(([path, method]) => [path, { method, counts: countsOf(method) }]));
     this.#limits = { ...DEFAULT_GRPC_LIMITS, ...options.limits };
     this.#stopError = options.stopError ?? new GrpcError(GrpcCode.UNAVAILABLE, "the server is stopping");
     this.#host = {

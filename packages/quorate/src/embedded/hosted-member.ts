@@ -1,0 +1,71 @@
+/**
+ * A member that is reached through its local sockets, with `thread` or `shared`. Even the process that runs the member uses the
+ * sockets, so its store works the same before and after a takeover.
+ */
+import { resolve } from "node:path";
+import { invalid, StoreError } from "../client/index.js";
+import { ControlClient } from "./control/client.js";
+import { remoteNode } from "./control/remote-node.js";
+import { type Host, startHost } from "./host.js";
+import type { Log } from "./logger.js";
+import { type Member, notStartedError } from "./member.js";
+import { checkMemberOptions } from "./open-member.js";
+import type { MemberOptions } from "./options.js";
+import { SharedHost } from "./shared-host.js";
+import { SocketChannel } from "./socket-channel.js";
+import { findWorkerFile, startHostInThread } from "./thread.js";
+
+export interface Placement {
+  readonly shared: boolean;
+  readonly thread: boolean;
+}
+
+export async function openHosted(given: MemberOptions, { shared, thread }: Placement, log: Log): Promise<Member> {
+  // A process that is not the first owner would otherwise find these mistakes only when it has to take over.
+  checkMemberOptions(given);
+  if (given.directory === "") throw invalid('directory is "": set it to the data directory of this node, such as "data"');
+  if (thread) findWorkerFile();
+  // The working directory may change before a takeover.
+  const directory = resolve(given.directory);
+  const options = { ...given, directory };
+  const start = (): Promise<Host> => (thread ? startHostInThread : startHost)(options, log);
+  const host = shared
+    ? await SharedHost.open({ directory, start, mayLeave: "discover" in options, log })
+    : soleHost(await start());
+
+  const control = new ControlClient(directory);
+  const node = remoteNode(control);
+  const hostFailed = host.failed.then((error) => {
+    log.logger?.error({ directory }, `this process cannot run the member: ${error.message}`);
+    return error;
+  });
+  const mismatch = new Promise<StoreError>((report) => {
+    void control.started.then(({ id }) => {
+      if (options.name === undefined || options.name === id) return;
+      const why = `${directory} is shared by the processes of member "${id}", but name is "${options.name}"`;
+      report(
+        new StoreError("dataDirectory", `${why}: pass the same options in all of them, or give each member its own directory`),
+      );
+    });
+  });
+  return {
+    channel: new SocketChannel(directory, "grpc", log.warn),
+    ready: control.ready,
+    failed: Promise.race([mismatch, hostFailed, control.failed.then((reason) => new StoreError("failed", reason))]),
+    node() {
+      if (control.status === null) throw notStartedError();
+      return node;
+    },
+    clientAddress: () => control.clientAddress,
+    readiness: () => control.readiness,
+    metrics: () => control.metrics(),
+    close() {
+      control.close();
+      return host.close();
+    },
+  };
+}
+
+function soleHost(host: Host): Pick<SharedHost, "failed" | "close"> {
+  return { failed: host.crashed.then((reason) => new StoreError("failed", reason)), close: () => host.close(false) };
+}

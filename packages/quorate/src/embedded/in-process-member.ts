@@ -1,0 +1,28 @@
+/** A member that runs in the application's thread. */
+import { StoreError } from "../client/index.js";
+import { LocalChannel } from "./local-channel.js";
+import type { Log } from "./logger.js";
+import { clientAddressOf, type Member, metricsOf, notStartedError, untilServing } from "./member.js";
+import { openMember } from "./open-member.js";
+import type { MemberOptions } from "./options.js";
+
+export async function openInProcess(options: MemberOptions, log: Log): Promise<Member> {
+  const server = await openMember(options, log);
+  let hasStarted = false;
+  void server.started.then(() => {
+    hasStarted = true;
+  });
+  return {
+    channel: new LocalChannel(server.routes, untilServing(server), log.warn),
+    ready: server.ready,
+    failed: server.failed.then((reason) => new StoreError("failed", reason)),
+    node() {
+      if (!hasStarted) throw notStartedError();
+      return server.node;
+    },
+    clientAddress: () => clientAddressOf(server),
+    readiness: () => server.readiness(),
+    metrics: () => metricsOf(server),
+    close: () => server.close(),
+  };
+}

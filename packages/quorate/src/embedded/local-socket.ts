@@ -1,0 +1,97 @@
+/**
+ * The sockets through which threads and processes on this machine reach a member. They are in the folder `local` of the data
+ * directory, which only its owner may enter. Windows has named pipes instead.
+ */
+import { createHash } from "node:crypto";
+import { once } from "node:events";
+import { chmodSync, lstatSync, mkdirSync, realpathSync, rmSync } from "node:fs";
+import { connect, createServer, type Socket } from "node:net";
+import { join } from "node:path";
+import { shortPathTo } from "@quorate/raft/directory-lock";
+import { StoreError } from "../client/index.js";
+
+/** `grpc` serves the etcd API, `control` serves control/protocol.ts, and `owner` is described in ownership.ts. */
+export type SocketName = "grpc" | "control" | "owner";
+
+const IS_WINDOWS = process.platform === "win32";
+
+export function socketFolder(directory: string): string {
+  return join(directory, "local");
+}
+
+/** Creates the folder, or restores its permissions, which are the only access control of the sockets. */
+export function prepareSocketFolder(directory: string): void {
+  const folder = socketFolder(directory);
+  try {
+    mkdirSync(folder, { recursive: true, mode: 0o700 });
+    const stats = lstatSync(folder);
+    if (!stats.isDirectory()) throw new Error("it is a symbolic link");
+    if (IS_WINDOWS) return;
+    if (stats.uid !== process.geteuid?.())
+      throw new Error(`it belongs to user ${stats.uid}, and this is user ${process.geteuid?.()}`);
+    chmodSync(folder, 0o700);
+  } catch (error) {
+    throw socketFolderError(directory, error);
+  }
+}
+
+export function socketFolderError(directory: string, cause: unknown): StoreError {
+  const reason = cause instanceof Error ? cause.message : String(cause);
+  const remedy = "choose a writable directory on a local disk, and run all of its processes as the same user";
+  return new StoreError("dataDirectory", `cannot use ${socketFolder(directory)} for sockets: ${reason}; ${remedy}`, { cause });
+}
+
+/** The address is valid until `dispose` is called. */
+function addressOf(directory: string, name: SocketName): { readonly path: string; readonly dispose: () => void } {
+  const folder = socketFolder(directory);
+  if (IS_WINDOWS) {
+    const hash = createHash("sha256").update(realpathSync.native(folder)).digest("hex");
+    return { path: `\\\\.\\pipe\\quorate-${hash}-${name}`, dispose: () => undefined };
+  }
+  const { path, dispose } = shortPathTo(folder);
+  return { path: join(path, `${name}.sock`), dispose };
+}
+
+export interface LocalListener {
+  /** Stops accepting connections, and removes the socket. Open connections are not affected. */
+  close(): void;
+}
+
+/** The caller must hold the lock that guards this socket, because a socket that a killed process left behind is replaced. */
+export async function listenLocally(
+  directory: string,
+  name: SocketName,
+  accept: (socket: Socket) => void,
+): Promise<LocalListener> {
+  const { path, dispose } = addressOf(directory, name);
+  const server = createServer(accept);
+  try {
+    if (!IS_WINDOWS) rmSync(path, { force: true });
+    // Without `exclusive`, the primary process of node:cluster would hold the socket.
+    await once(server.listen({ path, exclusive: true }), "listening");
+  } catch (error) {
+    dispose();
+    throw socketFolderError(directory, error);
+  }
+  // A connection that could not be accepted is retried by its client.
+  server.on("error", () => undefined);
+  return {
+    close() {
+      // Node.js removes the socket by the address that it was bound to, so that address must still be valid.
+      server.close();
+      dispose();
+    },
+  };
+}
+
+/** Resolves with null if nobody listens. */
+export async function connectLocally(directory: string, name: SocketName): Promise<Socket | null> {
+  try {
+    const { path, dispose } = addressOf(directory, name);
+    const socket = connect(path).on("error", () => socket.destroy());
+    await once(socket, "connect").finally(dispose);
+    return socket;
+  } catch {
+    return null;
+  }
+}

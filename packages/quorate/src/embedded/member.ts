@@ -1,0 +1,38 @@
+/** What a store needs from its cluster member, which may run in this thread, in a worker thread or in another process. */
+import type { RaftNode } from "@quorate/raft";
+import { type Channel, invalid, StoreError } from "../client/index.js";
+import { type QuorateServer, type Readiness, untilReplayed } from "../server/index.js";
+
+export type StoreNode = Pick<RaftNode, "status" | "events" | "membership" | "transferLeadership" | "stepDown" | "backup">;
+
+export interface Member {
+  readonly channel: Channel;
+  /** Resolves when the member is ready for the first time. Stays pending if it fails first. */
+  readonly ready: Promise<void>;
+  readonly failed: Promise<StoreError>;
+  /** Throws until the node has started. */
+  node(): StoreNode;
+  clientAddress(): string | null;
+  readiness(): Readiness;
+  metrics(): Promise<string>;
+  close(): Promise<void>;
+}
+
+export function notStartedError(): StoreError {
+  return new StoreError("unavailable", "the member has not started yet: await store.ready first", { retry: "now" });
+}
+
+export function clientAddressOf({ clientAddress }: QuorateServer): string | null {
+  return clientAddress === "" ? null : clientAddress;
+}
+
+export async function metricsOf({ metrics }: QuorateServer): Promise<string> {
+  if (metrics === null) throw invalid("metrics are disabled: pass metrics: true to openStore");
+  return metrics.text();
+}
+
+/** Calls must wait for this. A watch that was created while the log is being replayed would report old writes as new. */
+export async function untilServing(server: QuorateServer): Promise<void> {
+  await server.started;
+  await untilReplayed(server.node);
+}

@@ -1,0 +1,117 @@
+/** Opens the server of an embedded store in the current thread, and explains failures in terms of the options of `openStore`. */
+import type { Founder } from "@quorate/raft";
+import { clusterIdOf, hexadecimal } from "@quorate/raft/runtime";
+import { fromRaftError, invalid, StoreError } from "../client/index.js";
+import { checkServerOptions, openServer, type QuorateServer, type ServerOptions } from "../server/index.js";
+import { type Log, logEvents } from "./logger.js";
+import { withoutPeers } from "./no-peers.js";
+import type { MemberOptions } from "./options.js";
+
+/** The default name of the only member. */
+const FIRST_NAME = "a";
+/** A placeholder peer address for a single-member cluster. It is never dialed, and a later `cluster` option replaces it. */
+const NO_ADDRESS = "127.0.0.1:1";
+/** Short timeouts, because a single member can elect itself immediately after a restart. */
+const SINGLE_MEMBER_TIMEOUTS = { electionTimeoutMs: 100, heartbeatIntervalMs: 50 };
+
+/** How the Raft library reports a locked directory. */
+const LOCKED = "another process uses this data directory: stop it first, or choose another directory";
+const HOW_TO_SHARE =
+  "To use it from several processes, as with node:cluster or PM2, pass shared: true to openStore in all of them";
+
+export async function openMember(options: MemberOptions, log: Log): Promise<QuorateServer> {
+  try {
+    const clientPort = options.listenClient !== undefined;
+    const extras = { clientPort, metrics: options.metrics ?? clientPort, warn: log.warn };
+    const isAlone = options.cluster === undefined;
+    const server = await openServer(serverOptionsOf(options), isAlone ? { ...extras, wrapPorts: withoutPeers } : extras);
+    const refusal = isAlone ? singleMemberError(server, options.directory) : null;
+    if (refusal !== null) {
+      await server.close();
+      throw refusal;
+    }
+    if (log.logger !== null) void logEvents(server, log.logger);
+    return server;
+  } catch (error) {
+    throw explained(error, options);
+  }
+}
+
+/** Rejects invalid options without opening anything, for a process that may not start the member until much later. */
+export function checkMemberOptions(options: MemberOptions): void {
+  try {
+    checkServerOptions(serverOptionsOf(options));
+  } catch (error) {
+    throw explained(error, options);
+  }
+}
+
+export function isLockedError(error: unknown): boolean {
+  return error instanceof StoreError && error.message.includes(LOCKED);
+}
+
+function serverOptionsOf(options: MemberOptions): ServerOptions {
+  const { metrics: _metrics, cluster, name = FIRST_NAME, ...rest } = options;
+  if (cluster === undefined) return { ...SINGLE_MEMBER_TIMEOUTS, ...rest, name, cluster: [{ name, address: NO_ADDRESS }] };
+  return { ...rest, name, cluster: typeof cluster === "string" ? parseCluster(cluster) : cluster };
+}
+
+function explained(error: unknown, options: MemberOptions): unknown {
+  return explainClusterMismatch(inOwnOptionNames(fromRaftError(error), options), options);
+}
+
+/** Translates the Raft library's option names in an error to those of `openStore`. */
+function inOwnOptionNames(error: unknown, options: MemberOptions): unknown {
+  if (!(error instanceof StoreError)) return error;
+  const message = error.message
+    .replace(/^id is\b/, "name is")
+    .replace(/^address is\b/, "peerAddress is")
+    .replace("joins later needs address,", "joins later needs join: true and peerAddress,")
+    .replaceAll(/\blistenAddress\b/g, "listenPeer")
+    .replace(/^tls\b/, "peerTls")
+    .replace(LOCKED, `${LOCKED}. ${HOW_TO_SHARE}`)
+    // Byte limits that the caller did not set are derived from memoryBytes.
+    .replace(/^(\w+Bytes) is .*/, (text, option: string) =>
+      option in options ? text : `memoryBytes is ${options.memoryBytes}: give at least 134217728 (128 MiB)`,
+    );
+  if (message === error.message) return error;
+  return new StoreError(error.code, message, { outcome: error.outcome, retry: error.retry, cause: error.cause });
+}
+
+/**
+ * Explains a data directory that belongs to another cluster. Usually the member was first started without `cluster` and now has
+ * that option, or the reverse.
+ */
+function explainClusterMismatch(error: unknown, options: MemberOptions): unknown {
+  if (!(error instanceof StoreError) || !error.message.includes("belongs to cluster")) return error;
+  const { name = FIRST_NAME, clusterToken = "", directory, cluster } = options;
+  const refuse = (message: string): StoreError => new StoreError("dataDirectory", `${directory} ${message}`, { cause: error });
+  if (cluster === undefined)
+    return refuse(
+      `does not belong to a single-member cluster of "${name}": pass openStore the same name and cluster as on its first start`,
+    );
+  if (!error.message.includes(hexadecimal(clusterIdOf([name], clusterToken)))) return error;
+  const founders = typeof cluster === "string" ? parseCluster(cluster) : cluster;
+  const address = founders.find((founder) => founder.name === name)?.address ?? "10.0.0.1:2380";
+  return refuse(
+    `was created as a single-member cluster of "${name}". To add members, pass cluster: "${name}=${address}" in every process; in the new ones, also pass join: true, name and peerAddress, and then add them with store.node.membership.add`,
+  );
+}
+
+function parseCluster(given: string): readonly Founder[] {
+  return given.split(",").map((part) => {
+    const [, name, address] = /^\s*([^=]+)=(.+?)\s*$/.exec(part) ?? [];
+    if (name === undefined || address === undefined)
+      throw invalid(`cluster contains "${part}": write each member as name=host:port, separated by commas`);
+    return { name, address };
+  });
+}
+
+/** A data directory from a multi-member cluster cannot be opened without the `cluster` option. */
+function singleMemberError({ node }: QuorateServer, directory: string): StoreError | null {
+  const { id, members } = node.status();
+  const others = members.filter(({ name }) => name !== id).map(({ name, address }) => `${name} at ${address}`);
+  if (others.length === 0) return null;
+  const why = `${directory} belongs to a cluster with ${others.join(", ")}: pass openStore the same cluster option as on its first start`;
+  return new StoreError("dataDirectory", why);
+}

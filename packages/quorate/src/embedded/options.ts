@@ -1,0 +1,95 @@
+/** The options of `openStore`, and the checks that need no server. */
+import { inspect } from "node:util";
+import type { Founder } from "@quorate/raft";
+import { checkOptionNames } from "@quorate/raft/runtime";
+import { type Codec, invalid } from "../client/index.js";
+import { SERVER_OPTION_NAMES, type ServerOptions } from "../server/index.js";
+import type { Logger } from "./logger.js";
+
+/** Options of `openStore`. It also accepts the options of a server. */
+export interface StoreOptions<Value = string> extends Partial<Omit<ServerOptions, "cluster" | "directory">> {
+  /** This member's data directory. It is created if it does not exist. Only one process can use it, unless `shared` is set. */
+  readonly directory: string;
+  /**
+   * The initial members and their peer addresses, which must be the same in every process:
+   * "a=10.0.0.1:2380,b=10.0.0.2:2380,c=10.0.0.3:2380", or an array of `{ name, address }`. Default: a single-member cluster that
+   * opens no peer port.
+   */
+  readonly cluster?: string | readonly Founder[] | undefined;
+  /**
+   * Confirms that this process is meant to be a single-member cluster. Otherwise, passing an option such as `name` without
+   * `cluster` causes a warning, because replicas that each form their own cluster could all hold the same lock.
+   */
+  readonly singleNode?: boolean | undefined;
+  /** The host:port on which to serve other clients, such as etcdctl. Default: no client port. */
+  readonly listenClient?: string;
+  /** How values are encoded. Default: `text`. */
+  readonly codec?: Codec<Value> | undefined;
+  /** Cancels the wait for the cluster to become ready. */
+  readonly signal?: AbortSignal | undefined;
+  /**
+   * Lets several processes on this machine use the directory, such as the workers of node:cluster or PM2. Together they are one
+   * member: one process owns the directory, and another takes over when it exits. Pass the same options in all of them. Default
+   * false.
+   */
+  readonly shared?: boolean | undefined;
+  /**
+   * Runs the member in a worker thread, so that a busy event loop in this process cannot stall the cluster. Recommended for
+   * deployments. Default false.
+   */
+  readonly thread?: boolean | undefined;
+  /**
+   * If false, `openStore` resolves without waiting for the cluster. Use `store.ready` and `store.readiness()` to find out when it
+   * is ready. Default true.
+   */
+  readonly waitUntilReady?: boolean | undefined;
+  /** Receives the member's events and warnings. By default, only warnings are reported, with `process.emitWarning`. */
+  readonly logger?: Logger | undefined;
+  /** Collects metrics for `store.metrics()`. Default: true if `listenClient` is set. */
+  readonly metrics?: boolean | undefined;
+}
+
+/** The options that configure the member, wherever it runs. */
+export type MemberOptions = Omit<
+  StoreOptions,
+  "codec" | "signal" | "shared" | "thread" | "waitUntilReady" | "logger" | "singleNode"
+>;
+
+const SWITCHES = ["shared", "thread", "waitUntilReady", "metrics"] as const;
+const NAMES = [...SERVER_OPTION_NAMES, ...SWITCHES, "codec", "signal", "singleNode", "logger"];
+
+export function checkStoreOptions(options: StoreOptions<unknown>): void {
+  checkOptionNames("openStore", options, NAMES, '{ directory: "data" }');
+  for (const name of SWITCHES)
+    if (typeof (options[name] ?? false) !== "boolean")
+      throw invalid(`${name} is ${inspect(options[name])}: it must be true or false`);
+  if (options.singleNode === true && options.cluster !== undefined)
+    throw invalid("singleNode is true, but cluster is set too: remove one of them");
+}
+
+export function memberOptionsOf(options: StoreOptions<unknown>): MemberOptions {
+  const { codec: _codec, signal: _signal, logger: _logger, singleNode: _singleNode, ...rest } = options;
+  const { shared: _shared, thread: _thread, waitUntilReady: _waitUntilReady, ...member } = rest;
+  return member;
+}
+
+/** These options only make sense in a cluster of several processes. */
+const PEER_OPTIONS = ["name", "join", "peerAddress", "listenPeer", "peerTls", "clusterToken"] as const;
+
+/**
+ * The usual cause is an unset environment variable. This is only a warning, because existing programs may run this way on
+ * purpose.
+ */
+export function warnIfClusterIsMissing(options: StoreOptions<unknown>, warn: (message: string) => void): void {
+  if (options.cluster !== undefined || options.singleNode === true) return;
+  const given = PEER_OPTIONS.filter((option) => options[option] !== undefined && options[option] !== false);
+  if (!("cluster" in options) && given.length === 0) return;
+  const cause =
+    "cluster" in options
+      ? "the option cluster is undefined (is an environment variable unset?)"
+      : `the option cluster is missing, although ${given.join(" and ")} ${given.length === 1 ? "is" : "are"} set`;
+  warn(
+    `THIS PROCESS IS A CLUSTER OF ITS OWN, because ${cause}. Its locks, leaders and data are not shared with any other replica. ` +
+      'Pass cluster: "a=host:port,b=host:port,c=host:port" to openStore, or singleNode: true if one process is what you want',
+  );
+}

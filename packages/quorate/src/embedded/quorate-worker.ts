@@ -1,0 +1,48 @@
+/** The entry point of the worker thread that runs the member with `thread: true`. */
+import { parentPort, workerData } from "node:worker_threads";
+import { errorToData } from "./control/protocol.js";
+import { startHost } from "./host.js";
+import { createLogger, type Log } from "./logger.js";
+import type { FromThread, ThreadData, ToThread } from "./thread-messages.js";
+
+const { options, functions, hasLogger } = workerData as ThreadData;
+
+function post(message: FromThread): void {
+  parentPort?.postMessage(message);
+}
+
+const pendingCalls = new Map<number, { readonly resolve: (value: unknown) => void; readonly reject: (error: Error) => void }>();
+let lastCallId = 0;
+
+function callInMainThread(option: string): Promise<unknown> {
+  return new Promise((resolve, reject) => {
+    lastCallId += 1;
+    pendingCalls.set(lastCallId, { resolve, reject });
+    post({ type: "call", id: lastCallId, option });
+  });
+}
+
+const log: Log = {
+  logger: hasLogger ? createLogger((level, fields, message) => post({ type: "log", level, fields, message })) : null,
+  warn: (message) => post({ type: "warning", message }),
+};
+const proxies = Object.fromEntries(functions.map((option) => [option, () => callInMainThread(option)]));
+const started = startHost({ ...options, ...proxies }, log);
+
+parentPort?.on("message", (message: ToThread) => {
+  if (message.type === "close") {
+    void started.then((host) => host.close(message.isHandover)).then(() => post({ type: "closed" }));
+    return;
+  }
+  const call = pendingCalls.get(message.id);
+  pendingCalls.delete(message.id);
+  if (message.type === "returned") call?.resolve(message.value);
+  else call?.reject(new Error(message.message));
+});
+
+started
+  .then(async (host) => {
+    post({ type: "opened" });
+    throw new Error(await host.crashed);
+  })
+  .catch((error: unknown) => post({ type: "failed", error: errorToData(error) }));

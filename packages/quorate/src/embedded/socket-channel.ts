@@ -1,0 +1,36 @@
+/** A channel to a member in another thread or process: the usual gRPC client, over a local socket. */
+import type { Socket } from "node:net";
+import { setTimeout } from "node:timers/promises";
+import { CallCode, CallError, Endpoint, RemoteChannel } from "../client/index.js";
+import { connectLocally, type SocketName } from "./local-socket.js";
+
+const RETRY_MS = 20;
+/** Calls wait this long for the socket before they fail and back off, so they continue as soon as a takeover is complete. */
+const PATIENCE_MS = 2000;
+
+export class SocketChannel extends RemoteChannel {
+  readonly warn: ((message: string) => void) | undefined;
+  readonly #closed: AbortController;
+
+  constructor(directory: string, name: SocketName, warn?: (message: string) => void) {
+    const closed = new AbortController();
+    // As with a member in the same thread, calls wait for a leader, because there is no other member to try.
+    super([new Endpoint(directory, { needsLeader: false, openSocket: () => untilConnected(directory, name, closed.signal) })]);
+    this.warn = warn;
+    this.#closed = closed;
+  }
+
+  override close(): void {
+    this.#closed.abort();
+    super.close();
+  }
+}
+
+async function untilConnected(directory: string, name: SocketName, closed: AbortSignal): Promise<Socket> {
+  for (let waitedMs = 0; waitedMs < PATIENCE_MS && !closed.aborted; waitedMs += RETRY_MS) {
+    const socket = await connectLocally(directory, name);
+    if (socket !== null) return socket;
+    await setTimeout(RETRY_MS);
+  }
+  throw new CallError(CallCode.UNAVAILABLE, "the member is not running, or is still starting", false);
+}

@@ -1,0 +1,91 @@
+/** Runs a host in a worker thread. */
+import { existsSync } from "node:fs";
+import { fileURLToPath } from "node:url";
+import { Worker } from "node:worker_threads";
+import { invalid, StoreError } from "../client/index.js";
+import { errorFromData } from "./control/protocol.js";
+import type { Host } from "./host.js";
+import type { Log } from "./logger.js";
+import type { MemberOptions } from "./options.js";
+import type { FromThread, ThreadData, ToThread } from "./thread-messages.js";
+
+const WORKER_FILE = "quorate-worker.js";
+
+/** Throws if the file is missing, which usually means that a bundler has moved this module without it. */
+export function findWorkerFile(): string {
+  // A CommonJS bundle has no `import.meta.url`.
+  const here: string | undefined = import.meta.url;
+  // This repository's tests run its sources, but a thread needs the build.
+  const folder = here?.endsWith(".ts") === true ? "../../dist/embedded/" : "./";
+  const path = here?.startsWith("file:") === true ? fileURLToPath(new URL(folder + WORKER_FILE, here)) : null;
+  if (path !== null && existsSync(path)) return path;
+  throw invalid(
+    `thread is true, but the worker's file ${path ?? WORKER_FILE} is missing: if you use a bundler, mark "quorate" as external`,
+  );
+}
+
+export function startHostInThread(options: MemberOptions, log: Log): Promise<Host> {
+  const worker = createWorker(options, log);
+  const post = (message: ToThread): void => worker.postMessage(message);
+  const call = async (id: number, option: string): Promise<void> => {
+    try {
+      post({ type: "returned", id, value: await (Reflect.get(options, option) as () => unknown)() });
+    } catch (error) {
+      post({ type: "threw", id, message: error instanceof Error ? error.message : String(error) });
+    }
+  };
+
+  let failure: Error | null = null;
+  let isClosed = false;
+  const exited = new Promise<void>((resolve) => worker.once("exit", () => resolve()));
+  const crashed = new Promise<string>((resolve) => {
+    worker.once("exit", (code) => {
+      if (!isClosed) resolve(failure?.message ?? `the member's thread exited with code ${code}`);
+    });
+  });
+  const close = (isHandover: boolean): Promise<void> => {
+    post({ type: "close", isHandover });
+    return exited;
+  };
+  worker.on("error", (error) => {
+    failure ??= new StoreError("failed", `the member's thread crashed: ${error.message}`, { cause: error });
+  });
+
+  return new Promise((resolve, reject) => {
+    void crashed.then((reason) => reject(failure ?? new StoreError("failed", reason)));
+    worker.on("message", (message: FromThread) => {
+      switch (message.type) {
+        case "opened":
+          return resolve({ crashed, close });
+        case "failed":
+          failure = errorFromData(message.error);
+          return void worker.terminate();
+        case "closed":
+          isClosed = true;
+          return void worker.terminate();
+        case "log":
+          return log.logger?.[message.level](message.fields, message.message);
+        case "warning":
+          return log.warn(message.message);
+        case "call":
+          return void call(message.id, message.option);
+      }
+    });
+  });
+}
+
+function createWorker(options: MemberOptions, log: Log): Worker {
+  const entries = Object.entries(options);
+  const workerData: ThreadData = {
+    options: Object.fromEntries(entries.filter(([, value]) => typeof value !== "function")) as MemberOptions,
+    functions: entries.filter(([, value]) => typeof value === "function").map(([name]) => name),
+    hasLogger: log.logger !== null,
+  };
+  const file = findWorkerFile();
+  try {
+    // The application's flags may be invalid for a worker (--input-type), or preload code that is not meant for it.
+    return new Worker(file, { workerData, execArgv: [], name: "quorate" });
+  } catch (error) {
+    throw invalid(`thread is true, but the worker could not be started: ${(error as Error).message}`);
+  }
+}
