@@ -54,14 +54,14 @@ const deps = usesBuild
   ? { external: [/\/packages\/[^/]+\/dist\//] }
   : { inline: [/^@quorate\//, /^quorate(\/|$)/, /\/packages\/(raft|quorate)\/src\//] };
 
-/** Redirects a test's relative imports from a package's src to its dist. */
+/** Redirects a test's relative imports from a package's src to its dist. The console's modules have no build of their own. */
 const redirectToBuild: Plugin = {
   name: "quorate:redirect-to-build",
   enforce: "pre",
   resolveId(specifier, importer) {
     if (importer === undefined || !specifier.startsWith(".")) return null;
     const source = resolve(dirname(importer), specifier);
-    const built = source.replace(/(.*\/packages\/[^/]+)\/src\//, "$1/dist/");
+    const built = source.replace(/(.*\/packages\/(?!console\/)[^/]+)\/src\//, "$1/dist/");
     if (built === source || /\/packages\/[^/]+\/src\//.test(importer)) return null;
     // Module mocks only reach the modules that Vitest loads.
     return /\bvi\.(mock|doMock|resetModules)\(/.test(readFileSync(importer, "utf8")) ? null : built;

@@ -46,6 +46,8 @@ it("a finding is told in at most ten lines, written down, and played again to th
   const trace = parseTrace(readFileSync(join(folder, `seed-${seed}.trace.jsonl`), "utf8"));
   expect(trace.length).toBeGreaterThan(100);
   expect(trace[0]).toMatchObject({ type: "start" });
+  const [header = ""] = readFileSync(join(folder, `seed-${seed}.trace.jsonl`), "utf8").split("\n", 1);
+  expect(lines.at(-1)).toContain((JSON.parse(header) as { finding: string }).finding);
 
   const again = await simulate("--workload", "forgetful-registers", "--replay", file);
   expect(again.code).toBe(1);

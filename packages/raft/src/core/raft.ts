@@ -412,6 +412,10 @@ export class Raft {
     const { leaderId, leaderHeardAt } = this.#state;
     return quorumHeardAt(this.#state) ?? (leaderId === null ? null : leaderHeardAt);
   }
+  /** When the election timer expires, or null on a leader, which has none. */
+  get electionDeadline(): Micros | null {
+    return this.#state.role === "leader" ? null : this.#state.electionDeadline;
+  }
   /** When the current lease expires, or null if there is none. A lease can also end early. */
   get leaseUntil(): Micros | null {
     const state = this.#state;

@@ -90,6 +90,8 @@ export interface Note {
 
 export interface ClusterOptions<Machine extends StateMachine> {
   readonly plan: Plan;
+  /** Default: n0, n1 and so on. */
+  readonly nameOf?: (place: number) => string;
   readonly scheduler: Scheduler;
   readonly network: VirtualNetwork<Note>;
   readonly applyOrder: ApplyOrderChecker<Machine>;
@@ -114,15 +116,15 @@ export class Cluster<Machine extends StateMachine> {
 
   constructor(options: ClusterOptions<Machine>) {
     this.#options = options;
-    const { plan, scheduler, withoutSync, network } = options;
+    const { plan, scheduler, withoutSync, network, nameOf = (place) => `n${place}` } = options;
     this.members = Array.from({ length: plan.nodes + plan.standby }, (_, place) => ({
       place,
-      name: `n${place}`,
-      address: firstAddress(`n${place}`),
+      name: nameOf(place),
+      address: firstAddress(nameOf(place)),
       virtualDisk: new VirtualDisk({
         scheduler,
         random: new SeededRandom(plan.seed, 100 + place),
-        location: `/n${place}`,
+        location: `/${nameOf(place)}`,
         syncMicros: plan.syncMicros,
         answersAtOnce: plan.syncMicros <= QUICK_SYNC_MICROS,
         ...(withoutSync ? { ignoresSync: (path: string) => path.endsWith(".segment") } : {}),

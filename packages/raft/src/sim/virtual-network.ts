@@ -115,6 +115,10 @@ export class VirtualNetwork<Note = never> {
   delivered = 0;
   /** Called with the note of each payload that reaches a node, before the node handles it. */
   onDelivered: ((from: string, to: string, note: Note) => void) | null = null;
+  /** Called with the note of each payload that leaves its sender, and the time at which it is due to arrive. */
+  onDeparted: ((from: string, to: string, note: Note, arrival: Micros) => void) | null = null;
+  /** Asked before a payload with a note is delivered. If it returns true, the payload is lost. */
+  shouldDrop: ((note: Note) => boolean) | null = null;
   onIncident: ((what: NetworkIncident, from: string, to: string) => void) | null = null;
 
   constructor(options: VirtualNetworkOptions) {
@@ -338,6 +342,8 @@ export class VirtualNetwork<Note = never> {
       this.#slowness.size === 0 ? 0 : (this.#slowness.get(pairOf(connection.from.address, connection.to.address)) ?? 0);
     const arrival = Math.max(connection.lastArrival, scheduler.now() + this.#delay() + extra);
     connection.lastArrival = arrival;
+    for (const { note } of parcels)
+      if (note !== null) this.onDeparted?.(connection.from.address, connection.to.address, note, arrival);
     this.#later(connection.to, arrival - scheduler.now(), () => {
       connection.queuedBytes -= bytes;
       if (this.#isGone(connection)) return;
@@ -375,7 +381,7 @@ export class VirtualNetwork<Note = never> {
   }
 
   #deliver({ from, to, channel, hello }: Connection<Note>, { payload, note }: Parcel<Note>): void {
-    if (!to.alive) return;
+    if (!to.alive || (note !== null && this.shouldDrop?.(note) === true)) return;
     this.delivered += 1;
     to.readActivity = true;
     if (note !== null) this.onDelivered?.(from.address, to.address, note);

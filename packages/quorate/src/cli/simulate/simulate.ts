@@ -14,6 +14,7 @@ import {
   runPlan,
   type TraceRecord,
   type Workload,
+  World,
 } from "@quorate/raft/sim";
 import { CommandFailure, type ExitCode, usage } from "../failure.js";
 import { type SimulateSettings, WORKLOADS } from "./settings.js";
@@ -153,6 +154,7 @@ function reportFinding(finding: Finding, settings: SimulateSettings, { print }: 
   print(`the same run:    quorate simulate --workload ${settings.workload} --seed ${seed}${nodesOption(settings)}`);
   print(`the lines above: quorate simulate --workload ${settings.workload} --replay ${file}`);
   print(`every step of it: ${trace}`);
+  print("to watch it:     run quorate playground, and open that file");
   return { seed, message: finding.message, story: timeline, plan: file, trace };
 }
 
@@ -169,9 +171,15 @@ function writePlan(plan: Plan, { out }: SimulateSettings): string {
 
 function writeTrace(plan: Plan, { out }: SimulateSettings, workload: Workload<never>): string {
   const records: TraceRecord[] = [];
-  explainPlan(plan, workload, (record) => records.push(record));
+  let finding: string | undefined;
+  try {
+    new World({ plan, workload, trace: (record) => records.push(record) }).run();
+  } catch (error) {
+    if (!(error instanceof Finding)) throw error;
+    finding = error.complaint;
+  }
   const file = join(out, `seed-${plan.seed}.trace.jsonl`);
-  writeFileSync(file, printTrace(records));
+  writeFileSync(file, printTrace(records, finding));
   return file;
 }
 

@@ -20,9 +20,9 @@ export class TraceError extends Error {
   }
 }
 
-/** Writes a trace as text: a header, and a line of JSON for each record. */
-export function printTrace(records: Iterable<TraceRecord>): string {
-  let text = `${TRACE_HEADER}\n`;
+/** Writes a trace as text: a header, and a line of JSON for each record. `finding` is the failure that ended the run. */
+export function printTrace(records: Iterable<TraceRecord>, finding?: string): string {
+  let text = `${JSON.stringify({ format: FORMAT, version: VERSION, finding })}\n`;
   for (const record of records) text += `${JSON.stringify(record)}\n`;
   return text;
 }
