@@ -2,6 +2,7 @@
 import { build, runProgram, select } from "./runner.mjs";
 
 const BENCHMARKS = {
+  users: { about: "locks, puts, restarts and idle cost, compared with etcd and Redlock", program: "bench/dist/users.js" },
   throughput: { about: "commits, reads and restarts, compared with etcd", program: "bench/dist/main.js" },
   against: { about: "CPU time per commit, compared with an older revision", program: "bench/dist/against.js" },
   failover: { about: "how long writes pause after the leader is killed, compared with etcd", program: "bench/dist/failover.js" },

@@ -1,8 +1,8 @@
 /** `npm run bench -- follower-restart`: how many puts of etcd's client for Go fail while one follower of three is restarted. */
-import { execFileSync, spawn } from "node:child_process";
+import { spawn } from "node:child_process";
 import { text } from "node:stream/consumers";
 import { setTimeout as pause } from "node:timers/promises";
-import { fileURLToPath } from "node:url";
+import { buildProgram } from "./built-programs.js";
 import { BenchFailure } from "./failure.js";
 import { nameOf, withBoth } from "./grpc/both.js";
 import { revisionAt } from "./grpc/client.js";
@@ -21,12 +21,9 @@ interface Calls {
 }
 
 function buildLoad(): string {
-  const script = fileURLToPath(new URL("../../scripts/go-load.mjs", import.meta.url));
-  try {
-    return execFileSync(process.execPath, [script], { encoding: "utf8", stdio: ["ignore", "pipe", "inherit"] }).trim();
-  } catch {
-    throw new BenchFailure("the load can't be built: it needs Go and its module proxy");
-  }
+  const program = buildProgram("go-load.mjs", "go-load");
+  if (program === null) throw new BenchFailure("the load can't be built: it needs Go and its module proxy");
+  return program;
 }
 
 async function untilServing({ kind }: ServerCluster, port: number): Promise<void> {

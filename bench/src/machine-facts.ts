@@ -35,6 +35,11 @@ export function machineFacts(fileSystem: string, otherEtcd: string | null = null
   };
 }
 
+/** The line below a table. */
+export function describeRun({ startedAt, cores, cpu, fileSystem, node, loadBefore }: MachineFacts): string {
+  return `${startedAt.slice(0, 10)}; ${cores} × ${cpu}, ${fileSystem}, Node.js ${node}; load average before the run: ${loadBefore}`;
+}
+
 function versionOf(program: string): string | null {
   try {
     return execFileSync(program, ["--version"], { encoding: "utf8", stdio: ["ignore", "pipe", "ignore"] }).split("\n")[0] ?? "";

@@ -2,10 +2,9 @@
  * `npm run bench -- throughput`: measures, round by round, three embedded nodes, etcd and Quorate's server, in turns and never two under load at
  * once, and shows medians and ratios.
  */
-import { execFileSync } from "node:child_process";
 import { mkdirSync, mkdtempSync, rmSync } from "node:fs";
 import { join, resolve } from "node:path";
-import { fileURLToPath } from "node:url";
+import { buildProgram } from "./built-programs.js";
 import { type EmbeddedCluster, openCluster } from "./embedded/cluster.js";
 import type { LoadResult, ReadOrder } from "./embedded/messages.js";
 import { BenchFailure } from "./failure.js";
@@ -96,12 +95,9 @@ function servers(options: BenchOptions, { etcd, otherEtcd, h2load }: MachineFact
 /** Builds it with Go if need be. */
 function otherEtcd({ otherEtcd: version }: BenchOptions): string | null {
   if (version === null) return null;
-  const script = fileURLToPath(new URL("../../scripts/etcd.mjs", import.meta.url));
-  try {
-    return execFileSync(process.execPath, [script, version], { encoding: "utf8", stdio: ["ignore", "pipe", "inherit"] }).trim();
-  } catch {
-    throw new BenchFailure(`--other-etcd ${version}: this version of etcd can't be had`);
-  }
+  const program = buildProgram("etcd.mjs", version);
+  if (program === null) throw new BenchFailure(`--other-etcd ${version}: this version of etcd cannot be built`);
+  return program;
 }
 
 function serverSettings(kind: ServerKind, options: BenchOptions): ServerSettings {

@@ -6,7 +6,7 @@ import { mkdirSync, mkdtempSync, rmSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { BenchFailure } from "./failure.js";
 import { checkDirectory } from "./file-system.js";
-import { type MachineFacts, machineFacts } from "./machine-facts.js";
+import { describeRun, type MachineFacts, machineFacts } from "./machine-facts.js";
 import { parse, text, whole } from "./options.js";
 import { updateDocument } from "./output.js";
 
@@ -65,9 +65,7 @@ async function run<Name extends string>(bench: Bench<Name>, words: readonly stri
   try {
     const execArgv = profile === null ? [] : ["--cpu-prof", `--cpu-prof-dir=${resolve(profile)}`];
     const lines = await bench.measure(values, { directory, facts, execArgv });
-    const { startedAt, cores, cpu, fileSystem, node, loadBefore } = facts;
-    const when = `${startedAt.slice(0, 10)}; ${cores} × ${cpu}, ${fileSystem}, Node.js ${node}; load average before the run: ${loadBefore}`;
-    const table = [...lines, "", when].join("\n");
+    const table = [...lines, "", describeRun(facts)].join("\n");
     process.stdout.write(`${table}\n`);
     if (given["update-docs"] === true) updateDocument(`${table}\n`, name);
   } finally {

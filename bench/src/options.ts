@@ -117,13 +117,14 @@ function parts(only: string | boolean | undefined): readonly Part[] {
 export type Given = Readonly<Record<string, string | boolean | undefined>>;
 
 /** `valued`: the options that take a word. Every benchmark has `--update-docs` and `--help`. */
-export function parse(words: readonly string[], valued: readonly string[]): Given {
+export function parse(words: readonly string[], valued: readonly string[], flags: readonly string[] = []): Given {
   try {
     return parseArgs({
       args: [...words],
       strict: true,
       options: {
         ...Object.fromEntries(valued.map((name) => [name, { type: "string" as const }])),
+        ...Object.fromEntries(flags.map((name) => [name, { type: "boolean" as const }])),
         "update-docs": { type: "boolean" },
         help: { type: "boolean" },
       },

@@ -1,6 +1,6 @@
 /** CPU time that processes have used, from /proc (Linux); elsewhere it is not known. */
 import { execFileSync } from "node:child_process";
-import { readFileSync } from "node:fs";
+import { readdirSync, readFileSync } from "node:fs";
 
 /** Clock ticks of /proc a second; 100 on every common build of Linux. */
 const ticksPerSecond = (() => {
@@ -20,5 +20,16 @@ export function cpuSecondsOf(pid: number): number {
     return (Number(fields[11]) + Number(fields[12])) / ticksPerSecond;
   } catch {
     return Number.NaN;
+  }
+}
+
+/** Like `cpuSecondsOf`, but with a resolution of nanoseconds instead of ticks. It omits threads that have exited. */
+export function threadSecondsOf(pid: number): number {
+  try {
+    const nanosOf = (thread: string): number =>
+      Number.parseInt(readFileSync(`/proc/${pid}/task/${thread}/schedstat`, "utf8"), 10);
+    return readdirSync(`/proc/${pid}/task`).reduce((sum, thread) => sum + nanosOf(thread), 0) / 1e9;
+  } catch {
+    return cpuSecondsOf(pid);
   }
 }

@@ -50,6 +50,8 @@ export interface ServerSettings {
   readonly execArgv?: readonly string[];
   /** No snapshots: the log keeps every entry. Default false. */
   readonly keepsLog?: boolean;
+  /** From 1 to 3. Default 3. */
+  readonly members?: number;
   /** The file that starts our server (default: this checkout's), or the other etcd. */
   readonly program?: string;
 }
@@ -90,10 +92,10 @@ const commandLines: { readonly [Kind in ServerKind]: (place: Place) => CommandLi
 export async function openServers(
   kind: ServerKind,
   directory: string,
-  { execArgv = [], keepsLog = false, program: ownProgram = OWN_PROGRAM }: ServerSettings = {},
+  { execArgv = [], keepsLog = false, members = NAMES.length, program: ownProgram = OWN_PROGRAM }: ServerSettings = {},
 ): Promise<ServerCluster> {
   const ports = await freePorts(2 * NAMES.length);
-  const peers = new Map(NAMES.map((name, place) => [name, ports[place] ?? 0]));
+  const peers = new Map(NAMES.slice(0, members).map((name, place) => [name, ports[place] ?? 0]));
   mkdirSync(directory, { recursive: true });
   const processes = new Processes();
   const start = (place: number): Server => {
@@ -103,7 +105,7 @@ export async function openServers(
     const { program, words } = commandLines[kind](where);
     return { port: clientPort, child: processes.start(name, program, kind === "quorate" ? [...execArgv, ...words] : words) };
   };
-  const servers = NAMES.map((_, place) => start(place));
+  const servers = NAMES.slice(0, members).map((_, place) => start(place));
   const placeOf = (port: number): number => servers.findIndex((server) => server.port === port);
   const cluster: ServerCluster = {
     kind,

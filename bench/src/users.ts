@@ -1,0 +1,123 @@
+/** `npm run bench -- users`: the workloads that applications and operators notice, compared with etcd and Redlock in one run. */
+import { spawnSync } from "node:child_process";
+import { mkdirSync, mkdtempSync, rmSync } from "node:fs";
+import { join, resolve } from "node:path";
+import { buildProgram } from "./built-programs.js";
+import { BenchFailure } from "./failure.js";
+import { checkDirectory } from "./file-system.js";
+import { describeRun, machineFacts } from "./machine-facts.js";
+import { type Given, parse, text, whole } from "./options.js";
+import { updateDocument } from "./output.js";
+import { BUSY, FRESH_PUTS } from "./users/go-puts.js";
+import { CATCH_UP, IDLE, RESTARTS } from "./users/lifecycle.js";
+import { NODE_CLIENTS } from "./users/node-clients.js";
+import { type Names, type RowResult, report } from "./users/report.js";
+import type { Setup, System } from "./users/workload.js";
+
+const WORKLOADS = [...NODE_CLIENTS, FRESH_PUTS, RESTARTS, IDLE, CATCH_UP, BUSY];
+const ROWS = WORKLOADS.flatMap(({ rows }) => rows);
+const PEERS = { etcd: "etcd", "other-etcd": "otherEtcd", redis: "redis" } as const;
+const OTHER_ETCD = "3.7.5";
+
+const HELP = `Usage: npm run bench -- users [options]
+
+Measures Quorate, etcd and Redlock on default settings. All rows take about six minutes. A peer that is missing is skipped.
+
+  --rows <list>            rows to measure, separated by commas (default: all)
+  --peers <list>           any of ${Object.keys(PEERS).join(", ")}, or none (default: all)
+  --other-etcd <version>   the second etcd version, which is built with Go (default ${OTHER_ETCD})
+  --rounds <n>             measurements per row, of which the median is shown (default 3)
+  --json                   print every measurement as JSON instead of the tables
+  --dir <directory>        where the servers keep their data; must be on a disk (default bench-data)
+  --cpu-prof <directory>   write CPU profiles of the Node.js processes there
+  --update-docs            put the tables into docs/reference/benchmarks.md
+  --help                   this text
+
+Rows:
+${ROWS.map(({ id, title }) => `  ${id.padEnd(24)} ${title}`).join("\n")}
+`;
+
+function selection(given: Given, option: string, known: readonly string[]): Set<string> {
+  const value = given[option];
+  const selected = typeof value === "string" ? value.split(",").map((word) => word.trim()) : known;
+  const unknown = selected.find((word) => !known.includes(word));
+  if (unknown !== undefined) throw new BenchFailure(`--${option} contains "${unknown}": choose from ${known.join(", ")}`);
+  return new Set(selected);
+}
+
+function versionOf(program: string | null): string | null {
+  if (program === null) return null;
+  return /\d+\.\d+\.\d+/.exec(spawnSync(program, ["--version"], { encoding: "utf8" }).stdout ?? "")?.[0] ?? null;
+}
+
+function progress(message: string): void {
+  process.stderr.write(`${message}\n`);
+}
+
+async function bench(given: Given): Promise<void> {
+  const ids = ROWS.map(({ id }) => id);
+  const rows = selection(given, "rows", ids);
+  const peers = selection(given, "peers", [...Object.keys(PEERS), "none"]);
+  const rounds = whole(given, "rounds", 3, 1, 100);
+  const profile = text(given, "cpu-prof");
+  const parent = resolve(text(given, "dir") ?? "bench-data");
+  const otherEtcd = peers.has("other-etcd") ? buildProgram("etcd.mjs", String(given["other-etcd"] ?? OTHER_ETCD)) : null;
+  const versions = { etcd: versionOf("etcd"), otherEtcd: versionOf(otherEtcd), redis: versionOf("redis-server") };
+  const available = new Set<System>(["quorate"]);
+  for (const [peer, system] of Object.entries(PEERS)) {
+    if (!peers.has(peer)) continue;
+    if (versions[system] === null) progress(`skipped: ${peer} is not available (Debian: etcd-server, redis-server, golang)`);
+    else available.add(system);
+  }
+  const names: Names = {
+    quorate: "Quorate",
+    etcd: `etcd ${versions.etcd}`,
+    otherEtcd: `etcd ${versions.otherEtcd}`,
+    redis: `Redlock on Redis ${versions.redis}`,
+    copy: "File copy",
+  };
+  const workloads = WORKLOADS.filter((workload) => workload.rows.some(({ id }) => rows.has(id)));
+  const needsGo = [FRESH_PUTS, RESTARTS, BUSY].some((workload) => workloads.includes(workload));
+  const goPuts = needsGo ? buildProgram("go-load.mjs", "go-puts") : "";
+  if (goPuts === null)
+    throw new BenchFailure("the rows put-*, restart-* and busy need Go: install it, or select others with --rows");
+
+  mkdirSync(parent, { recursive: true });
+  const facts = machineFacts(checkDirectory(parent));
+  const results = ROWS.filter(({ id }) => rows.has(id)).map((row): RowResult => ({ ...row, samples: {} }));
+  const setup: Setup = {
+    directory: mkdtempSync(join(parent, "users-")),
+    rounds,
+    rows,
+    execArgv: profile === null ? [] : ["--cpu-prof", `--cpu-prof-dir=${resolve(profile)}`],
+    otherEtcd,
+    goPuts,
+    record(id, system, sample) {
+      const row = results.find((each) => each.id === id);
+      if (row === undefined) return;
+      row.samples[system] = [...(row.samples[system] ?? []), sample];
+      progress(`${id}, ${names[system]}: ${sample.value.toFixed(2)} ${row.unit}`);
+    },
+  };
+  try {
+    for (const workload of workloads) {
+      const systems = workload.systems.filter((system) => available.has(system));
+      await workload.run(systems, setup);
+    }
+  } finally {
+    rmSync(setup.directory, { recursive: true, force: true });
+  }
+  const tables = `${[...report(results, names), "", describeRun(facts)].join("\n")}\n`;
+  process.stdout.write(given["json"] === true ? `${JSON.stringify({ facts, versions, rows: results }, null, 2)}\n` : tables);
+  if (given["update-docs"] === true) updateDocument(tables, "users");
+}
+
+try {
+  const given = parse(process.argv.slice(2), ["rows", "peers", "other-etcd", "rounds", "dir", "cpu-prof"], ["json"]);
+  if (given["help"] === true) process.stdout.write(HELP);
+  else await bench(given);
+} catch (error) {
+  if (!(error instanceof BenchFailure)) throw error;
+  progress(`bench users: ${error.message}`);
+  process.exitCode = 1;
+}

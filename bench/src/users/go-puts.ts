@@ -1,0 +1,102 @@
+/** Puts through etcd's Go client: on a freshly started cluster, and on a saturated machine. */
+import { execFile } from "node:child_process";
+import { once } from "node:events";
+import { promisify } from "node:util";
+import { Worker } from "node:worker_threads";
+import { BenchFailure } from "../failure.js";
+import type { ServerCluster } from "../grpc/servers.js";
+import { openCluster, SERVERS, type Setup, startCpuClock, type Workload, withEach } from "./workload.js";
+
+export interface Puts {
+  readonly connections: number;
+  readonly callers: number;
+  /** The load ends at whichever limit it reaches first. */
+  readonly requests?: number;
+  readonly seconds?: number;
+  readonly valueBytes?: number;
+  readonly keysPerRequest?: number;
+}
+
+interface PutsDone {
+  readonly requests: number;
+  readonly seconds: number;
+  readonly medianMs: number;
+}
+
+export async function runPuts({ ports, kind }: ServerCluster, setup: Setup, puts: Puts): Promise<PutsDone> {
+  const { connections, callers, requests = 1e9, seconds = 600, valueBytes = 256, keysPerRequest = 1 } = puts;
+  const endpoints = ports.map((port) => `127.0.0.1:${port}`).join();
+  const words = [endpoints, connections, callers, requests, seconds, valueBytes, keysPerRequest].map(String);
+  const { stdout } = await promisify(execFile)(setup.goPuts, words).catch((error: Error) => {
+    throw new BenchFailure(`puts to ${kind} failed: ${error.message}`);
+  });
+  return JSON.parse(stdout) as PutsDone;
+}
+
+/** Each round starts a cluster and runs these in order. */
+const FRESH: readonly (Puts & { readonly id: string; readonly title: string })[] = [
+  { id: "put-1", title: "Puts from Go, 1 client, freshly started cluster", connections: 1, callers: 1, requests: 3000 },
+  { id: "put-16", title: "Puts from Go, 16 clients", connections: 16, callers: 16, requests: 20_000 },
+  {
+    id: "put-256k",
+    title: "Puts from Go, 8 clients, 256 KiB values",
+    connections: 4,
+    callers: 8,
+    requests: 600,
+    valueBytes: 262_144,
+  },
+];
+
+export const FRESH_PUTS: Workload = {
+  rows: FRESH.map(({ id, title }) => ({ id, title, unit: "/s" })),
+  systems: SERVERS,
+  async run(systems, setup) {
+    // A row's predecessors warm up the cluster, so they run even if they were not selected.
+    const steps = FRESH.slice(0, FRESH.findLastIndex(({ id }) => setup.rows.has(id)) + 1);
+    for (let round = 0; round < setup.rounds; round += 1) {
+      for (const system of systems) {
+        const cluster = await openCluster(system, setup);
+        try {
+          const { pids } = await cluster.leader();
+          for (const step of steps) {
+            const cpu = startCpuClock(pids);
+            const { requests, seconds } = await runPuts(cluster, setup, step);
+            setup.record(step.id, system, { value: requests / seconds, serverMicros: cpu() / requests });
+          }
+        } finally {
+          await cluster.close();
+        }
+      }
+    }
+  },
+};
+
+const BUSY_THREADS = 25;
+const ONE_CLIENT = { connections: 1, callers: 1 };
+
+export const BUSY: Workload = {
+  rows: [{ id: "busy", title: `Median put latency with ${BUSY_THREADS} busy threads`, unit: "ms" }],
+  systems: SERVERS,
+  run: (systems, setup) =>
+    withEach(
+      systems,
+      (system) => openCluster(system, setup),
+      async (clusters) => {
+        for (const cluster of clusters) await runPuts(cluster, setup, { ...ONE_CLIENT, seconds: 4 });
+        // Threads instead of processes, so that they cannot outlive the benchmark.
+        const busy = Array.from({ length: BUSY_THREADS }, () => new Worker("for (;;);", { eval: true }));
+        try {
+          await Promise.all(busy.map((thread) => once(thread, "online")));
+          for (let round = 0; round < setup.rounds; round += 1) {
+            for (const cluster of clusters) {
+              const cpu = startCpuClock((await cluster.leader()).pids);
+              const { medianMs, requests } = await runPuts(cluster, setup, { ...ONE_CLIENT, seconds: 2 });
+              setup.record("busy", cluster.kind, { value: medianMs, serverMicros: cpu() / requests });
+            }
+          }
+        } finally {
+          await Promise.all(busy.map((thread) => thread.terminate()));
+        }
+      },
+    ),
+};
