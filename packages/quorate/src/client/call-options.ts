@@ -3,25 +3,34 @@ import { warnOnce } from "./warnings.js";
 
 const REQUEST = ["signal", "timeoutMs"];
 const READ = [...REQUEST, "stale"];
-const WRITE = [...REQUEST, "lease"];
+const WRITE = [...REQUEST, "lease", "ttlMs"];
 const LOCK = [...REQUEST, "ttlMs", "value"];
 
 const OPTION_NAMES = {
   get: READ,
   entry: READ,
-  list: [...READ, "includeLockKeys"],
+  list: [...READ, "includeLockKeys", "limit"],
+  scan: [...READ, "includeLockKeys", "limit", "startAfter"],
   put: WRITE,
   compareAndSwap: WRITE,
+  increment: REQUEST,
   delete: REQUEST,
   deleteAll: REQUEST,
   transact: REQUEST,
-  "transaction.list": ["includeLockKeys"],
-  "transaction.put": ["lease"],
+  "transaction.list": ["includeLockKeys", "limit"],
+  "transaction.put": ["lease", "ttlMs"],
   revision: REQUEST,
   watch: ["after", "signal", "includeLockKeys"],
   lease: [...REQUEST, "ttlMs"],
   lock: LOCK,
+  tryLock: ["signal", "ttlMs", "value"],
+  semaphore: LOCK,
+  once: LOCK,
   lead: LOCK,
+  leader: REQUEST,
+  observeLeader: ["signal"],
+  schedule: ["timeZone", "catchUp", "ttlMs", "signal"],
+  mirror: [...REQUEST, "includeLockKeys"],
 } satisfies Record<string, readonly string[]>;
 
 export function warnAboutOptions(method: keyof typeof OPTION_NAMES, options: unknown): void {

@@ -1,12 +1,13 @@
 /** Stored entries with decoded values. */
-import type { KeyValue } from "../protocol/index.js";
+import { setImmediate } from "node:timers/promises";
+import { isNamedAfterItsLease, type KeyValue } from "../protocol/index.js";
 import type { Calls, RequestOptions } from "./calls.js";
 import type { Codec } from "./codec.js";
-import { StoreError } from "./errors.js";
+import { describeValue, invalid, messageOf, StoreError } from "./errors.js";
 import { type KeyRange, keyAfter, keyBytes, keyText } from "./keys.js";
 import { range } from "./kv.js";
 import type { Lease } from "./lease.js";
-import { type LockKeyOptions, warnIfOmitted } from "./lock-keys.js";
+import { type LockKeyOptions, omitsLockKeys, warnIfOmitted } from "./lock-keys.js";
 import { warnOnce } from "./warnings.js";
 
 /** A key with its value and revisions. */
@@ -27,8 +28,20 @@ export interface ReadOptions extends RequestOptions {
   readonly stale?: boolean | undefined;
 }
 
+/** Options of `transaction.list`. */
+export interface LimitOptions extends LockKeyOptions {
+  /** Returns only the first entries, up to this many. */
+  readonly limit?: number | undefined;
+}
+
 /** Options of `store.list`. */
-export interface ListOptions extends ReadOptions, LockKeyOptions {}
+export interface ListOptions extends ReadOptions, LimitOptions {}
+
+/** Options of `store.scan`. `timeoutMs` applies to each page. */
+export interface ScanOptions extends ListOptions {
+  /** Skips the keys up to and including this one. To continue an earlier scan, pass its last key. */
+  readonly startAfter?: string | undefined;
+}
 
 /** The fields of a put request. */
 export function toWrite<Value>(
@@ -71,22 +84,25 @@ export interface Page {
 }
 
 const FIRST_KEYS = 100;
-const MAX_PAGE_KEYS = 10_000;
+/** Encoding or decoding a page blocks the event loop, so pages are small. */
+const MAX_PAGE_KEYS = 2000;
 const PAGE_BYTES = 4 * 1024 * 1024;
 
 export interface PageOptions extends ReadOptions {
   readonly keysOnly?: boolean | undefined;
+  /** How many more keys the caller needs. The next page is sized for that. */
+  readonly wanted?: () => number;
 }
 
 /** Reads a range at one revision, in pages of bounded size. */
 export async function* readPages(
   calls: Calls,
   { key, rangeEnd }: KeyRange,
-  { stale = false, keysOnly = false, ...options }: PageOptions,
+  { stale = false, keysOnly = false, wanted, ...options }: PageOptions,
   at = 0,
 ): AsyncGenerator<Page, void> {
   let start = key;
-  let limit = FIRST_KEYS;
+  let limit = Math.min(FIRST_KEYS, wanted?.() ?? FIRST_KEYS);
   let revision = at;
   for (;;) {
     const request = { key: start, rangeEnd, limit, revision, keysOnly, serializable: stale };
@@ -99,9 +115,47 @@ export async function* readPages(
     start = keyAfter(last.key);
     const bytes = kvs.reduce((sum, each) => sum + each.key.length + each.value.length, 1);
     limit = Math.max(1, Math.min(MAX_PAGE_KEYS, Math.floor((PAGE_BYTES / bytes) * kvs.length)));
+    if (wanted !== undefined) limit = Math.min(limit, Math.max(wanted(), FIRST_KEYS));
+    // An embedded store may respond without returning to the event loop.
+    await setImmediate();
   }
 }
 
-function messageOf(error: unknown): string {
-  return error instanceof Error ? error.message : String(error);
+/** Earlier releases ignored `limit`, so an invalid one causes a warning instead of an error. */
+export function limitOf({ limit }: LimitOptions): number {
+  if (limit === undefined || limit === null) return Number.POSITIVE_INFINITY;
+  const number = typeof limit === "string" && limit !== "" ? Number(limit) : limit;
+  if (number >= 0 && Math.floor(number) === number) return number;
+  warnOnce(`limit is ${describeValue(limit)}, so it is ignored: it must be a whole number, 0 or greater`, "limit");
+  return Number.POSITIVE_INFINITY;
+}
+
+/** Like `readPages`, but omits lock keys unless the options include them, and stops at the options' limit. */
+export async function* readVisiblePages(
+  calls: Calls,
+  keyRange: KeyRange,
+  options: ListOptions,
+  at = 0,
+): AsyncGenerator<Page, void> {
+  const omits = omitsLockKeys(keyRange, options);
+  const { stale, signal, timeoutMs } = options;
+  let left = limitOf(options);
+  // A request with the limit 0 would have no limit.
+  for await (const page of readPages(calls, keyRange, { stale, signal, timeoutMs, wanted: () => Math.max(left, 1) }, at)) {
+    const keyValues = page.keyValues.filter((each) => !(omits && isNamedAfterItsLease(each))).slice(0, left);
+    left -= keyValues.length;
+    yield { ...page, keyValues };
+    if (left === 0) return;
+  }
+}
+
+/** The part of the range after this key, or null if nothing is left of it. */
+export function rangeAfter({ key, rangeEnd }: KeyRange, startAfter: string | undefined): KeyRange | null {
+  if (startAfter === undefined) return { key, rangeEnd };
+  if (typeof startAfter !== "string")
+    throw invalid(`startAfter is ${describeValue(startAfter)}: pass the last key that you have seen`);
+  const start = keyAfter(new TextEncoder().encode(startAfter));
+  if (Buffer.compare(start, key) <= 0) return { key, rangeEnd };
+  const isUnbounded = rangeEnd.length === 1 && rangeEnd[0] === 0;
+  return isUnbounded || Buffer.compare(start, rangeEnd) < 0 ? { key: start, rangeEnd } : null;
 }

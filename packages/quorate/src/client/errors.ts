@@ -2,6 +2,7 @@
  * The store's errors, discriminated by `code`. As in @quorate/raft, `outcome` says whether the request was executed (after
  * "unknown", only a read can tell), and `retry` says whether the same request may succeed later ("now") or not ("never").
  */
+import { inspect } from "node:util";
 import { type Outcome, RaftError, type RaftErrorCode, type Retry } from "@quorate/raft/runtime";
 import type { CallError } from "./channel.js";
 import { verdictOf } from "./outcomes.js";
@@ -60,6 +61,15 @@ export class StoreError extends Error {
 
 export function invalid(message: string): StoreError {
   return new StoreError("invalidArgument", message);
+}
+
+/** Shows an argument in a message, so that the string "3" differs from the number 3. */
+export function describeValue(value: unknown): string {
+  return inspect(value, { depth: 0, breakLength: Number.POSITIVE_INFINITY, maxStringLength: 100, maxArrayLength: 3 });
+}
+
+export function messageOf(error: unknown): string {
+  return error instanceof Error ? error.message : String(error);
 }
 
 /** Converts the errors of opening a member or checking its options. */

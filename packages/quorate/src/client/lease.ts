@@ -17,10 +17,14 @@ export interface LeaseOptions extends RequestOptions {
   readonly ttlMs?: number | undefined;
 }
 
-const DEFAULT_TTL_MS = 10_000;
+export const DEFAULT_TTL_MS = 10_000;
 const MAX_TTL_MS = 24 * 3_600_000;
 /** How long closing a store waits for an unresponsive cluster to revoke a lease. */
 const CLOSE_TIMEOUT_MS = 2000;
+
+export function checkTtl(ttlMs: number): void {
+  if (!(ttlMs >= 1 && ttlMs <= MAX_TTL_MS)) throw invalid(`ttlMs is ${ttlMs}: it must be from 1 to ${MAX_TTL_MS}`);
+}
 
 /** All leases of a store. */
 export class Leases {
@@ -35,7 +39,7 @@ export class Leases {
 
   async grant(options: LeaseOptions = {}): Promise<Lease> {
     const { ttlMs = DEFAULT_TTL_MS } = options;
-    if (!(ttlMs >= 1 && ttlMs <= MAX_TTL_MS)) throw invalid(`ttlMs is ${ttlMs}: it must be from 1 to ${MAX_TTL_MS}`);
+    checkTtl(ttlMs);
     const request = new LeaseRequest(now);
     const wanted = { TTL: BigInt(Math.ceil(ttlMs / 1000)) };
     // If the response is lost, the granted lease expires by itself.

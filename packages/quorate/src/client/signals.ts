@@ -31,3 +31,20 @@ export function link(...signals: readonly (AbortSignal | undefined)[]): Linked {
   if (sources.some(({ aborted }) => aborted)) abort();
   return { signal: controller.signal, [Symbol.dispose]: unlink };
 }
+
+/** Settles like `result`, or as soon as the signal is aborted, with the error that `fail` throws. */
+export function untilAborted<T>(result: Promise<T>, signal: AbortSignal, fail: () => void): Promise<T> {
+  allowManyListeners(signal);
+  return new Promise((resolve, reject) => {
+    const abort = (): void => {
+      try {
+        fail();
+      } catch (error) {
+        reject(error);
+      }
+    };
+    signal.addEventListener("abort", abort, { once: true });
+    void result.then(resolve, reject).then(() => signal.removeEventListener("abort", abort));
+    if (signal.aborted) abort();
+  });
+}

@@ -1,36 +1,51 @@
 /** The public interface of an embedded or remote store. */
-import { isAtRevision, isNamedAfterItsLease, putOp } from "../protocol/index.js";
+import { isAtRevision, putOp } from "../protocol/index.js";
 import { warnAboutOptions } from "./call-options.js";
 import { Calls, type RequestOptions } from "./calls.js";
 import type { Channel } from "./channel.js";
 import type { Codec } from "./codec.js";
-import { type Entry, type ListOptions, type ReadOptions, readPages, toEntry, toWrite } from "./entries.js";
-import { invalid } from "./errors.js";
+import {
+  type Entry,
+  type ListOptions,
+  type ReadOptions,
+  rangeAfter,
+  readVisiblePages,
+  type ScanOptions,
+  toEntry,
+  toWrite,
+} from "./entries.js";
+import { describeValue, invalid } from "./errors.js";
+import { ExpiringKeys, type LifetimeOptions, ttlSecondsOf } from "./expiring-keys.js";
 import { type Keys, keyBytes, rangeOf } from "./keys.js";
 import { currentHeader, deleteRange, put, range, txn } from "./kv.js";
-import { type Lease, type LeaseOptions, Leases } from "./lease.js";
-import { omitsLockKeys } from "./lock-keys.js";
+import type { Lease, LeaseOptions } from "./lease.js";
+import { createLockContext, type LockContext } from "./recipes/context.js";
+import { Counters } from "./recipes/counter.js";
+import type { JobRun } from "./recipes/job-run.js";
 import { type Leadership, type LeadOptions, lead } from "./recipes/lead.js";
-import { type Lock, type LockOptions, workLocked } from "./recipes/lock.js";
-import { acquireLock, type LockContext } from "./recipes/lock-queue.js";
+import { type Leader, type ObserveOptions, observeLeader, readLeader } from "./recipes/leader.js";
+import { type Lock, type LockOptions, type TryLockOptions, workLocked } from "./recipes/lock.js";
+import { acquireLock, tryLock } from "./recipes/lock-queue.js";
+import { type Mirror, type MirrorOptions, openMirror } from "./recipes/mirror.js";
+import { once } from "./recipes/once.js";
+import { type ScheduledJob, type ScheduleOptions, schedule } from "./recipes/schedule.js";
+import { acquirePermit } from "./recipes/semaphore.js";
 import { type Transaction, transact } from "./transaction.js";
 import { type Change, type WatchOptions, watchChanges } from "./watch/changes.js";
-import { Watches } from "./watch/watches.js";
 
 /** Options of `store.put`. */
-export interface WriteOptions extends RequestOptions {
-  /** Attaches the key to this lease. The key is deleted when the lease expires or is released. */
-  readonly lease?: Lease | undefined;
-}
+export interface WriteOptions extends RequestOptions, LifetimeOptions {}
 
 type Work<Held, Result> = (held: Held) => Result | Promise<Result>;
 
-/** How long `close` waits for the functions passed to `lead` and `lock` to finish. */
+/** How long `close` waits for the functions passed to `lock`, `lead` and similar calls to finish. */
 const WORK_END_MS = 10_000;
 
 /** Shared by all views of a store. */
 interface Shared extends LockContext {
-  /** The pending `lead` and `lock` calls that were given a function. */
+  readonly counters: Counters;
+  readonly expiring: ExpiringKeys;
+  /** The pending calls that were given a function, and the scheduled jobs. */
   readonly working: Set<Promise<unknown>>;
   /** Releases the resources that the store was opened with, such as an embedded server. */
   readonly closeRest: () => Promise<void>;
@@ -50,12 +65,7 @@ export class Store<Value = string> implements AsyncDisposable {
   /** @internal Programs use `openStore` and `connect`. */
   static over<Value>(channel: Channel, codec: Codec<Value>, closeRest = async (): Promise<void> => {}): Store<Value> {
     const calls = new Calls(channel);
-    const context = {
-      calls,
-      leases: new Leases(calls),
-      watches: new Watches(calls),
-      backgroundWatches: new Watches(calls, true),
-    };
+    const context = { ...createLockContext(calls), counters: new Counters(calls), expiring: new ExpiringKeys(calls) };
     return new Store({ ...context, working: new Set(), closeRest, closed: null }, codec);
   }
 
@@ -82,21 +92,55 @@ export class Store<Value = string> implements AsyncDisposable {
     return found === undefined ? undefined : toEntry(this.#codec, found);
   }
 
-  /** Resolves with the entries of the selected keys, all read at the same revision and sorted by key. */
+  /**
+   * Resolves with the entries of the selected keys, all read at the same revision and sorted by key.
+   *
+   * ```ts
+   * await store.put("scores/ann", "7");
+   * await store.put("scores/bob", "9");
+   * console.log((await store.list("scores/", { limit: 1 })).length); // 1
+   * ```
+   */
   async list(keys: Keys, options: ListOptions = {}): Promise<Entry<Value>[]> {
     warnAboutOptions("list", options);
-    const keyRange = rangeOf(keys);
-    const omits = omitsLockKeys(keyRange, options);
     const entries: Entry<Value>[] = [];
-    for await (const { keyValues } of readPages(this.#shared.calls, keyRange, options))
-      for (const each of keyValues) if (!(omits && isNamedAfterItsLease(each))) entries.push(toEntry(this.#codec, each));
+    for await (const { keyValues } of readVisiblePages(this.#shared.calls, rangeOf(keys), options))
+      for (const each of keyValues) entries.push(toEntry(this.#codec, each));
     return entries;
   }
 
-  /** Sets the key's value, and resolves with the revision of the write. */
+  /**
+   * Yields the same entries as `list`, but keeps only one page in memory. Rejects with code `compacted` if the revision that it
+   * reads is compacted before the scan ends.
+   *
+   * ```ts
+   * await store.put("users/ann", "1");
+   * await store.put("users/bob", "2");
+   * for await (const { key } of store.scan("users/", { startAfter: "users/ann" })) console.log(key); // users/bob
+   * ```
+   */
+  async *scan(keys: Keys, options: ScanOptions = {}): AsyncGenerator<Entry<Value>, void> {
+    warnAboutOptions("scan", options);
+    const { calls } = this.#shared;
+    const rest = rangeAfter(rangeOf(keys), options.startAfter);
+    if (rest === null) return;
+    for await (const { keyValues } of readVisiblePages(calls, rest, options))
+      for (const each of keyValues) {
+        calls.check(options.signal);
+        yield toEntry(this.#codec, each);
+      }
+  }
+
+  /**
+   * Sets the key's value, and resolves with the revision of the write. With `ttlMs`, the key expires.
+   *
+   * ```ts
+   * await store.put("sessions/7f3a", "ann", { ttlMs: 60_000 });
+   * ```
+   */
   async put(key: string, value: Value, options?: WriteOptions): Promise<number> {
     warnAboutOptions("put", options);
-    return (await put(this.#shared.calls, toWrite(this.#codec, key, value, options?.lease), options)).header.revision;
+    return (await this.#write(key, value, options, put)).header.revision;
   }
 
   /**
@@ -105,10 +149,37 @@ export class Store<Value = string> implements AsyncDisposable {
    */
   async compareAndSwap(key: string, revision: number, value: Value, options?: WriteOptions): Promise<number | null> {
     warnAboutOptions("compareAndSwap", options);
-    const write = toWrite(this.#codec, key, value, options?.lease);
-    const request = { compare: [isAtRevision(write.key, revision)], success: [putOp(write)] };
-    const { header, response } = await txn(this.#shared.calls, request, "write", options);
+    const { header, response } = await this.#write(key, value, options, (calls, write, rest) =>
+      txn(calls, { compare: [isAtRevision(write.key, revision)], success: [putOp(write)] }, "write", rest),
+    );
     return response.succeeded ? header.revision : null;
+  }
+
+  #write<Response>(
+    key: string,
+    value: Value,
+    options: WriteOptions | undefined,
+    send: (calls: Calls, write: ReturnType<typeof toWrite>, options: RequestOptions | undefined) => Promise<Response>,
+  ): Promise<Response> {
+    const { calls, expiring } = this.#shared;
+    const write = toWrite(this.#codec, key, value, options?.lease);
+    const ttl = ttlSecondsOf(options);
+    if (ttl === null) return send(calls, write, options);
+    return expiring.write([ttl], options ?? {}, (leases, rest) => send(calls, { ...write, lease: leases.get(ttl) ?? 0n }, rest));
+  }
+
+  /**
+   * Atomically adds a safe integer to a counter, and resolves with the new value. A missing key counts as 0. The counter is
+   * stored as decimal text with every codec, and keeps its lease or TTL.
+   *
+   * ```ts
+   * await store.increment("visits");
+   * console.log(await store.increment("visits", 10)); // 11
+   * ```
+   */
+  increment(key: string, by = 1, options: RequestOptions = {}): Promise<number> {
+    warnAboutOptions("increment", options);
+    return this.#shared.counters.increment(key, by, options);
   }
 
   /** Deletes the key, and resolves with whether it existed. */
@@ -136,7 +207,7 @@ export class Store<Value = string> implements AsyncDisposable {
     options: RequestOptions = {},
   ): Promise<Result> {
     warnAboutOptions("transact", options);
-    return transact(this.#shared.calls, this.#codec, work, options);
+    return transact(this.#shared, this.#codec, work, options);
   }
 
   /** Resolves with the store's current revision. Every write has a higher revision than all earlier writes. */
@@ -154,6 +225,21 @@ export class Store<Value = string> implements AsyncDisposable {
     warnAboutOptions("watch", options);
     const { calls, watches } = this.#shared;
     yield* watchChanges({ calls, watches, codec: this.#codec }, rangeOf(keys), options);
+  }
+
+  /**
+   * Loads the selected keys into a map, and keeps it current in the background. Reads are synchronous, and never show part of a
+   * transaction. During an outage the map keeps its contents. It reloads if the history was compacted or the cluster restored.
+   *
+   * ```ts
+   * await store.put("config/limit", "100");
+   * using config = await store.mirror("config/");
+   * console.log(config.get("config/limit")); // 100
+   * ```
+   */
+  mirror(keys: Keys, options: MirrorOptions = {}): Promise<Mirror<Value>> {
+    warnAboutOptions("mirror", options);
+    return openMirror(this.#shared, this.#codec, keys, options);
   }
 
   /**
@@ -178,8 +264,101 @@ export class Store<Value = string> implements AsyncDisposable {
   ): Promise<Lock | Result> {
     const { work, options } = inEitherOrder(first, second);
     warnAboutOptions("lock", options);
-    const acquired = acquireLock(this.#shared, name, options);
+    return this.#holding(acquireLock(this.#shared, name, options), work);
+  }
+
+  /**
+   * Acquires the named lock if it is free, and otherwise resolves with null. If the cluster is down, it rejects with code
+   * `unavailable` after about five seconds.
+   *
+   * ```ts
+   * await using lock = await store.tryLock("cleanup");
+   * console.log(lock === null ? "someone else is cleaning up" : "cleaning up"); // cleaning up
+   * ```
+   */
+  tryLock(name: string, options: TryLockOptions = {}): Promise<Lock | null> {
+    warnAboutOptions("tryLock", options);
+    if (typeof options === "function")
+      return Promise.reject(
+        invalid(`tryLock("${name}") takes no function: use the lock that it resolves with, unless that is null`),
+      );
+    return tryLock(this.#shared, name, options);
+  }
+
+  /**
+   * Like `lock`, but up to `permits` callers hold the semaphore at the same time. Waiters are served in the order of their
+   * arrival, and a later arrival has a higher token.
+   *
+   * ```ts
+   * await store.semaphore("exports", 3, async ({ signal }) => console.log("one of at most three")); // one of at most three
+   * ```
+   */
+  semaphore(name: string, permits: number, options?: LockOptions): Promise<Lock>;
+  semaphore<Result>(
+    name: string,
+    permits: number,
+    options: LockOptions | undefined,
+    work: (permit: Lock) => Result | Promise<Result>,
+  ): Promise<Result>;
+  semaphore<Result>(
+    name: string,
+    permits: number,
+    work: (permit: Lock) => Result | Promise<Result>,
+    options?: LockOptions,
+  ): Promise<Result>;
+  semaphore<Result>(
+    name: string,
+    permits: number,
+    first?: LockOptions | Work<Lock, Result>,
+    second?: LockOptions | Work<Lock, Result>,
+  ): Promise<Lock | Result> {
+    const { work, options } = inEitherOrder(first, second);
+    warnAboutOptions("semaphore", options);
+    return this.#holding(acquirePermit(this.#shared, name, permits, options), work);
+  }
+
+  #holding<Result>(acquired: Promise<Lock>, work: Work<Lock, Result> | undefined): Promise<Lock | Result> {
     return work === undefined ? acquired : this.#following(acquired.then((lock) => workLocked(lock, work)));
+  }
+
+  /**
+   * Runs the function unless it has already completed under this name, in any process. Other callers wait for it. If it throws or
+   * its process dies, the next caller runs it again. Resolves once it has completed, with whether this call ran it.
+   *
+   * ```ts
+   * await store.once("migrations/0007", async ({ signal }) => console.log("migrating")); // migrating
+   * console.log(await store.once("migrations/0007", () => console.log("again"))); // false
+   * ```
+   */
+  async once(name: string, work: (lock: Lock) => unknown, options: LockOptions = {}): Promise<boolean> {
+    warnAboutOptions("once", options);
+    checkTask("once", name, work);
+    return await this.#following(once(this.#shared, name, work, options));
+  }
+
+  /**
+   * Runs the function at the times of a cron pattern, each time in only one of the processes that schedule this name. Resolves
+   * as soon as the job is scheduled.
+   *
+   * A tick never runs twice, even if clocks differ or its process dies. A tick is skipped if the previous run is still in
+   * progress. If several ticks are overdue, only the latest runs. An error in the function becomes a warning, and the job goes on.
+   *
+   * ```ts
+   * const job = await store.schedule("report", "0 3 * * *", ({ tick }) => console.log("report for", tick), {
+   *   timeZone: "Europe/Berlin",
+   * });
+   * await job.stop();
+   * ```
+   */
+  async schedule(
+    name: string,
+    cron: string,
+    work: (run: JobRun) => unknown,
+    options: ScheduleOptions = {},
+  ): Promise<ScheduledJob> {
+    warnAboutOptions("schedule", options);
+    checkTask("schedule", name, work);
+    return await schedule(this.#shared, { name, cron, work }, options, (ended) => this.#following(ended));
   }
 
   /**
@@ -210,6 +389,36 @@ export class Store<Value = string> implements AsyncDisposable {
     return this.#following(lead(this.#shared, name, work, options));
   }
 
+  /**
+   * Resolves with the current leader of an election, or the holder of a lock, or with undefined if there is none.
+   *
+   * ```ts
+   * await store.lead("api", { value: "10.0.0.7:8080" }, async () => {
+   *   console.log((await store.leader("api"))?.value); // 10.0.0.7:8080
+   * });
+   * ```
+   */
+  leader(name: string, options: RequestOptions = {}): Promise<Leader | undefined> {
+    warnAboutOptions("leader", options);
+    return readLeader(this.#shared.calls, name, options);
+  }
+
+  /**
+   * Yields the result of `leader`, and then again whenever it changes. A leader that came and went in the meantime is skipped.
+   * Waits out any outage, and ends when you leave the loop or the store is closed.
+   *
+   * ```ts
+   * for await (const leader of store.observeLeader("api")) {
+   *   console.log(leader?.value ?? "no leader"); // no leader
+   *   break;
+   * }
+   * ```
+   */
+  observeLeader(name: string, options: ObserveOptions = {}): AsyncGenerator<Leader | undefined, void> {
+    warnAboutOptions("observeLeader", options);
+    return observeLeader(this.#shared, name, options);
+  }
+
   /** Registers work that `close` waits for. */
   #following<Result>(result: Promise<Result>): Promise<Result> {
     const { working } = this.#shared;
@@ -220,8 +429,8 @@ export class Store<Value = string> implements AsyncDisposable {
   }
 
   /**
-   * Closes the store. Aborts the signals of its locks and leaderships, waits up to 10 seconds for functions passed to `lead` and
-   * `lock` to finish, and then releases the locks.
+   * Closes the store. Stops its jobs, aborts the signals of its locks and leaderships, waits up to 10 seconds for the functions
+   * that run under them to finish, and then releases the locks.
    */
   close(): Promise<void> {
     const shared = this.#shared;
@@ -235,6 +444,13 @@ export class Store<Value = string> implements AsyncDisposable {
 }
 
 function ignore(): void {}
+
+function checkTask(method: string, name: unknown, work: unknown): void {
+  if (typeof name !== "string" || name === "")
+    throw invalid(`${method} was given the name ${describeValue(name)}: pass a non-empty string`);
+  if (typeof work !== "function")
+    throw invalid(`${method}("${name}") was given ${describeValue(work)} to run: pass a function, before any options`);
+}
 
 /** The options may follow the function, or precede it as in the Web Locks API. */
 function inEitherOrder<Held, Result>(

@@ -2,24 +2,15 @@
  * Optimistic transactions. The function reads from one revision of the store and buffers its writes. The writes are committed
  * atomically, and only if nothing that the function read has changed. Otherwise the function runs again.
  */
-import {
-  deleteOp,
-  isAtRevision,
-  isNamedAfterItsLease,
-  isOlderThan,
-  type KeyValue,
-  putOp,
-  type RequestOp,
-} from "../protocol/index.js";
+import { deleteOp, isAtRevision, isOlderThan, type KeyValue, putOp } from "../protocol/index.js";
 import { warnAboutOptions } from "./call-options.js";
 import { type Calls, DEFAULT_TIMEOUT_MS, pauses, type RequestOptions } from "./calls.js";
 import type { Codec } from "./codec.js";
-import { type Entry, readPages, toEntry, toWrite } from "./entries.js";
+import { type Entry, type LimitOptions, limitOf, readVisiblePages, toEntry, toWrite } from "./entries.js";
 import { StoreError } from "./errors.js";
-import { type Keys, keyBytes, rangeOf } from "./keys.js";
+import { type ExpiringKeys, type LifetimeOptions, ttlSecondsOf } from "./expiring-keys.js";
+import { type KeyRange, type Keys, keyAfter, keyBytes, rangeOf } from "./keys.js";
 import { range, txn } from "./kv.js";
-import type { Lease } from "./lease.js";
-import { type LockKeyOptions, omitsLockKeys } from "./lock-keys.js";
 
 /**
  * The argument of the function passed to `store.transact`. All reads see the same revision, and do not see the transaction's own
@@ -27,9 +18,18 @@ import { type LockKeyOptions, omitsLockKeys } from "./lock-keys.js";
  */
 export interface Transaction<Value> {
   get(key: string): Promise<Value | undefined>;
-  list(keys: Keys, options?: LockKeyOptions): Promise<Entry<Value>[]>;
-  put(key: string, value: Value, options?: { readonly lease?: Lease | undefined }): void;
+  /** With `limit`, changes to keys after the last returned one do not conflict with the transaction. */
+  list(keys: Keys, options?: LimitOptions): Promise<Entry<Value>[]>;
+  put(key: string, value: Value, options?: LifetimeOptions): void;
   delete(key: string): void;
+}
+
+/** A deletion has no value. */
+interface Write {
+  readonly key: Uint8Array;
+  readonly value?: Uint8Array;
+  readonly lease?: bigint;
+  readonly ttlSeconds?: number | null;
 }
 
 class Attempt<Value> implements Transaction<Value> {
@@ -38,8 +38,8 @@ class Attempt<Value> implements Transaction<Value> {
   readonly #options: RequestOptions;
   /** The revisions of the keys that were read. 0: the key did not exist. */
   readonly #read = new Map<string, number>();
-  readonly #listed: Keys[] = [];
-  readonly #writes = new Map<string, RequestOp>();
+  readonly #listed: KeyRange[] = [];
+  readonly #writes = new Map<string, Write>();
   /** The revision that all reads use, or 0 before the first read. */
   #revision = 0;
   /** Pending while the first read, which determines the revision, is in flight. */
@@ -60,21 +60,25 @@ class Attempt<Value> implements Transaction<Value> {
     return found === undefined ? undefined : toEntry(this.#codec, found).value;
   }
 
-  async list(keys: Keys, options: LockKeyOptions = {}): Promise<Entry<Value>[]> {
+  async list(keys: Keys, options: LimitOptions = {}): Promise<Entry<Value>[]> {
     warnAboutOptions("transaction.list", options);
-    const omits = omitsLockKeys(rangeOf(keys), options ?? {});
+    const whole = rangeOf(keys);
+    const limit = limitOf(options ?? {});
+    if (limit === 0) return [];
+    const reading = { ...this.#options, limit, includeLockKeys: options?.includeLockKeys };
     const found = await this.#atOneRevision(async (at) => {
       const all: KeyValue[] = [];
       let revision = at;
-      for await (const page of readPages(this.#calls, rangeOf(keys), this.#options, at)) {
+      for await (const page of readVisiblePages(this.#calls, whole, reading, at)) {
         revision = page.revision;
-        all.push(...page.keyValues.filter((each) => !(omits && isNamedAfterItsLease(each))));
+        all.push(...page.keyValues);
       }
       return { revision, found: all };
     });
     const entries = found.map((each) => toEntry(this.#codec, each));
     for (const { key, revision } of entries) this.#read.set(key, revision);
-    this.#listed.push(keys);
+    const last = found[limit - 1];
+    this.#listed.push(last === undefined ? whole : { key: whole.key, rangeEnd: keyAfter(last.key) });
     return entries;
   }
 
@@ -98,32 +102,36 @@ class Attempt<Value> implements Transaction<Value> {
     this.#first = null;
   }
 
-  put(key: string, value: Value, options: { readonly lease?: Lease | undefined } = {}): void {
+  put(key: string, value: Value, options: LifetimeOptions = {}): void {
     warnAboutOptions("transaction.put", options);
-    this.#writes.set(key, putOp(toWrite(this.#codec, key, value, options.lease)));
+    this.#writes.set(key, { ...toWrite(this.#codec, key, value, options.lease), ttlSeconds: ttlSecondsOf(options) });
   }
 
   delete(key: string): void {
-    this.#writes.set(key, deleteOp({ key: keyBytes(key) }));
+    this.#writes.set(key, { key: keyBytes(key) });
   }
 
   /** Returns false if something that the transaction read has changed. */
-  async commit(): Promise<boolean> {
+  async commit(expiring: ExpiringKeys): Promise<boolean> {
     if (this.#writes.size === 0) return true;
     const compare = [
       ...Array.from(this.#read, ([key, revision]) => isAtRevision(keyBytes(key), revision)),
-      ...this.#listed.map((keys) => {
-        const { key, rangeEnd } = rangeOf(keys);
-        return isOlderThan(key, rangeEnd, this.#revision);
-      }),
+      ...this.#listed.map(({ key, rangeEnd }) => isOlderThan(key, rangeEnd, this.#revision)),
     ];
-    const { response } = await txn(this.#calls, { compare, success: [...this.#writes.values()] }, "write", this.#options);
-    return response.succeeded;
+    const writes = [...this.#writes.values()];
+    const send = async (leases: ReadonlyMap<number, bigint>, options: RequestOptions): Promise<boolean> => {
+      const success = writes.map(({ key, value, lease = 0n, ttlSeconds }) =>
+        value === undefined ? deleteOp({ key }) : putOp({ key, value, lease: leases.get(ttlSeconds ?? 0) ?? lease }),
+      );
+      return (await txn(this.#calls, { compare, success }, "write", options)).response.succeeded;
+    };
+    const ttls = writes.flatMap(({ ttlSeconds }) => ttlSeconds ?? []);
+    return ttls.length === 0 ? send(new Map(), this.#options) : expiring.write(ttls, this.#options, send);
   }
 }
 
 export async function transact<Value, Result>(
-  calls: Calls,
+  { calls, expiring }: { readonly calls: Calls; readonly expiring: ExpiringKeys },
   codec: Codec<Value>,
   work: (transaction: Transaction<Value>) => Result | Promise<Result>,
   options: RequestOptions,
@@ -134,7 +142,7 @@ export async function transact<Value, Result>(
     const attempt = new Attempt(calls, codec, options);
     try {
       const result = await work(attempt);
-      if (await attempt.commit()) return result;
+      if (await attempt.commit(expiring)) return result;
     } catch (error) {
       // If the transaction's revision was compacted, retry at a newer one.
       if (!(error instanceof StoreError && error.code === "compacted")) throw error;

@@ -15,6 +15,7 @@ export * from "./kv/messages.js";
 export * from "./kv/operations.js";
 export * from "./recipes/candidate-search.js";
 export * from "./recipes/candidates.js";
+export * from "./recipes/entry.js";
 export * from "./recipes/layout.js";
 export { LeaseRequest, type Validity } from "./recipes/lease-request.js";
 export * from "./watch.js";

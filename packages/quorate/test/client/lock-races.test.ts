@@ -4,7 +4,7 @@ import { CallCode, RefusedCall } from "../../src/client/channel.js";
 import { type Leadership, lead } from "../../src/client/recipes/lead.js";
 import { type Lock, type LockOptions, workLocked } from "../../src/client/recipes/lock.js";
 import { acquireLock } from "../../src/client/recipes/lock-queue.js";
-import { type LeaseList, ScriptedCluster, TTL_MS } from "./scripted-cluster.js";
+import { type LeaseList, ScriptedCluster, settle, type Tracked, TTL_MS, track } from "./scripted-cluster.js";
 import { collectWarnings } from "./warnings.js";
 
 let cluster: ScriptedCluster;
@@ -18,27 +18,9 @@ afterEach(() => {
   vi.useRealTimers();
 });
 
-/** Long enough for every retry and poll, and far shorter than a lease. */
-const settle = (): Promise<unknown> => vi.advanceTimersByTimeAsync(3000);
 /** Moves the wall clock past every lease without running a timer, like a suspended machine. */
 const suspend = (): unknown => vi.setSystemTime(Date.now() + TTL_MS);
 const queue = (): string[] => cluster.store.list({ key: "lock/", rangeEnd: "lock0" }).match(/lock\/\w+/g) ?? [];
-
-/** Has `value` or `error` once the promise has settled, so that no test has to await a promise that a bug leaves pending. */
-interface Tracked<T> {
-  value?: T;
-  error?: unknown;
-}
-
-async function track<T>(promise: Promise<T>): Promise<Tracked<T>> {
-  const tracked: Tracked<T> = {};
-  promise.then(
-    (value) => Object.assign(tracked, { value }),
-    (error: unknown) => Object.assign(tracked, { error }),
-  );
-  await settle();
-  return tracked;
-}
 
 const request = (options: LockOptions = {}): Promise<Tracked<Lock>> => track(acquireLock(cluster.context, "lock", options));
 const hold = async (): Promise<Lock> => (await request()).value ?? expect.unreachable("the lock is not free");
@@ -63,12 +45,13 @@ describe("a waiter", () => {
     cluster.store.delete({ key: "lock/2" });
     await holder.release();
     await settle();
-    expect([second, third.value?.signal.aborted, queue()]).toEqual([{}, false, ["lock/3", "lock/4"]]);
+    // The second waiter has joined again, with the lease that the holder gave back.
+    expect([second, third.value?.signal.aborted, queue()]).toEqual([{}, false, ["lock/1", "lock/3"]]);
   });
 
-  test("does not return a lock whose lease expired during the last read", async () => {
+  test("does not return a lock whose lease expired during the last request", async () => {
     cluster.beforeResponse = (method) => {
-      if (method !== "ReadTxn") return;
+      if (method !== "Txn") return;
       cluster.beforeResponse = () => undefined;
       suspend();
     };

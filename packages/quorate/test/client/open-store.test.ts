@@ -194,14 +194,14 @@ test("options that would be ignored cause one warning each", async () => {
     await store.put("a", "1", { lease: 7 } as never);
     await store.get("a", 5000 as never);
     await store.lock("l", { timeout: 5, ttlMs: 5000 } as never, () => undefined);
-    await store.transact((transaction) => transaction.put("a", "1", { ttlMs: 5 } as never));
+    await store.transact((transaction) => transaction.put("a", "1", { ttl: 5 } as never));
     await store.list("", { stale: true, limit: undefined } as never);
   }
   expect(warnings).toEqual([
-    'put ignores the unknown option "ttl": it accepts signal, timeoutMs, lease',
+    'put ignores the unknown option "ttl": it accepts signal, timeoutMs, lease, ttlMs',
     expect.stringContaining("the option lease is ignored"),
     expect.stringContaining("get ignores its options, which are a number"),
     expect.stringContaining('lock ignores the unknown option "timeout"'),
-    expect.stringContaining('transaction.put ignores the unknown option "ttlMs"'),
+    expect.stringContaining('transaction.put ignores the unknown option "ttl"'),
   ]);
 });

@@ -1,14 +1,13 @@
 /** An in-memory store behind a `Channel`, for tests on a fake clock. A test can delay responses and withhold watch events. */
 
-import { expect } from "vitest";
+import { setImmediate } from "node:timers/promises";
+import { expect, vi } from "vitest";
 import type { Backend } from "../../src/api/backend.js";
 import { WatchService } from "../../src/api/watch/watch-service.js";
 import { Calls } from "../../src/client/calls.js";
-import type { Channel, ClientStream, StreamListener } from "../../src/client/channel.js";
-import { RefusedCall } from "../../src/client/channel.js";
-import { Leases } from "../../src/client/lease.js";
-import type { LockContext } from "../../src/client/recipes/lock-queue.js";
-import { Watches } from "../../src/client/watch/watches.js";
+import { CallCode, type Channel, type ClientStream, RefusedCall, type StreamListener } from "../../src/client/channel.js";
+import { createLockContext } from "../../src/client/recipes/context.js";
+
 import {
   decodeRangeRequest,
   decodeTxnRequest,
@@ -31,10 +30,38 @@ export interface LeaseList {
   readonly ids: readonly bigint[];
 }
 
+/** Long enough for every retry and poll, and far shorter than a lease. Batches are sent by a real `setImmediate`. */
+export async function settle(ms = 3000): Promise<void> {
+  for (let step = 0; step < 30; step += 1) {
+    await setImmediate();
+    await vi.advanceTimersByTimeAsync(ms / 30);
+  }
+}
+
+/** Has `value` or `error` once the promise has settled, so that no test has to await a promise that a bug leaves pending. */
+export interface Tracked<T> {
+  value?: T;
+  error?: unknown;
+}
+
+export async function track<T>(promise: Promise<T>): Promise<Tracked<T>> {
+  const tracked: Tracked<T> = {};
+  promise.then(
+    (value) => Object.assign(tracked, { value }),
+    (error: unknown) => Object.assign(tracked, { error }),
+  );
+  await settle();
+  return tracked;
+}
+
 /** `Calls.pause` uses node:timers/promises, which fake timers do not replace. */
 class FakeClockCalls extends Calls {
-  override pause(ms: number): Promise<void> {
-    return new Promise((resolve) => setTimeout(resolve, ms));
+  override pause(ms: number, signal?: AbortSignal): Promise<void> {
+    return new Promise((resolve) => {
+      setTimeout(resolve, ms);
+      signal?.addEventListener("abort", () => resolve());
+      if (signal?.aborted === true) resolve();
+    });
   }
 }
 
@@ -42,16 +69,15 @@ export class ScriptedCluster implements Channel {
   readonly #watch = new WatchService(() => ({ ...ORIGIN, term: 1 }) as unknown as Backend);
   readonly store = new TestStore({ observer: this.#watch.hub });
   readonly calls: Calls = new FakeClockCalls(this);
-  readonly context: LockContext = {
-    calls: this.calls,
-    leases: new Leases(this.calls),
-    watches: new Watches(this.calls),
-    backgroundWatches: new Watches(this.calls, true),
-  };
+  readonly context = createLockContext(this.calls);
   /** Responses to LeaseLeases that precede the true ones. */
   readonly staleLeaseLists: LeaseList[] = [];
   /** Runs between the execution of a request and its response. `Txn` is a write, and `ReadTxn` a read-only transaction. */
   beforeResponse: (method: string) => unknown = () => undefined;
+  /** Runs before a request is executed. If it throws, the request is not executed, but `execute` can do that later. */
+  beforeRequest: (method: string, execute: () => unknown) => unknown = () => undefined;
+  /** The methods of all requests and streams so far. */
+  readonly requests: string[] = [];
   dropsWatchResponses = false;
   readonly #watchListeners = new Set<StreamListener>();
   readonly #leases = new Set<bigint>();
@@ -70,6 +96,10 @@ export class ScriptedCluster implements Channel {
     this.store.revoke(id);
   }
 
+  get leases(): bigint[] {
+    return [...this.#leases];
+  }
+
   reconnectWatches(): void {
     this.dropsWatchResponses = false;
     for (const listener of this.#watchListeners) listener.ended(null);
@@ -79,6 +109,8 @@ export class ScriptedCluster implements Channel {
     if (path.startsWith("/quoratepb.")) throw new RefusedCall(12, "unknown service");
     const name = path.slice(path.lastIndexOf("/") + 1);
     const method = name === "Txn" && isReadOnly(decodeTxnRequest(request)) ? "ReadTxn" : name;
+    this.requests.push(method);
+    this.beforeRequest(method, () => this.#execute(method, request));
     const response = this.#execute(method, request);
     await this.beforeResponse(method);
     return response;
@@ -86,6 +118,7 @@ export class ScriptedCluster implements Channel {
 
   /** Keep-alive requests get no response. */
   stream(path: string, listener: StreamListener): ClientStream {
+    this.requests.push(path.slice(path.lastIndexOf("/") + 1));
     const ignore = (): void => undefined;
     const flow = { pause: ignore, resume: ignore };
     const method = this.#watch.routes().find((each) => each.path === path);
@@ -116,7 +149,8 @@ export class ScriptedCluster implements Channel {
     switch (method) {
       case "Txn": {
         const result = decodeResult(this.store.command(encodeCommand("txn", request)));
-        return result.ok ? encodeResponseWithHeader(ORIGIN, result) : expect.unreachable(result.fault.message);
+        if (!result.ok) throw new RefusedCall(CallCode.FAILED_PRECONDITION, result.fault.message);
+        return encodeResponseWithHeader(ORIGIN, result);
       }
       case "ReadTxn": {
         const reply = machine.txnResponse(decodeTxnRequest(request), ORIGIN);

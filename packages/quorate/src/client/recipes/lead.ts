@@ -2,8 +2,9 @@
 import { hasCode, withOutcome } from "../errors.js";
 import { checkClockOnRead, exposeSignal } from "../expiry.js";
 import { link } from "../signals.js";
+import type { LockContext } from "./context.js";
 import type { Lock, LockOptions } from "./lock.js";
-import { acquireLock, type LockContext } from "./lock-queue.js";
+import { acquireLock } from "./lock-queue.js";
 
 /** The argument of the function passed to `store.lead`. */
 export interface Leadership {
@@ -34,7 +35,7 @@ export async function lead<Result>(
       });
       hasRun = true;
       const term = await serve(lock, work, options.signal);
-      if (term !== null) return term.result;
+      if (term !== null && !lock.claim.wasDeletedUnnoticed) return term.result;
     }
   } catch (error) {
     if (context.calls.closing.aborted && hasCode(error, "closed")) return undefined;

@@ -1,6 +1,9 @@
 /** A held lock. lock-queue.ts acquires it. */
-import { withOutcome } from "../errors.js";
-import type { Lease, LeaseOptions } from "../lease.js";
+import { StoreError, withOutcome } from "../errors.js";
+import { exposeSignal } from "../expiry.js";
+import type { LeaseOptions } from "../lease.js";
+import type { Claim } from "./claim.js";
+import { KEY_DELETED } from "./own-key.js";
 
 /** Options of `store.lock`. */
 export interface LockOptions extends Pick<LeaseOptions, "ttlMs" | "signal"> {
@@ -13,7 +16,10 @@ export interface LockOptions extends Pick<LeaseOptions, "ttlMs" | "signal"> {
   readonly value?: string | undefined;
 }
 
-/** A lock held by this process. */
+/** Options of `store.tryLock`. */
+export type TryLockOptions = Omit<LockOptions, "timeoutMs">;
+
+/** A lock, or a permit of a semaphore, held by this process. */
 export class Lock implements AsyncDisposable {
   readonly name: string;
   /**
@@ -21,36 +27,42 @@ export class Lock implements AsyncDisposable {
    * older one.
    */
   readonly token: number;
-  readonly #lease: Lease;
+  readonly #claim: Claim;
 
   /** Created by `store.lock()`. */
-  constructor(name: string, token: number, lease: Lease) {
+  constructor(name: string, claim: Claim) {
     this.name = name;
-    this.token = token;
-    this.#lease = lease;
+    this.token = claim.token;
+    this.#claim = claim;
   }
 
   /** Aborted before another process can acquire the lock, as measured by this process's clock. Also aborted on release. */
   get signal(): AbortSignal {
-    return this.#lease.signal;
+    return exposeSignal(this.#claim.ended);
   }
 
   /** @internal The same signal for our own code, which does not need pause checks (see expiry.ts). */
   get ended(): AbortSignal {
-    return this.#lease.ended;
+    return this.#claim.ended;
   }
 
   /** Throws a StoreError with code `lost` if the lock may have been lost. */
   check(): void {
-    this.#lease.check();
+    this.#claim.check();
   }
 
+  /** Releases the lock. It never rejects: if the cluster is unreachable, the lock is released when its lease expires. */
   release(): Promise<void> {
-    return this.#lease.release();
+    return this.#claim.release();
   }
 
   [Symbol.asyncDispose](): Promise<void> {
     return this.release();
+  }
+
+  /** @internal */
+  get claim(): Claim {
+    return this.#claim;
   }
 }
 
@@ -63,6 +75,8 @@ export async function workLocked<Result>(lock: Lock, work: (lock: Lock) => Resul
       // The function has run to completion, although perhaps not exclusively.
       throw withOutcome(error, "executed");
     }
+    await lock.release();
+    if (lock.claim.wasDeletedUnnoticed) throw new StoreError("lost", KEY_DELETED, { outcome: "executed" });
     return result;
   } finally {
     await lock.release();

@@ -19,7 +19,7 @@ const MAX_DEDICATED_STREAMS = 32;
 
 export class Watches {
   readonly #calls: Calls;
-  readonly #isBackground: boolean;
+  readonly isBackground: boolean;
   readonly #restoreCheck: RestoreCheck;
   readonly #shared: WatchLane;
   readonly #watchers = new Set<Watcher>();
@@ -28,7 +28,7 @@ export class Watches {
   /** `isBackground`: the watches do not keep the process alive. */
   constructor(calls: Calls, isBackground = false) {
     this.#calls = calls;
-    this.#isBackground = isBackground;
+    this.isBackground = isBackground;
     this.#restoreCheck = new RestoreCheck(calls);
     this.#shared = new WatchLane(calls, this.#restoreCheck, { isBackground, isDedicated: false });
     calls.closing.addEventListener("abort", () => {
@@ -68,7 +68,7 @@ export class Watches {
   #resume(watcher: Watcher): void {
     if (!this.#dedicated.has(watcher) && this.#dedicated.size < MAX_DEDICATED_STREAMS) {
       this.#shared.remove(watcher);
-      const settings = { isBackground: this.#isBackground, isDedicated: true };
+      const settings = { isBackground: this.isBackground, isDedicated: true };
       this.#dedicated.set(watcher, new WatchLane(this.#calls, this.#restoreCheck, settings));
     }
     this.#laneOf(watcher).serve(watcher);

@@ -16,8 +16,15 @@ const MAX_ID_LENGTH = 17;
 
 /** `name/lease`, with the lease in hexadecimal. */
 export function candidateKey(name: Uint8Array, lease: bigint): Uint8Array {
-  const id = Array.from(lease.toString(16), (digit) => digit.charCodeAt(0));
-  return Uint8Array.of(...name, SLASH, ...id);
+  return extended(name, SLASH, lease.toString(16));
+}
+
+function extended(name: Uint8Array, separator: number, ascii = ""): Uint8Array {
+  const key = new Uint8Array(name.length + 1 + ascii.length);
+  key.set(name);
+  key[name.length] = separator;
+  for (let at = 0; at < ascii.length; at += 1) key[name.length + 1 + at] = ascii.charCodeAt(at);
+  return key;
 }
 
 /**
@@ -49,7 +56,7 @@ export function isCandidate(name: Uint8Array, { key, lease }: KeyValue): boolean
 
 /** The range with the keys of all candidates. */
 export function candidatesOf(name: Uint8Array): { readonly key: Uint8Array; readonly rangeEnd: Uint8Array } {
-  return { key: Uint8Array.of(...name, SLASH), rangeEnd: Uint8Array.of(...name, SLASH + 1) };
+  return { key: extended(name, SLASH), rangeEnd: extended(name, SLASH + 1) };
 }
 
 /** The transaction that creates a candidate's key. It is idempotent, because the key is derived from the lease. */

@@ -7,20 +7,14 @@ export const CLIENT_LOCKS: readonly StoreMutant[] = [
     {
       id: "CL01",
       title: "a candidate takes the lock as soon as its predecessor is gone",
-      find: "this.#remainingMs());\n        continue;",
-      replace: "this.#remainingMs());\n        return turn.header;",
+      find: "this.remainingMs());\n        continue;",
+      replace: "this.remainingMs());\n        return turn.header;",
     },
     {
       id: "CL02",
       title: "a waiter whose key was deleted takes the lock",
       find: 'if (turn.is === "over") return null;',
       replace: 'if (turn.is === "over") return turn.header;',
-    },
-    {
-      id: "CL03",
-      title: "a lock is returned although its lease expired during the last read",
-      find: "lease.check();",
-      replace: "",
     },
     {
       id: "CL04",
@@ -46,22 +40,38 @@ export const CLIENT_LOCKS: readonly StoreMutant[] = [
       find: "caughtUp.has(memberId)",
       replace: "revision >= token",
     },
+  ]),
+  ...bugsIn("client/recipes/queue.ts", "client/lock-races.test.ts", [
+    {
+      id: "CL03",
+      title: "a lock is returned although its lease expired during the last request",
+      find: "claim.check();",
+      replace: "",
+    },
     {
       id: "CL08",
       title: "a caller that gives up stays in the queue",
-      find: "const released = lease.release();",
+      find: "const released = claim.release();",
       replace: "const released = Promise.resolve();",
     },
     {
       id: "CL09",
       title: "a holder does not watch its own key",
-      find: "void followOwnKey(this.#context, key, token, header, lease);",
+      find: "claim.hold(header);",
       replace: "",
     },
     {
+      id: "CL13",
+      title: "a failed acquisition reports the outcome of its last request",
+      find: 'throw withOutcome(error, "not-executed");',
+      replace: "throw error;",
+    },
+  ]),
+  ...bugsIn("client/recipes/own-key.ts", "client/lock-races.test.ts", [
+    {
       id: "CL10",
       title: "a holder waits for a read to confirm the deletion of its key",
-      find: 'if (change === "deleted") lease.lose("lost", KEY_DELETED);',
+      find: 'if (change === "deleted") claim.lose(KEY_DELETED);',
       replace: "",
     },
     {
@@ -75,12 +85,6 @@ export const CLIENT_LOCKS: readonly StoreMutant[] = [
       title: "a holder whose key lost its lease misses the revocation",
       find: "isDetached = own?.lease !== lease.id;",
       replace: "",
-    },
-    {
-      id: "CL13",
-      title: "a failed acquisition reports the outcome of its last request",
-      find: 'throw withOutcome(error, "not-executed");',
-      replace: "throw error;",
     },
   ]),
   ...bugsIn("client/recipes/lock.ts", "client/lock-races.test.ts", [
@@ -119,7 +123,7 @@ export const CLIENT_LOCKS: readonly StoreMutant[] = [
     {
       id: "CL19",
       title: "a leader's signal ignores the loss of the lock",
-      find: "link(lock.signal, signal)",
+      find: "link(lock.ended, signal)",
       replace: "link(signal)",
     },
     {

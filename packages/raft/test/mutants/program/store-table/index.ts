@@ -2,6 +2,7 @@
 import type { StoreMutant } from "../mutant.js";
 import { CLIENT_LEASES } from "./client-leases.js";
 import { CLIENT_LOCKS } from "./client-locks.js";
+import { CLIENT_RECIPES } from "./client-recipes.js";
 import { CLIENT_WATCHES } from "./client-watches.js";
 import { SERVER_LEASES } from "./server-leases.js";
 import { SERVER_LOCKS } from "./server-locks.js";
@@ -11,6 +12,7 @@ export const STORE_MUTANTS: readonly StoreMutant[] = [
   ...CLIENT_LEASES,
   ...CLIENT_WATCHES,
   ...CLIENT_LOCKS,
+  ...CLIENT_RECIPES,
   ...SERVER_WATCHES,
   ...SERVER_LOCKS,
   ...SERVER_LEASES,

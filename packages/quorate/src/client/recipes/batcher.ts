@@ -1,0 +1,95 @@
+/** Combines the operations that concurrent lock calls submit in one turn of the event loop into shared transactions. */
+// Unlike the global, this import keeps working in tests that install fake timers.
+import { setImmediate } from "node:timers";
+import type { RequestOp, ResponseHeader, ResponseOp } from "../../protocol/index.js";
+import { type Calls, DEFAULT_TIMEOUT_MS, type RequestOptions } from "../calls.js";
+import { StoreError } from "../errors.js";
+import { txn } from "../kv.js";
+import { untilAborted } from "../signals.js";
+
+/** Of the 128 operations that a transaction may have, this leaves enough for nested transactions. */
+const MAX_PARTS = 32;
+/** Far below the request limit, so that combining requests does not make them too large. */
+const MAX_BYTES = 64 * 1024;
+
+export interface Part {
+  /** Parts with the same name never share a transaction, so each gets its own revision. */
+  readonly name: string;
+  /** They must be safe to execute twice. */
+  readonly ops: readonly RequestOp[];
+  /** The approximate size of the keys and values in `ops`. */
+  readonly bytes: number;
+}
+
+export interface PartResult {
+  readonly header: ResponseHeader;
+  readonly responses: readonly ResponseOp[];
+  /** The part was sent more than once. Another copy may have been executed already, or may still be on its way. */
+  readonly isRepeated: boolean;
+}
+
+interface Pending {
+  readonly part: Part;
+  readonly options: RequestOptions;
+  readonly resolve: (result: PartResult) => void;
+  readonly reject: (error: unknown) => void;
+}
+
+export class Batcher {
+  readonly #calls: Calls;
+  #pending: Pending[] = [];
+
+  constructor(calls: Calls) {
+    this.#calls = calls;
+  }
+
+  /** If the signal is aborted, the call rejects at once, but the part may still be executed. */
+  submit(part: Part, options: RequestOptions): Promise<PartResult> {
+    const result = new Promise<PartResult>((resolve, reject) => {
+      if (this.#pending.push({ part, options, resolve, reject }) === 1) setImmediate(() => this.#flush());
+    });
+    const { signal } = options;
+    return signal === undefined ? result : untilAborted(result, signal, () => this.#calls.check(signal, "unknown"));
+  }
+
+  #flush(): void {
+    const pending = this.#pending;
+    this.#pending = [];
+    let batch = new Map<string, Pending>();
+    let bytes = 0;
+    for (const each of pending) {
+      if (each.options.signal?.aborted === true) continue;
+      const { name } = each.part;
+      if (batch.has(name) || batch.size === MAX_PARTS || (batch.size > 0 && bytes + each.part.bytes > MAX_BYTES)) {
+        void this.#send([...batch.values()], 0);
+        batch = new Map();
+        bytes = 0;
+      }
+      batch.set(name, each);
+      bytes += each.part.bytes;
+    }
+    if (batch.size > 0) void this.#send([...batch.values()], 0);
+  }
+
+  async #send(batch: readonly Pending[], earlierSends: number): Promise<void> {
+    const timeoutMs = Math.min(...batch.map(({ options }) => options.timeoutMs ?? DEFAULT_TIMEOUT_MS));
+    let sends = earlierSends;
+    const options = { timeoutMs, signal: this.#calls.closing, onSend: () => void ++sends };
+    try {
+      const success = batch.flatMap(({ part }) => part.ops);
+      const { header, response } = await txn(this.#calls, { success }, "repeatable", options);
+      let at = 0;
+      for (const { part, resolve } of batch) {
+        resolve({ header, responses: response.responses.slice(at, at + part.ops.length), isRepeated: sends > 1 });
+        at += part.ops.length;
+      }
+    } catch (error) {
+      // One part, such as one whose lease was revoked, makes the server reject the whole transaction. Only that part may fail.
+      const mayBeOnePart = batch.length > 1 && error instanceof StoreError && error.retry === "never";
+      for (const each of batch) {
+        if (mayBeOnePart) void this.#send([each], sends);
+        else each.reject(error);
+      }
+    }
+  }
+}

@@ -1,0 +1,130 @@
+/**
+ * One caller's use of a pooled lease, and of the key `name/lease`: a place in a queue at first, and then a held lock.
+ *
+ * The lease returns to the pool only with proof that the key is gone and cannot come back. In every other case it is no longer
+ * renewed and is revoked, so a failed request never leaves a lock held by a lease that lives on.
+ */
+import { candidateKey, conditionalOf, type ResponseHeader, rangeOp, withdrawalOfUntouched } from "../../protocol/index.js";
+import { StoreError } from "../errors.js";
+import { checkClockOnRead } from "../expiry.js";
+import type { Lease } from "../lease.js";
+import { createController } from "../signals.js";
+import type { LockContext } from "./context.js";
+import { followOwnKey } from "./own-key.js";
+
+/** A lock that is released sooner never watches its key. The watch starts in the past, so the delay loses no event. */
+export const WATCH_AFTER_MS = 20;
+/** After this long, the release falls back to revoking the lease. */
+const WITHDRAW_MS = 2000;
+
+export class Claim {
+  readonly lease: Lease;
+  readonly key: Uint8Array;
+  /** The creation revision of the key, or 0 if it is not known to exist. */
+  token = 0;
+  /** The release found that the key had been deleted before the holder began to watch it. */
+  wasDeletedUnnoticed = false;
+  readonly #context: LockContext;
+  readonly #name: string;
+  /** The requests that may write the key and have not been answered. */
+  #unanswered = 0;
+  /** Created on first use, because most short locks never read their signal, and a controller is costly. */
+  #controller: AbortController | null = null;
+  #watchTimer: NodeJS.Timeout | null = null;
+  #isReleased = false;
+  #reason: unknown = null;
+  #released: Promise<void> | null = null;
+
+  constructor(context: LockContext, name: string, nameBytes: Uint8Array, lease: Lease) {
+    this.#context = context;
+    this.#name = name;
+    this.lease = lease;
+    this.key = candidateKey(nameBytes, lease.id);
+  }
+
+  get isOver(): boolean {
+    return this.#isReleased || this.lease.ended.aborted;
+  }
+
+  /** Aborted when the lease is lost or the claim is released. */
+  get ended(): AbortSignal {
+    if (this.#controller === null) {
+      this.#controller = createController();
+      checkClockOnRead(this.#controller.signal);
+      if (this.isOver) this.#abort();
+      else this.lease.ended.addEventListener("abort", this.#abort);
+    }
+    return this.#controller.signal;
+  }
+
+  check(): void {
+    if (this.isOver) throw this.#whyOver();
+  }
+
+  /** Must be called before each request that may write the key. */
+  sending(): void {
+    this.#unanswered += 1;
+  }
+
+  /** Records the response to that request. `token` is 0 if it wrote nothing. */
+  answered(token: number, isRepeated: boolean): void {
+    this.token = token;
+    if (!isRepeated) this.#unanswered -= 1;
+  }
+
+  /** From now on, the deletion of the key ends the claim. `confirmed` is the header of the response that proved ownership. */
+  hold(confirmed: ResponseHeader): void {
+    this.#watchTimer = setTimeout(() => {
+      this.#watchTimer = null;
+      void followOwnKey(this.#context, this, confirmed);
+    }, WATCH_AFTER_MS).unref();
+  }
+
+  /** Has no effect after the release, because the lease may serve another claim by then. */
+  lose(reason: string): void {
+    if (!this.#isReleased) this.lease.lose("lost", reason);
+  }
+
+  /** Never rejects. */
+  release(): Promise<void> {
+    if (!this.#isReleased) {
+      if (this.lease.ended.aborted) this.#reason = this.lease.ended.reason;
+      this.#isReleased = true;
+      if (this.#watchTimer !== null) clearTimeout(this.#watchTimer);
+      if (this.#controller !== null) this.lease.ended.removeEventListener("abort", this.#abort);
+      this.#abort();
+    }
+    this.#released ??= this.#giveUpLease();
+    return this.#released;
+  }
+
+  async #giveUpLease(): Promise<void> {
+    const { pool } = this.#context;
+    const isSettled = this.#unanswered === 0 && !this.lease.ended.aborted;
+    if (isSettled && (this.token === 0 || (await this.#withdraw()))) pool.giveBack(this.lease);
+    else await pool.discard(this.lease);
+  }
+
+  /** Returns whether it has deleted the key. A delayed copy of this request cannot delete the key of the lease's next claim. */
+  async #withdraw(): Promise<boolean> {
+    const { key, token } = this;
+    const request = { ...withdrawalOfUntouched(key, token), failure: [rangeOp({ key, keysOnly: true })] };
+    const part = { name: this.#name, ops: [{ kind: "txn", request } as const], bytes: 3 * key.length };
+    try {
+      const { responses, isRepeated } = await this.#context.withdrawals.submit(part, { timeoutMs: WITHDRAW_MS });
+      const { succeeded, found } = conditionalOf(responses[0]);
+      this.wasDeletedUnnoticed = !succeeded && !isRepeated && this.#watchTimer !== null && found?.createRevision !== token;
+      return succeeded;
+    } catch {
+      return false;
+    }
+  }
+
+  readonly #abort = (): void => this.#controller?.abort(this.#whyOver());
+
+  #whyOver(): unknown {
+    if (!this.#isReleased) return this.lease.ended.reason;
+    this.#reason ??= new StoreError("lost", "the lock was released", { outcome: "unknown" });
+    return this.#reason;
+  }
+}

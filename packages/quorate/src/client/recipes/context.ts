@@ -1,0 +1,34 @@
+/** The state that the recipes of one store share. */
+import type { Calls } from "../calls.js";
+import { Leases } from "../lease.js";
+import { Watches } from "../watch/watches.js";
+import { Batcher } from "./batcher.js";
+import { LeasePool } from "./lease-pool.js";
+import { QueueViews } from "./queue-views.js";
+
+export interface LockContext {
+  readonly calls: Calls;
+  readonly leases: Leases;
+  readonly watches: Watches;
+  /** For held locks and mirrors, which must not keep the process alive. */
+  readonly backgroundWatches: Watches;
+  readonly pool: LeasePool;
+  readonly entries: Batcher;
+  readonly withdrawals: Batcher;
+  readonly queueViews: QueueViews;
+}
+
+export function createLockContext(calls: Calls): LockContext {
+  const leases = new Leases(calls);
+  const watches = new Watches(calls);
+  return {
+    calls,
+    leases,
+    watches,
+    backgroundWatches: new Watches(calls, true),
+    pool: new LeasePool(leases),
+    entries: new Batcher(calls),
+    withdrawals: new Batcher(calls),
+    queueViews: new QueueViews(calls, watches),
+  };
+}

@@ -1,0 +1,55 @@
+/** Runs a function to completion once per cluster. A lock picks the process, and a key records the completion. */
+import { ONCE_PREFIX, putOp, wasCreatedAt } from "../../protocol/index.js";
+import type { Calls, RequestOptions } from "../calls.js";
+import { hasCode, StoreError, withOutcome } from "../errors.js";
+import { keyBytes } from "../keys.js";
+import { range, txn } from "../kv.js";
+import type { LockContext } from "./context.js";
+import type { Lock, LockOptions } from "./lock.js";
+import { acquireLock } from "./lock-queue.js";
+import { KEY_DELETED } from "./own-key.js";
+import { MIN_REQUEST_MS } from "./queue.js";
+
+/** Resolves with whether this call ran the function. */
+export async function once(
+  context: LockContext,
+  name: string,
+  work: (lock: Lock) => unknown,
+  options: LockOptions,
+): Promise<boolean> {
+  const { calls } = context;
+  const marker = keyBytes(ONCE_PREFIX + name);
+  const { signal, timeoutMs = Number.POSITIVE_INFINITY } = options;
+  const deadline = performance.now() + timeoutMs;
+  const remainingMs = (): number => Math.max(0, Math.ceil(deadline - performance.now()));
+  const reading = (): RequestOptions => ({ signal, timeoutMs: Math.max(remainingMs(), MIN_REQUEST_MS) });
+  while (!(await exists(calls, marker, reading()))) {
+    await using lock = await acquireLock(context, ONCE_PREFIX + name, { ...options, timeoutMs: remainingMs() });
+    // The previous holder may have completed the work.
+    if (await exists(calls, marker, reading())) break;
+    if (lock.claim.isOver) continue;
+    await work(lock);
+    await recordCompletion(calls, marker, lock);
+    return true;
+  }
+  return false;
+}
+
+async function exists(calls: Calls, key: Uint8Array, options: RequestOptions): Promise<boolean> {
+  return (await range(calls, { key, countOnly: true }, options)).response.count > 0;
+}
+
+/** A function that lost its lock may have returned early, so its completion counts only while the lock is held. */
+async function recordCompletion(calls: Calls, marker: Uint8Array, { claim }: Lock): Promise<void> {
+  const request = {
+    compare: [wasCreatedAt(claim.key, claim.token)],
+    success: [putOp({ key: marker, value: keyBytes(new Date().toISOString()) })],
+  };
+  try {
+    claim.check();
+    const { response } = await txn(calls, request, "repeatable", { signal: claim.ended, timeoutMs: Number.POSITIVE_INFINITY });
+    if (!response.succeeded) throw new StoreError("lost", KEY_DELETED);
+  } catch (error) {
+    throw withOutcome(hasCode(error, "aborted") ? error.cause : error, "executed");
+  }
+}
