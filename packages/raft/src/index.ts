@@ -7,15 +7,13 @@
  * const value = await node.read((counter) => counter.value);
  * ```
  */
-import { createClock, createDisk, createRandom, parseAddress, TcpTransport, timeoutsFor } from "./platform/index.js";
+import { createClock, createDisk, createRandom, createTransport } from "./platform/index.js";
 import {
   createGroupHost,
   createHostApi,
   createNodeApi,
-  isEveryAddress,
   openHost,
   type Ports,
-  RaftError,
   type RaftHost,
   type RaftHostOptions,
   type RaftNode,
@@ -42,19 +40,26 @@ export {
   type StateRewrite,
   writeBackupFile,
 } from "./offline.js";
+export { openReplica, type Replica, type ReplicaExtras } from "./replica.js";
 export {
   type AbortSignalLike,
+  type Alarm,
   type ChangeOptions,
+  type ClusterView,
   type CommittedEntry,
   type ConfigurationStatus,
   type Consistency,
   type CreateGroupOptions,
+  type Discover,
+  type DiscoveryOptions,
   type DurableStorage,
   type Founder,
   type KeptRecord,
   type LeaderHint,
+  type MemberHealth,
   type MemberStatus,
   type Membership,
+  type MembershipPolicy,
   type MembershipProgress,
   type MembershipResult,
   type NewMember,
@@ -65,6 +70,7 @@ export {
   type PeerTlsOptions,
   type ProposeOptions,
   type ProposeResult,
+  planMembership,
   RaftError,
   type RaftErrorCode,
   type RaftHost,
@@ -73,6 +79,8 @@ export {
   type RaftNode,
   type RaftNodeOptions,
   type ReadOptions,
+  type ReplicaOptions,
+  type ReplicaStatus,
   type Session,
   type SessionPosition,
   type SessionStatus,
@@ -131,24 +139,11 @@ export function openRaftHost<Machine extends StateMachine>(
 
 function portsOf(options: Omit<RaftNodeOptions, "stateMachine">, { wrapPorts }: OpenExtras): Ports {
   const own = options.address ?? options.cluster.find((founder) => founder.name === options.id)?.address ?? "";
-  const listen = parseAddress(options.listenAddress ?? own);
-  if (listen === null)
-    throw new RaftError("invalidArgument", `listenAddress is "${options.listenAddress ?? own}": write it as host:port`, {
-      outcome: "not-executed",
-      retry: "never",
-    });
-  const dialled = isEveryAddress(own) ? null : parseAddress(own);
   const ports = {
     clock: createClock(),
     random: createRandom(),
     disk: createDisk(options.directory),
-    transport: new TcpTransport({
-      listen,
-      ...timeoutsFor(options.electionTimeoutMs),
-      ...(options.tls !== undefined && { tls: options.tls }),
-      ...("secret" in options && { secret: options.secret }),
-      ...(dialled !== null && { dialledHost: dialled.host }),
-    }),
+    transport: createTransport(options, own),
   };
   return wrapPorts === undefined ? ports : wrapPorts(ports);
 }

@@ -12,6 +12,8 @@ export interface RaftOptions {
   readonly idleHeartbeatMicros: Micros;
   /** If 1, a removed member may rejoin with its log, votes and ID. If 0, it needs a new ID (dissertation section 3.8). */
   readonly formerMembersReturn: number;
+  /** If 1, members may share an address, as when a new replica reuses the address of a failed one. If 0, such a change is refused. */
+  readonly addressesMayRepeat: number;
   /** The minimum election timeout; each wait is drawn from [1, 2) times this (Raft section 9.3, dissertation 4.2.3). */
   readonly electionTimeoutMicros: Micros;
   /** Maximum command bytes in one AppendEntries. A larger entry is sent in a message of its own. */
@@ -55,6 +57,7 @@ const RANGES: { readonly [Name in keyof RaftOptions]: readonly [lowest: number, 
   heartbeatIntervalMicros: [1_000, 100_000, 60_000_000],
   idleHeartbeatMicros: [0, 0, 3_600_000_000],
   formerMembersReturn: [0, 0, 1],
+  addressesMayRepeat: [0, 0, 1],
   electionTimeoutMicros: [2_000, 1_000_000, 600_000_000],
   maxBytesPerMessage: [1, MEBIBYTE, 64 * MEBIBYTE],
   maxEntriesPerMessage: [1, 4096, 65_536],

@@ -7,7 +7,14 @@ import { createServer, type Server, type Socket } from "node:net";
 import { decoding } from "../core/bytes.js";
 import type { Channel, PeerHello } from "../runtime/ports.js";
 import { FrameDecoder } from "../runtime/wire/frame.js";
-import { decodeOpening, encodeAccepted, encodeRefused, HandshakeReader } from "../runtime/wire/handshake.js";
+import {
+  decodeOpening,
+  encodeAccepted,
+  encodeProbe,
+  encodeRefused,
+  HandshakeReader,
+  isProbe,
+} from "../runtime/wire/handshake.js";
 import { formatAddress, type HostAndPort, listenErrorText } from "./tcp-address.js";
 import { KEEP_ALIVE_DELAY_MS, type TcpContext } from "./tcp-options.js";
 import { RECEIPTS_SINCE_VERSION, ReceiptWriter } from "./tcp-receipts.js";
@@ -39,7 +46,7 @@ interface Connection {
   readonly remote: string;
   readonly reader: HandshakeReader;
   timer: NodeJS.Timeout | undefined;
-  state: "handshake" | "refused" | "greeted" | "closed";
+  state: "handshake" | "probed" | "refused" | "greeted" | "closed";
   greeted: Greeted | null;
   /** A reason to reject the caller regardless of its handshake, such as an invalid certificate. Null if there is none. */
   objection: string | null;
@@ -162,6 +169,8 @@ export class TcpListener {
     if (!read.ok) return this.#turnAway(connection, read.reason);
     const envelope = read.value;
     if (envelope === null) return;
+    if (isProbe(envelope)) return this.#serveProbe(connection, envelope.body);
+    if (objection === null && this.#context.handler.acceptsPeers?.() === false) return this.#drop(connection);
     const opening = decoding(() => decodeOpening(envelope));
     if (!opening.ok) return this.#refuse(connection, opening.reason);
     if (envelope.isFollowed) return this.#turnAway(connection, "it went on before its handshake was answered");
@@ -178,6 +187,18 @@ export class TcpListener {
     });
     socket.write(encodeAccepted(hello.version, handler.hello()));
     this.#context.accepted(hello);
+  }
+
+  #serveProbe(connection: Connection, request: Uint8Array): void {
+    const { handler } = this.#context;
+    if (connection.objection !== null) return this.#refuse(connection, connection.objection);
+    if (handler.probed === undefined) return this.#refuse(connection, USES_DISCOVERY);
+    // The handshake timer stays set, and closes the connection if the caller does not.
+    connection.state = "probed";
+    handler.probed(request, (response) => {
+      if (response === null) this.#drop(connection);
+      else if (!isClosed(connection)) connection.socket.end(encodeProbe(response));
+    });
   }
 
   /** Returns a transport-level reason to reject a peer that the node has accepted, or null. */
@@ -254,6 +275,8 @@ export class TcpListener {
     connection.socket.destroy();
   }
 }
+
+const USES_DISCOVERY = "it uses discovery, and this node has a static list of members: start all replicas with discover";
 
 const SPEAKS_TLS =
   "it speaks TLS, and this node does not: give all members certificates, or the same secret, or neither (docs/guides/security.md)";

@@ -13,6 +13,7 @@ import type { Channel, PeerAddress, PeerHello, Transport, TransportHandler } fro
 import { TcpLink } from "./tcp-link.js";
 import { checkListening, TcpListener } from "./tcp-listener.js";
 import { DEFAULT_SETTINGS, type TcpContext, type TcpSettings, type TcpTransportOptions } from "./tcp-options.js";
+import { sendProbe } from "./tcp-probe.js";
 import { RECEIPTS_SINCE_VERSION } from "./tcp-receipts.js";
 import { WarningLimiter } from "./tcp-warnings.js";
 import { type PeerSecurity, peerSecurityOf } from "./tls/peer-security.js";
@@ -52,6 +53,8 @@ export class TcpTransport implements Transport {
   /** Null until the node is listening, because a node that peers cannot reach must not participate. */
   #dialling: TcpContext | null = null;
   #listener: TcpListener | null = null;
+  /** Cancels each probe in flight. */
+  readonly #probes = new Set<() => void>();
   #readActivity = false;
   /** Whether anything was queued since the last flush. */
   #hasQueued = false;
@@ -178,6 +181,15 @@ export class TcpTransport implements Transport {
     return activity;
   }
 
+  probe(address: string, request: Uint8Array, callback: (error: Error | null, response: Uint8Array | null) => void): void {
+    if (this.#isClosed) return;
+    const cancel = sendProbe(address, request, this.#tls, this.#settings, (error, response) => {
+      this.#probes.delete(cancel);
+      callback(error, response);
+    });
+    this.#probes.add(cancel);
+  }
+
   // ---- Silence of peers that send no receipts ----
 
   /** Checks for silence on each send rather than on a timer, because a peer that is sent nothing has no reason to respond. */
@@ -209,6 +221,7 @@ export class TcpTransport implements Transport {
       peer.bulk.stop(false);
     }
     this.#peers.clear();
+    for (const cancel of this.#probes) cancel();
     if (this.#listener === null) callback();
     else this.#listener.close(callback);
   }

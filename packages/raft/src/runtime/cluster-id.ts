@@ -35,6 +35,11 @@ export function clusterIdOf(founderNames: readonly string[], token: string, leas
   return bytes;
 }
 
+/** The inverse of `hexadecimal`. */
+export function fromHexadecimal(digits: string): Uint8Array {
+  return Uint8Array.from(digits.match(/../g) ?? [], (pair) => Number.parseInt(pair, 16));
+}
+
 /** Bytes as hexadecimal digits. */
 export function hexadecimal(bytes: Uint8Array): string {
   return Array.from(bytes, (byte) => byte.toString(16).padStart(2, "0")).join("");

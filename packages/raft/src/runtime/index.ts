@@ -24,6 +24,18 @@ export { isEveryAddress } from "./api/reachable-address.js";
 export type { CommittedEntry, DurableStorage, KeptRecord, StateMachine } from "./api/state-machine.js";
 export { clusterIdOf, hexadecimal } from "./cluster-id.js";
 export { crc32c } from "./crc32c.js";
+export type { Alarm } from "./discovery/member.js";
+export {
+  checkReplicaOptions,
+  DISCOVERY_OPTION_NAMES,
+  type Discover,
+  type DiscoveryOptions,
+  MAX_NAME_PREFIX_BYTES,
+  type ReplicaOptions,
+  type ReplicaSettings,
+} from "./discovery/options.js";
+export { type ClusterView, type MemberHealth, type MembershipPolicy, planMembership } from "./discovery/policy.js";
+export { ReplicaHost, type ReplicaListener, type ReplicaPorts, type ReplicaStatus } from "./discovery/replica-host.js";
 export { Group } from "./group/group.js";
 export { type ClientSession, openClientSession } from "./group/sessions/client-session.js";
 export { decodeSessionEntry } from "./group/sessions/request.js";

@@ -4,11 +4,15 @@
  * acknowledged entries (dissertation section 3.8). Names may contain any character, so the ID is split at the last `#`.
  */
 import type { MemberId } from "../core/types.js";
-import type { Hello } from "./ports.js";
+import type { Hello, Random } from "./ports.js";
 
 /** The id of a member: its name and its incarnation. */
 export function memberId(name: string, incarnation: bigint): MemberId {
   return `${name}#${incarnationText(incarnation)}`;
+}
+
+export function newIncarnation(random: Random): bigint {
+  return (BigInt(random.nextUint32()) << 32n) | BigInt(random.nextUint32());
 }
 
 /** Sixteen hexadecimal digits. */

@@ -154,6 +154,11 @@ export interface Transport {
   flush(): void;
   /** True when bytes were read from any connection since the last call: more input may be waiting. */
   takeReadActivity(): boolean;
+  /**
+   * Sends one request to any address, on a connection of its own, and returns the response of its `handler.probed`. Both are at
+   * most 4,000 bytes. Only discovery needs this. The callback is not called once the transport is closed.
+   */
+  probe?(address: string, request: Uint8Array, callback: (error: Error | null, response: Uint8Array | null) => void): void;
   close(callback: () => void): void;
 }
 
@@ -176,6 +181,10 @@ export interface TransportHandler {
   silent?(peer: string): void;
   /** A payload arrived on an incoming connection whose hello was accepted. */
   received(hello: PeerHello, channel: Channel, payload: Uint8Array): void;
+  /** An authenticated probe arrived. A null response closes its connection. If the method is absent, probes are refused. */
+  probed?(request: Uint8Array, respond: (response: Uint8Array | null) => void): void;
+  /** If it returns false, a peer's connection is closed without a refusal, because the node is not running yet. */
+  acceptsPeers?(): boolean;
   /** Reports something that an operator should know, such as invalid input, a version mismatch or a refusal by a peer. */
   warning(message: string): void;
   /** The transport has failed permanently, for example because its address is in use. */

@@ -77,6 +77,8 @@ interface Connection<Note> {
   stalled: Parcel<Note>[];
 }
 
+type ProbeArguments = [request: Uint8Array, done: (error: Error | null, response: Uint8Array | null) => void];
+
 const CHANNELS: readonly Channel[] = ["main", "bulk"];
 const REDIAL_MICROS = 50_000;
 
@@ -172,6 +174,7 @@ export class VirtualNetwork<Note = never> {
         endpoint.readActivity = false;
         return was;
       },
+      probe: (to, request, done) => this.#probe(endpoint, to, request, done),
       close: (done) => {
         this.#end(endpoint);
         this.#later(endpoint, 1, done);
@@ -260,6 +263,7 @@ export class VirtualNetwork<Note = never> {
     if (to === undefined || !to.alive || this.#refusals.has(pairOf(from.address, peer.address)))
       return again("nobody listens there", true);
     if (this.isCut(from.address, peer.address) || this.isCut(peer.address, from.address)) return again("no answer", false);
+    if (to.handler?.acceptsPeers?.() === false) return again("it closed the connection", false);
     const own = from.handler?.hello();
     if (own === undefined) return;
     const hello: PeerHello = { ...own, version: PROTOCOL_VERSIONS.max };
@@ -317,7 +321,12 @@ export class VirtualNetwork<Note = never> {
   ): void {
     const { from, to, peer, channel } = connection;
     if (!from.alive || from.dialled.get(key) !== connection) return;
-    const own = refusal === null && hello !== undefined ? (from.handler?.greet(hello, "dialled") ?? null) : null;
+    const isOther = hello !== undefined && hello.name !== peer && peer !== to.address;
+    const own = isOther
+      ? `it calls itself ${hello.name}`
+      : hello === undefined
+        ? null
+        : (from.handler?.greet(hello, "dialled") ?? null);
     if (!to.alive || refusal !== null || own !== null || hello === undefined) {
       from.dialled.delete(key);
       to.accepted.delete(connection);
@@ -327,6 +336,25 @@ export class VirtualNetwork<Note = never> {
     }
     connection.open = true;
     from.handler?.opened(peer, channel, hello);
+  }
+
+  /** A probe's request or response can be lost to a partition or a crash. The caller then times out. */
+  #probe(from: Endpoint<Note>, address: string, ...[request, done]: ProbeArguments): void {
+    let isOver = false;
+    const finish: typeof done = (error, response) => {
+      if (!isOver && from.alive) done(error, response);
+      isOver = true;
+    };
+    this.#later(from, 10 * REDIAL_MICROS, () => finish(new Error("no answer"), null));
+    const to = this.#listening.get(address);
+    if (to === undefined) return this.#later(from, this.#delay(), () => finish(new Error("nobody listens there"), null));
+    this.#later(to, this.#delay(), () => {
+      if (!to.alive || this.isCut(from.address, address)) return;
+      to.handler?.probed?.(request, (response) => {
+        if (!this.isCut(address, from.address) && response !== null)
+          this.#later(from, this.#delay(), () => finish(null, response));
+      });
+    });
   }
 
   // ---- Sending ----

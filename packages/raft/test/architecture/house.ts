@@ -68,6 +68,7 @@ export const RUNTIME_PARTS: readonly { readonly part: string; readonly layer: nu
   { part: "the door", layer: 6, files: /^index\.ts$/ },
   { part: "promises", layer: 5, files: /^api\/(node-api|raft-host)\.ts$/ },
   { part: "offline", layer: 4, files: /^offline\// },
+  { part: "discovery", layer: 4, files: /^discovery\// },
   { part: "process", layer: 3, files: /^process\// },
   { part: "group", layer: 2, files: /^group\// },
   { part: "log", layer: 1, files: /^log\// },

@@ -76,10 +76,14 @@ export function isPossibleChange(change: MembershipChange): boolean {
 }
 
 /** The first configuration of a change: staged, joint, or already final if the voters do not change. */
-export function changed(now: Configuration, change: MembershipChange): Configuration | MembershipRefusal {
+export function changed(
+  now: Configuration,
+  change: MembershipChange,
+  addressesMayRepeat = false,
+): Configuration | MembershipRefusal {
   switch (change.kind) {
     case "members":
-      return now.staged === null ? withMembers(now, change) : "changePending";
+      return now.staged === null ? withMembers(now, change, addressesMayRepeat) : "changePending";
     case "cancel":
       return now.staged === null ? "nothingToDo" : { ...now, staged: null };
     case "identify":
@@ -88,7 +92,7 @@ export function changed(now: Configuration, change: MembershipChange): Configura
       const member = now.members.find(({ id }) => id === change.id);
       if (member === undefined) return "unknownMember";
       if (member.address === change.address) return "nothingToDo";
-      if (now.members.some(({ address }) => address === change.address)) return "addressTaken";
+      if (!addressesMayRepeat && now.members.some(({ address }) => address === change.address)) return "addressTaken";
       const members = now.members.map((each) => (each === member ? { ...each, address: change.address } : each));
       return { ...now, members };
     }
@@ -99,7 +103,7 @@ export function changed(now: Configuration, change: MembershipChange): Configura
 
 type MembersChange = Extract<MembershipChange, { readonly kind: "members" }>;
 
-function withMembers(now: Configuration, change: MembersChange): Configuration | MembershipRefusal {
+function withMembers(now: Configuration, change: MembersChange, addressesMayRepeat: boolean): Configuration | MembershipRefusal {
   const { add, addLearners, promote, demote, remove } = change;
   const added = [...add, ...addLearners];
   const named = [...added.map(({ id }) => id), ...promote, ...demote, ...remove];
@@ -115,7 +119,7 @@ function withMembers(now: Configuration, change: MembersChange): Configuration |
   // A member that replaces a dead one may use its address.
   const addresses = new Set(now.members.filter(({ id }) => !remove.includes(id)).map(({ address }) => address));
   for (const { address } of added) {
-    if (addresses.has(address)) return "addressTaken";
+    if (!addressesMayRepeat && addresses.has(address)) return "addressTaken";
     addresses.add(address);
   }
   if (promote.some((id) => now.voters.includes(id)) || demote.some((id) => !now.voters.includes(id))) return "nothingToDo";

@@ -53,7 +53,7 @@ export function changeMembership(state: RaftState, change: MembershipChange, exp
   if (latest.index > state.commitIndex || isJoint(latest.configuration)) return { refusal: "changePending" };
   if (isTransferring(state)) return { refusal: "transferring" };
   if (expectedIndex !== null && expectedIndex !== latest.index) return { refusal: "configurationMoved" };
-  const next = changed(latest.configuration, change);
+  const next = changed(latest.configuration, change, state.options.addressesMayRepeat === 1);
   if (typeof next === "string") return { refusal: next };
   if (next.members.some(({ id }) => hasLeftBefore(state, id))) return { refusal: "formerMember" };
   if (isJoint(next) && !isReady(state, next)) return { refusal: "votersNotReady" };

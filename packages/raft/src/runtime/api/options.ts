@@ -2,6 +2,7 @@
  * Validates a node's options and fills in defaults, before any I/O. Each error gives the option, its value, the valid range and
  * the remedy.
  */
+import type { Configuration } from "../../core/membership/configuration.js";
 import { encodeUtf8 } from "../../core/utf8.js";
 import { checkOptionNames, invalid, shown } from "./given-options.js";
 import { checkFactory } from "./machine-factory.js";
@@ -46,6 +47,17 @@ export interface NodeOptions extends NumberOptions {
   /** The address at which peers reach this node. */
   readonly address: string;
   readonly join: boolean;
+  /** Set if discovery, and not `cluster`, has determined the cluster (../discovery). */
+  readonly discovered?: DiscoveredCluster;
+}
+
+/** The identity that discovery gives a node. */
+export interface DiscoveredCluster {
+  /** 32 hexadecimal digits. */
+  readonly clusterId: string;
+  readonly incarnation: bigint;
+  /** Configuration 0 as this node knows it. Null if the cluster was bootstrapped from a static list of members. */
+  readonly founding: Configuration | null;
 }
 
 /** The non-numeric options. The type makes an omission a compile error. */

@@ -70,7 +70,8 @@ export class Group<Machine extends StateMachine = StateMachine> {
   readonly newRaft: (start: RaftStart) => Raft;
   /**
    * True if a removed member may rejoin under its old ID. This is safe with multiple groups, because a process keeps a group's
-   * log and votes for as long as the group exists, and they cannot be deleted separately.
+   * log and votes for as long as the group exists, and they cannot be deleted separately. With discovery, the log is likewise
+   * kept for as long as the ID, and nobody is there to empty the directory of a member that was removed while it was down.
    */
   readonly mayReturn: boolean;
   readonly proposals = new Proposals(() => this.obstacle);
@@ -106,7 +107,7 @@ export class Group<Machine extends StateMachine = StateMachine> {
     this.hostProcess = hostProcess;
     this.number = number;
     this.founding = founding;
-    this.mayReturn = number !== GROUP;
+    this.mayReturn = number !== GROUP || hostProcess.options.discovered !== undefined;
     this.newMachine = () => makeMachine(newMachine);
     this.newRaft = newRaft ?? ((start) => new Raft(start));
     this.loader = new StateLoader(this);

@@ -68,6 +68,8 @@ export class LeaderSearch {
   #reportMissing(): void {
     const { options, hostProcess } = this.#group;
     const { peers } = hostProcess;
+    // With discovery, the replica reports this itself, with another remedy.
+    if (options.discovered !== undefined) return;
     const { configuration, id: own } = this.#raft;
     const isReached = (id: MemberId): boolean => id === own || peers.reaches(id);
     if (configuration.voters.length === 0 || quorumValue(configuration, (id) => (isReached(id) ? 1 : 0)) === 1) return;

@@ -36,7 +36,7 @@ export class PeerNotes {
     const { reachable } = raft;
     // A node that is no member yet waits until a leader finds it.
     const isLost = search.isSearching && reachable.length > 0;
-    group.hostProcess.peers.look(group.number, reachable, isLost ? [...group.options.cluster, ...moved.places] : []);
+    group.hostProcess.peers.look(group.number, reachable, isLost ? [...group.hostProcess.places, ...moved.places] : []);
   }
 
   /** A connection to another process has opened, or was already open when this group started. */

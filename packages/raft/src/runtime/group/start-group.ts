@@ -71,6 +71,7 @@ export function startGroup<Machine extends StateMachine>(
       electionTimeoutMicros: electionMicros,
       idleHeartbeatMicros: hostProcess.idleHeartbeatMicros,
       formerMembersReturn: mayReturn ? 1 : 0,
+      addressesMayRepeat: options.discovered === undefined ? 0 : 1,
       maxEntryBytes: options.maxEntryBytes,
       maxUncommittedBytes: Math.max(options.maxPendingBytes, options.maxEntryBytes),
       maxPendingReads: options.maxPendingReads,

@@ -15,6 +15,7 @@ import { listFolder } from "../log/read.js";
 import { REMEDY } from "../log/remedy.js";
 import { EMPTY_BOUNDS, LOG_FOLDER, segmentId } from "../log/segment.js";
 import type { LogCounters } from "../log/write-ahead-log.js";
+import { newIncarnation } from "../member-id.js";
 import type { Ports } from "../ports.js";
 import { asError, OneByOne, perform, runTask, type Task, together } from "../task.js";
 import { BLOCK_PATH, readBlock } from "./block.js";
@@ -48,6 +49,8 @@ export interface LostLog {
 }
 
 export interface DirectoryOptions extends Omit<Ports, "transport"> {
+  /** The incarnation that the directory must have. By default, a new directory gets a random one. */
+  readonly incarnation?: bigint;
   readonly clusterId: Uint8Array;
   readonly name: string;
   readonly segmentBytes: number;
@@ -177,9 +180,9 @@ function* openLocked(
   const owner: Owner = found ?? {
     clusterId,
     name,
-    incarnation: (BigInt(random.nextUint32()) << 32n) | BigInt(random.nextUint32()),
+    incarnation: options.incarnation ?? newIncarnation(random),
   };
-  const foreign = foreignOwner({ clusterId, name, incarnation: owner.incarnation }, owner);
+  const foreign = foreignOwner({ clusterId, name, incarnation: options.incarnation ?? owner.incarnation }, owner);
   if (foreign !== null)
     throw new Error(
       `${disk.location} ${foreign}. Nothing was changed; check the directory, the founders and the cluster token; and, with leases, the election timeout`,

@@ -10,12 +10,12 @@ import { RaftError } from "../api/errors.js";
 import { invalid } from "../api/given-options.js";
 import type { NodeOptions } from "../api/options.js";
 import { isEveryAddress, unreachableIn } from "../api/reachable-address.js";
-import { clusterIdOf, hexadecimal } from "../cluster-id.js";
+import { clusterIdOf, fromHexadecimal, hexadecimal } from "../cluster-id.js";
 import type { Group } from "../group/group.js";
 import type { LoadedState } from "../group/state-loader.js";
-import { GROUP } from "../log/group-log.js";
+import { GROUP, type RecoveredGroup } from "../log/group-log.js";
 import { memberId, memberOf } from "../member-id.js";
-import type { Channel, Clock, Hello, PeerHello, Ports, Random, TransportHandler } from "../ports.js";
+import type { Channel, Clock, Hello, PeerAddress, PeerHello, Ports, Random, TransportHandler } from "../ports.js";
 import type { Task } from "../task.js";
 import { isRequestToLeader } from "../wire/messages.js";
 import { decodePayload, encodeNote } from "../wire/payload.js";
@@ -36,6 +36,8 @@ export class HostProcess implements TransportHandler {
   readonly options: NodeOptions;
   readonly clusterId: Uint8Array;
   readonly peers: Peers;
+  /** Addresses to try while there is no leader, in addition to those in the log. */
+  places: readonly PeerAddress[];
   /** Null until it is open. */
   directory: Directory | null = null;
   readonly #ports: Ports;
@@ -58,11 +60,13 @@ export class HostProcess implements TransportHandler {
     this.options = options;
     this.#ports = ports;
     this.#many = many;
-    this.clusterId = clusterIdOf(
-      options.cluster.map(({ name }) => name),
-      options.clusterToken,
-      options.leases ? options.electionTimeoutMs : 0,
-    );
+    const { cluster, clusterToken, leases, electionTimeoutMs, discovered } = options;
+    const names = cluster.map(({ name }) => name);
+    this.clusterId =
+      discovered === undefined
+        ? clusterIdOf(names, clusterToken, leases ? electionTimeoutMs : 0)
+        : fromHexadecimal(discovered.clusterId);
+    this.places = cluster;
     this.peers = new Peers(options, ports.clock, ports.transport, (member) => this.lost(member));
     this.#watch = many === null ? null : new SilenceWatch(this);
   }
@@ -113,6 +117,7 @@ export class HostProcess implements TransportHandler {
         name: options.id,
         segmentBytes: options.segmentBytes,
         joins: options.join,
+        ...(options.discovered !== undefined && { incarnation: options.discovered.incarnation }),
         refusalOfNew: wrong === null ? null : invalid(wrong),
         beforeChanges: (done) => {
           if (transport.check === undefined) done(null);
@@ -132,8 +137,28 @@ export class HostProcess implements TransportHandler {
 
   /** The initial configuration, or null if this founder has not recorded all the others yet. */
   foundedBy(incarnation: bigint, founders: readonly FounderRecord[]): Configuration | null {
-    const { id, cluster } = this.options;
+    const { id, cluster, discovered } = this.options;
+    if (discovered !== undefined) return discovered.founding ?? this.#staticFounding(incarnation, founders);
     return foundingConfiguration(cluster, new Founding(cluster, { name: id, incarnation }, founders).records);
+  }
+
+  /**
+   * Rebuilds configuration 0 of a static cluster that now runs with discovery. The initial addresses were only in the options, so
+   * this node's own address stands in for them, until discovery has found the members.
+   */
+  #staticFounding(incarnation: bigint, founders: readonly FounderRecord[]): Configuration | null {
+    const { id, address, leases } = this.options;
+    const records = [...founders, { name: id, incarnation }];
+    const members = records.map(({ name }) => ({ name, address }));
+    return foundingConfiguration(members, records, leases);
+  }
+
+  /** Configuration 0 of a node that was started by discovery. */
+  #discoveredFounding({ incarnation, founders, joined }: NodeStorage, { hardState }: RecoveredGroup): Configuration | null {
+    const { id, discovered } = this.options;
+    // The records of a static founder are final only once it has a term. A sole founder has no records, but has voted for itself.
+    const isFounder = founders.length > 0 || (!joined && hardState.votedFor === memberId(id, incarnation));
+    return discovered?.founding ?? (isFounder && hardState.currentTerm > 0 ? this.#staticFounding(incarnation, founders) : null);
   }
 
   /** Starts a group whose state has been loaded. It has not sent any message yet. */
@@ -164,7 +189,8 @@ export class HostProcess implements TransportHandler {
     // later.
     const joins = this.options.join || storage.joined || (hasLived && cluster.length > 1 && storage.founders.length === 0);
     if (!joins) this.#founding = new Founding(cluster, { name: id, incarnation: storage.incarnation }, storage.founders);
-    if (hasLived || joins) {
+    if (this.options.discovered !== undefined) root.start(this.#discoveredFounding(storage, recovered) ?? NO_CONFIGURATION);
+    else if (hasLived || joins) {
       const founding =
         this.#founding === null ? NO_CONFIGURATION : foundingConfiguration(cluster, this.#founding.records, leases);
       if (founding === null && snapshot === null)

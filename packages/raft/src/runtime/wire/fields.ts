@@ -81,6 +81,17 @@ export const optionalU64: Field<number | null> = {
   },
 };
 
+/** A flag, followed by the value unless it is null. */
+export function optional<T>(field: Field<T>): Field<T | null> {
+  return {
+    write(writer, value) {
+      flag.write(writer, value !== null);
+      if (value !== null) field.write(writer, value);
+    },
+    read: (reader) => (reader.flag() ? field.read(reader) : null),
+  };
+}
+
 /** The fields in the order in which they are listed. */
 export function struct<T extends object>(fields: { readonly [Name in keyof T]: Field<T[Name]> }): Field<T> {
   const all = (Object.keys(fields) as (keyof T)[]).map((name) => ({ name, field: fields[name] as Field<unknown> }));

@@ -35,6 +35,8 @@ const MAX_BODY_BYTES = MAX_HANDSHAKE_BYTES - HEADER_BYTES - CHECKSUM_BYTES;
 const OPENING = 1;
 const ACCEPTED = 2;
 const REFUSED = 3;
+/** A discovery request or response (../discovery/probe.ts). The connection is closed after the response. */
+const PROBE = 4;
 
 /** A complete handshake envelope with a valid checksum. Its body has not been decoded yet. */
 export interface Envelope {
@@ -92,6 +94,14 @@ export function encodeRefused(reason: string, versions: VersionRange = PROTOCOL_
       body.raw(bytes);
     }
   });
+}
+
+export function encodeProbe(body: Uint8Array): Uint8Array {
+  return envelope(PROBE, PROTOCOL_VERSIONS, (writer) => writer.raw(body));
+}
+
+export function isProbe({ kind }: Envelope): boolean {
+  return kind === PROBE;
 }
 
 /** U+FFFD, for half a surrogate pair. */

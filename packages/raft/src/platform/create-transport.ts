@@ -1,0 +1,23 @@
+/** Creates the TCP transport that a node's options describe. */
+import { invalid } from "../runtime/api/given-options.js";
+import type { RaftNodeOptions } from "../runtime/api/node-options.js";
+import { isEveryAddress } from "../runtime/api/reachable-address.js";
+import { parseAddress } from "./tcp-address.js";
+import { timeoutsFor } from "./tcp-options.js";
+import { TcpTransport } from "./tcp-transport.js";
+
+type TransportOptions = Pick<RaftNodeOptions, "listenAddress" | "electionTimeoutMs" | "tls" | "secret">;
+
+/** `own` is the address at which peers reach the node. Throws a RaftError if an option is invalid. */
+export function createTransport(options: TransportOptions, own: string): TcpTransport {
+  const listen = parseAddress(options.listenAddress ?? own);
+  if (listen === null) throw invalid(`listenAddress is "${options.listenAddress ?? own}": write it as host:port`);
+  const dialled = isEveryAddress(own) ? null : parseAddress(own);
+  return new TcpTransport({
+    listen,
+    ...timeoutsFor(options.electionTimeoutMs),
+    ...(options.tls !== undefined && { tls: options.tls }),
+    ...("secret" in options && { secret: options.secret }),
+    ...(dialled !== null && { dialledHost: dialled.host }),
+  });
+}

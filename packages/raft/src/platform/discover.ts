@@ -1,0 +1,131 @@
+/** Implements the `discover` option for Node.js: DNS lookups, lists and functions, and recognizing this machine's own address. */
+import { lookup, Resolver } from "node:dns/promises";
+import { isIP } from "node:net";
+import { hostname, networkInterfaces } from "node:os";
+import { invalid, shown } from "../runtime/api/given-options.js";
+import { checkAddress } from "../runtime/api/options.js";
+import { checkReachable } from "../runtime/api/reachable-address.js";
+import { MAX_ADDRESSES } from "../runtime/discovery/neighbors.js";
+import { type Discover, MAX_NAME_PREFIX_BYTES } from "../runtime/discovery/options.js";
+import type { ReplicaPorts } from "../runtime/discovery/replica-host.js";
+import { asError } from "../runtime/task.js";
+import { formatAddress, parseAddress } from "./tcp-address.js";
+import { checkListening } from "./tcp-listener.js";
+
+const LOOKUP_TIMEOUT_MS = 5000;
+const DNS_OPTIONS = { timeout: 1000, tries: 2 };
+const FORMS = '"dns:app-peers:2380", "dns:_peer._tcp.app.example" for SRV records, a list of host:port addresses, or a function';
+
+/** As in gRPC's name syntax, `dns://10.0.0.2:53/name` names the DNS server to ask. */
+const DNS_TARGET = /^dns:(?:\/\/(?<server>[^/]*)\/)?(?<name>[\w.-]+)(?::(?<port>\d{1,5}))?$/;
+
+/** Throws a RaftError if `discover` is invalid. */
+export function createLookup(discover: Discover): ReplicaPorts["lookup"] {
+  const source = sourceOf(discover);
+  return (done) => {
+    let isOver = false;
+    const finish: typeof done = (error, addresses) => {
+      clearTimeout(timer);
+      if (!isOver) done(error, addresses);
+      isOver = true;
+    };
+    const timer = setTimeout(
+      () => finish(new Error(`no result within ${LOOKUP_TIMEOUT_MS} ms`), null),
+      LOOKUP_TIMEOUT_MS,
+    ).unref();
+    Promise.resolve()
+      .then(source)
+      .then((addresses) => checkAddresses(addresses, "the result"))
+      .then(
+        (addresses) => finish(null, addresses),
+        (error: unknown) => finish(asError(error), null),
+      );
+  };
+}
+
+function sourceOf(discover: Discover): () => Promise<readonly string[]> | readonly string[] {
+  if (typeof discover === "function") return discover;
+  if (typeof discover === "string" && discover.startsWith("dns:")) return dnsSource(discover);
+  const listed: unknown = typeof discover === "string" ? discover.split(",").map((address) => address.trim()) : discover;
+  if (!Array.isArray(listed) || listed.length === 0 || (listed.length === 1 && parseAddress(String(listed[0])) === null))
+    throw invalid(`discover is ${shown(discover)}: give ${FORMS}`);
+  const addresses = checkAddresses(listed, "discover");
+  return () => addresses;
+}
+
+function checkAddresses(addresses: unknown, what: string): readonly string[] {
+  if (!Array.isArray(addresses)) throw invalid(`${what} is ${shown(addresses)}: it must be an array of host:port addresses`);
+  if (addresses.length > MAX_ADDRESSES)
+    throw invalid(`${what} has ${addresses.length} addresses, and the limit is ${MAX_ADDRESSES}`);
+  for (const address of addresses) {
+    checkAddress(`an address in ${what}`, address);
+    checkReachable(`an address in ${what}`, address);
+  }
+  return [...addresses];
+}
+
+function dnsSource(target: string): () => Promise<readonly string[]> {
+  const { server = "", name, port } = DNS_TARGET.exec(target)?.groups ?? {};
+  if (name === undefined || (port !== undefined && parseAddress(`${name}:${port}`) === null))
+    throw invalid(`discover is ${shown(target)}: give ${FORMS}`);
+  if (port === undefined && !name.startsWith("_"))
+    throw invalid(`discover is ${shown(target)}, which has no port: append the peer port, as in "${target}:2380"`);
+  const resolver = new Resolver(DNS_OPTIONS);
+  try {
+    if (server !== "") resolver.setServers([server]);
+  } catch {
+    throw invalid(`discover names the DNS server ${shown(server)}: give its IP address, as in "dns://10.0.0.2:53/${name}"`);
+  }
+  // Only the system's resolver applies search domains and the hosts file, which short names such as "app-peers" need.
+  const hostsOf = (host: string): Promise<readonly string[]> =>
+    server === "" ? systemHosts(host) : queriedHosts(resolver, host);
+  const addressesOf = async (host: string, port: number): Promise<readonly string[]> =>
+    (await hostsOf(host)).map((found) => formatAddress({ host: found, port }));
+  if (port !== undefined) return () => addressesOf(name, Number(port));
+  return async () => {
+    const records = await resolver.resolveSrv(name);
+    // Target names are kept where peers can resolve them too, because certificates list names rather than IP addresses.
+    if (server === "") return records.map((record) => `${record.name}:${record.port}`);
+    return (await Promise.all(records.map((record) => addressesOf(record.name, record.port)))).flat();
+  };
+}
+
+/**
+ * Both functions use IPv6 only if there is no IPv4 address. A dual-stack replica listens on one of its addresses, and the other
+ * one would look like an unreachable replica.
+ */
+async function systemHosts(name: string): Promise<readonly string[]> {
+  const found = await lookup(name, { all: true });
+  const family = found.some((each) => each.family === 4) ? 4 : 6;
+  return found.filter((each) => each.family === family).map(({ address }) => address);
+}
+
+function queriedHosts(resolver: Resolver, name: string): Promise<readonly string[]> {
+  return resolver.resolve4(name).catch((error: NodeJS.ErrnoException) => {
+    if (error.code !== "ENODATA") throw error;
+    return resolver.resolve6(name);
+  });
+}
+
+/**
+ * Finds the first address that belongs to this machine and is free, so that several replicas on one machine can share a list.
+ * With `listenAddress`, only an address with that port qualifies.
+ */
+export async function findOwnAddress(addresses: readonly string[], listenAddress?: string): Promise<string | null> {
+  const local = new Set(Object.values(networkInterfaces()).flatMap((each) => each?.map(({ address }) => address) ?? []));
+  const listenPort = listenAddress === undefined ? undefined : parseAddress(listenAddress)?.port;
+  for (const address of addresses) {
+    const target = parseAddress(address);
+    if (target === null || (listenPort !== undefined && listenPort !== target.port)) continue;
+    const hosts = isIP(target.host) === 0 ? await systemHosts(target.host).catch(() => []) : [target.host];
+    if (!hosts.some((host) => local.has(host) || host.startsWith("127."))) continue;
+    if ((await new Promise((resolve) => checkListening(target, resolve))) === null) return address;
+  }
+  return null;
+}
+
+/** The first label of the host name, which identifies a container or pod in logs. */
+export function defaultReplicaName(): string {
+  const [label = ""] = hostname().split(".");
+  return label.replaceAll(/[^\w-]/g, "").slice(0, MAX_NAME_PREFIX_BYTES) || "replica";
+}

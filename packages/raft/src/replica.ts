@@ -1,0 +1,131 @@
+/// <reference lib="esnext.disposable" preserve="true" />
+/** Opens a replica of a self-managing cluster on the real ports, and wraps it in promises. */
+import {
+  createClock,
+  createDisk,
+  createLookup,
+  createRandom,
+  createTransport,
+  defaultReplicaName,
+  findOwnAddress,
+} from "./platform/index.js";
+import { peerSecurityOf } from "./platform/tls/peer-security.js";
+import {
+  checkReplicaOptions,
+  createNodeApi,
+  type Ports,
+  RaftError,
+  type RaftNode,
+  ReplicaHost,
+  type ReplicaOptions,
+  type ReplicaPorts,
+  type ReplicaStatus,
+  type StateMachine,
+} from "./runtime/index.js";
+
+/** A member of a self-managing cluster. See docs/guides/discovery.md. */
+export interface Replica<Machine extends StateMachine = StateMachine> extends AsyncDisposable {
+  /** Resolves with the node once the replica has found or formed its cluster. Rejects if the replica fails or closes first. */
+  readonly started: Promise<RaftNode<Machine>>;
+  /** Like `started`, but also waits until the replica has caught up, and votes if its vote is needed. */
+  readonly ready: Promise<RaftNode<Machine>>;
+  /** Resolves with the error if the replica fails, and stays pending otherwise. Close the replica when it resolves. */
+  readonly failed: Promise<Error>;
+  status(): ReplicaStatus;
+  /**
+   * Gives up this replica's vote, which takes at most five election timeouts, and then closes the node. Call it on SIGTERM. With
+   * `leave: false`, the replica keeps its vote, which suits an immediate restart.
+   */
+  close(options?: { readonly leave?: boolean }): Promise<void>;
+}
+
+/** Hooks of `openReplica`. */
+export interface ReplicaExtras {
+  /** Receives membership decisions, alarms, and what the replica is waiting for. By default, problems become process warnings. */
+  readonly log?: (level: "info" | "warn" | "error", message: string) => void;
+  /** Wraps the node's I/O ports, for example to record metrics. */
+  readonly wrapPorts?: (ports: Ports) => Ports;
+}
+
+/**
+ * Opens a replica that finds its peers by discovery. Every replica runs the same code with the same options, and the cluster adds,
+ * promotes and replaces members by itself. Resolves once the data directory is locked, and rejects like `openRaftNode`.
+ *
+ * ```ts
+ * const replica = await openReplica({ directory: "data", discover: "dns:app-peers:2380", secret, stateMachine: () => new Counter() });
+ * process.once("SIGTERM", () => replica.close());
+ * const node = await replica.ready;
+ * ```
+ */
+export async function openReplica<Machine extends StateMachine>(
+  options: ReplicaOptions<Machine>,
+  { log = warnOfProblems, wrapPorts }: ReplicaExtras = {},
+): Promise<Replica<Machine>> {
+  const settings = checkReplicaOptions(options, defaultReplicaName());
+  // The transport may be created much later, so check its credentials now.
+  peerSecurityOf(options);
+  const ports: ReplicaPorts = {
+    clock: createClock(),
+    random: createRandom(),
+    disk: createDisk(options.directory),
+    lookup: createLookup(options.discover),
+    findOwnAddress: (addresses, done) => void findOwnAddress(addresses, options.listenAddress).then(done, () => done(null)),
+    transportAt: (address) => createTransport(options, address),
+    ...(wrapPorts !== undefined && { wrapNodePorts: wrapPorts }),
+  };
+  const started = deferred<RaftNode<Machine>>();
+  const ready = deferred<RaftNode<Machine>>();
+  const failed = deferred<Error>();
+  const abandon = (error: Error): void => {
+    started.reject(error);
+    ready.reject(error);
+  };
+  let node: RaftNode<Machine> | null = null;
+  const host = new ReplicaHost(settings, ports, options.stateMachine, {
+    started(opened) {
+      node = createNodeApi(opened);
+      started.resolve(node);
+    },
+    ready() {
+      if (node !== null) ready.resolve(node);
+    },
+    failed(error) {
+      abandon(error);
+      failed.resolve(error);
+    },
+    log,
+  });
+  await new Promise<void>((resolve, reject) => host.open((error) => (error === null ? resolve() : reject(error))));
+  const close: Replica["close"] = ({ leave = true } = {}) => {
+    abandon(new RaftError("closed", "the replica was closed", { outcome: "not-executed", retry: "elsewhere" }));
+    return new Promise((resolve) => host.close(resolve, leave));
+  };
+  return {
+    started: started.promise,
+    ready: ready.promise,
+    failed: failed.promise,
+    status: () => host.status(),
+    close,
+    [Symbol.asyncDispose]: () => close(),
+  };
+}
+
+function warnOfProblems(level: "info" | "warn" | "error", message: string): void {
+  if (level !== "info") process.emitWarning(message, "QuorateWarning");
+}
+
+interface Deferred<T> {
+  readonly promise: Promise<T>;
+  resolve(value: T): void;
+  reject(error: Error): void;
+}
+
+function deferred<T>(): Deferred<T> {
+  let settlers: Omit<Deferred<T>, "promise"> = { resolve: () => undefined, reject: () => undefined };
+  const promise = new Promise<T>((resolve, reject) => {
+    settlers = { resolve, reject };
+  });
+  // A program may await only one of these promises.
+  promise.catch(() => undefined);
+  return { promise, ...settlers };
+}

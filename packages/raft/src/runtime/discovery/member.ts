@@ -1,0 +1,245 @@
+/**
+ * A replica whose node is running. It finds peers that have moved, asks to be admitted, tracks its readiness, and gives up its
+ * vote before it stops. While it leads, it also runs the autopilot. A follower that is ready sends no probes and makes no lookups.
+ */
+import type { MemberRecord } from "../../core/membership/configuration.js";
+import { MAX_MEMBERS } from "../../core/membership/configuration-codec.js";
+import { isJoint, majority, quorumValue } from "../../core/membership/quorum.js";
+import type { Micros } from "../../core/types.js";
+import type { StateMachine } from "../api/state-machine.js";
+import type { Group } from "../group/group.js";
+import { submitQuery } from "../group/requests.js";
+import type { StartedGroup } from "../group/start-group.js";
+import { listOf, RECOVERY_ADVICE } from "./applicant.js";
+import { Autopilot } from "./autopilot.js";
+import type { Neighbors } from "./neighbors.js";
+import type { MembershipPolicy } from "./policy.js";
+import { idOf, type Report, type Verdict } from "./probe.js";
+
+/** The following durations are in election timeouts. A leader that has been silent for this long counts as gone. */
+const LEADER_TIMEOUTS = 2;
+/** The interval between a leader's lookups. New replicas announce themselves, so these only detect strays and other clusters. */
+const LEADER_LOOKUP_TIMEOUTS = 5;
+/** The longest time that a shutdown waits for the member to be relieved of its vote. */
+const LEAVE_TIMEOUTS = 5;
+
+export interface MemberParts {
+  readonly group: Group;
+  readonly running: StartedGroup<StateMachine>;
+  readonly clusterId: string;
+  readonly policy: MembershipPolicy;
+  readonly neighbors: Neighbors;
+  readonly info: (message: string) => void;
+}
+
+export class Member {
+  readonly #parts: MemberParts;
+  readonly #electionMicros: Micros;
+  readonly #autopilot: Autopilot;
+  #catchUp: "pending" | "reading" | "done" = "pending";
+  /** True from the first moment at which a rollout could continue past this member. */
+  #isAdmitted = false;
+  #departure: { readonly deadline: Micros; isReleased: boolean } | null = null;
+  /** The addresses that the node was last given, to detect changes. */
+  #places = "";
+
+  constructor(parts: MemberParts) {
+    const { group, running, policy, info } = parts;
+    this.#parts = parts;
+    this.#electionMicros = group.options.electionTimeoutMs * 1000;
+    this.#autopilot = new Autopilot({
+      raft: running.raft,
+      driver: running.driver,
+      clock: group.clock,
+      policy,
+      electionMicros: this.#electionMicros,
+      candidates: () => this.#candidates,
+      info,
+    });
+  }
+
+  /** The address of the leader, or null if none has been heard from recently. */
+  get leader(): string | null {
+    const { group, running, neighbors } = this.#parts;
+    const { role, leaderId, leaderHeardAt } = running.raft;
+    if (role === "leader") return group.options.address;
+    if (leaderId === null || group.clock.now() - (leaderHeardAt ?? 0) > LEADER_TIMEOUTS * this.#electionMicros) return null;
+    // The address in this node's log may be outdated, so prefer one that has worked.
+    const probed = [...neighbors.reports.values()].find((report) => idOf(report) === leaderId);
+    return group.hostProcess.peers.reachedAt(leaderId) ?? probed?.address ?? (group.leader()?.address || null);
+  }
+
+  get isLeaving(): boolean {
+    return this.#departure !== null;
+  }
+
+  /** Handles a probe from another replica. Returns the verdict on it if this node is its leader. */
+  heard(from: Report): Verdict | null {
+    const { neighbors, clusterId, running } = this.#parts;
+    const id = idOf(from);
+    const isInPlace = running.raft.configuration.members.some((member) => member.id === id && member.address === from.address);
+    if (from.cluster !== null && !isInPlace) {
+      neighbors.mention(from.address);
+      if (running.raft.role === "leader") neighbors.refresh(from.address, this.#electionMicros / 10);
+    }
+    if (from.cluster?.id !== clusterId) return null;
+    if (from.isLeaving) this.#autopilot.noteLeaving(id);
+    return this.#autopilot.verdictOn(id);
+  }
+
+  tick(): void {
+    const { neighbors, running } = this.#parts;
+    const timeout = this.#electionMicros;
+    const { leader } = this;
+    this.#catchUpOnce();
+    if (running.raft.role === "leader") this.#lead();
+    else if (leader === null) {
+      neighbors.lookUp(timeout);
+      for (const address of neighbors.addresses) neighbors.refresh(address, timeout / 2);
+    } else if (this.isLeaving || !this.#isAdmitted) {
+      // Only a verdict on a request that announced the departure can release this member.
+      const { isLeaving } = this;
+      neighbors.refresh(leader, isLeaving ? 0 : timeout / 4, ({ verdict }) => this.#judged(verdict, isLeaving));
+    }
+    this.#admitVoter();
+  }
+
+  /** Reacts to a new lookup result or report. */
+  consider(): void {
+    const { group, running } = this.#parts;
+    const places = this.#candidates.map(({ name, address }) => ({ name, address }));
+    const text = JSON.stringify(places);
+    if (text === this.#places) return;
+    this.#places = text;
+    group.hostProcess.places = places;
+    running.notes.look();
+  }
+
+  #lead(): void {
+    const { neighbors, running, group } = this.#parts;
+    const autopilot = this.#autopilot;
+    const { id, configuration } = running.raft;
+    if (this.isLeaving) autopilot.noteLeaving(id);
+    autopilot.steer();
+    this.#judged(autopilot.verdictOn(id), this.isLeaving);
+    neighbors.lookUp(LEADER_LOOKUP_TIMEOUTS * this.#electionMicros);
+    const { peers } = group.hostProcess;
+    const accountedFor = (address: string): boolean =>
+      address === group.options.address ||
+      configuration.members.some((member) => member.address === address && peers.reachedAt(member.id) === address);
+    for (const address of neighbors.addresses) if (!accountedFor(address)) neighbors.refresh(address, this.#electionMicros);
+  }
+
+  #judged(verdict: Verdict | null, knewOfDeparture: boolean): void {
+    if (verdict?.isReady === true && this.#catchUp === "done") this.#isAdmitted = true;
+    if (verdict?.mustStay === false && knewOfDeparture && this.#departure !== null) this.#departure.isReleased = true;
+  }
+
+  /** A voter needs no verdict, which a leader that runs without discovery could not give. */
+  #admitVoter(): void {
+    const { id, configuration, configurationIndex, commitIndex } = this.#parts.running.raft;
+    const votes = configuration.voters.includes(id) && !isJoint(configuration) && configurationIndex <= commitIndex;
+    if (votes && this.#catchUp === "done") this.#isAdmitted = true;
+  }
+
+  /** A linearizable read proves that the node has applied everything that was committed when it started. */
+  #catchUpOnce(): void {
+    if (this.#catchUp !== "pending" || this.leader === null) return;
+    this.#catchUp = "reading";
+    const { group } = this.#parts;
+    const settle = (error: Error | null): void => {
+      this.#catchUp = error === null ? "done" : "pending";
+    };
+    submitQuery(group, "linearizable", 2 * group.options.electionTimeoutMs, () => null, settle);
+  }
+
+  /** The replicas of this cluster that have responded at the address that they give for themselves. */
+  get #candidates(): readonly MemberRecord[] {
+    const { neighbors, clusterId } = this.#parts;
+    return [...neighbors.reports]
+      .filter(([address, report]) => report.address === address && report.cluster?.id === clusterId && !report.isLeaving)
+      .map(([address, report]) => ({ id: idOf(report), name: report.name, address }))
+      .sort((one, other) => (one.address < other.address ? -1 : 1));
+  }
+
+  // ---- Leaving ----
+
+  /** Announces the departure. The node must keep running until `mayStop` is true. */
+  leave(): void {
+    this.#departure ??= { deadline: this.#parts.group.clock.now() + LEAVE_TIMEOUTS * this.#electionMicros, isReleased: false };
+  }
+
+  get mayStop(): boolean {
+    const { group, running } = this.#parts;
+    const { id, configuration } = running.raft;
+    if (this.#departure === null) return false;
+    if (this.#departure.isReleased || group.clock.now() >= this.#departure.deadline) return true;
+    if (!configuration.members.some((member) => member.id === id)) return true;
+    // Without a quorum, no change can commit, so waiting would only delay the shutdown.
+    const isReached = (voter: string): boolean => voter === id || group.hostProcess.peers.reaches(voter);
+    return this.leader === null && quorumValue(configuration, (voter) => (isReached(voter) ? 1 : 0)) === 0;
+  }
+
+  // ---- Status ----
+
+  /** Why the member is not ready, or null if it is. */
+  get reason(): string | null {
+    const { group, running, neighbors } = this.#parts;
+    const { id, configuration } = running.raft;
+    if (this.isLeaving) return "the replica is shutting down";
+    if (this.leader !== null) {
+      if (this.#isAdmitted) return null;
+      return this.#catchUp === "done" ? "waiting to be promoted, or confirmed as a standby" : "catching up with the leader";
+    }
+    const leader = [...neighbors.reports.values()].find((report) => report.leader !== null && !this.#isForeign(report))?.leader;
+    if (leader != null)
+      return `waiting to be contacted by the leader at ${leader}, which must be able to reach ${group.options.address} and admits at most ${MAX_MEMBERS} members`;
+    const { voters, votersOutgoing, members } = configuration;
+    const isMissing = (member: MemberRecord): boolean =>
+      member.id !== id && [...voters, ...votersOutgoing].includes(member.id) && !group.hostProcess.peers.reaches(member.id);
+    const missing = members.filter(isMissing).map(({ name, address }) => `${name} at ${address}`);
+    if (missing.length === 0) return group.obstacle ?? "no leader is known";
+    return `no leader: waiting for the voters ${missing.join(", ")}. ${RECOVERY_ADVICE}`;
+  }
+
+  #isForeign({ cluster }: Report): boolean {
+    return cluster !== null && cluster.id !== this.#parts.clusterId;
+  }
+
+  /** Conditions that need an operator although the cluster may be serving. Mostly the leader knows of them. */
+  get alarms(): readonly Alarm[] {
+    const { neighbors, policy, running, group } = this.#parts;
+    const alarms: Alarm[] = [];
+    const reports = [...neighbors.reports.values()];
+    const foreign = reports.filter((report) => this.#isForeign(report));
+    if (foreign.length > 0)
+      alarms.push({
+        type: "secondCluster",
+        message: `discovery shows a second cluster: ${listOf(foreign)}. Locks and data are not shared with it, and the clusters never merge. Stop the replicas of one cluster and empty their directories`,
+      });
+    const { id } = running.raft;
+    const copies = reports.filter((report) => idOf(report) === id && report.address !== group.options.address);
+    if (copies.length > 0)
+      alarms.push({
+        type: "copiedDirectory",
+        message: `${listOf(copies)} runs on a copy of this replica's data directory, which lets one member vote twice. Stop it and empty its directory`,
+      });
+    const view = this.#autopilot.view();
+    const healthy =
+      view?.configuration.voters.filter((voter) => view.health.get(voter)?.silentMs === null).length ?? policy.voters;
+    if (view !== null && healthy < policy.voters) {
+      const tolerated = Math.max(0, healthy - majority(view.configuration.voters.length));
+      alarms.push({
+        type: "reducedRedundancy",
+        message: `reduced redundancy: ${healthy} of the ${policy.voters} desired voters ${healthy === 1 ? "is" : "are"} available, so the cluster tolerates ${tolerated === 0 ? "no" : tolerated} further failure${tolerated > 1 ? "s" : ""}. Start more replicas, or lower the voters option`,
+      });
+    }
+    return alarms;
+  }
+}
+
+/** A condition that needs an operator's attention. */
+export interface Alarm {
+  readonly type: "secondCluster" | "copiedDirectory" | "reducedRedundancy";
+  readonly message: string;
+}

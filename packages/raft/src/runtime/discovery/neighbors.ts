@@ -1,0 +1,139 @@
+/**
+ * What a replica currently knows about the others: the latest discovery result, and the latest response from each address.
+ * Nothing here is durable or authoritative. Discovery only says where to look.
+ */
+import type { Micros } from "../../core/types.js";
+import type { Clock, Transport } from "../ports.js";
+import type { BootstrapStep } from "./bootstrap.js";
+import { type ProbeResponse, type Report, requestCodec, responseCodec } from "./probe.js";
+
+/** The maximum number of discovered addresses, and of further addresses that other replicas have mentioned. */
+export const MAX_ADDRESSES = 256;
+
+/** A response stays valid for this many election timeouts, and a mentioned address for twice as long. */
+const VALID_TIMEOUTS = 3;
+
+export type Lookup = (done: (error: Error | null, addresses: readonly string[] | null) => void) => void;
+
+export interface NeighborsParts {
+  readonly clock: Clock;
+  readonly lookup: Lookup;
+  readonly electionMicros: Micros;
+  readonly ownReport: () => Report;
+  readonly probe: NonNullable<Transport["probe"]>;
+  /** Called after every lookup and every probe. */
+  readonly changed: () => void;
+}
+
+/** The outcome of the latest probe of an address. */
+interface Outcome {
+  readonly at: Micros;
+  readonly result: Report | { readonly failure: string };
+}
+
+const NO_STEP: BootstrapStep = { prepare: null, accept: null };
+
+export class Neighbors {
+  readonly #parts: NeighborsParts;
+  /** The result of the latest successful lookup. */
+  discovered: readonly string[] = [];
+  /** Why `discovered` is not current, or null if it is. */
+  lookupFailure: string | null = "the first lookup has not finished";
+  hasLookedUp = false;
+  #lookedUpAt = Number.NEGATIVE_INFINITY;
+  #isLookingUp = false;
+  readonly #outcomes = new Map<string, Outcome>();
+  readonly #inFlight = new Set<string>();
+  /** Addresses that replicas have given for themselves or their leader, with the time. Discovery may not list them yet. */
+  readonly #mentioned = new Map<string, Micros>();
+
+  constructor(parts: NeighborsParts) {
+    this.#parts = parts;
+  }
+
+  /** Starts a lookup, unless the latest one is younger than `maxAge`. */
+  lookUp(maxAge: Micros): void {
+    const { clock, lookup, changed } = this.#parts;
+    if (this.#isLookingUp || clock.now() - this.#lookedUpAt < maxAge) return;
+    this.#isLookingUp = true;
+    this.#lookedUpAt = clock.now();
+    lookup((error, addresses) => {
+      this.#isLookingUp = false;
+      this.hasLookedUp = true;
+      const found = [...new Set(addresses)].sort();
+      const excess =
+        found.length > MAX_ADDRESSES ? `it returned ${found.length} addresses, and the limit is ${MAX_ADDRESSES}` : null;
+      this.lookupFailure = error?.message ?? excess;
+      if (this.lookupFailure === null) this.discovered = found;
+      changed();
+    });
+  }
+
+  /** Every address that is worth probing. */
+  get addresses(): readonly string[] {
+    this.#expire();
+    return [...new Set([...this.discovered, ...this.#mentioned.keys()])];
+  }
+
+  /** The current reports of the replicas with compatible settings, by the address at which they responded. */
+  get reports(): ReadonlyMap<string, Report> {
+    this.#expire();
+    return new Map([...this.#outcomes].flatMap(([address, { result }]) => ("failure" in result ? [] : [[address, result]])));
+  }
+
+  /** Why there is no current report from this address. */
+  failureAt(address: string): string {
+    const result = this.#outcomes.get(address)?.result;
+    return result !== undefined && "failure" in result ? result.failure : "no response yet";
+  }
+
+  mention(address: string): void {
+    if (this.#mentioned.has(address) || this.#mentioned.size < MAX_ADDRESSES)
+      this.#mentioned.set(address, this.#parts.clock.now());
+  }
+
+  /** Probes an address, unless a probe is in flight or the latest outcome is younger than `maxAge`. */
+  refresh(address: string, maxAge: Micros, responded?: (response: ProbeResponse) => void): void {
+    const age = this.#parts.clock.now() - (this.#outcomes.get(address)?.at ?? Number.NEGATIVE_INFINITY);
+    if (this.#inFlight.has(address) || age < maxAge) return;
+    this.#inFlight.add(address);
+    this.ask(address, NO_STEP, (response) => {
+      this.#inFlight.delete(address);
+      if (response !== null) responded?.(response);
+    });
+  }
+
+  /** Sends one probe. The response is null if it failed, or came from a replica with incompatible settings. */
+  ask(address: string, step: BootstrapStep, done: (response: ProbeResponse | null) => void): void {
+    const { clock, ownReport, probe, changed } = this.#parts;
+    const from = ownReport();
+    probe(address, requestCodec.encode({ from, ...step }), (error, bytes) => {
+      const response = bytes === null ? null : responseCodec.decode(bytes);
+      const failure = error?.message ?? objectionTo(response, from);
+      const result = failure === null && response !== null ? response.from : { failure: failure ?? "" };
+      this.#outcomes.set(address, { at: clock.now(), result });
+      if (!("failure" in result)) this.#follow(address, result);
+      done(failure === null ? response : null);
+      changed();
+    });
+  }
+
+  /** A replica's own address is mentioned only if it differs, because an address that renews itself would never expire. */
+  #follow(probed: string, { address, leader }: Report): void {
+    if (address !== probed) this.mention(address);
+    if (leader !== null) this.mention(leader);
+  }
+
+  #expire(): void {
+    const { clock, electionMicros } = this.#parts;
+    const valid = VALID_TIMEOUTS * electionMicros;
+    const now = clock.now();
+    for (const [address, { at }] of this.#outcomes) if (now - at > valid) this.#outcomes.delete(address);
+    for (const [address, at] of this.#mentioned) if (now - at > 2 * valid) this.#mentioned.delete(address);
+  }
+}
+
+function objectionTo(response: ProbeResponse | null, own: Report): string | null {
+  if (response === null) return "its response is malformed";
+  return response.from.settings === own.settings ? null : "it has another clusterToken or other lease settings";
+}

@@ -1,0 +1,141 @@
+/** The options of a replica that finds its peers by discovery, and their validation. */
+import { encodeUtf8 } from "../../core/utf8.js";
+import { checkOptionNames, invalid, shown } from "../api/given-options.js";
+import type { RaftNodeOptions } from "../api/node-options.js";
+import { checkAddress, checkName, checkNodeOptions, type NodeOptions, OPTION_NAMES } from "../api/options.js";
+import { checkReachable } from "../api/reachable-address.js";
+import type { StateMachine } from "../api/state-machine.js";
+import { clusterIdOf, hexadecimal } from "../cluster-id.js";
+import type { MembershipPolicy } from "./policy.js";
+
+/** Where to look for the other replicas. The results include this replica. */
+export type Discover = string | readonly string[] | (() => Promise<readonly string[]> | readonly string[]);
+
+/** The options of a self-managing cluster. Every replica uses the same values. See docs/guides/discovery.md. */
+export interface DiscoveryOptions {
+  /**
+   * Where to find the peer addresses of all replicas: `"dns:app-peers:2380"` (A or AAAA records), `"dns:_peer._tcp.app.example"`
+   * (SRV records), a list of `host:port` addresses, or a function that returns such a list.
+   */
+  readonly discover: Discover;
+  /**
+   * A new cluster forms only when at least this many replicas are discovered, and all discovered replicas are empty. Choose more
+   * than half of the replicas that can start at the same time, or two groups could form two clusters. 1 to 64, default 3.
+   */
+  readonly expect?: number | undefined;
+  /** If false, this replica only joins an existing cluster, and never helps to form a new one. Default true. */
+  readonly bootstrap?: boolean | undefined;
+  /** How many replicas vote. The others are standbys. 1, 3, 5 or 7. Default 3, or 5 if `expect` is at least 5. */
+  readonly voters?: number | undefined;
+  /**
+   * A voter that shuts down without a substitute gives up its vote only while more than this many voters remain. With the default
+   * of 1, any scale-down works, but after a staggered shutdown only the last voter has the latest data, and the others must wait
+   * for it. Set it to `voters` if the replica count is fixed and the disks are persistent.
+   */
+  readonly minVoters?: number | undefined;
+  /** How long a voter must be unresponsive before a standby replaces it. Default: 10 election timeouts. */
+  readonly replaceAfterMs?: number | undefined;
+  /** Allows discovery without `secret` or peer TLS. Anyone who can reach the peer port can then join and read or change all data. */
+  readonly insecure?: boolean | undefined;
+}
+
+/** Options for `openReplica`. */
+export interface ReplicaOptions<Machine extends StateMachine = StateMachine>
+  extends DiscoveryOptions,
+    Omit<RaftNodeOptions<Machine>, "id" | "cluster" | "join"> {
+  /**
+   * The first part of the member name, at most 55 bytes. A random suffix makes the name unique to the data directory. Defaults to
+   * the host name.
+   */
+  readonly name?: string | undefined;
+}
+
+const NAMES: { readonly [Name in keyof DiscoveryOptions]-?: true } = {
+  discover: true,
+  expect: true,
+  bootstrap: true,
+  voters: true,
+  minVoters: true,
+  replaceAfterMs: true,
+  insecure: true,
+};
+export const DISCOVERY_OPTION_NAMES: readonly string[] = Object.keys(NAMES);
+
+/** Leaves space for the suffix within a member name's 64 bytes. */
+export const MAX_NAME_PREFIX_BYTES = 55;
+const STABILIZATION_TIMEOUTS = 2;
+const REPLACE_AFTER_TIMEOUTS = 10;
+const DAY_MS = 86_400_000;
+
+const NEEDED = '{ directory: "data", discover: "dns:app-peers:2380", secret, stateMachine: () => new Counter() }';
+
+/** The validated options of a replica. */
+export interface ReplicaSettings {
+  readonly namePrefix: string;
+  /** Null if the replica must find its own address among the discovered ones. */
+  readonly address: string | null;
+  readonly expect: number;
+  readonly mayBootstrap: boolean;
+  readonly policy: MembershipPolicy;
+  /** A hash of the options that a static cluster's ID would cover. Replicas with different hashes ignore each other. */
+  readonly fingerprint: string;
+  /** The options of the node, apart from its identity. */
+  readonly node: Omit<NodeOptions, "id" | "address">;
+}
+
+export function checkReplicaOptions(options: ReplicaOptions, defaultName = "replica"): ReplicaSettings {
+  checkOptionNames("openReplica", options, [...OPTION_NAMES, ...DISCOVERY_OPTION_NAMES, "name"], NEEDED);
+  const { name = defaultName, address = null, discover: _discover, ...rest } = options;
+  const {
+    expect = 3,
+    bootstrap = true,
+    insecure = false,
+    voters = expect >= 5 ? 5 : 3,
+    minVoters = 1,
+    replaceAfterMs,
+    ...own
+  } = rest;
+  for (const field of ["cluster", "join", "id"])
+    if (Reflect.get(options, field) !== undefined)
+      throw invalid(`discover and ${field} are both set: remove ${field}, because discovery determines the members`);
+  checkName("name", name);
+  if ((encodeUtf8(name)?.length ?? 0) > MAX_NAME_PREFIX_BYTES)
+    throw invalid(`name is ${shown(name)}: with discover, it must be at most ${MAX_NAME_PREFIX_BYTES} bytes`);
+  if (address !== null) {
+    checkAddress("address", address);
+    checkReachable("address", address);
+  }
+  for (const [field, value] of Object.entries({ bootstrap, insecure }))
+    if (typeof value !== "boolean") throw invalid(`${field} is ${shown(value)}: it must be true or false`);
+  checkRange("expect", expect, 1, 64);
+  if (![1, 3, 5, 7].includes(voters)) throw invalid(`voters is ${shown(voters)}: it must be 1, 3, 5 or 7`);
+  checkRange("minVoters", minVoters, 1, voters);
+
+  // The node's identity is not known yet, so its other options are validated with a stand-in.
+  const node = checkNodeOptions({ ...own, id: name, cluster: [{ name, address: "localhost:1" }] }, "openReplica");
+  if (!insecure && own.secret === undefined && (own.tls === undefined || own.tls.optional === true))
+    throw invalid(
+      "discover lets any process that reaches the peer port join the cluster, so it needs authentication: set secret (generate one with `openssl rand -hex 32`) or mandatory peer TLS, or set insecure on a trusted network",
+    );
+  const { electionTimeoutMs, clusterToken, leases } = node;
+  if (replaceAfterMs !== undefined) checkRange("replaceAfterMs", replaceAfterMs, electionTimeoutMs, DAY_MS);
+  return {
+    namePrefix: name,
+    address,
+    expect,
+    mayBootstrap: bootstrap,
+    policy: {
+      voters,
+      minVoters,
+      stabilizationMs: STABILIZATION_TIMEOUTS * electionTimeoutMs,
+      replaceAfterMs: replaceAfterMs ?? REPLACE_AFTER_TIMEOUTS * electionTimeoutMs,
+    },
+    fingerprint: hexadecimal(clusterIdOf([], clusterToken, leases ? electionTimeoutMs : 0)),
+    node: { ...node, cluster: [], join: true },
+  };
+}
+
+function checkRange(field: string, value: number, min: number, max: number): void {
+  if (!Number.isSafeInteger(value) || value < min || value > max)
+    throw invalid(`${field} is ${shown(value)}: it must be a whole number from ${min} to ${max}`);
+}

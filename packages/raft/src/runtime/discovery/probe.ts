@@ -1,0 +1,130 @@
+/**
+ * Probes: single request-response exchanges on the peer port, which work between replicas that share no cluster yet. Both sides
+ * describe themselves in a `Report`. A request can also carry a bootstrap step (bootstrap.ts), and a leader's response carries its
+ * verdict on the caller. See docs/internals/discovery.md.
+ */
+import { ByteReader, ByteWriter, decoding } from "../../core/bytes.js";
+import type { MemberId } from "../../core/types.js";
+import { memberId } from "../member-id.js";
+import { big64, type Field, flag, listOf, notEmpty, optional, struct, text, u64 } from "../wire/fields.js";
+
+/** The limit keeps a probe within the size of a handshake. */
+export const MAX_INITIAL_VOTERS = 5;
+
+/** A replica's identity and peer address. */
+export interface Contact {
+  readonly name: string;
+  readonly incarnation: bigint;
+  readonly address: string;
+}
+
+/** What defines a cluster. */
+export interface ClusterSeed {
+  /** 32 hexadecimal digits. */
+  readonly id: string;
+  /** The voters of configuration 0. Empty if the cluster was not bootstrapped by discovery. */
+  readonly initialVoters: readonly Contact[];
+}
+
+/** Ballots are ordered by round, and then by proposer. */
+export interface Ballot {
+  readonly round: number;
+  readonly proposer: string;
+}
+
+export interface Proposal {
+  readonly ballot: Ballot;
+  readonly cluster: ClusterSeed;
+}
+
+/** The durable state of a replica as a bootstrap acceptor. */
+export interface AcceptorState {
+  readonly promised: Ballot | null;
+  readonly accepted: Proposal | null;
+}
+
+export interface Report extends Contact {
+  /** A hash of the options that all replicas of a cluster must share. */
+  readonly settings: string;
+  /** Null while the replica belongs to no cluster. */
+  readonly cluster: ClusterSeed | null;
+  /** The address of a leader that the replica has recently heard from. */
+  readonly leader: string | null;
+  readonly isLeaving: boolean;
+}
+
+export interface ProbeRequest {
+  readonly from: Report;
+  readonly prepare: Ballot | null;
+  readonly accept: Proposal | null;
+}
+
+/** The leader's assessment of a member (policy.ts). */
+export interface Verdict {
+  readonly isReady: boolean;
+  readonly mustStay: boolean;
+}
+
+export interface ProbeResponse {
+  readonly from: Report;
+  /** Null unless the request carried a bootstrap step and the replica can take part in a bootstrap. */
+  readonly acceptor: AcceptorState | null;
+  /** Null unless the replica leads the caller's cluster. */
+  readonly verdict: Verdict | null;
+}
+
+export function idOf({ name, incarnation }: Pick<Contact, "name" | "incarnation">): MemberId {
+  return memberId(name, incarnation);
+}
+
+const name = notEmpty(64);
+const address = notEmpty(256);
+const hash = text(32);
+const contact = { name, incarnation: big64, address };
+const ballot = struct<Ballot>({ round: u64, proposer: name });
+
+export const clusterSeed = struct<ClusterSeed>({
+  id: hash,
+  initialVoters: listOf(struct<Contact>(contact), MAX_INITIAL_VOTERS, "initial voters"),
+});
+const proposal = struct<Proposal>({ ballot, cluster: clusterSeed });
+export const acceptorState = struct<AcceptorState>({ promised: optional(ballot), accepted: optional(proposal) });
+
+const report = struct<Report>({
+  ...contact,
+  settings: hash,
+  cluster: optional(clusterSeed),
+  leader: optional(address),
+  isLeaving: flag,
+});
+
+interface Codec<T> {
+  encode(value: T): Uint8Array;
+  /** Returns null for malformed input. Trailing bytes are ignored, so that later versions can append fields. */
+  decode(bytes: Uint8Array): T | null;
+}
+
+function codecOf<T>(field: Field<T>): Codec<T> {
+  return {
+    encode(value) {
+      const writer = new ByteWriter();
+      field.write(writer, value);
+      return writer.finish();
+    },
+    decode(bytes) {
+      const decoded = decoding(() => field.read(new ByteReader(bytes)));
+      return decoded.ok ? decoded.value : null;
+    },
+  };
+}
+
+export const requestCodec = codecOf(
+  struct<ProbeRequest>({ from: report, prepare: optional(ballot), accept: optional(proposal) }),
+);
+export const responseCodec = codecOf(
+  struct<ProbeResponse>({
+    from: report,
+    acceptor: optional(acceptorState),
+    verdict: optional(struct<Verdict>({ isReady: flag, mustStay: flag })),
+  }),
+);
