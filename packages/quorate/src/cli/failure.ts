@@ -39,6 +39,8 @@ const OPTION_OF_FIELD: Readonly<Record<string, string>> = {
   segmentBytes: "--segment-bytes",
   maxConnections: "--max-connections",
   clusterToken: "--cluster-token",
+  minVoters: "--min-voters",
+  replaceAfterMs: "--replace-after-ms",
   listenPeer: "--peer-listen",
   peerAddress: "--peer-address",
   listenAddress: "--peer-listen",
@@ -76,6 +78,11 @@ export function inOptionWords(message: string): string {
   // These field names are also ordinary words, so they are replaced only at the start of the message.
   return named
     .replace(/^id is\b/, "--name is")
+    .replace(/^(name|discover|expect|voters) (?=is\b|has\b|names\b|lets\b)/, "--$1 ")
+    .replace(
+      /set secret (\(.*\)) or mandatory peer TLS, or set insecure/,
+      "set QUORATE_SECRET $1 or peer certificates, or pass --insecure",
+    )
     .replace(/^address is\b/, "--peer-address is")
     .replace(/^cluster(?=:| lists\b)/, "--cluster")
     .replace(/^directory is\b/, "--data is");

@@ -10,6 +10,7 @@ import { Command, CommanderError } from "commander";
 import { type CheckArgs, type CheckSettings, checkSettings } from "./check/settings.js";
 import { addConnection, type ConnectionArgs, connectionOf } from "./connection.js";
 import { type DevArgs, type DevPlan, devPlan } from "./dev-plan.js";
+import { addDiscoveryOptions } from "./discovery-options.js";
 import { describeFailure, type ExitCode } from "./failure.js";
 import { addHelpCommands } from "./help-command.js";
 import { notes } from "./help-notes.js";
@@ -83,6 +84,8 @@ Run a single-node cluster:
 Run one node of a three-node cluster:
   quorate serve --name a --data ./a --client-listen 10.0.0.1:2379 \\
     --cluster a=10.0.0.1:2380,b=10.0.0.2:2380,c=10.0.0.3:2380
+Run one replica of a self-managing cluster, with the same command on every machine and QUORATE_SECRET set:
+  quorate serve --data ./data --discover dns:quorate-peers:2380 --expect 3 --client-listen 0.0.0.0:2379
 
 Every option can also be set by a variable, such as QUORATE_CLIENT_LISTEN, or in the --config file. Flags override variables,
 which override the file.
@@ -174,8 +177,8 @@ function addServe(program: Command, actions: Actions, ended: (code: ExitCode) =>
   const serve = program
     .command("serve")
     .description("Run one node of a cluster until SIGINT or SIGTERM.")
-    .requiredOption("--name <name>", "this node's name; must be listed in --cluster unless --join is given")
-    .requiredOption(
+    .option("--name <name>", "this node's name; must be listed in --cluster unless --join or --discover is given")
+    .option(
       "--cluster <members>",
       "the initial members and their peer addresses or URLs, as a=host:port,b=host:port,…; must be the same on every node",
     )
@@ -231,6 +234,7 @@ function addServe(program: Command, actions: Actions, ended: (code: ExitCode) =>
     )
     .addHelpText("after", notes(SERVE_HELP))
     .action(async (args: ServeArgs) => ended(await actions.serve(serveSettings(args), args.jsonStatus === true)));
+  addDiscoveryOptions(serve);
   addSpaceOptions(serve);
   addServeTls(serve);
   return serve;

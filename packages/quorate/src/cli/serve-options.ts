@@ -1,5 +1,7 @@
 /** Turns the options of `quorate serve` into those of the server. */
+import type { DiscoveryOptions } from "@quorate/raft";
 import { PEER_TLS_FLAGS, schemeMismatch, splitPeerUrl } from "../api/cluster/peer-url.js";
+import { type DiscoveryArgs, discoverySettings } from "./discovery-options.js";
 import { parseDuration } from "./duration.js";
 import { usage } from "./failure.js";
 import { type TlsArgs, type TlsSettings, tlsSettings } from "./serve-tls.js";
@@ -7,9 +9,9 @@ import { type SpaceArgs, type SpaceSettings, spaceSettings } from "./space-optio
 import { checkAddress, checkUrl, isEveryHost, type Member, parseCluster, parseWhole, shown, splitAddress } from "./values.js";
 
 /** The options as given on the command line, in variables or in the config file. */
-export interface ServeArgs extends SpaceArgs, TlsArgs {
-  readonly name: string;
-  readonly cluster: string;
+export interface ServeArgs extends SpaceArgs, TlsArgs, DiscoveryArgs {
+  readonly name?: string;
+  readonly cluster?: string;
   readonly data: string;
   readonly clientListen: string;
   readonly peerListen?: string;
@@ -33,12 +35,13 @@ export interface ServeArgs extends SpaceArgs, TlsArgs {
 }
 
 /** The server's options. An absent field selects the server's default. */
-export interface ServeSettings extends SpaceSettings, TlsSettings {
-  readonly name: string;
-  readonly cluster: readonly Member[];
+export interface ServeSettings extends SpaceSettings, TlsSettings, Partial<DiscoveryOptions> {
+  /** The name, the members and the client URL can be absent only with `discover`. */
+  readonly name?: string;
+  readonly cluster?: readonly Member[];
   readonly directory: string;
   readonly listenClient: string;
-  readonly advertiseClient: string;
+  readonly advertiseClient?: string;
   readonly listenPeer?: string;
   /** Where peers reach this node, if not at its address in `cluster`. */
   readonly peerAddress?: string;
@@ -60,8 +63,7 @@ export interface ServeSettings extends SpaceSettings, TlsSettings {
 }
 
 export function serveSettings(args: ServeArgs): ServeSettings {
-  const cluster = parseCluster("--cluster", args.cluster);
-  checkMembership(args, cluster);
+  const members = args.discover === undefined ? staticMembers(args) : discoveredMembers(args);
   if (args.data === "") throw usage("--data is empty: specify this node's data directory");
   const listenClient = checkAddress("--client-listen", args.clientListen);
   const tls = tlsSettings(args);
@@ -70,13 +72,13 @@ export function serveSettings(args: ServeArgs): ServeSettings {
     if (mismatch !== null) throw usage(`${option}: ${mismatch}`);
     return checkAddress(option, splitPeerUrl(text).address);
   };
-  for (const part of args.cluster.split(",")) peerAddress("--cluster", part.slice(part.indexOf("=") + 1).trim());
+  for (const part of args.cluster?.split(",") ?? []) peerAddress("--cluster", part.slice(part.indexOf("=") + 1).trim());
   return {
-    name: args.name,
-    cluster,
+    ...members,
+    ...discoverySettings(args),
     directory: args.data,
     listenClient,
-    advertiseClient: advertised(args, listenClient, tls.clientTls === undefined ? "http" : "https"),
+    ...advertised(args, listenClient, tls.clientTls === undefined ? "http" : "https"),
     ...tls,
     ...(args.peerListen !== undefined && { listenPeer: peerAddress("--peer-listen", args.peerListen) }),
     ...(args.peerAddress !== undefined && { peerAddress: peerAddress("--peer-address", args.peerAddress) }),
@@ -107,9 +109,24 @@ function progressInterval(text = "0"): Pick<ServeSettings, "watchProgressNotifyI
   return { watchProgressNotifyIntervalMs: Math.round(ms) };
 }
 
+type Members = Pick<ServeSettings, "name" | "cluster">;
+
+function discoveredMembers({ name, cluster, join }: ServeArgs): Members {
+  if (cluster !== undefined || join === true)
+    throw usage(
+      `--discover and ${cluster === undefined ? "--join" : "--cluster"} are both given: discovery determines the members, so remove one of them`,
+    );
+  return name === undefined ? {} : { name };
+}
+
 /** A node must be an initial member or pass --join, so that a misspelled name does not silently become a new member. */
-function checkMembership({ name, join, peerAddress }: ServeArgs, cluster: readonly Member[]): void {
-  if (cluster.some((founder) => founder.name === name)) return;
+function staticMembers({ name, cluster: given, join, peerAddress }: ServeArgs): Members {
+  if (name === undefined || given === undefined)
+    throw usage(
+      `${name === undefined ? "--name" : "--cluster"} is missing: pass --name and --cluster, or --discover to find the members automatically`,
+    );
+  const cluster = parseCluster("--cluster", given);
+  if (cluster.some((founder) => founder.name === name)) return { name, cluster };
   const names = cluster.map((founder) => founder.name).join(", ");
   if (join !== true)
     throw usage(
@@ -119,17 +136,20 @@ function checkMembership({ name, join, peerAddress }: ServeArgs, cluster: readon
     throw usage(
       `--join is given, and --name ${shown(name)} is not in --cluster (${names}): pass --peer-address host:port, the address at which peers reach this node`,
     );
+  return { name, cluster };
 }
 
 /** The client URL to advertise. It defaults to the listen address, unless that is a wildcard. */
-function advertised(args: ServeArgs, listenClient: string, scheme: "http" | "https"): string {
-  if (args.advertiseClient !== undefined) return checkUrl("--advertise-client", args.advertiseClient);
+function advertised(args: ServeArgs, listenClient: string, scheme: "http" | "https"): Pick<ServeSettings, "advertiseClient"> {
+  if (args.advertiseClient !== undefined) return { advertiseClient: checkUrl("--advertise-client", args.advertiseClient) };
   if (isEveryHost(splitAddress(listenClient)?.host ?? "")) {
+    // The server uses the host of the discovered peer address.
+    if (args.discover !== undefined) return {};
     throw usage(
       `--client-listen is ${shown(listenClient)}, which is a wildcard address: set --advertise-client to a URL that clients can connect to, such as ${scheme}://10.0.0.1:2379`,
     );
   }
-  return `${scheme}://${listenClient}`;
+  return { advertiseClient: `${scheme}://${listenClient}` };
 }
 
 function number<Field extends string>(

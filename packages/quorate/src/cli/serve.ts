@@ -2,10 +2,11 @@
  * `quorate serve`: runs one node in this process until it is stopped or fails. It logs the node's events, and reports its status
  * to the parent process.
  */
-import type { NodeEvent, NodeStatus } from "@quorate/raft";
+import { hostname } from "node:os";
+import type { NodeEvent, NodeStatus, ReplicaExtras } from "@quorate/raft";
 import { describeEvent, type EventLine, formatEventLine, roleWord } from "../server/log/event-lines.js";
 import { RepeatedWarnings } from "../server/log/repeated-warnings.js";
-import { CommandFailure, type ExitCode, tlsInOptionWords } from "./failure.js";
+import { CommandFailure, type ExitCode, inOptionWords, tlsInOptionWords } from "./failure.js";
 import type { Report, StatusReport } from "./report.js";
 import type { ServeSettings } from "./serve-options.js";
 
@@ -15,6 +16,8 @@ export interface RunningServer {
     status(): NodeStatus;
     events(): AsyncIterableIterator<NodeEvent>;
   };
+  /** With discovery, `node` exists only once this has resolved. */
+  readonly started?: Promise<void>;
   /** Resolves with the reason if the node fails or is removed; otherwise never. */
   readonly failed: Promise<string>;
   close(): Promise<void>;
@@ -23,7 +26,7 @@ export interface RunningServer {
 /** `warn` gets warnings that are not events of the node. */
 export type OpenServer = (
   settings: ServeSettings,
-  extras: { readonly warn: (message: string) => void },
+  extras: { readonly warn: (message: string) => void; readonly discoveryLog: ReplicaExtras["log"] },
 ) => Promise<RunningServer>;
 
 /** What `serve` needs from its own process. */
@@ -41,6 +44,7 @@ const LOOK_EVERY_MS = 200;
 const REPORT_EVERY_LOOKS = 5;
 
 const STOP_LIMIT_MS = 10_000;
+const LEAVE_TIMEOUTS = 5;
 
 /** Events after which the state is checked at once. */
 const SHOWS: ReadonlySet<NodeEvent["type"]> = new Set([
@@ -61,20 +65,41 @@ export async function serve(
   host: ServeHost,
   stopLimitMs = STOP_LIMIT_MS,
 ): Promise<ExitCode> {
-  const print = (line: EventLine): void => host.print(formatEventLine(settings.name, line, new Date()));
+  let name = settings.name ?? hostname();
+  const print = (line: EventLine): void => host.print(formatEventLine(name, line, new Date()));
   const tell = ({ text, ...rest }: EventLine): void => {
     const line = { ...rest, text: tlsInOptionWords(text) };
     print(line);
     host.report({ type: "event", level: line.level, text: line.text });
   };
-  const server = await open(settings, { warn: (text) => tell({ level: "warning", text }) });
+  const server = await open(settings, {
+    warn: (text) => tell({ level: "warning", text }),
+    discoveryLog: (level, text) => tell({ level: level === "warn" ? "warning" : level, text: inOptionWords(text) }),
+  });
   print({ level: "info", text: greeting(settings) });
+  const ended = Promise.race([
+    server.failed,
+    host.stopRequested.then((reason) => {
+      print({ level: "info", text: `stops: ${reason}` });
+      return null;
+    }),
+  ]);
+  if (settings.discover !== undefined) {
+    const outcome = await Promise.race([server.started, ended]);
+    if (outcome !== undefined) {
+      await server.close();
+      if (outcome !== null) throw new CommandFailure(`node ${name} failed: ${inOptionWords(outcome)}`);
+      print({ level: "info", text: "stopped" });
+      return 0;
+    }
+    name = server.node.status().id;
+  }
   const warned = new RepeatedWarnings(tell);
   // Log the initial state and the warnings from before the event subscription.
   const { role, currentTerm, warnings, ...opened } = server.node.status();
   print({ level: "info", text: `is ${roleWord(role)}, term ${currentTerm}` });
-  if (opened.state === "joining") print({ level: "info", text: joiningLine(settings) });
-  if (opened.state === "founding" && settings.cluster.length > 1) print({ level: "info", text: foundingLine(settings) });
+  if (opened.state === "joining" && settings.discover === undefined) print({ level: "info", text: joiningLine(settings) });
+  if (opened.state === "founding" && (settings.cluster?.length ?? 0) > 1) print({ level: "info", text: foundingLine(settings) });
   for (const text of warnings) warned.say({ level: "warning", text });
   const reporter = new Reporter(() => statusReport(settings, server.node.status()), host.report);
   const events = server.node.events();
@@ -91,30 +116,26 @@ export async function serve(
     }
     if (SHOWS.has(event.type)) reporter.look();
   });
-  const failure = await Promise.race([
-    server.failed,
-    host.stopRequested.then((reason) => {
-      print({ level: "info", text: `stops: ${reason}` });
-      return null;
-    }),
-  ]);
+  const failure = await ended;
   const removed = server.node.status().state === "removed";
   reporter.stop();
+  // A discovered member first waits to be relieved of its vote.
+  const limitMs = stopLimitMs + (settings.discover === undefined ? 0 : LEAVE_TIMEOUTS * (settings.electionTimeoutMs ?? 1000));
   await within(
-    stopLimitMs,
+    limitMs,
     server.close(),
     () =>
-      `node ${settings.name} did not stop within ${stopLimitMs} ms${failure === null ? "" : ` after it failed: ${failure}`}; exiting anyway`,
+      `node ${name} did not stop within ${limitMs} ms${failure === null ? "" : ` after it failed: ${failure}`}; exiting anyway`,
   );
   await events.return?.();
   await followed;
   warned.close();
   if (failure !== null && removed)
     throw new CommandFailure(
-      `node ${settings.name} was removed from the cluster; its data directory ${settings.directory} can be deleted`,
+      `node ${name} was removed from the cluster; its data directory ${settings.directory} can be deleted`,
       3,
     );
-  if (failure !== null) throw new CommandFailure(`node ${settings.name} failed: ${failure}`);
+  if (failure !== null) throw new CommandFailure(`node ${name} failed: ${failure}`);
   print({ level: "info", text: "stopped" });
   return 0;
 }
@@ -133,13 +154,17 @@ async function within(limitMs: number, work: Promise<void>, sentence: () => stri
 }
 
 function greeting(settings: ServeSettings): string {
+  if (settings.discover !== undefined)
+    return `listens for clients at ${settings.listenClient}, discovers peers through ${String(settings.discover)}, data in ${settings.directory}`;
   const own = peerAddressOf(settings);
-  const others = settings.cluster.filter(({ name }) => name !== settings.name).map(({ name, address }) => `${name}=${address}`);
+  const others = (settings.cluster ?? [])
+    .filter(({ name }) => name !== settings.name)
+    .map(({ name, address }) => `${name}=${address}`);
   const peers = others.length === 0 ? "alone" : `peers ${others.join(", ")}`;
   return `serves clients at ${settings.advertiseClient}, peers at ${settings.listenPeer ?? own}${(settings.peerTls ?? settings.secret) === undefined ? "" : " through TLS"} (${peers}), data in ${settings.directory}`;
 }
 
-function peerAddressOf({ name, peerAddress, cluster }: ServeSettings): string {
+function peerAddressOf({ name, peerAddress, cluster = [] }: ServeSettings): string {
   return peerAddress ?? cluster.find((founder) => founder.name === name)?.address ?? "";
 }
 
@@ -147,7 +172,7 @@ function joiningLine(settings: ServeSettings): string {
   return `joins: waits until a leader adds it (quorate member add ${peerAddressOf(settings)})`;
 }
 
-function foundingLine({ name, cluster }: ServeSettings): string {
+function foundingLine({ name, cluster = [] }: ServeSettings): string {
   const others = cluster.filter((founder) => founder.name !== name).map((founder) => founder.name);
   return `founds the cluster: waits until ${others.join(", ")} ${others.length === 1 ? "is" : "are"} up as well, this first time all at once`;
 }
@@ -215,9 +240,9 @@ class Reporter {
 export function statusReport(settings: ServeSettings, status: NodeStatus): StatusReport {
   return {
     type: "status",
-    name: settings.name,
+    name: status.id,
     pid: process.pid,
-    clientUrl: settings.advertiseClient,
+    clientUrl: settings.advertiseClient ?? "",
     state: status.state,
     failure: status.failure,
     role: status.role,

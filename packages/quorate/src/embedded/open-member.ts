@@ -1,5 +1,5 @@
 /** Opens the server of an embedded store in the current thread, and explains failures in terms of the options of `openStore`. */
-import type { Founder } from "@quorate/raft";
+import type { Founder, ReplicaExtras } from "@quorate/raft";
 import { clusterIdOf, hexadecimal } from "@quorate/raft/runtime";
 import { fromRaftError, invalid, StoreError } from "../client/index.js";
 import { checkServerOptions, openServer, type QuorateServer, type ServerOptions } from "../server/index.js";
@@ -22,8 +22,8 @@ const HOW_TO_SHARE =
 export async function openMember(options: MemberOptions, log: Log): Promise<QuorateServer> {
   try {
     const clientPort = options.listenClient !== undefined;
-    const extras = { clientPort, metrics: options.metrics ?? clientPort, warn: log.warn };
-    const isAlone = options.cluster === undefined;
+    const extras = { clientPort, metrics: options.metrics ?? clientPort, warn: log.warn, discoveryLog: discoveryLogOf(log) };
+    const isAlone = options.cluster === undefined && options.discover === undefined;
     const server = await openServer(serverOptionsOf(options), isAlone ? { ...extras, wrapPorts: withoutPeers } : extras);
     const refusal = isAlone ? singleMemberError(server, options.directory) : null;
     if (refusal !== null) {
@@ -51,9 +51,19 @@ export function isLockedError(error: unknown): boolean {
 }
 
 function serverOptionsOf(options: MemberOptions): ServerOptions {
-  const { metrics: _metrics, cluster, name = FIRST_NAME, ...rest } = options;
+  const { metrics: _metrics, ...given } = options;
+  // The server reports a `cluster` that is set together with `discover`.
+  if (given.discover !== undefined) return given as ServerOptions;
+  const { cluster, name = FIRST_NAME, ...rest } = given;
   if (cluster === undefined) return { ...SINGLE_MEMBER_TIMEOUTS, ...rest, name, cluster: [{ name, address: NO_ADDRESS }] };
   return { ...rest, name, cluster: typeof cluster === "string" ? parseCluster(cluster) : cluster };
+}
+
+function discoveryLogOf({ logger, warn }: Log): NonNullable<ReplicaExtras["log"]> {
+  return (level, message) => {
+    if (logger !== null) logger[level]({}, message);
+    else if (level !== "info") warn(message);
+  };
 }
 
 function explained(error: unknown, options: MemberOptions): unknown {
@@ -86,9 +96,10 @@ function explainClusterMismatch(error: unknown, options: MemberOptions): unknown
   if (!(error instanceof StoreError) || !error.message.includes("belongs to cluster")) return error;
   const { name = FIRST_NAME, clusterToken = "", directory, cluster } = options;
   const refuse = (message: string): StoreError => new StoreError("dataDirectory", `${directory} ${message}`, { cause: error });
+  if (options.discover !== undefined) return error;
   if (cluster === undefined)
     return refuse(
-      `does not belong to a single-member cluster of "${name}": pass openStore the same name and cluster as on its first start`,
+      `does not belong to a single-member cluster of "${name}": pass openStore the same name and cluster, or discover, as on its first start`,
     );
   if (!error.message.includes(hexadecimal(clusterIdOf([name], clusterToken)))) return error;
   const founders = typeof cluster === "string" ? parseCluster(cluster) : cluster;

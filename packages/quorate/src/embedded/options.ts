@@ -63,8 +63,9 @@ export function checkStoreOptions(options: StoreOptions<unknown>): void {
   for (const name of SWITCHES)
     if (typeof (options[name] ?? false) !== "boolean")
       throw invalid(`${name} is ${inspect(options[name])}: it must be true or false`);
-  if (options.singleNode === true && options.cluster !== undefined)
-    throw invalid("singleNode is true, but cluster is set too: remove one of them");
+  for (const name of ["cluster", "discover"] as const)
+    if (options.singleNode === true && options[name] !== undefined)
+      throw invalid(`singleNode is true, but ${name} is set too: remove one of them`);
 }
 
 export function memberOptionsOf(options: StoreOptions<unknown>): MemberOptions {
@@ -74,19 +75,20 @@ export function memberOptionsOf(options: StoreOptions<unknown>): MemberOptions {
 }
 
 /** These options only make sense in a cluster of several processes. */
-const PEER_OPTIONS = ["name", "join", "peerAddress", "listenPeer", "peerTls", "clusterToken"] as const;
+const PEER_OPTIONS = ["name", "join", "peerAddress", "listenPeer", "peerTls", "clusterToken", "expect"] as const;
 
 /**
  * The usual cause is an unset environment variable. This is only a warning, because existing programs may run this way on
  * purpose.
  */
 export function warnIfClusterIsMissing(options: StoreOptions<unknown>, warn: (message: string) => void): void {
-  if (options.cluster !== undefined || options.singleNode === true) return;
+  if (options.cluster !== undefined || options.discover !== undefined || options.singleNode === true) return;
   const given = PEER_OPTIONS.filter((option) => options[option] !== undefined && options[option] !== false);
-  if (!("cluster" in options) && given.length === 0) return;
+  const unset = ["cluster", "discover"].find((option) => option in options);
+  if (unset === undefined && given.length === 0) return;
   const cause =
-    "cluster" in options
-      ? "the option cluster is undefined (is an environment variable unset?)"
+    unset !== undefined
+      ? `the option ${unset} is undefined (is an environment variable unset?)`
       : `the option cluster is missing, although ${given.join(" and ")} ${given.length === 1 ? "is" : "are"} set`;
   warn(
     `THIS PROCESS IS A CLUSTER OF ITS OWN, because ${cause}. Its locks, leaders and data are not shared with any other replica. ` +

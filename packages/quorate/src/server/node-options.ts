@@ -4,8 +4,11 @@ import { type HistoryObserver, KvMachine } from "../store/index.js";
 import { type MemoryPlan, SESSION_LIMITS } from "./memory/plan.js";
 import type { ServerOptions } from "./options.js";
 
-export function nodeOptions(options: ServerOptions, memory: MemoryPlan, observer: HistoryObserver): RaftNodeOptions<KvMachine> {
-  const { name, listenPeer, peerAddress, peerTls, ...own } = options;
+type CommonNodeOptions = Omit<RaftNodeOptions<KvMachine>, "id" | "cluster">;
+
+/** The options that a static node and a discovered replica have in common. The library reports any that are missing. */
+export function nodeOptions(options: ServerOptions, memory: MemoryPlan, observer: HistoryObserver): CommonNodeOptions {
+  const { listenPeer, peerAddress, peerTls, ...own } = options;
   const { listenClient: _client, clientTls: _tls, advertiseClient: _advertised, ...others } = own;
   const { maxConnections: _connections, watchProgressNotifyIntervalMs: _progress, ...rest } = others;
   const { quotaBytes: _quota, autoCompaction: _compaction, memoryBytes: _memory, ...shared } = rest;
@@ -21,7 +24,6 @@ export function nodeOptions(options: ServerOptions, memory: MemoryPlan, observer
     maxSessions: memory.maxSessions,
     ...SESSION_LIMITS,
     ...shared,
-    id: name,
     stateMachine: () => new KvMachine({ maxMemoryBytes: memory.maxDataBytes, observer }),
     ...(listenPeer !== undefined && { listenAddress: listenPeer }),
     ...(peerAddress !== undefined && { address: peerAddress }),

@@ -2,25 +2,31 @@
  * The server's options. This file validates those that the Raft node lacks or names differently, and the node validates the rest.
  */
 import { inspect } from "node:util";
-import type { Founder, PeerTlsOptions } from "@quorate/raft";
-import { checkAddress, checkName, checkOptionNames, invalid } from "@quorate/raft/runtime";
+import type { DiscoveryOptions, Founder, PeerTlsOptions } from "@quorate/raft";
+import { checkAddress, checkName, checkOptionNames, invalid, isEveryAddress } from "@quorate/raft/runtime";
 import { type AutoCompaction, schemeMismatch, splitPeerUrl } from "../api/index.js";
 import { type ClientTlsOptions, checkTlsOptions, schemeOf } from "./tls/options.js";
 
 /** Options of `openServer`. */
-export interface ServerOptions {
-  /** This member's name: one of the initial members in `cluster`, or a member that joins later. */
-  readonly name: string;
+export interface ServerOptions extends Partial<DiscoveryOptions> {
+  /**
+   * This member's name: one of the initial members in `cluster`, or a member that joins later. With `discover`, it defaults to the
+   * host name, and a random suffix makes it unique to the data directory.
+   */
+  readonly name?: string;
   /**
    * The initial members and their peer addresses, which must be the same on every node. A peer address is host:port, or a URL
-   * whose scheme matches `peerTls`, such as https://10.0.0.1:2380.
+   * whose scheme matches `peerTls`, such as https://10.0.0.1:2380. Required unless `discover` is set.
    */
-  readonly cluster: readonly Founder[];
+  readonly cluster?: readonly Founder[];
   /** Part of the cluster ID, so that two clusters with the same member names never talk to each other. Default "". */
   readonly clusterToken?: string;
   /** The data directory. It is created if it does not exist, and only one process can use it at a time. */
   readonly directory: string;
-  /** The host:port at which peers reach this member. Defaults to its address in `cluster`. */
+  /**
+   * The host:port at which peers reach this member. Defaults to its address in `cluster`, or to the discovered address that belongs
+   * to this machine.
+   */
   readonly peerAddress?: string;
   /**
    * If true, the member does not bootstrap a cluster, and waits to be added to an existing one. Defaults to true if `name` is not
@@ -45,7 +51,7 @@ export interface ServerOptions {
   readonly secret?: string | readonly string[] | undefined;
   /**
    * The client URL that this member advertises to the cluster. Defaults to `clientAddress` with http:// or https://. Required if
-   * `listenClient` is a wildcard address such as 0.0.0.0.
+   * `listenClient` is a wildcard address such as 0.0.0.0, except with `discover`, which then uses the host of the peer address.
    */
   readonly advertiseClient?: string;
   /**
@@ -100,6 +106,13 @@ const NAMES: { readonly [Name in keyof ServerOptions]-?: true } = {
   name: true,
   cluster: true,
   clusterToken: true,
+  discover: true,
+  expect: true,
+  bootstrap: true,
+  voters: true,
+  minVoters: true,
+  replaceAfterMs: true,
+  insecure: true,
   directory: true,
   peerAddress: true,
   join: true,
@@ -144,7 +157,7 @@ const MAX_PROGRESS_INTERVAL_MS = 1_800_000_000;
 export function checkServerOptions(options: ServerOptions): ListenAddress {
   checkOptionNames("openServer", options, SERVER_OPTION_NAMES, NEEDED);
   const { name, listenClient = DEFAULT_LISTEN_CLIENT, advertiseClient } = options;
-  checkName("name", name);
+  if (options.discover === undefined) checkName("name", name as string);
   if (typeof options.directory !== "string")
     throw invalid('directory is missing: set it to the data directory of this node, such as "data/a"');
   checkTlsOptions(options);
@@ -164,11 +177,18 @@ export function checkServerOptions(options: ServerOptions): ListenAddress {
   if (!(port <= 65_535))
     throw invalid(`listenClient is ${JSON.stringify(listenClient)}: write it as host:port, like ${DEFAULT_LISTEN_CLIENT}`);
   const bare = host.replace(/^\[|\]$/g, "");
-  if (advertiseClient === undefined && EVERY_ADDRESS.has(bare))
+  if (advertiseClient === undefined && options.discover === undefined && EVERY_ADDRESS.has(bare))
     throw invalid(
       `listenClient is "${listenClient}", which is a wildcard address: set advertiseClient to the URL at which clients reach this node, such as ${schemeOf(options)}10.0.0.1:2379`,
     );
   return { host: bare, port };
+}
+
+/** The client URL that the member advertises. `peerAddress` supplies the host if the client port listens on all addresses. */
+export function clientUrlOf(options: ServerOptions, clientAddress: string, peerAddress: string): string {
+  const hostOf = (address: string): string => address.slice(0, address.lastIndexOf(":"));
+  const host = hostOf(isEveryAddress(clientAddress) ? peerAddress : clientAddress);
+  return options.advertiseClient ?? `${schemeOf(options)}${host}${clientAddress.slice(clientAddress.lastIndexOf(":"))}`;
 }
 
 function checkRange(field: string, value: number | undefined, min: number, max: number): void {

@@ -3,7 +3,7 @@
  * Assembles a server: a Raft node with the key-value store as its state machine, the services, and the client port. The client
  * port is bound first, so a server whose port is taken fails without writing anything to disk.
  */
-import { type OpenExtras, openRaftNode, type RaftNode } from "@quorate/raft";
+import type { Alarm, OpenExtras, RaftNode, RaftNodeOptions, ReplicaExtras } from "@quorate/raft";
 import {
   type AutoCompaction,
   Backend,
@@ -13,6 +13,7 @@ import {
   SERVER_STOPPED,
   TOO_MANY_REQUESTS,
 } from "../api/index.js";
+import type { SpaceOptions } from "../api/space/data-quota.js";
 import type { KvMachine } from "../store/index.js";
 import type { Routes } from "../transport/grpc/router.js";
 import { GrpcServer } from "../transport/grpc/server.js";
@@ -22,16 +23,16 @@ import { ConnectionLimit, chooseConnectionLimit, descriptorLimit } from "../tran
 import { httpRoutes } from "./http/routes.js";
 import { LeaderWatch } from "./leader-watch.js";
 import { listen } from "./listen.js";
+import { openDiscoveredMember, openStaticMember, type ServerMember } from "./member.js";
 import { follow, publish, untilReplayed } from "./member-tasks.js";
 import { checkFits } from "./memory/check.js";
 import { collectEarly, collectLate } from "./memory/garbage.js";
-import { availableMemory, planMemory } from "./memory/plan.js";
+import { availableMemory, type MemoryPlan, planMemory } from "./memory/plan.js";
 import type { ServerMetrics } from "./metrics/server-metrics.js";
 import { nodeOptions } from "./node-options.js";
-import { checkServerOptions, type ServerOptions, withoutPeerSchemes } from "./options.js";
-import { obstacleOf, untilCaughtUp } from "./readiness.js";
+import { checkServerOptions, clientUrlOf, type ServerOptions, withoutPeerSchemes } from "./options.js";
 import { guardOf } from "./tls/guard.js";
-import { clientHostOf, schemeOf } from "./tls/options.js";
+import { clientHostOf } from "./tls/options.js";
 
 /** Whether a member is ready, and if not, what it is waiting for. */
 export interface Readiness {
@@ -56,8 +57,10 @@ export interface QuorateServer extends AsyncDisposable {
   readonly started: Promise<void>;
   /** Resolves when the member is ready for the first time. Stays pending if the server fails or closes first. */
   readonly ready: Promise<void>;
-  /** A member is ready if it has caught up with its cluster and knows a leader. */
+  /** A member is ready if it has caught up with its cluster and knows a leader. With `discover`, it must also vote if its vote is needed. */
   readiness(): Readiness;
+  /** The conditions that discovery has found and that need an operator, such as a second cluster. */
+  alarms(): readonly Alarm[];
   /**
    * Gives in-flight calls a short grace period, and then closes the ports and the node. With `discover`, the member first gives up
    * its vote, unless `leave` is false.
@@ -79,6 +82,8 @@ export interface ServerExtras extends OpenExtras {
   readonly clientPort?: boolean;
   /** Receives operator warnings other than the node's events. Defaults to `process.emitWarning`. */
   readonly warn?: (message: string) => void;
+  /** Receives the decisions, waits and alarms of discovery. By default, the problems among them go to `warn`. */
+  readonly discoveryLog?: ReplicaExtras["log"];
   /** Interceptors for every gRPC method and HTTP route, in addition to the built-in ones. */
   readonly interceptors?: readonly Interceptor[];
 }
@@ -89,6 +94,7 @@ export async function openServer(options: ServerOptions, extras: ServerExtras = 
   const memory = planMemory(Math.min(options.memoryBytes ?? Number.POSITIVE_INFINITY, availableMemory()));
   checkFits(options.directory, memory.maxDataBytes);
   let backend: Backend | null = null;
+  let member: ServerMember | null = null;
   const electionTimeoutMs = options.electionTimeoutMs ?? DEFAULT_ELECTION_MS;
   const leaders = new LeaderWatch(NO_LEADER_TIMEOUTS * electionTimeoutMs);
   const warn = extras.warn ?? ((message: string) => process.emitWarning(message, "QuorateWarning"));
@@ -110,7 +116,11 @@ export async function openServer(options: ServerOptions, extras: ServerExtras = 
     limits: { maxUnfinishedBytes: memory.maxUnfinishedBytes, maxUnreadBytes: memory.maxUnreadBytes },
   });
   const metrics = extras.metrics === false ? null : await openMetrics(() => backend, leaders, grpc.methods, watches, connections);
-  pipeline.register(httpRoutes(backendNow, metrics));
+  const obstacle = (): string | null => (member === null ? "the member is starting" : member.obstacle());
+  const { discover } = options;
+  pipeline.register(
+    httpRoutes(backendNow, metrics, discover === undefined ? null : { isSearching: () => backend === null, obstacle }),
+  );
   const guard = guardOf(options.clientTls, routes, warn, hasClientPort ? clientHostOf(options, listenClient) : {});
   let setReady = (): void => undefined;
   const ready = new Promise<void>((resolve) => {
@@ -124,69 +134,90 @@ export async function openServer(options: ServerOptions, extras: ServerExtras = 
     connections,
   });
   const clientAddress = hasClientPort ? await listen(port, listenClient) : "";
-  let node: RaftNode<KvMachine>;
+  const common = nodeOptions(withoutPeerSchemes(options), memory, watches.hub);
+  const wrapPorts: OpenExtras["wrapPorts"] = (ports) => {
+    const wrapped = extras.wrapPorts?.(ports) ?? ports;
+    return metrics?.meter(wrapped) ?? wrapped;
+  };
+  const log = extras.discoveryLog ?? ((level, message) => void (level !== "info" && warn(message)));
   try {
-    node = await openRaftNode(nodeOptions(withoutPeerSchemes(options), memory, watches.hub), {
-      wrapPorts: (ports) => {
-        const wrapped = extras.wrapPorts?.(ports) ?? ports;
-        return metrics?.meter(wrapped) ?? wrapped;
-      },
-    });
+    member = await (discover === undefined
+      ? openStaticMember({ ...common, id: options.name } as RaftNodeOptions<KvMachine>, { wrapPorts })
+      : openDiscoveredMember({ ...common, discover }, { wrapPorts, log }));
   } catch (error) {
     guard.stop();
     await port.stop(0);
     throw error;
   }
-  const opened = new Backend(
-    node,
-    {
-      quotaBytes: options.quotaBytes ?? memory.quotaBytes,
-      autoCompaction: options.autoCompaction === undefined ? DEFAULT_COMPACTION : options.autoCompaction,
-      maxLogBytes: memory.maxLogBytes,
-      maxWaitingBytes: memory.maxUnfinishedBytes,
-      warn,
-    },
-    options.peerTls,
-  );
-  backend = opened;
-  opened.space.start();
-  opened.features.start();
-  opened.leases.start();
+  const opened = member;
+  if (discover !== undefined) metrics?.watchAlarms(opened.alarms);
   const stopCollecting = memory.collectAfterBytes === null ? null : collectEarly(memory.collectAfterBytes);
   const stopGrowing = memory.heapGrowthBytes === null ? null : collectLate(memory.heapGrowthBytes);
-  let closing: Promise<void> | null = null;
-  leaders.begin(node.status());
-  void untilReplayed(node).then(setReady);
-  const failed = follow(opened, leaders);
   const publishing = new AbortController();
-  const clientUrls = hasClientPort ? [options.advertiseClient ?? `${schemeOf(options)}${clientAddress}`] : [];
-  const published = publish(opened, options.name, clientUrls, publishing.signal);
-  const close = (): Promise<void> => {
+  let published = Promise.resolve();
+  let nodeFailed: Promise<string> = opened.failed;
+  const started = opened.started.then((node) => {
+    backend = new Backend(node, spaceOptions(options, memory, warn), options.peerTls);
+    backend.space.start();
+    backend.features.start();
+    backend.leases.start();
+    leaders.begin(node.status());
+    void untilReplayed(node).then(setReady);
+    nodeFailed = follow(backend, leaders);
+    const clientUrls = hasClientPort ? [clientUrlOf(options, clientAddress, opened.peerAddress())] : [];
+    published = publish(backend, node.status().id, clientUrls, publishing.signal);
+  });
+  if (discover === undefined) await started;
+
+  let closing: Promise<void> | null = null;
+  const close: QuorateServer["close"] = ({ leave = true } = {}) => {
     closing ??= (async () => {
+      // A member that is still searching has no clients to wait for, and must not start serving while the port closes.
+      if (backend === null) await opened.close(leave);
       publishing.abort();
-      opened.space.stop();
-      opened.features.stop();
-      opened.leases.stop();
+      backend?.space.stop();
+      backend?.features.stop();
+      backend?.leases.stop();
       stopCollecting?.();
       stopGrowing?.();
       leaders.stop();
       guard.stop();
       await port.stop(GRACE_MS);
-      await node.close();
+      await opened.close(leave);
       await published;
     })();
     return closing;
   };
-  let hasCaughtUp = false;
-  const caughtUp = untilCaughtUp(node).then(() => {
-    hasCaughtUp = true;
-  });
-  const readiness = (): Readiness => {
-    const reason = obstacleOf(node.status(), hasCaughtUp);
-    return { ready: reason === null, reason };
+  return {
+    get node() {
+      if (backend === null) throw new Error(`the node has not started (${obstacle()}): await server.started first`);
+      return backend.node;
+    },
+    clientAddress,
+    routes,
+    endpoints: pipeline.endpoints,
+    metrics,
+    started,
+    ready: started.then(() => opened.ready),
+    failed: Promise.race([opened.failed, started.then(() => nodeFailed)]),
+    readiness() {
+      const reason = obstacle();
+      return { ready: reason === null, reason };
+    },
+    alarms: opened.alarms,
+    close,
+    [Symbol.asyncDispose]: () => close(),
   };
-  const lifecycle = { started: Promise.resolve(), ready: caughtUp, readiness, failed, close, [Symbol.asyncDispose]: close };
-  return { node, clientAddress, routes, endpoints: pipeline.endpoints, metrics, ...lifecycle };
+}
+
+function spaceOptions(options: ServerOptions, memory: MemoryPlan, warn: (message: string) => void): SpaceOptions {
+  return {
+    quotaBytes: options.quotaBytes ?? memory.quotaBytes,
+    autoCompaction: options.autoCompaction === undefined ? DEFAULT_COMPACTION : options.autoCompaction,
+    maxLogBytes: memory.maxLogBytes,
+    maxWaitingBytes: memory.maxUnfinishedBytes,
+    warn,
+  };
 }
 
 async function openMetrics(...about: ConstructorParameters<typeof ServerMetrics>): Promise<ServerMetrics> {

@@ -13,6 +13,7 @@
  *     0x18 leaseRenew
  *     0x19 leaseExpire
  *     0x1a raiseFeatureVersion   cluster/feature-version.ts
+ *     0x1b startRevision         cluster/start-revision.ts
  *
  * Numbers are never reused. A member that does not know a command returns an error and changes nothing, so its state would
  * diverge. Every new command must therefore be gated by a feature version (docs/internals/feature-versions.md).
@@ -32,6 +33,7 @@ export const CommandKind = {
   leaseRenew: 0x18,
   leaseExpire: 0x19,
   raiseFeatureVersion: 0x1a,
+  startRevision: 0x1b,
 } as const;
 export type CommandKind = keyof typeof CommandKind;
 

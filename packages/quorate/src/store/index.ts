@@ -12,6 +12,7 @@ export {
   SUPPORTED_FEATURE_VERSION,
 } from "./cluster/feature-version.js";
 export type { ClusterRecord } from "./cluster/records.js";
+export { startRevisionCommand } from "./cluster/start-revision.js";
 export {
   CLIENT_URL_LIMIT_BYTES,
   CLIENT_URLS_LIMIT,

@@ -27,6 +27,7 @@ import { writeHeader } from "../protocol/kv/response-codec.js";
 import { ProtobufError, WireWriter, WriterFullError } from "../protocol/wire-format.js";
 import type { Alarm } from "./cluster/alarms.js";
 import { type Announcement, decodeRaisedVersion, requiredVersion } from "./cluster/feature-version.js";
+import { decodeStartRevision } from "./cluster/start-revision.js";
 import { ClusterState } from "./cluster/state.js";
 import { CommandKind, decodeAttributes, type MemberAttributes } from "./commands.js";
 import { applyingLeaseExpire, applyingLeaseRevoke, applyLeaseGrant, applyLeaseRenew } from "./leases/commands.js";
@@ -164,8 +165,8 @@ export class KvMachine implements StateMachine {
   }
 
   /**
-   * Raises the revision by `amount` and compacts everything before it. Keys keep their revisions. This bypasses the log, so it is
-   * only for the offline copy from which a new cluster starts, never for the store of a running member.
+   * Raises the revision by `amount` and compacts everything before it. Keys keep their revisions. Called directly, this bypasses
+   * the log, so it is only for the offline copy from which a new cluster starts, never for the store of a running member.
    */
   bumpRevision(amount: number): void {
     const revision = this.store.currentRevision + amount;
@@ -173,6 +174,11 @@ export class KvMachine implements StateMachine {
       throw new RangeError(`revision ${this.store.currentRevision} can't be bumped by ${amount}`);
     this.store.currentRevision = revision;
     this.store.compact(revision);
+  }
+
+  /** Several members propose a start revision at about the same time, and only the first takes effect. */
+  private startAt(revision: number): void {
+    if (this.store.currentRevision === 1 && revision > 1) this.bumpRevision(Math.min(revision, MAX_BUMPED_REVISION) - 1);
   }
 
   apply(entries: readonly CommittedEntry[]): readonly Uint8Array[] {
@@ -346,6 +352,9 @@ export class KvMachine implements StateMachine {
           return this.done();
         case CommandKind.raiseFeatureVersion:
           this.cluster.raise(decodeRaisedVersion(command));
+          return this.done();
+        case CommandKind.startRevision:
+          this.startAt(decodeStartRevision(command));
           return this.done();
         case CommandKind.leaseGrant:
           return applyLeaseGrant(this.store, command, index);

@@ -60,7 +60,7 @@ export class TestNode implements ClusterNode {
 
   constructor(parts: TestNodeParts) {
     this.#parts = parts;
-    this.name = parts.server.name;
+    this.name = parts.server.name ?? "";
     this.endpoint = parts.server.listenClient;
   }
 

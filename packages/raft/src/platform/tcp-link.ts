@@ -149,7 +149,12 @@ export class TcpLink {
     const hello = answer.value;
     if (hello === null) return null;
     const { name, address } = this.#peer;
-    if (hello.name !== name && name !== address) return `it calls itself ${hello.name}: check the addresses of both`;
+    if (hello.name !== name && name !== address) {
+      if (this.#context.handler.probed === undefined) return `it calls itself ${hello.name}: check the addresses of both`;
+      // With discovery, new replicas routinely reuse the addresses of old ones.
+      this.#end(`its address now belongs to ${hello.name}`);
+      return null;
+    }
     const refusal = this.#context.handler.greet(hello, "dialled");
     if (refusal === null && this.#state === "dialling") this.#open(hello);
     return refusal;

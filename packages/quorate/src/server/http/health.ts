@@ -11,38 +11,52 @@ import { type HttpHandler, type HttpResponse, jsonResponse } from "../../transpo
 const READ_TIMEOUT_MS = 2000;
 
 /** Resolves if the check passes, and rejects with the reason if not. */
-type Check = (backend: Backend) => Promise<void>;
+type Check = (backendNow: () => Backend) => Promise<void>;
 
-const serializableRead: Check = async ({ node }) => {
-  await node.read(() => null, { consistency: "stale" });
+/** The state of a member that uses discovery. */
+export interface DiscoveryHealth {
+  /** True while the member is looking for its cluster, which is no reason to restart it. */
+  isSearching(): boolean;
+  /** Why a rollout must not continue past this member, or null. */
+  obstacle(): string | null;
+}
+
+const serializableRead: Check = async (backendNow) => {
+  await backendNow().node.read(() => null, { consistency: "stale" });
 };
 
-const linearizableRead: Check = async ({ node }) => {
-  await node.read(() => null, { timeoutMs: READ_TIMEOUT_MS });
+const linearizableRead: Check = async (backendNow) => {
+  await backendNow().node.read(() => null, { timeoutMs: READ_TIMEOUT_MS });
 };
 
-const dataCorruption: Check = async ({ node }) => {
-  const alarms = await node.read((machine) => machine.alarms, { consistency: "stale" });
+const dataCorruption: Check = async (backendNow) => {
+  const alarms = await backendNow().node.read((machine) => machine.alarms, { consistency: "stale" });
   if (alarms.some(({ type }) => type === "CORRUPT")) throw new Error("alarm activated: CORRUPT");
 };
 
-const nonLearner: Check = async (backend) => {
-  const { id, learners } = backend.status();
+const nonLearner: Check = async (backendNow) => {
+  const { id, learners } = backendNow().status();
   if (learners.includes(id)) throw new Error("not supported for learner");
 };
 
-const CHECKS: ReadonlyMap<string, ReadonlyMap<string, Check>> = new Map([
-  ["livez", new Map([["serializable_read", serializableRead]])],
-  [
-    "readyz",
-    new Map([
-      ["data_corruption", dataCorruption],
-      ["serializable_read", serializableRead],
-      ["linearizable_read", linearizableRead],
-      ["non_learner", nonLearner],
-    ]),
-  ],
-]);
+function checksOf(discovery: DiscoveryHealth | null): ReadonlyMap<string, ReadonlyMap<string, Check>> {
+  const live: Check = (backendNow) => (discovery?.isSearching() === true ? Promise.resolve() : serializableRead(backendNow));
+  const admitted: Check = async () => {
+    const obstacle = discovery?.obstacle() ?? null;
+    if (obstacle !== null) throw new Error(obstacle);
+  };
+  const ready = new Map([
+    ["data_corruption", dataCorruption],
+    ["serializable_read", serializableRead],
+    ["linearizable_read", linearizableRead],
+    // With discovery, a standby is a learner, and is ready if the cluster does not need its vote.
+    discovery === null ? ["non_learner", nonLearner] : ["membership", admitted],
+  ]);
+  return new Map([
+    ["livez", new Map([["serializable_read", live]])],
+    ["readyz", ready],
+  ]);
+}
 
 /** Counts results for the metrics. */
 export interface HealthTally {
@@ -51,9 +65,13 @@ export interface HealthTally {
   responded(healthy: boolean): void;
 }
 
-export function healthPages(backendNow: () => Backend, tally: HealthTally | null): [string, HttpHandler][] {
+export function healthPages(
+  backendNow: () => Backend,
+  tally: HealthTally | null,
+  discovery: DiscoveryHealth | null = null,
+): [string, HttpHandler][] {
   const pages: [string, HttpHandler][] = [["/health", ({ query }) => health(backendNow, tally, query)]];
-  for (const [type, checks] of CHECKS) {
+  for (const [type, checks] of checksOf(discovery)) {
     pages.push([
       `/${type}`,
       ({ query }) => {
@@ -117,7 +135,7 @@ async function unhealthy(backendNow: () => Backend, excludedAlarms: readonly str
 
 async function failureOf(backendNow: () => Backend, check: Check): Promise<string | null> {
   try {
-    await check(backendNow());
+    await check(backendNow);
     return null;
   } catch (error) {
     return wordsOf(error);

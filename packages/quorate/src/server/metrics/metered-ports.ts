@@ -63,7 +63,8 @@ function meterFile(file: DiskFile, opened: string, meters: PortMeters): DiskFile
 }
 
 function meterTransport(transport: Transport, peers: Map<string, PeerTraffic>): Transport {
-  const metered: Required<Transport> = {
+  // Probes belong to the replica, and never pass through the node's transport.
+  const metered: Required<Omit<Transport, "probe">> = {
     check: (callback) => (transport.check === undefined ? callback(null) : transport.check(callback)),
     start: (handler) => transport.start(meterHandler(handler, peers)),
     setPeers: (wanted) => {
@@ -85,7 +86,7 @@ function meterTransport(transport: Transport, peers: Map<string, PeerTraffic>): 
 }
 
 function meterHandler(handler: TransportHandler, peers: Map<string, PeerTraffic>): TransportHandler {
-  const metered: Required<TransportHandler> = {
+  const metered: Required<Omit<TransportHandler, "probed" | "acceptsPeers">> = {
     listening: () => handler.listening(),
     hello: () => handler.hello(),
     greet: (hello, direction) => handler.greet(hello, direction),

@@ -91,6 +91,12 @@ export class ServerMetrics implements HealthTally {
     this.#registerPeers();
   }
 
+  /** Exports the alarms of discovery. */
+  watchAlarms(alarms: () => readonly { readonly type: string }[]): void {
+    const help = "1 for each active discovery alarm: secondCluster, copiedDirectory or reducedRedundancy.";
+    gaugeOf(this.#registry, "quorate_discovery_alarm", help, ["type"], () => alarms().map(({ type }) => [{ type }, 1] as const));
+  }
+
   /** Wraps the node's ports to measure them. */
   meter(ports: Ports): Ports {
     return meterPorts(ports, {

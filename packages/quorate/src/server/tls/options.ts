@@ -30,7 +30,7 @@ export function schemeOf({ clientTls }: Pick<ServerOptions, "clientTls">): "http
 
 /** The host at which clients reach this server, without the brackets of IPv6. */
 export function clientHostOf({ advertiseClient }: ServerOptions, listening: ListenAddress): { readonly host?: string } {
-  if (advertiseClient === undefined) return { host: listening.host };
+  if (advertiseClient === undefined) return ["0.0.0.0", "::"].includes(listening.host) ? {} : { host: listening.host };
   return URL.canParse(advertiseClient) ? { host: new URL(advertiseClient).hostname.replace(/^\[|\]$/g, "") } : {};
 }
 

@@ -32,6 +32,7 @@ const REQUIRED_VERSIONS: Readonly<Record<CommandKind, number>> = {
   leaseRenew: FeatureVersion.base,
   leaseExpire: FeatureVersion.base,
   raiseFeatureVersion: FeatureVersion.base,
+  startRevision: FeatureVersion.explicit,
 };
 
 /** The same table for the apply loop, indexed by a command's first byte. Exported for tests. */

@@ -83,7 +83,10 @@ export class Member {
       if (running.raft.role === "leader") neighbors.refresh(from.address, this.#electionMicros / 10);
     }
     if (from.cluster?.id !== clusterId) return null;
-    if (from.isLeaving) this.#autopilot.noteLeaving(id);
+    if (from.isLeaving) {
+      this.#autopilot.noteLeaving(id);
+      this.#autopilot.steer();
+    }
     return this.#autopilot.verdictOn(id);
   }
 
