@@ -84,8 +84,9 @@ Run a single-node cluster:
 Run one node of a three-node cluster:
   quorate serve --name a --data ./a --client-listen 10.0.0.1:2379 \\
     --cluster a=10.0.0.1:2380,b=10.0.0.2:2380,c=10.0.0.3:2380
-Run one replica of a self-managing cluster, with the same command on every machine and QUORATE_SECRET set:
-  quorate serve --data ./data --discover dns:quorate-peers:2380 --expect 3 --client-listen 0.0.0.0:2379
+Run one replica of a self-managing cluster, with QUORATE_SECRET set:
+  quorate serve --data ./data --discover dns:quorate-peers:2380 --expect 3 \\
+    --client-listen 0.0.0.0:2379
 
 Every option can also be set by a variable, such as QUORATE_CLIENT_LISTEN, or in the --config file. Flags override variables,
 which override the file.

@@ -123,7 +123,7 @@ function discoveredMembers({ name, cluster, join }: ServeArgs): Members {
 function staticMembers({ name, cluster: given, join, peerAddress }: ServeArgs): Members {
   if (name === undefined || given === undefined)
     throw usage(
-      `${name === undefined ? "--name" : "--cluster"} is missing: pass --name and --cluster, or --discover to find the members automatically`,
+      `required option '${name === undefined ? "--name <name>" : "--cluster <members>"}' not specified; see quorate serve --help`,
     );
   const cluster = parseCluster("--cluster", given);
   if (cluster.some((founder) => founder.name === name)) return { name, cluster };

@@ -43,7 +43,7 @@ export function createLookup(discover: Discover): ReplicaPorts["lookup"] {
   };
 }
 
-function sourceOf(discover: Discover): () => Promise<readonly string[]> | readonly string[] {
+function sourceOf(discover: Discover): () => PromiseLike<readonly string[]> | readonly string[] {
   if (typeof discover === "function") return discover;
   if (typeof discover === "string" && discover.startsWith("dns:")) return dnsSource(discover);
   const listed: unknown = typeof discover === "string" ? discover.split(",").map((address) => address.trim()) : discover;
@@ -57,11 +57,12 @@ function checkAddresses(addresses: unknown, what: string): readonly string[] {
   if (!Array.isArray(addresses)) throw invalid(`${what} is ${shown(addresses)}: it must be an array of host:port addresses`);
   if (addresses.length > MAX_ADDRESSES)
     throw invalid(`${what} has ${addresses.length} addresses, and the limit is ${MAX_ADDRESSES}`);
-  for (const address of addresses) {
+  const copy = [...(addresses as readonly string[])];
+  for (const address of copy) {
     checkAddress(`an address in ${what}`, address);
     checkReachable(`an address in ${what}`, address);
   }
-  return [...addresses];
+  return copy;
 }
 
 function dnsSource(target: string): () => Promise<readonly string[]> {

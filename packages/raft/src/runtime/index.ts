@@ -27,10 +27,8 @@ export { crc32c } from "./crc32c.js";
 export type { Alarm } from "./discovery/member.js";
 export {
   checkReplicaOptions,
-  DISCOVERY_OPTION_NAMES,
   type Discover,
   type DiscoveryOptions,
-  MAX_NAME_PREFIX_BYTES,
   type ReplicaOptions,
   type ReplicaSettings,
 } from "./discovery/options.js";

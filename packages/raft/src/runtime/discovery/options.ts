@@ -9,7 +9,7 @@ import { clusterIdOf, hexadecimal } from "../cluster-id.js";
 import type { MembershipPolicy } from "./policy.js";
 
 /** Where to look for the other replicas. The results include this replica. */
-export type Discover = string | readonly string[] | (() => Promise<readonly string[]> | readonly string[]);
+export type Discover = string | readonly string[] | (() => PromiseLike<readonly string[]> | readonly string[]);
 
 /** The options of a self-managing cluster. Every replica uses the same values. See docs/guides/discovery.md. */
 export interface DiscoveryOptions {
@@ -50,7 +50,8 @@ export interface ReplicaOptions<Machine extends StateMachine = StateMachine>
   readonly name?: string | undefined;
 }
 
-const NAMES: { readonly [Name in keyof DiscoveryOptions]-?: true } = {
+const NAMES = Object.keys({
+  name: true,
   discover: true,
   expect: true,
   bootstrap: true,
@@ -58,8 +59,7 @@ const NAMES: { readonly [Name in keyof DiscoveryOptions]-?: true } = {
   minVoters: true,
   replaceAfterMs: true,
   insecure: true,
-};
-export const DISCOVERY_OPTION_NAMES: readonly string[] = Object.keys(NAMES);
+} satisfies { readonly [Name in keyof DiscoveryOptions | "name"]-?: true });
 
 /** Leaves space for the suffix within a member name's 64 bytes. */
 export const MAX_NAME_PREFIX_BYTES = 55;
@@ -83,8 +83,9 @@ export interface ReplicaSettings {
   readonly node: Omit<NodeOptions, "id" | "address">;
 }
 
+/** Validates the options of a replica and fills in defaults. Throws a RaftError. */
 export function checkReplicaOptions(options: ReplicaOptions, defaultName = "replica"): ReplicaSettings {
-  checkOptionNames("openReplica", options, [...OPTION_NAMES, ...DISCOVERY_OPTION_NAMES, "name"], NEEDED);
+  checkOptionNames("openReplica", options, [...OPTION_NAMES, ...NAMES], NEEDED);
   const { name = defaultName, address = null, discover: _discover, ...rest } = options;
   const {
     expect = 3,
