@@ -6,7 +6,7 @@ import { CountReporter } from "./scripts/count-reporter.ts";
 
 /** Slow files, which `npm test` leaves out. They run with `TESTS=all`, as in `.ci/run`, or when they are named on the command line. */
 const LONG = [
-  "examples/test/{feature-flags,many-groups,nightly-job,on-disk,payment,simulate}.test.ts",
+  "examples/test/{bank,feature-flags,many-groups,nightly-job,on-disk,payment,simulate}.test.ts",
   "packages/quorate/test/cli/{check,hold,offline,processes,simulate,standard-output,supervisor}.test.ts",
   "packages/quorate/test/client/{docs,failures,held,watch}.test.ts",
   "packages/quorate/test/open-server.test.ts",
@@ -33,7 +33,7 @@ const LONG = [
 ];
 /** These files leave no global state, sockets or processes behind, so they share workers and load each module only once. */
 const PURE = [
-  "packages/raft/test/{architecture,check,core,runtime,sim}/**/*.test.ts",
+  "packages/raft/test/{architecture,check,core,machine,runtime,sim}/**/*.test.ts",
   "packages/quorate/test/{protocol,store}/**/*.test.ts",
 ];
 const ALL = ["packages/*/test/**/*.test.ts", "examples/**/*.test.ts", "bench/**/*.test.ts"];

@@ -22,6 +22,7 @@ import {
 } from "./runtime/index.js";
 
 export type { Index, Micros, Role, Term } from "./core/index.js";
+export * from "./machine/index.js";
 export {
   type BackupSummary,
   backUpDirectory,

@@ -15,14 +15,21 @@ test("every example of docs/guides/store.md compiles, runs, and prints what it s
   expect(printed).toEqual(examples.flatMap(promised));
 });
 
-test("the state machine of docs/guides/state-machines.md is one program with its nodes and its simulation", async () => {
-  const examples = examplesIn("docs/guides/state-machines.md");
-  const [port] = await freePorts(3);
-  const program = examples.join("\n").replace("7400", String(port)).replace("seeds: 100,", "seeds: 2, stormMicros: 2_000_000,");
-  const printed = await runProgram(program);
-  expect(printed).toEqual(["reserved", "Ada", "Ada", "nothing found"]);
-  expect(printed).toEqual(examples.flatMap(promised));
-}, 300_000);
+test.each([
+  ["state-machines.md", ["70", "30", "insufficient funds { balance: 30 }", "65", "nothing found"]],
+  ["state-machine-interface.md", ["reserved", "Ada", "Ada", "nothing found"]],
+])(
+  "the state machine of docs/guides/%s is one program with its nodes and its simulation",
+  async (page, expected) => {
+    const examples = examplesIn(`docs/guides/${page}`);
+    const [port] = await freePorts(3);
+    const program = examples.join("\n").replace("7400", String(port)).replace("seeds: 100,", "seeds: 2, stormMicros: 2_000_000,");
+    const printed = await runProgram(program);
+    expect(printed).toEqual(expected);
+    expect(printed).toEqual(examples.flatMap(promised));
+  },
+  300_000,
+);
 
 const ROOT = fileURLToPath(new URL("../../../../", import.meta.url));
 const processes = new Processes();

@@ -1,0 +1,105 @@
+/** Builds a typed state machine from an initial state and a set of functions. */
+import { checkOptionNames, invalid, shown } from "../runtime/api/given-options.js";
+import type { ReadOptions } from "../runtime/api/node.js";
+import { defaultCodec, type MachineCodec } from "./codec.js";
+import { type Handler, Machine } from "./defined-machine.js";
+import type { MachineCommands, MachineDefinition, MachineOptions, PreparedCommand } from "./definition.js";
+import { Rejection } from "./errors.js";
+import { decodeResult, encodeCommand, MAX_NAME_BYTES } from "./messages.js";
+import { roundTrip } from "./round-trip.js";
+import { InvalidValue, kindOf } from "./values.js";
+
+const NEEDED = "{ initial: { count: 0 }, commands: { add: (state, by) => (state.count += by) } }";
+/** `read` is a method of the client, and `then` would make `await` treat the client as a promise. */
+const RESERVED = ["read", "then"];
+
+/**
+ * Defines a replicated state machine with typed commands. Encoding and snapshots are automatic. Commands modify the state
+ * directly, and must be deterministic and synchronous. See docs/guides/state-machines.md.
+ *
+ * ```ts
+ * const counter = defineMachine({ initial: { count: 0 }, commands: { add: (state, by: number) => (state.count += by) } });
+ * const node = await openRaftNode({ id, cluster, directory, stateMachine: counter });
+ * const count = await counter.client(node).add(5);
+ * ```
+ */
+export function defineMachine<State extends object, Commands extends MachineCommands<State>>(
+  options: MachineOptions<State, Commands>,
+): MachineDefinition<State, Commands> {
+  checkOptionNames("defineMachine", options, ["initial", "commands", "codec"], NEEDED);
+  const codec = checkCodec(options.codec ?? defaultCodec);
+  const commands = checkCommands(options.commands);
+  if (kindOf(options.initial) === null)
+    throw invalid(
+      `initial is ${shown(options.initial)}: it must be a plain object, an array, a Map or a Set, such as { count: 0 }`,
+    );
+  const initial = new Uint8Array(asArgument("defineMachine", () => roundTrip(codec, options.initial, "initial").bytes));
+
+  const prepare = (name: string, ...args: unknown[]): PreparedCommand<unknown> => {
+    if (!commands.has(name))
+      throw invalid(`there is no command ${shown(name)}: the commands are ${[...commands.keys()].join(", ")}`);
+    return { command: asArgument(name, () => encodeCommand(codec, name, args)), decode: (result) => decodeResult(codec, result) };
+  };
+  const operation = (name: string, ...args: unknown[]) => {
+    const { command, decode } = prepare(name, ...args);
+    const answer = (result: Uint8Array): unknown => {
+      try {
+        return decode(result) ?? null;
+      } catch (error) {
+        if (error instanceof Rejection) return { rejected: error.message };
+        throw error;
+      }
+    };
+    return { f: name, input: args, command, answer };
+  };
+  type Client = MachineDefinition<State, Commands>["client"];
+  const client = (...[node, { session, ...callOptions } = {}]: Parameters<Client>): object => {
+    const methods = [...commands.keys()].map((name): [string, unknown] => [
+      name,
+      async (...args: unknown[]) => {
+        const { command, decode } = prepare(name, ...args);
+        return decode((await (session ?? node).propose(command, callOptions)).result);
+      },
+    ]);
+    const { caller: _caller, onlyInTerm: _term, ...readOptions } = callOptions;
+    const read = (query: (state: State) => unknown, own?: ReadOptions): Promise<unknown> =>
+      node.read((machine) => machine.read(query), { ...readOptions, ...own });
+    return { ...Object.fromEntries(methods), read };
+  };
+  const create = (): Machine<State> => new Machine(initial, commands, codec);
+  return Object.assign(create, { client, prepare, operation }) as MachineDefinition<State, Commands>;
+}
+
+function checkCodec(codec: MachineCodec): MachineCodec {
+  if (typeof codec.encode !== "function" || typeof codec.decode !== "function")
+    throw invalid(`codec is ${shown(codec)}: it needs the functions encode(value) and decode(bytes)`);
+  // A command's changes are checked on their own, which would not reveal a codec that sorts them among the existing keys.
+  asArgument("codec", () => roundTrip(codec, { second: ["a"], first: "b" }, "sample"));
+  return codec;
+}
+
+function checkCommands(given: unknown): ReadonlyMap<string, Handler> {
+  const entries: [string, unknown][] = kindOf(given) === "object" ? Object.entries(given as object) : [];
+  if (entries.length === 0) throw invalid(`commands is ${shown(given)}: it must be a plain object with at least one function`);
+  const commands = new Map<string, Handler>();
+  for (const [name, command] of entries) {
+    if (typeof command !== "function") throw invalid(`commands.${name} is ${shown(command)}: it must be a function`);
+    if (Symbol.toStringTag in command)
+      throw invalid(`commands.${name} is async or a generator: commands must be synchronous, so do that work before you call it`);
+    if (RESERVED.includes(name)) throw invalid(`commands.${name} has a reserved name: rename it`);
+    if (Buffer.byteLength(name) > MAX_NAME_BYTES || /\p{Surrogate}/u.test(name))
+      throw invalid(`the command name ${shown(name)} must be at most ${MAX_NAME_BYTES} bytes of valid Unicode`);
+    // Bound, so that a command can call another through `this`.
+    commands.set(name, (command as Handler).bind(given));
+  }
+  return commands;
+}
+
+/** Reports an invalid value as an invalid argument of `call`. */
+function asArgument<Result>(call: string, body: () => Result): Result {
+  try {
+    return body();
+  } catch (error) {
+    throw error instanceof InvalidValue ? invalid(`${call}: ${error.message}`) : error;
+  }
+}

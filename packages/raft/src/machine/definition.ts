@@ -1,0 +1,99 @@
+/** The public types of `defineMachine`. */
+import type { ProposeOptions, RaftNode, ReadOptions, Session } from "../runtime/api/node.js";
+import type { MachineCodec } from "./codec.js";
+import type { DefinedMachine } from "./defined-machine.js";
+
+/** Commands by name. Each receives the state, which it may modify, followed by the caller's arguments. */
+export type MachineCommands<State> = Readonly<Record<string, (state: State, ...args: never[]) => unknown>>;
+
+/** The arguments that a caller passes to a command. */
+export type CommandArguments<Command> = Command extends (state: never, ...args: infer Arguments) => unknown ? Arguments : never;
+
+/** The result of a command. */
+export type CommandResult<Command> = Command extends (...args: never[]) => infer Result ? Result : never;
+
+/** Options of `defineMachine`. */
+export interface MachineOptions<State, Commands> {
+  /** The state of a new cluster: a plain object, an array, a Map or a Set. It must be the same on every member. */
+  readonly initial: State;
+  /** Deterministic, synchronous functions. A command that throws changes nothing. */
+  readonly commands: Commands;
+  /**
+   * Encodes arguments, results and snapshots. The default supports the values of JSON, and also undefined, NaN, Infinity, -0,
+   * bigint, Date, Map, Set, Uint8Array and Buffer.
+   */
+  readonly codec?: MachineCodec;
+}
+
+/** Options that apply to every call of a client. */
+export interface MachineClientOptions extends Pick<ProposeOptions, "caller" | "onlyInTerm" | "timeoutMs" | "signal"> {
+  /** Proposes commands through this session, which retries them and executes each at most once. */
+  readonly session?: Pick<Session, "propose">;
+}
+
+/** A method for each command, and `read`. */
+export type MachineClient<State, Commands> = {
+  readonly [Name in keyof Commands]: (...args: CommandArguments<Commands[Name]>) => Promise<CommandResult<Commands[Name]>>;
+} & {
+  /** Calls `query` with the state, and resolves with a copy of its result. Reads are linearizable by default. */
+  readonly read: <Result>(query: (state: State) => Result, options?: ReadOptions) => Promise<Result>;
+};
+
+/** An encoded command. */
+export interface PreparedCommand<Result> {
+  /** The bytes to pass to `propose`. */
+  readonly command: Uint8Array;
+  /** Decodes the result of `propose`. Throws the command's Rejection or CommandError. */
+  readonly decode: (result: Uint8Array) => Result;
+}
+
+/** A command as an operation of a simulated client. */
+export interface MachineOperation<Result> {
+  readonly f: string;
+  readonly input: readonly unknown[];
+  readonly command: Uint8Array;
+  readonly answer: (result: Uint8Array) => Result | { readonly rejected: string };
+}
+
+/** The result of `defineMachine`. Pass it as the `stateMachine` option of a node, a host or a simulated workload. */
+export interface MachineDefinition<State, Commands> {
+  /** Creates an instance with the initial state. */
+  (): DefinedMachine<State>;
+  /**
+   * Returns typed methods that replicate commands through a node. A client is cheap, so create one for a single call if that
+   * call needs its own options.
+   *
+   * ```ts
+   * await bank.client(node, { session, timeoutMs: 10_000 }).transfer("ada", "bob", 30);
+   * ```
+   */
+  client(
+    node: Pick<RaftNode<DefinedMachine<State>>, "propose" | "read">,
+    options?: MachineClientOptions,
+  ): MachineClient<State, Commands>;
+  /**
+   * Encodes a command, for callers that need its bytes or its log index. Throws a RaftError if the codec would corrupt an argument.
+   *
+   * ```ts
+   * const { command, decode } = bank.prepare("deposit", "ada", 100);
+   * const { result, index } = await node.propose(command);
+   * const balance = decode(result);
+   * ```
+   */
+  prepare<Name extends keyof Commands & string>(
+    name: Name,
+    ...args: CommandArguments<Commands[Name]>
+  ): PreparedCommand<CommandResult<Commands[Name]>>;
+  /**
+   * Returns a command as an operation for the simulator. A Rejection is recorded as `{ rejected: message }`, and a CommandError
+   * fails the simulation.
+   *
+   * ```ts
+   * simulate({ workload: { name: "bank", stateMachine: bank, operation: () => bank.operation("deposit", "ada", 1) }, seeds: 10 });
+   * ```
+   */
+  operation<Name extends keyof Commands & string>(
+    name: Name,
+    ...args: CommandArguments<Commands[Name]>
+  ): MachineOperation<CommandResult<Commands[Name]>>;
+}

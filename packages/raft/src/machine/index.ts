@@ -1,0 +1,6 @@
+/** Typed state machines: `defineMachine`, its errors and its types. */
+export type { MachineCodec } from "./codec.js";
+export { defineMachine } from "./define-machine.js";
+export type { DefinedMachine } from "./defined-machine.js";
+export type * from "./definition.js";
+export { CommandError, Rejection } from "./errors.js";

@@ -1,0 +1,89 @@
+/**
+ * Proves that a codec preserves a value, by decoding the bytes again and comparing. Nothing enters the log or the state without
+ * this check, so a member that restores a snapshot has the same state as the member that wrote it, whatever the codec.
+ */
+import { shown } from "../runtime/api/given-options.js";
+import type { MachineCodec } from "./codec.js";
+import { checkDepth, copyTree, InvalidValue, isObject, keysOf, kindOf, pathTo } from "./values.js";
+
+export interface RoundTrip {
+  readonly bytes: Uint8Array;
+  /** An equal value that shares nothing with the original. */
+  readonly copy: unknown;
+}
+
+/**
+ * Throws InvalidValue if the codec would change the value. `path` names the value, or is empty for the wrapper of a result.
+ * `depth` is the value's depth in the state.
+ */
+export function roundTrip(codec: MachineCodec, value: unknown, path: string, depth = 0): RoundTrip {
+  const tree = copyTree(value, path, depth);
+  const result = encodeAndDecode(codec, tree, path);
+  const found = difference(tree, result.copy, depth);
+  if (found !== null) throw new InvalidValue(found(path));
+  return result;
+}
+
+function encodeAndDecode(codec: MachineCodec, value: unknown, path: string): RoundTrip {
+  try {
+    const bytes: unknown = codec.encode(value);
+    if (!(bytes instanceof Uint8Array)) throw new Error(`encode returned ${shown(bytes)} instead of a Uint8Array`);
+    return { bytes, copy: decode(codec, bytes) };
+  } catch (error) {
+    if (isStackOverflow(error)) throw error;
+    throw new InvalidValue(
+      `the codec cannot store ${path || "the result"}: ${error instanceof Error ? error.message : shown(error)}`,
+    );
+  }
+}
+
+/** Decodes a copy of the bytes, because some codecs return views of their input. */
+export function decode(codec: MachineCodec, bytes: Uint8Array): unknown {
+  return codec.decode(new Uint8Array(bytes));
+}
+
+/** Whether a stack overflows depends on the member, so this error must never decide the result of a command. */
+export function isStackOverflow(error: unknown): boolean {
+  return error instanceof RangeError && error.message.includes("call stack");
+}
+
+/** Takes the path of the compared value and returns the error message. Paths are built only if there is a difference. */
+type Difference = (path: string) => string;
+
+const REMEDY = "use plain data, or pass a codec that supports it";
+
+function difference(before: unknown, after: unknown, depth: number): Difference | null {
+  const changed: Difference = (path) => `${path} is ${shown(before)}, which the codec would turn into ${shown(after)}: ${REMEDY}`;
+  if (!isObject(before) || !isObject(after)) return Object.is(before, after) ? null : changed;
+  if (Object.getPrototypeOf(before) !== Object.getPrototypeOf(after)) return changed;
+  checkDepth(depth, "a value");
+  if (before instanceof Date) return Object.is(before.getTime(), (after as Date).getTime()) ? null : changed;
+  if (ArrayBuffer.isView(before)) return bytesOf(before).equals(bytesOf(after as ArrayBufferView)) ? null : changed;
+  if (Array.isArray(before) && before.length !== (after as unknown[]).length) return changed;
+  if (Array.isArray(before) && Object.keys(before).length < before.length) return hasGaps;
+  const kind = kindOf(before);
+  const [members, restored] = [entriesOf(before), entriesOf(after)];
+  for (const [index, [key, member]] of members.entries()) {
+    if (isObject(key)) return (path) => `${path} has an object as a key or member, which cannot be looked up again: use an ID`;
+    const [restoredKey, restoredMember] = restored[index] ?? [];
+    const found =
+      index < restored.length && Object.is(key, restoredKey)
+        ? difference(member, restoredMember, depth + 1)
+        : (path: string) => `${path} is ${shown(member)}, which the codec would drop or reorder: ${REMEDY}`;
+    if (found !== null) return (path) => found(pathTo(path, kind, key));
+  }
+  return members.length === restored.length ? null : changed;
+}
+
+function entriesOf(value: object): readonly (readonly [unknown, unknown])[] {
+  if (value instanceof Map || value instanceof Set) return [...value.entries()];
+  return keysOf(value).map((key) => [key, (value as Record<PropertyKey, unknown>)[key]]);
+}
+
+function bytesOf({ buffer, byteOffset, byteLength }: ArrayBufferView): Buffer {
+  return Buffer.from(buffer, byteOffset, byteLength);
+}
+
+export function hasGaps(path: string): string {
+  return `${path} is an array with gaps: add and remove elements with push and splice, or use a Map`;
+}

@@ -1,0 +1,79 @@
+/**
+ * The values that a defined machine works with. Plain objects, arrays, maps and sets are containers, whose changes are tracked.
+ * Everything else is a leaf, which only the codec understands.
+ */
+import { shown } from "../runtime/api/given-options.js";
+
+export type Kind = "object" | "array" | "map" | "set";
+
+/** Far below any stack size, so that all members agree on which values are too deep. */
+const MAX_DEPTH = 100;
+
+/** A value that cannot be replicated. The message says where it is. */
+export class InvalidValue extends Error {}
+
+/** The prototypes of containers. A subclass is a leaf, because a copy would lose its methods. */
+const CONTAINERS = new Map<object | null, Kind>([
+  [Object.prototype, "object"],
+  [null, "object"],
+  [Array.prototype, "array"],
+  [Map.prototype, "map"],
+  [Set.prototype, "set"],
+]);
+
+/** Returns null for a leaf. */
+export function kindOf(value: unknown): Kind | null {
+  return isObject(value) ? (CONTAINERS.get(Reflect.getPrototypeOf(value)) ?? null) : null;
+}
+
+export function isObject(value: unknown): value is object {
+  return typeof value === "object" && value !== null;
+}
+
+/** The expression for a member of a container, such as `state.users.get("ada")`. */
+export function pathTo(path: string, kind: Kind | null, key: unknown): string {
+  if (kind === "map") return `${path}.get(${shown(key)})`;
+  if (kind === "set") return `the member ${shown(key)} of ${path}`;
+  if (/^\d+$/.test(String(key))) return `${path}[${String(key)}]`;
+  if (path === "") return String(key);
+  return /^[A-Za-z_$][\w$]*$/.test(String(key)) ? `${path}.${String(key)}` : `${path}[${shown(key)}]`;
+}
+
+/**
+ * Copies all containers, so that the result contains no draft and no container twice. Leaves are not copied. A shared container
+ * would make a running member behave differently from one that restored two separate copies from a snapshot.
+ */
+export function copyTree(value: unknown, path: string, depth = 0): unknown {
+  const kind = kindOf(value);
+  if (kind === null) return value;
+  checkDepth(depth, path);
+  const copy = (member: unknown): unknown => copyTree(member, path, depth + 1);
+  if (kind === "set") return new Set(Array.from(value as Set<unknown>, copy));
+  if (kind === "map") return new Map(Array.from(value as Map<unknown, unknown>, ([key, member]) => [copy(key), copy(member)]));
+  const source = value as Record<PropertyKey, unknown>;
+  // Copy every own key, even one that the codec will drop, so that the round trip check can report it.
+  const target = Array.isArray(source)
+    ? Object.assign([], { length: source.length })
+    : (Object.create(Reflect.getPrototypeOf(source)) as object);
+  for (const key of keysOf(source)) setOwn(target, key, copy(source[key]));
+  return target;
+}
+
+export function checkDepth(depth: number, path: string): void {
+  if (depth >= MAX_DEPTH)
+    throw new InvalidValue(
+      `${path || "the result"} contains a cycle, or is nested more than ${MAX_DEPTH} levels deep: refer to other objects by ID`,
+    );
+}
+
+/** The enumerable own keys, including symbols. */
+export function keysOf(value: object): readonly PropertyKey[] {
+  const symbols = Object.getOwnPropertySymbols(value).filter((key) => Object.prototype.propertyIsEnumerable.call(value, key));
+  return symbols.length === 0 ? Object.keys(value) : [...Object.keys(value), ...symbols];
+}
+
+/** An assignment that treats `__proto__` like any other key. */
+export function setOwn(target: object, key: PropertyKey, value: unknown): void {
+  if (key === "__proto__") Object.defineProperty(target, key, { value, writable: true, enumerable: true, configurable: true });
+  else (target as Record<PropertyKey, unknown>)[key] = value;
+}
