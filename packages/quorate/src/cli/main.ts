@@ -127,6 +127,11 @@ const actions: Actions = {
       hasTerminal,
     });
   },
+  locks: async (settings) => {
+    const { locks } = await import("./locks/run.js");
+    await Promise.race([output.write(await locks(settings)), readerGone]);
+    return 0;
+  },
   simulate: async (settings) => {
     const stopRequested = Promise.race([stopSignal(), readerGone]);
     const { simulateCommand } = await import("./simulate/simulate.js");

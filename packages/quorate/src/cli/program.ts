@@ -18,6 +18,7 @@ import { addHold } from "./hold/commands.js";
 import type { HoldSettings } from "./hold/settings.js";
 import { addKv } from "./kv/commands.js";
 import type { KvSettings } from "./kv/settings.js";
+import { addLocks, type LocksSettings } from "./locks/commands.js";
 import {
   type AddArgs,
   addChange,
@@ -49,6 +50,7 @@ export interface Actions {
   readonly watch: (settings: WatchSettings) => Promise<ExitCode>;
   /** Runs a command under a lock, or as the leader. */
   readonly hold: (settings: HoldSettings) => Promise<ExitCode>;
+  readonly locks: (settings: LocksSettings) => Promise<ExitCode>;
   readonly simulate: (settings: SimulateSettings) => Promise<ExitCode>;
   readonly playground: (settings: PlaygroundSettings) => Promise<ExitCode>;
   readonly check: (settings: CheckSettings) => Promise<ExitCode>;
@@ -134,6 +136,7 @@ function build(actions: Actions, output: Output, sources: OptionSources, ended: 
   addKv(program, async (settings) => ended(await actions.kv(settings)));
   addWatch(program, async (settings) => ended(await actions.watch(settings)));
   addHold(program, async (settings) => ended(await actions.hold(settings)));
+  addLocks(program, async (settings) => ended(await actions.locks(settings)));
   addMember(program, actions, ended);
   addSimulate(program, actions, ended);
   addPlayground(program, async (settings) => ended(await actions.playground(settings)));

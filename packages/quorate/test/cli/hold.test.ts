@@ -59,6 +59,42 @@ async function takeAway(name: string): Promise<void> {
   await client.call("/etcdserverpb.Lease/LeaseRevoke", { 1: BigInt(`0x${key.slice(name.length + 1)}`) });
 }
 
+test.concurrent("--try runs the command only if the lock is free", async () => {
+  const first = hold(["lock", "tried", "--try"], "echo mine; read -r line");
+  await first.waitForLine((line) => line === "mine", "that it holds the lock");
+  const second = hold(["lock", "tried", "--try"], "echo never");
+  const both = hold(["lock", "tried", "--try", "--timeout-ms", "5"], "echo never");
+  expect([await second.ended, await both.ended]).toMatchObject([{ code: 124 }, { code: 2 }]);
+  expect([second.lines, second.errors]).toEqual([[], "quorate: the lock tried is held\n"]);
+  first.send("");
+  expect(await first.ended).toMatchObject({ code: 0 });
+});
+
+test.concurrent("locks lists holders and waiters", async () => {
+  await using store = cluster.connect();
+  await using lock = await store.lock("listed/a", { value: "two\nlines" });
+  await using permit = await store.semaphore("listed/b", 2);
+  const stop = new AbortController();
+  const waiting = store.lock("listed/a", { signal: stop.signal }).catch(() => undefined);
+  await untilCandidates("listed/a", 2);
+  const list = async (...words: readonly string[]): Promise<readonly string[]> => {
+    const child = processes.node("locks", MAIN, ["locks", ...words, "--endpoints", cluster.endpoints.join()]);
+    expect(await child.ended).toMatchObject({ code: 0 });
+    return child.lines;
+  };
+  const [table, [json = ""], none] = await Promise.all([list("listed/"), list("listed/a", "--json"), list("unlisted")]);
+  expect(table.map((line) => line.split(/ +/))).toEqual([
+    ["NAME", "KIND", "STATE", "TOKEN", "LEASE", "VALUE"],
+    ["listed/a", "lock", "holds", String(lock.token), expect.any(String), "two\\u000alines"],
+    ["listed/a", "lock", "waits", expect.any(String), expect.any(String)],
+    ["listed/b", "semaphore", "holds", String(permit.token), expect.any(String)],
+  ]);
+  expect(JSON.parse(json)).toMatchObject({ locks: [{ name: "listed/a", holders: [{ value: "two\nlines" }], waiters: [{}] }] });
+  expect(none).toEqual(["No locks are held."]);
+  stop.abort();
+  await waiting;
+});
+
 test.concurrent("the command has a token and standard input, and its exit code is passed on", async () => {
   const first = hold(["lock", "tokens"], 'echo "$QUORATE_TOKEN"; read -r line; echo "$line"; exit 7');
   const token = Number(await first.waitForLine(() => true, "its token"));

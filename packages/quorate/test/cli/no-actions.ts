@@ -11,6 +11,7 @@ export const NO_ACTIONS: Actions = {
   kv: other,
   watch: other,
   hold: other,
+  locks: other,
   simulate: other,
   playground: other,
   check: other,

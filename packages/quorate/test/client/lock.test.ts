@@ -1,6 +1,7 @@
 /** Leases, locks and leadership, by every way to reach a store. */
 import { type Lock, StoreError } from "quorate";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { listJobs, listLocks } from "../../src/client/index.js";
 import { type Reached, WAYS } from "./ways.js";
 
 describe.concurrent.each(WAYS)("%s", (_, reach) => {
@@ -240,5 +241,152 @@ describe.concurrent.each(WAYS)("%s", (_, reach) => {
     await reached.rob("revoked");
     await lost;
     expect(lock.signal.reason).toMatchObject({ code: "lost" });
+  });
+
+  test("tryLock takes a free lock, and only one of several callers gets it", async () => {
+    const { store, other } = reached;
+    const locks = await Promise.all([store, other, store, other].map((each) => each.tryLock("attempt")));
+    const [winner, ...rest] = locks.filter((lock) => lock !== null);
+    expect([winner?.name, rest]).toEqual(["attempt", []]);
+    await winner?.release();
+    await store.put("attempt/data", "not a holder");
+    await using next = await other.tryLock("attempt");
+    expect(next?.token).toBeGreaterThan(winner?.token ?? Number.NaN);
+    expect(await store.tryLock("attempt")).toBeNull();
+  });
+
+  test("many callers on few names exclude each other, and each name's tokens increase", async () => {
+    const { store, other } = reached;
+    const held = new Map<string, number>();
+    const latest = new Map<string, number>();
+    const caller = async (_: unknown, index: number): Promise<void> => {
+      for (let round = 0; round < 3; round += 1) {
+        const name = `crowd ${(index + round) % 20}`;
+        await (index % 3 === 0 ? other : store).lock(name, async ({ token }) => {
+          expect([held.get(name), token > (latest.get(name) ?? 0)]).toEqual([undefined, true]);
+          held.set(name, token);
+          latest.set(name, token);
+          await store.revision();
+          held.delete(name);
+        });
+      }
+    };
+    await Promise.all(Array.from({ length: 50 }, caller));
+  });
+
+  test("leader and observeLeader follow an election, and ignore data under its name", async () => {
+    const { store, other } = reached;
+    await store.put("election/1", "data");
+    const observed = other.observeLeader("election");
+    expect([await other.leader("election"), await observed.next()]).toEqual([undefined, { done: false, value: undefined }]);
+    const elected = observed.next();
+    const first = await store.lock("election", { value: "a" });
+    expect((await elected).value).toEqual({ value: "a", token: first.token });
+    await store.delete("election/1");
+    const waiting = store.lock("election", { value: "b" });
+    expect(await other.leader("election")).toEqual({ value: "a", token: first.token });
+    await first.release();
+    const second = await waiting;
+    expect((await observed.next()).value).toEqual({ value: "b", token: second.token });
+    await second.release();
+    expect(await observed.next()).toEqual({ done: false, value: undefined });
+    await observed.return();
+    await expect(other.observeLeader("election", { signal: AbortSignal.abort() }).next()).rejects.toMatchObject({
+      code: "aborted",
+    });
+  });
+
+  test("a semaphore admits at most its permits, in the order of arrival", async ({ expect }) => {
+    const { store, other, calls } = reached;
+    const [first, second] = [await store.semaphore("pool/a", 2), await other.semaphore("pool/a", 2)];
+    await expect(store.semaphore("pool/a", 2, { timeoutMs: 0 })).rejects.toMatchObject({ code: "timeout" });
+    await store.semaphore("pool", 1, { timeoutMs: 0 }, () => undefined);
+    const admitted: number[] = [];
+    const waiters: Promise<unknown>[] = [];
+    const queue = async (): Promise<unknown> => (await listLocks(calls, "pool/a"))[0];
+    for (const [index, each] of [other, store, other].entries()) {
+      await expect.poll(queue, { timeout: 30_000 }).toMatchObject({ kind: "semaphore", waiters: { length: index } });
+      waiters.push(each.semaphore("pool/a", 2, () => admitted.push(index)));
+    }
+    await expect.poll(queue, { timeout: 30_000 }).toMatchObject({ holders: { length: 2 }, waiters: { length: 3 } });
+    expect(admitted).toEqual([]);
+    await second.release();
+    await Promise.all(waiters);
+    expect([admitted, second.token > first.token, second.signal.aborted]).toEqual([[0, 1, 2], true, true]);
+    const lost = new Promise((resolve) => first.signal.addEventListener("abort", resolve));
+    await reached.rob("_quorate/semaphores/pool%2Fa");
+    await lost;
+    await expect(store.semaphore("pool/a", 0)).rejects.toMatchObject({ code: "invalidArgument" });
+  });
+
+  test("once runs its function in one caller, and the others wait for it", async () => {
+    const { store, other } = reached;
+    const events: string[] = [];
+    const migrate = async (): Promise<void> => {
+      await store.revision();
+      events.push("migrated");
+    };
+    const call = async (each: typeof store): Promise<unknown> => events.push(String(await each.once("migration", migrate)));
+    await Promise.all([store, other, store].map(call));
+    await call(other);
+    expect([events[0], events.slice(1).sort()]).toEqual(["migrated", ["false", "false", "false", "true"]]);
+  });
+
+  test("once runs again after an error, and after its runner has lost the lock", async () => {
+    const { store, other } = reached;
+    await expect(store.once("retried", () => Promise.reject(new Error("broken")))).rejects.toThrow("broken");
+    let successor: Promise<boolean> | undefined;
+    const robbed = store.once("retried", async ({ signal }) => {
+      const lost = new Promise((resolve) => signal.addEventListener("abort", resolve));
+      await reached.rob("_quorate/once/retried");
+      successor = other.once("retried", () => undefined);
+      await lost;
+    });
+    await expect(robbed).rejects.toMatchObject({ code: "lost", outcome: "executed" });
+    expect(await successor).toBe(true);
+  });
+
+  test("a scheduled job runs each tick in one process, and records its last run", async ({ expect }) => {
+    const { store, other, calls } = reached;
+    const ticks: string[] = [];
+    const jobs = await Promise.all(
+      [store, other, store].map((each) => each.schedule("tick", "* * * * * *", ({ tick }) => ticks.push(tick.toISOString()))),
+    );
+    await expect.poll(() => ticks.length, { timeout: 60_000 }).toBeGreaterThanOrEqual(2);
+    await expect.poll(() => listJobs(calls), { timeout: 60_000 }).toMatchObject([{ name: "tick", state: "succeeded" }]);
+    await Promise.all(jobs.map((job) => job.stop()));
+    expect(ticks).toEqual([...new Set(ticks)].sort());
+    await expect(store.schedule("tick", "* * * * * *", undefined as never)).rejects.toMatchObject({ code: "invalidArgument" });
+  });
+
+  test("listLocks tells holders from waiters and from data", async ({ expect }) => {
+    const { store, other, calls } = reached;
+    await store.put("listed/1", "data");
+    const lock = await store.lock("listed", { value: "first" });
+    const next = other.lock("listed", { value: "second" });
+    await expect
+      .poll(() => listLocks(calls, "listed"), { timeout: 30_000 })
+      .toMatchObject([{ name: "listed", holders: [{ value: "first", token: lock.token }], waiters: [{ value: "second" }] }]);
+    await lock.release();
+    await (await next).release();
+    expect(await listLocks(calls, "listed")).toEqual([]);
+  });
+
+  // This test waits for a lease to expire, so it belongs among the concurrent tests.
+  test("a key with ttlMs expires, unless it is overwritten without", async ({ expect }) => {
+    const { store } = reached;
+    const begin = performance.now();
+    await store.put("ttl/kept", "1", { ttlMs: 2000 });
+    await store.put("ttl/kept", "2");
+    await store.put("ttl/put", "1", { ttlMs: 2000 });
+    await store.compareAndSwap("ttl/counter", 0, "1", { ttlMs: 2000 });
+    await store.increment("ttl/counter");
+    await store.transact((transaction) => {
+      transaction.put("ttl/short", "1", { ttlMs: 2000 });
+      transaction.put("ttl/long", "1", { ttlMs: 3_600_000 });
+    });
+    const keys = async (): Promise<string[]> => (await store.list("ttl/")).map(({ key }) => key);
+    await expect.poll(keys, { timeout: 60_000 }).toEqual(["ttl/kept", "ttl/long"]);
+    expect(performance.now() - begin).toBeGreaterThan(2000);
   });
 });

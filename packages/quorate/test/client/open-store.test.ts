@@ -195,7 +195,7 @@ test("options that would be ignored cause one warning each", async () => {
     await store.get("a", 5000 as never);
     await store.lock("l", { timeout: 5, ttlMs: 5000 } as never, () => undefined);
     await store.transact((transaction) => transaction.put("a", "1", { ttl: 5 } as never));
-    await store.list("", { stale: true, limit: undefined } as never);
+    await store.list("", { stale: true, ttl: undefined } as never);
   }
   expect(warnings).toEqual([
     'put ignores the unknown option "ttl": it accepts signal, timeoutMs, lease, ttlMs',

@@ -1,6 +1,10 @@
 /** Keys and values, by every way to reach a store. */
-import { bytes, json } from "quorate";
+import { bytes, json, type ScanOptions } from "quorate";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { rangeOf } from "../../src/client/keys.js";
+import { range } from "../../src/client/kv.js";
+import { Lease } from "../../src/protocol/gen/lease_pb.js";
+import { collectWarnings } from "./warnings.js";
 import { type Reached, WAYS } from "./ways.js";
 
 describe.each(WAYS)("%s", (_, reach) => {
@@ -112,5 +116,83 @@ describe.each(WAYS)("%s", (_, reach) => {
     await refused(store.put("large", "x".repeat(3_000_000)), { code: "tooLarge", outcome: "not-executed" });
     expect(await store.get("large")).toBeUndefined();
     await refused(store.get("a", { signal: AbortSignal.abort("why") }), { code: "aborted", cause: "why" });
+  });
+
+  test("increments add up, and each caller gets its own value", async () => {
+    const { store, other } = reached;
+    const before = await store.revision();
+    const values = await Promise.all(
+      Array.from({ length: 200 }, (_, index) => (index % 2 === 0 ? store : other).increment("count")),
+    );
+    expect(values.toSorted((a, b) => a - b)).toEqual(Array.from({ length: 200 }, (_, index) => index + 1));
+    expect((await store.revision()) - before).toBeLessThanOrEqual(2);
+    expect([await store.increment("count", -250), await store.as(json<number>()).get("count")]).toEqual([-50, -50]);
+  });
+
+  test("an increment that cannot be applied changes nothing", async () => {
+    const { store } = reached;
+    await store.put("word", "many");
+    await expect(store.increment("word")).rejects.toMatchObject({ code: "badValue", outcome: "not-executed" });
+    await expect(store.increment("huge", 0.5)).rejects.toMatchObject({ code: "invalidArgument" });
+    const results = await Promise.allSettled([Number.MAX_SAFE_INTEGER, 1, -1].map((by) => store.increment("huge", by)));
+    expect(results.map(({ status }) => status)).toEqual(["fulfilled", "rejected", "fulfilled"]);
+    expect([await store.get("word"), await store.get("huge")]).toEqual(["many", String(Number.MAX_SAFE_INTEGER - 1)]);
+  });
+
+  test("list and scan page through one revision, and do not count lock keys toward the limit", async () => {
+    const { store } = reached;
+    const keys = Array.from({ length: 250 }, (_, index) => `paged/k${String(index).padStart(3, "0")}`);
+    for (const part of [keys.slice(0, 125), keys.slice(125)])
+      await store.transact((transaction) => {
+        for (const key of part) transaction.put(key, "");
+      });
+    await using _lock = await store.lock("paged/a");
+    for (const limit of [0, 1, 101, 999])
+      expect((await store.list("paged/", { limit })).map(({ key }) => key)).toEqual(keys.slice(0, limit));
+    const scanned = async (options: ScanOptions, each = async (): Promise<unknown> => null): Promise<string[]> => {
+      const found: string[] = [];
+      for await (const { key } of store.scan("paged/", options)) if (found.push(key) === 1) await each();
+      return found;
+    };
+    expect(await scanned({ startAfter: "paged/k009", limit: 2 })).toEqual(["paged/k010", "paged/k011"]);
+    expect([await scanned({ startAfter: "z" }), await scanned({ startAfter: "", limit: 1 })]).toEqual([[], ["paged/k000"]]);
+    expect(await scanned({}, () => store.delete("paged/k249"))).toEqual(keys);
+    const compact = async (): Promise<void> => reached.compact(await store.put("unrelated", ""));
+    await expect(scanned({}, compact)).rejects.toMatchObject({ code: "compacted" });
+  });
+
+  test("a transaction that lists with a limit conflicts only with changes up to its last entry", async () => {
+    const { store } = reached;
+    for (const key of ["queue/b", "queue/c"]) await store.put(key, "");
+    const firsts = async (added: string): Promise<unknown[]> => {
+      const seen: unknown[] = [];
+      await store.transact(async (transaction) => {
+        seen.push(...(await transaction.list("queue/", { limit: 1 })).map(({ key }) => key));
+        if (seen.length === 1) await store.put(added, "");
+        transaction.put("taken", "");
+      });
+      return seen;
+    };
+    expect([await firsts("queue/d"), await firsts("queue/a")]).toEqual([["queue/b"], ["queue/b", "queue/a"]]);
+  });
+
+  test("keys with the same long TTL share a lease, and get a new one if it is revoked", async () => {
+    const { store, calls } = reached;
+    const leaseOf = async (key: string): Promise<bigint> => {
+      await store.put(key, "", { ttlMs: 86_400_000 * 30 });
+      return (await range(calls, rangeOf(key))).response.kvs[0]?.lease ?? 0n;
+    };
+    const id = await leaseOf("session 1");
+    expect(await leaseOf("session 2")).toBe(id);
+    expect((await calls.rpc(Lease.method.leaseTimeToLive, { ID: id }, "read")).grantedTTL).toBe(86_400n * 30n + 60n);
+    await calls.rpc(Lease.method.leaseRevoke, { ID: id }, "write");
+    expect([0n, id]).not.toContain(await leaseOf("session 3"));
+  });
+
+  test("an invalid ttlMs or limit is ignored with a warning, as in earlier releases", async () => {
+    const { store } = reached;
+    collectWarnings();
+    await store.put("lenient/a", "1", { ttlMs: -1 });
+    expect(await store.list("lenient/", { limit: -1 })).toHaveLength(1);
   });
 });

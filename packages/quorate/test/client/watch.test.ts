@@ -1,5 +1,6 @@
 /** Watching keys, by every way to reach a store. */
-import type { Change, Store } from "quorate";
+import { setImmediate } from "node:timers/promises";
+import { type Change, json, type Store } from "quorate";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { collectWarnings } from "./warnings.js";
 import { type Reached, WAYS } from "./ways.js";
@@ -188,5 +189,27 @@ describe.each(WAYS)("%s", (_, reach) => {
     await next;
     expect(first).toBe("eight=3");
     await Promise.all([saved.return(), fromNow.return()]);
+  });
+
+  test("a mirror starts with the current keys, and never shows part of a transaction", async () => {
+    const write = (value: number): Promise<void> =>
+      reached.other.transact((transaction) => {
+        for (const key of ["mirror/a", "mirror/b"]) transaction.put(key, String(value));
+      });
+    await write(0);
+    await using _lock = await store.lock("mirror/lock");
+    using mirror = await store.as(json<number>()).mirror("mirror/");
+    expect(Object.fromEntries(mirror)).toEqual({ "mirror/a": 0, "mirror/b": 0 });
+    const writes = Promise.all([1, 2, 3].map(write)).then(() => write(4));
+    while (mirror.get("mirror/a") !== 4) {
+      expect(mirror.get("mirror/b")).toBe(mirror.get("mirror/a"));
+      await setImmediate();
+    }
+    await writes;
+    collectWarnings();
+    await store.delete("mirror/a");
+    const revision = await store.put("mirror/b", "not JSON");
+    await expect.poll(() => mirror.revision, { timeout: 30_000 }).toBe(revision);
+    expect(mirror.size).toBe(0);
   });
 });

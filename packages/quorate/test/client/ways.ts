@@ -21,6 +21,8 @@ export interface Reached {
   readonly store: Store;
   /** Another client of the same cluster; the same store where there can be only one. */
   readonly other: Store;
+  /** A connection for plain requests. */
+  readonly calls: Calls;
   /** What an operator may do. */
   readonly compact: (revision: number) => Promise<void>;
   /** Revokes the leases of all who hold or wait for the lock of this name. */
@@ -38,6 +40,7 @@ function withOperator(store: Store, other: Store, server: Server, tls?: Certific
   return {
     store,
     other,
+    calls,
     async compact(revision) {
       await calls.call("/etcdserverpb.KV/Compact", encodeCompactionRequest({ revision, physical: true }), "write");
     },

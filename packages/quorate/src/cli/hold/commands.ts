@@ -13,7 +13,8 @@ and all its descendants have exited. If the lock may have been lost, they all re
   quorate lock backups -- ./backup.sh --full
   quorate lead reports -- node reports.js
 
-Exits with 124 if the lock was not acquired within --timeout-ms, and with 125 if it was lost or the cluster did not respond.
+Exits with 124 if the lock was not acquired with --try or within --timeout-ms, and with 125 if it was lost or the cluster did not
+respond.
 `;
 
 export function addHold(program: Command, take: (settings: HoldSettings) => Promise<void>): void {
@@ -27,9 +28,8 @@ export function addHold(program: Command, take: (settings: HoldSettings) => Prom
       .option("--no-wait-children", "release the lock when the command exits, even if its child processes are still running")
       .addHelpText("after", notes(HELP))
       .action((name: string, command: string[], args: HoldArgs) => take(holdSettings(kind, name, command, args)));
-  add("lock", "Run a command while holding a lock.").option(
-    "--timeout-ms <n>",
-    "how long to wait for the lock (default: no limit)",
-  );
+  add("lock", "Run a command while holding a lock.")
+    .option("--timeout-ms <n>", "how long to wait for the lock (default: no limit)")
+    .option("--try", "do not wait: exit with 124 if the lock is held");
   add("lead", "Run a command on the elected leader. If leadership is lost, the command is stopped and the next leader runs it.");
 }

@@ -1,6 +1,7 @@
 /** `quorate lock` and `quorate lead`: run a command under a named lock. */
 import { closeSync, constants as files, openSync } from "node:fs";
 import { constants, hostname } from "node:os";
+import { hasCode } from "../../client/errors.js";
 import { connect, StoreError } from "../../client/index.js";
 import { CommandFailure, type ExitCode } from "../failure.js";
 import { TERMINATING } from "./guard-messages.js";
@@ -44,6 +45,7 @@ export async function hold(settings: HoldSettings, { warn, isTerminal, hasTermin
     return lock.signal.aborted ? LOST : code;
   } catch (error) {
     if (command.endedBy !== null) return SIGNAL_BASE + constants.signals[command.endedBy];
+    if (timeoutMs === 0 && hasCode(error, "timeout")) throw new CommandFailure(`the lock ${name} is held`, NOT_FREE, error);
     if (error instanceof StoreError) throw new CommandFailure(error.message, error.code === "timeout" ? NOT_FREE : LOST, error);
     throw error;
   } finally {

@@ -6,6 +6,7 @@ import { parseWhole } from "../values.js";
 export interface HoldArgs extends ConnectionArgs {
   readonly ttl: string;
   readonly timeoutMs?: string;
+  readonly try?: true;
   readonly waitChildren: boolean;
 }
 
@@ -26,17 +27,20 @@ export function holdSettings(
   kind: HoldSettings["kind"],
   name: string,
   [program, ...args]: readonly string[],
-  { ttl, timeoutMs, waitChildren, ...connection }: HoldArgs,
+  { ttl, timeoutMs, try: isTry, waitChildren, ...connection }: HoldArgs,
 ): HoldSettings {
   if (name === "") throw usage("the name is empty: specify the name of the lock or election");
   if (program === undefined) throw usage(`there is no command to run: quorate ${kind} ${name} -- COMMAND`);
+  if (isTry && timeoutMs !== undefined)
+    throw usage("--try does not wait, so it cannot be combined with --timeout-ms: remove one of them");
+  const defaultTimeoutMs = isTry ? 0 : null;
   return {
     kind,
     name,
     command: [program, ...args],
     ...connectionOf(connection),
     ttlMs: 1000 * parseWhole("--ttl", ttl, 2, 86_400),
-    timeoutMs: timeoutMs === undefined ? null : parseWhole("--timeout-ms", timeoutMs, 1),
+    timeoutMs: timeoutMs === undefined ? defaultTimeoutMs : parseWhole("--timeout-ms", timeoutMs, 1),
     waitsForChildren: waitChildren,
   };
 }

@@ -1,0 +1,43 @@
+/** `quorate locks`: prints who holds and who waits for each lock. */
+import { Calls } from "../../client/calls.js";
+import { clientCredentials, listLocks, RemoteChannel, StoreError } from "../../client/index.js";
+import type { LockStatus } from "../../protocol/index.js";
+import { CommandFailure } from "../failure.js";
+import { alignColumns } from "../table.js";
+import type { LocksSettings } from "./commands.js";
+
+const TIMEOUT_MS = 5000;
+const MAX_VALUE_LENGTH = 80;
+
+/** Resolves with the text to print. */
+export async function locks({ endpoints, tls, prefix, json }: LocksSettings): Promise<string> {
+  const calls = new Calls(RemoteChannel.to(endpoints, clientCredentials(tls)));
+  try {
+    const found = await listLocks(calls, prefix, { timeoutMs: TIMEOUT_MS });
+    return `${json ? JSON.stringify({ locks: found }) : locksText(found)}\n`;
+  } catch (error) {
+    throw error instanceof StoreError ? new CommandFailure(error.message, 1, error) : error;
+  } finally {
+    await calls.close();
+  }
+}
+
+function locksText(found: readonly LockStatus[]): string {
+  if (found.length === 0) return "No locks are held.";
+  const rows = found.flatMap(({ name, kind, holders, waiters }) =>
+    [...holders, ...waiters].map(({ token, lease, value }, place) => [
+      printable(name),
+      kind,
+      place < holders.length ? "holds" : "waits",
+      String(token),
+      lease,
+      printable(value.length > MAX_VALUE_LENGTH ? `${value.slice(0, MAX_VALUE_LENGTH)}…` : value),
+    ]),
+  );
+  return alignColumns(["NAME", "KIND", "STATE", "TOKEN", "LEASE", "VALUE"], rows, new Set(["TOKEN"])).join("\n");
+}
+
+/** Names and values come from other clients, and must not break the table or control the terminal. */
+function printable(text: string): string {
+  return text.replace(/[\p{Cc}\p{Bidi_Control}]/gu, (control) => `\\u${control.charCodeAt(0).toString(16).padStart(4, "0")}`);
+}

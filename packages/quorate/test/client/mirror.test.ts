@@ -1,0 +1,58 @@
+/** A mirror reloads when its watch cannot continue. These tests run on a fake clock. */
+import { afterEach, beforeEach, expect, test, vi } from "vitest";
+import { text } from "../../src/client/codec.js";
+import { type Mirror, type MirrorOptions, openMirror } from "../../src/client/recipes/mirror.js";
+import { ScriptedCluster, settle } from "./scripted-cluster.js";
+
+let cluster: ScriptedCluster;
+beforeEach(() => {
+  vi.useFakeTimers();
+  cluster = new ScriptedCluster();
+  cluster.store.put({ key: "config/a", value: "old" });
+});
+afterEach(() => {
+  cluster.calls.beginToClose();
+  vi.useRealTimers();
+});
+
+const open = (options: MirrorOptions = {}): Promise<Mirror<string>> => openMirror(cluster.context, text, "config/", options);
+
+test("after a compaction, it keeps its contents until it has reloaded, and then follows changes again", async () => {
+  const mirror = await open();
+  await settle();
+  cluster.dropsWatchResponses = true;
+  cluster.store.delete({ key: "config/a" });
+  cluster.store.put({ key: "config/b", value: "new" });
+  cluster.store.compact(cluster.store.machine.currentRevision);
+  const duringReload: unknown[] = [];
+  cluster.beforeResponse = () => duringReload.push(Object.fromEntries(mirror));
+  cluster.reconnectWatches();
+  await settle();
+  expect([duringReload, Object.fromEntries(mirror)]).toEqual([[{ "config/a": "old" }], { "config/b": "new" }]);
+  cluster.store.put({ key: "config/c", value: "newer" });
+  await settle();
+  expect([mirror.get("config/c"), mirror.revision]).toEqual(["newer", cluster.store.machine.currentRevision]);
+});
+
+test("after a restore, it goes back to the restored contents", async () => {
+  const backup = new ScriptedCluster();
+  backup.store.put({ key: "config/a", value: "old" });
+  cluster.store.put({ key: "config/b", value: "lost" });
+  const mirror = await open();
+  await settle();
+  cluster.unary = backup.unary.bind(backup);
+  cluster.stream = backup.stream.bind(backup);
+  cluster.reconnectWatches();
+  await settle();
+  expect([Object.fromEntries(mirror), mirror.revision]).toEqual([{ "config/a": "old" }, 2]);
+});
+
+test("close and the signal stop the updates", async () => {
+  const stop = new AbortController();
+  const [closed, aborted] = [await open(), await open({ signal: stop.signal })];
+  closed.close();
+  stop.abort();
+  cluster.store.put({ key: "config/a", value: "new" });
+  await settle();
+  expect([closed.get("config/a"), aborted.get("config/a")]).toEqual(["old", "old"]);
+});
