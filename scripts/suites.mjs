@@ -101,6 +101,11 @@ export const SUITES = {
     program: "scripts/contract.mjs",
     synopsis: "",
   },
+  pm2: {
+    about: "four workers share a directory under PM2, and are reloaded and killed",
+    program: "scripts/pm2.mjs",
+    synopsis: "",
+  },
   etcdctl: { about: "etcdctl 3.5 and 3.6, and etcd's Go client", program: "scripts/etcdctl.mjs", synopsis: "" },
   grpc: {
     about: "gRPC clients in several languages, curl and h2load",

@@ -62,11 +62,11 @@ export class LocalChannel implements Channel {
         give(() => reject(new CallError(CallCode.DEADLINE_EXCEEDED, `no response within ${timeoutMs} ms`)));
       const timer = setTimeout(expire, Math.min(timeoutMs + GRACE_MS, MAX_TIMER_MS));
       signal?.addEventListener("abort", abort, { once: true });
-      const context = contextOf(path, timeoutMs);
+      const context = this.#contextOf(path, timeoutMs);
       const answer = async (): Promise<Reply> => method.handle(request, context);
       const counts = countsOf(method);
       const startedAt = performance.now();
-      counts.started += 1;
+      counts.begin(request.length);
       answer().then(
         (reply) => {
           counts.end(GrpcCode.OK, startedAt);
@@ -82,7 +82,7 @@ export class LocalChannel implements Channel {
   }
 
   stream(path: string, listener: StreamListener): ClientStream {
-    const stream = openStream(() => this.#method(path, "stream"), contextOf(path, null), {
+    const stream = openStream(() => this.#method(path, "stream"), this.#contextOf(path, null), {
       message: (bytes) => listener.message(bytes),
       ended: (error) => {
         this.#streams.delete(stream);
@@ -109,10 +109,15 @@ export class LocalChannel implements Channel {
     if (method?.kind !== kind) throw new RefusedCall(CallCode.UNIMPLEMENTED, `the server has no method ${path}`);
     return method as Extract<Method, { readonly kind: Kind }>;
   }
-}
 
-function contextOf(path: string, timeoutMs: number | null): CallContext {
-  return { path, caller: IN_PROCESS, metadata: {}, timeoutMs };
+  #contextOf(path: string, timeoutMs: number | null): CallContext {
+    return { path, caller: IN_PROCESS, metadata: {}, timeoutMs, countsOf: this.#countsOf };
+  }
+
+  readonly #countsOf: NonNullable<CallContext["countsOf"]> = (path) => {
+    const method = this.#routes.get(path);
+    return method === undefined ? undefined : countsOf(method);
+  };
 }
 
 function joined(reply: Reply): Uint8Array {
