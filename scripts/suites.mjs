@@ -123,6 +123,11 @@ export const SUITES = {
     program: "scripts/install-test.mjs",
     synopsis: "[--from tarballs|git] [--npm <version>] [--port-shift <n>]",
   },
+  portability: {
+    about: "an application runs with pnpm, as esbuild bundles, on Bun and Deno, and on an emulation of Windows",
+    program: "scripts/portability.mjs",
+    synopsis: "[--only pnpm,esm,cjs,windows,bun,deno] [--scenarios embedded,connect,…]",
+  },
   platform: {
     about: "the tests that depend most on Node.js, for use with scripts/with-node.sh",
     files: [`${RAFT}/platform`, `${QUORATE}/transport`, `${QUORATE}/server`, `${QUORATE}/cli`, "examples"],

@@ -28,6 +28,7 @@ import { follow, publish, untilReplayed } from "./member-tasks.js";
 import { checkFits } from "./memory/check.js";
 import { collectEarly, collectLate } from "./memory/garbage.js";
 import { availableMemory, type MemoryPlan, planMemory } from "./memory/plan.js";
+import { loadMetrics } from "./metrics/load.js";
 import type { ServerMetrics } from "./metrics/server-metrics.js";
 import { nodeOptions } from "./node-options.js";
 import { checkServerOptions, clientUrlOf, type ServerOptions, withoutPeerSchemes } from "./options.js";
@@ -221,6 +222,6 @@ function spaceOptions(options: ServerOptions, memory: MemoryPlan, warn: (message
 }
 
 async function openMetrics(...about: ConstructorParameters<typeof ServerMetrics>): Promise<ServerMetrics> {
-  const { ServerMetrics } = await import("./metrics/server-metrics.js");
+  const { ServerMetrics } = await loadMetrics();
   return new ServerMetrics(...about);
 }

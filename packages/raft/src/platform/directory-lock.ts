@@ -16,6 +16,7 @@ import { closeSync, existsSync, linkSync, openSync, readdirSync, symlinkSync, un
 import { connect, createServer, type Server } from "node:net";
 import { tmpdir } from "node:os";
 import { join, resolve as resolvePath } from "node:path";
+import { lockWithPipe } from "./windows.js";
 
 /** A held lock on a directory. */
 export interface DirectoryLock {
@@ -28,6 +29,7 @@ const ATTEMPTS = 200;
 
 /** Returns null if another process holds the lock. Throws the system error if that cannot be determined. */
 export async function lockDirectory(directory: string): Promise<DirectoryLock | null> {
+  if (process.platform === "win32") return lockWithPipe(directory);
   const { path: sockets, dispose } = shortPathTo(directory);
   try {
     for (let attempt = 0; attempt < ATTEMPTS; attempt += 1) {

@@ -11,6 +11,7 @@ import { basename, dirname, join, resolve } from "node:path";
 import { type Disk, type DiskCallback, DiskError, type DiskErrorCode, type DiskFile, type DiskResult } from "../runtime/ports.js";
 import { type DirectoryLock, lockDirectory } from "./directory-lock.js";
 import { QuickSyncs } from "./quick-syncs.js";
+import { flushDirectory, retryWhileInUse } from "./windows.js";
 
 const WORDS: Readonly<Record<Exclude<DiskErrorCode, "OTHER">, string>> = {
   ENOENT: "there is no such file or directory",
@@ -150,10 +151,10 @@ export function createDisk(directory: string): Disk {
       makeDurably(at(path), ended("mkdir", at(path), callback));
     },
     rename(from, to, callback) {
-      fs.rename(at(from), at(to), ended("rename", at(to), callback));
+      changeName((done) => fs.rename(at(from), at(to), done), ended("rename", at(to), callback));
     },
     remove(path, callback) {
-      fs.unlink(at(path), ended("unlink", at(path), callback));
+      changeName((done) => fs.unlink(at(path), done), ended("unlink", at(path), callback));
     },
     syncDirectory(path, callback) {
       syncFolder(at(path), ended("fsync", at(path), callback));
@@ -188,7 +189,14 @@ export function locateFile(file: string): { readonly disk: Disk; readonly name: 
   return { disk: createDisk(dirname(path)), name: basename(path) };
 }
 
+/** Runs a rename or a removal. */
+function changeName(attempt: (done: fs.NoParamCallback) => void, done: fs.NoParamCallback): void {
+  if (process.platform === "win32") retryWhileInUse(attempt, done);
+  else attempt(done);
+}
+
 function syncFolder(path: string, done: (error: SystemError | null) => void): void {
+  if (process.platform === "win32") return flushDirectory(path, done);
   fs.open(path, "r", (error, descriptor) => {
     if (error !== null) return done(error);
     fs.fsync(descriptor, (syncError) => fs.close(descriptor, (closeError) => done(syncError ?? closeError ?? null)));

@@ -1,0 +1,134 @@
+// Installs the packed packages with pnpm outside this checkout, and runs an application on other runtimes and as bundles:
+// `npm run suite -- portability [--only bun,deno]`. docs/reference/platforms.md reports the results.
+import { spawnSync } from "node:child_process";
+import { cpSync, existsSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { fileURLToPath } from "node:url";
+import { parseArgs } from "node:util";
+
+const ROOT = fileURLToPath(new URL("..", import.meta.url));
+/** Only catches hangs. */
+const LIMIT_MS = Number(process.env["PORTABILITY_LIMIT_MS"] ?? 120_000);
+const SCENARIOS = ["embedded", "connect", "cluster", "secret", "shared", "thread", "machine"];
+const NODE = process.execPath;
+
+/** @param {readonly string[]} words @param {string} cwd */
+function attempt([command = "", ...args], cwd) {
+  const env = { ...process.env, NO_COLOR: "1", DENO_NO_UPDATE_CHECK: "1", DO_NOT_TRACK: "1" };
+  const { status, stdout, stderr, error } = spawnSync(command, args, {
+    cwd,
+    env,
+    encoding: "utf8",
+    timeout: LIMIT_MS,
+    killSignal: "SIGKILL",
+  });
+  return { status, stdout, output: `${stdout}${stderr}${error?.message ?? ""}` };
+}
+
+/** @param {readonly string[]} words @param {string} cwd */
+function run(words, cwd) {
+  const { status, stdout, output } = attempt(words, cwd);
+  if (status !== 0) throw new Error(`"${words.join(" ")}" exited with ${status}\n${output}`);
+  return stdout;
+}
+
+/** Installs a package on first use, and returns the path of a file in it. @param {string} name @param {string} version @param {string} file */
+function tool(name, version, file) {
+  const cache = join(ROOT, "node_modules", ".cache", `${name.replace("/", "-")}-${version}`);
+  const path = join(cache, "node_modules", name, file);
+  if (existsSync(path)) return path;
+  mkdirSync(cache, { recursive: true });
+  writeFileSync(join(cache, "package.json"), '{"private":true}\n');
+  run(["npm", "install", "--ignore-scripts", "--no-audit", "--no-package-lock", "--prefix", cache, `${name}@${version}`], cache);
+  return path;
+}
+
+/** pnpm hoists nothing here, so an undeclared dependency fails. @param {string} folder */
+function install(folder) {
+  const pack = (/** @type {string} */ name) =>
+    `file:./${run(["npm", "pack", "--silent", "--ignore-scripts", "--pack-destination", folder, `--workspace=${name}`], ROOT).trim()}`;
+  const raft = pack("@quorate/raft");
+  const dependencies = { "@quorate/raft": raft, quorate: pack("quorate") };
+  writeFileSync(
+    join(folder, "package.json"),
+    JSON.stringify({ private: true, dependencies, pnpm: { overrides: { "@quorate/raft": raft } } }),
+  );
+  const registry = run(["npm", "config", "get", "registry"], ROOT).trim();
+  run([NODE, tool("pnpm", "10.34.10", "bin/pnpm.cjs"), "install", "--config.hoist=false", `--registry=${registry}`], folder);
+  cpSync(join(ROOT, "scripts/portability"), folder, { recursive: true });
+}
+
+/** Bundles the application into a folder that has no node_modules. @param {string} folder @param {string} name @param {string[]} flags */
+function bundle(folder, name, ...flags) {
+  const out = join(folder, "..", name);
+  run(
+    [
+      tool("@esbuild/linux-x64", "0.28.2", "bin/esbuild"),
+      "app=app.mjs",
+      "--bundle",
+      "--platform=node",
+      `--outdir=${out}`,
+      ...flags,
+    ],
+    folder,
+  );
+  writeFileSync(join(out, "package.json"), JSON.stringify({ type: flags.includes("--format=esm") ? "module" : "commonjs" }));
+  return [NODE, join(out, "app.js")];
+}
+
+const WORKER = "quorate-worker=node_modules/quorate/dist/embedded/quorate-worker.js";
+
+/**
+ * `command` prepares a target and returns the command that runs the application. `refuses` lists the scenarios that the target
+ * does not support, with the error that they must produce.
+ * @type {Record<string, { command: (folder: string) => string[], refuses?: Record<string, RegExp> }>}
+ */
+const TARGETS = {
+  pnpm: { command: () => [NODE, "app.mjs"] },
+  esm: { command: (folder) => bundle(folder, "esm", "--format=esm", "--minify", WORKER) },
+  cjs: { command: (folder) => bundle(folder, "cjs", "--format=cjs"), refuses: { thread: /mark "quorate" as external/ } },
+  // Worker threads inherit NODE_OPTIONS.
+  windows: { command: () => ["env", "NODE_OPTIONS=--import=./like-windows.mjs", NODE, "app.mjs"] },
+  bun: { command: () => [tool("@oven/bun-linux-x64", "1.5.0", "bin/bun"), "--no-install", "app.mjs"] },
+  deno: { command: () => [tool("@deno/linux-x64-glibc", "2.9.6", "deno"), "run", "--allow-all", "app.mjs"] },
+};
+
+/** @param {string} flag @param {string | undefined} list @param {string[]} known */
+function chosen(flag, list, known) {
+  const names = list?.split(",") ?? known;
+  if (names.every((name) => known.includes(name))) return names;
+  console.error(`portability: ${flag} is "${list}": choose from ${known.join(", ")}`);
+  return process.exit(2);
+}
+
+const { values } = parseArgs({ options: { only: { type: "string" }, scenarios: { type: "string" } } });
+const targets = chosen("--only", values.only, Object.keys(TARGETS));
+const scenarios = chosen("--scenarios", values.scenarios, SCENARIOS);
+if (process.platform !== "linux" || process.arch !== "x64") {
+  console.log("skipped: this suite installs programs for Linux on x64");
+  process.exit(0);
+}
+
+const counts = { passed: 0, failed: 0 };
+const parent = mkdtempSync(join(tmpdir(), "quorate-portability-"));
+try {
+  const folder = join(parent, "project");
+  mkdirSync(folder);
+  install(folder);
+  for (const [name, { command, refuses = {} }] of Object.entries(TARGETS).filter(([each]) => targets.includes(each))) {
+    const words = command(folder);
+    for (const scenario of scenarios) {
+      const { status, stdout, output } = attempt([...words, scenario], folder);
+      const refusal = refuses[scenario];
+      const passed = refusal === undefined ? status === 0 && stdout === "ok\n" : status === 1 && refusal.test(output);
+      counts[passed ? "passed" : "failed"] += 1;
+      const label = `${name}: ${scenario}${refusal === undefined ? "" : " is refused with a clear error"}`;
+      console.log(passed ? `ok      ${label}` : `FAILED  ${label}\n${output.slice(-2000)}`);
+    }
+  }
+} finally {
+  rmSync(parent, { recursive: true, force: true });
+}
+console.log(`${counts.passed} passed, ${counts.failed} failed`);
+process.exitCode = counts.failed === 0 ? 0 : 1;
