@@ -184,7 +184,9 @@ export function promised<T>(
     isSubmitted = true;
     if (signal === undefined || abandon === null || isSettled) return;
     onAbort = () => abandon("aborted");
-    signal.addEventListener("abort", onAbort);
+    // A callback such as `onProgress` may have aborted the signal while the request was being submitted.
+    if (signal.aborted) onAbort();
+    else signal.addEventListener("abort", onAbort);
   });
   return refusal === null ? promise : Promise.reject(madeHere(refusal));
 }
