@@ -14,6 +14,7 @@ const BENCHMARKS = {
   "catch-up": { about: "how long a new member takes to catch up with 1 GiB of state", program: "bench/dist/catch-up.js" },
   leases: { about: "the cost of 10,000 leases, compared with etcd", program: "bench/dist/leases.js" },
   watch: { about: "events per second to 100 watchers of one key, compared with etcd", program: "bench/dist/watch.js" },
+  embedding: { about: "the cost of pause checks, shared and thread, and takeover time", program: "bench/dist/embedding.js" },
   groups: { about: "the cost of 1,000 idle Raft groups", program: "bench/dist/groups.js" },
 };
 

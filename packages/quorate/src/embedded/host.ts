@@ -1,5 +1,5 @@
 /** Runs a member in the current thread, and serves it to other threads and processes through local sockets. */
-import { GrpcServer, SERVER_STOPPED, TOO_MANY_REQUESTS } from "../server/index.js";
+import { availableMemory, GrpcServer, planMemory, SERVER_STOPPED, TOO_MANY_REQUESTS } from "../server/index.js";
 import { controlRoutes } from "./control/service.js";
 import { type LocalListener, listenLocally, prepareSocketFolder } from "./local-socket.js";
 import type { Log } from "./logger.js";
@@ -20,7 +20,15 @@ export async function startHost(options: MemberOptions, log: Log): Promise<Host>
   const { directory } = options;
   const server = await openMember(options, log);
   const control = new GrpcServer({ routes: controlRoutes(server) });
-  const grpc = new GrpcServer({ routes: server.routes, stopError: SERVER_STOPPED, overloadError: TOO_MANY_REQUESTS });
+  const { maxUnfinishedBytes, maxUnreadBytes } = planMemory(
+    Math.min(options.memoryBytes ?? Number.POSITIVE_INFINITY, availableMemory()),
+  );
+  const grpc = new GrpcServer({
+    routes: server.routes,
+    stopError: SERVER_STOPPED,
+    overloadError: TOO_MANY_REQUESTS,
+    limits: { maxUnfinishedBytes, maxUnreadBytes },
+  });
   const listeners: Promise<LocalListener>[] = [];
   let closing: Promise<void> | null = null;
 

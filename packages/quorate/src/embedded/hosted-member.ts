@@ -30,7 +30,7 @@ export async function openHosted(given: MemberOptions, { shared, thread }: Place
   const options = { ...given, directory };
   const start = (): Promise<Host> => (thread ? startHostInThread : startHost)(options, log);
   const host = shared
-    ? await SharedHost.open({ directory, start, mayLeave: "discover" in options, log })
+    ? await SharedHost.open({ directory, start, mayLeave: options.discover !== undefined, log })
     : soleHost(await start());
 
   const control = new ControlClient(directory);
@@ -41,7 +41,8 @@ export async function openHosted(given: MemberOptions, { shared, thread }: Place
   });
   const mismatch = new Promise<StoreError>((report) => {
     void control.started.then(({ id }) => {
-      if (options.name === undefined || options.name === id) return;
+      // With `discover`, the name is only a prefix, and only for a new directory.
+      if (options.name === undefined || options.name === id || options.discover !== undefined) return;
       const why = `${directory} is shared by the processes of member "${id}", but name is "${options.name}"`;
       report(
         new StoreError("dataDirectory", `${why}: pass the same options in all of them, or give each member its own directory`),

@@ -124,10 +124,14 @@ function joined(reply: Reply): Uint8Array {
   return reply instanceof Uint8Array ? reply : Buffer.concat(reply);
 }
 
+/** Removes the prefix that etcd's clients need. It would confuse a program that embeds the store. */
+export function embeddedRefusal({ code, message }: GrpcError | RefusedCall): RefusedCall {
+  return new RefusedCall(code, message.replace(/^etcdserver: /, ""));
+}
+
 function asCallError(error: unknown): CallError {
   if (error instanceof CallError) return error;
-  // The prefix is for etcd's clients. It would confuse a program that embeds the store.
-  if (error instanceof GrpcError) return new RefusedCall(error.code, error.message.replace(/^etcdserver: /, ""));
+  if (error instanceof GrpcError) return embeddedRefusal(error);
   return new RefusedCall(CallCode.INTERNAL, `the server failed: ${error instanceof Error ? error.message : String(error)}`);
 }
 

@@ -1,7 +1,8 @@
 /** A channel to a member in another thread or process: the usual gRPC client, over a local socket. */
 import type { Socket } from "node:net";
 import { setTimeout } from "node:timers/promises";
-import { CallCode, CallError, Endpoint, RemoteChannel } from "../client/index.js";
+import { CallCode, CallError, type CallOptions, Endpoint, RefusedCall, RemoteChannel } from "../client/index.js";
+import { embeddedRefusal } from "./local-channel.js";
 import { connectLocally, type SocketName } from "./local-socket.js";
 
 const RETRY_MS = 20;
@@ -18,6 +19,12 @@ export class SocketChannel extends RemoteChannel {
     super([new Endpoint(directory, { needsLeader: false, openSocket: () => untilConnected(directory, name, closed.signal) })]);
     this.warn = warn;
     this.#closed = closed;
+  }
+
+  override unary(path: string, request: Uint8Array, options: CallOptions): Promise<Uint8Array> {
+    return super.unary(path, request, options).catch((error: unknown) => {
+      throw error instanceof RefusedCall ? embeddedRefusal(error) : error;
+    });
   }
 
   override close(): void {

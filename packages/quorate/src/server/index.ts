@@ -11,6 +11,7 @@ export { describeEvent, type EventLine } from "./log/event-lines.js";
 export { RepeatedWarnings } from "./log/repeated-warnings.js";
 export { untilReplayed } from "./member-tasks.js";
 export { allowV8Flags } from "./memory/garbage.js";
+export { availableMemory, planMemory } from "./memory/plan.js";
 export { checkServerOptions, SERVER_OPTION_NAMES, type ServerOptions } from "./options.js";
 export { openServer, type QuorateServer, type Readiness } from "./server.js";
 export type { ClientTlsOptions } from "./tls/options.js";

@@ -123,6 +123,22 @@ describe.concurrent.each<Partial<StoreOptions>>([{}, { thread: true }, { shared:
     expect(statSync(file).size).toBeGreaterThan(6_000_000);
   });
 
+  test("a membership change can be aborted by its first progress report", async () => {
+    await using store = await open({ cluster: await clusterOf("a") });
+    const stop = new AbortController();
+    const member = { name: "b", address: (await clusterOf("b")).slice(2) };
+    const adding = store.node.membership.add(member, { signal: stop.signal, onProgress: () => stop.abort(), timeoutMs: 10_000 });
+    await expect(adding).rejects.toMatchObject({ code: "aborted" });
+  });
+
+  test("errors do not mention etcd", async () => {
+    await using store = await open();
+    await expect(store.put("a", "x".repeat(1_800_000))).rejects.toMatchObject({
+      code: "tooLarge",
+      message: "request is too large",
+    });
+  });
+
   test("a locked directory is reported with the option that shares it", async () => {
     const directory = processes.folder();
     await using _first = await openStore({ ...SMALL, directory });

@@ -4,6 +4,7 @@ import { CLIENT_LEASES } from "./client-leases.js";
 import { CLIENT_LOCKS } from "./client-locks.js";
 import { CLIENT_RECIPES } from "./client-recipes.js";
 import { CLIENT_WATCHES } from "./client-watches.js";
+import { EMBEDDED } from "./embedded.js";
 import { SERVER_LEASES } from "./server-leases.js";
 import { SERVER_LOCKS } from "./server-locks.js";
 import { SERVER_WATCHES } from "./server-watches.js";
@@ -15,5 +16,6 @@ export const STORE_MUTANTS: readonly StoreMutant[] = [
   ...CLIENT_RECIPES,
   ...SERVER_WATCHES,
   ...SERVER_LOCKS,
+  ...EMBEDDED,
   ...SERVER_LEASES,
 ];
