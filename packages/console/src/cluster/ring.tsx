@@ -53,6 +53,8 @@ export function Ring({ view, selectedNode, selectedMessage, onSelectNode, onSele
           aria-label={message.title}
           title={message.title}
           aria-pressed={message.id === selectedMessage}
+          // A moving marker may be gone by the time a click completes.
+          onPointerDown={() => onSelectMessage?.(message.id)}
           onClick={() => onSelectMessage?.(message.id)}
         />
       ))}
@@ -94,6 +96,7 @@ function Node({ node, at, selected, onSelect }: NodeProps) {
       data-role={role}
       data-condition={condition}
       data-side={at.y < HEIGHT / 2 ? "top" : "bottom"}
+      data-edge={Math.abs(at.x - WIDTH / 2) < 1 ? undefined : at.x < WIDTH / 2 ? "left" : "right"}
       aria-pressed={onSelect === undefined ? undefined : selected}
       disabled={onSelect === undefined}
       title={name}

@@ -3,7 +3,7 @@
 export type RoleView = "leader" | "follower" | "preCandidate" | "candidate" | "learner";
 
 /** Only a node that is "up" shows its role. */
-export type Condition = "up" | "starting" | "joining" | "paused" | "down" | "unreachable";
+export type Condition = "up" | "starting" | "joining" | "outside" | "paused" | "down" | "unreachable";
 
 export interface NodeView {
   /** Unique within the cluster. */
@@ -53,6 +53,7 @@ const CONDITION_LABELS: Readonly<Record<Condition, string>> = {
   up: "Up",
   starting: "Starting",
   joining: "Joining",
+  outside: "Not a member",
   paused: "Paused",
   down: "Down",
   unreachable: "Unreachable",

@@ -41,7 +41,7 @@ try {
   // Storage is disabled, so the theme follows the system.
 }
 
-/** The style of an element with the class `term`. Consecutive terms get hues that are far apart. */
+/** The style of an element with the class `term`. Consecutive terms get hues that are far apart, and term 0 is gray. */
 export function termStyle(term: number): Record<string, string> {
-  return { "--hue": String((115 + term * 137) % 360) };
+  return { "--hue": String((115 + term * 137) % 360), "--chroma": term === 0 ? "0" : "1" };
 }

@@ -1,0 +1,29 @@
+/** The production code that the playground runs. These modules are internal to @quorate/raft, so they are imported by path. */
+export type { Message, Raft, Role } from "../../../../raft/src/core/index.js";
+export { decodeConfiguration } from "../../../../raft/src/core/index.js";
+export type { WantedChange } from "../../../../raft/src/runtime/group/membership.js";
+export { submitChange, submitProposal, submitRead, submitTransfer } from "../../../../raft/src/runtime/group/requests.js";
+export type { CommittedEntry, NodeEvent, RaftError, StateMachine } from "../../../../raft/src/runtime/index.js";
+export { memberName } from "../../../../raft/src/runtime/index.js";
+export { ApplyOrderChecker, numbered, numberOf } from "../../../../raft/src/sim/apply-order-checker.js";
+export { ruleObserver, traceCheck } from "../../../../raft/src/sim/checks.js";
+export { Cluster, firstAddress, type NodeInstance, nameAt } from "../../../../raft/src/sim/cluster.js";
+export { EventHash } from "../../../../raft/src/sim/event-hash.js";
+export type { Member, Note, Observer, Plan, TraceRecord } from "../../../../raft/src/sim/index.js";
+export {
+  Coverage,
+  FAIR_WEATHER,
+  Finding,
+  forgetfulRegisters,
+  parseTrace,
+  Reference,
+  registers,
+  Scheduler,
+  SeededRandom,
+  TraceError,
+  VirtualNetwork,
+  World,
+} from "../../../../raft/src/sim/index.js";
+export { PersistentStateChecker } from "../../../../raft/src/sim/persistent-state-checker.js";
+export { RaftRules } from "../../../../raft/src/sim/raft-rules.js";
+export type { TraceMessage } from "../../../../raft/src/sim/reference/trace.js";

@@ -1,0 +1,134 @@
+/** Reads the two kinds of files that `quorate simulate` writes: a trace, and a plan, which is run again to produce a trace. */
+import { InputError, MAX_FILE_BYTES, MAX_TRACE_NODES, MAX_TRACE_RECORDS } from "../model/limits.js";
+import {
+  Finding,
+  forgetfulRegisters,
+  type Plan,
+  parseTrace,
+  Reference,
+  registers,
+  TraceError,
+  type TraceRecord,
+  World,
+} from "./raft.js";
+import { nameOf } from "./words.js";
+
+export interface Trace {
+  /** The records up to the violation. */
+  readonly records: readonly TraceRecord[];
+  readonly violation: string | null;
+  /** Where the verdict comes from. */
+  readonly note: string;
+}
+
+const REMEDY = "Choose a .trace.jsonl or .plan.json file from quorate simulate.";
+const MAX_VIOLATION_CHARACTERS = 2000;
+
+/** Throws an InputError if the file is not a valid trace or plan. */
+export async function readTrace(file: Blob): Promise<Trace> {
+  if (file.size > MAX_FILE_BYTES)
+    throw new InputError(
+      `It has ${file.size} bytes, and the limit is ${MAX_FILE_BYTES / 2 ** 20} MiB. Open the shrunk trace that quorate simulate wrote.`,
+    );
+  const text = decode(new Uint8Array(await file.arrayBuffer()));
+  const whole = jsonIn(text);
+  const trace = whole !== null && "incidents" in whole ? runPlan(whole) : checkTrace(text);
+  if (trace.records.length === 0) throw new InputError(`It has no records. ${REMEDY}`);
+  const nodes = new Set(trace.records.map(({ node }) => nameOf(node))).size;
+  if (nodes > MAX_TRACE_NODES) throw new InputError(`It has ${nodes} nodes, and the limit is ${MAX_TRACE_NODES}.`);
+  return { ...trace, violation: trace.violation?.slice(0, MAX_VIOLATION_CHARACTERS) ?? null };
+}
+
+/** Removes a byte order mark. Windows PowerShell writes UTF-16 when output is redirected. */
+function decode(bytes: Uint8Array): string {
+  const encoding =
+    bytes[0] === 0xff && bytes[1] === 0xfe ? "utf-16le" : bytes[0] === 0xfe && bytes[1] === 0xff ? "utf-16be" : "utf-8";
+  return new TextDecoder(encoding).decode(bytes);
+}
+
+function jsonIn(text: string): Record<string, unknown> | null {
+  try {
+    const value: unknown = JSON.parse(text);
+    return typeof value === "object" ? (value as Record<string, unknown> | null) : null;
+  } catch {
+    return null;
+  }
+}
+
+function checkTrace(text: string): Trace {
+  let records: TraceRecord[];
+  try {
+    records = parseTrace(text);
+  } catch (error) {
+    if (!(error instanceof TraceError)) throw error;
+    throw new InputError(`It is not a valid trace (${error.message.slice(0, 200)}). ${REMEDY}`);
+  }
+  if (records.length > MAX_TRACE_RECORDS) throw tooLong();
+  const reference = new Reference();
+  for (const [place, record] of records.entries()) {
+    const violation = reference.accept(record);
+    if (violation !== null)
+      return {
+        records: records.slice(0, place + 1),
+        violation,
+        note: `The reference model of Raft rejects record ${place + 1}.`,
+      };
+  }
+  const finding = jsonIn(/\S.*/.exec(text)?.[0] ?? "")?.["finding"];
+  return typeof finding === "string"
+    ? { records, violation: finding, note: "The simulator reported a violation after the last record." }
+    : { records, violation: null, note: "The reference model of Raft accepts every record, and the file reports no violation." };
+}
+
+function tooLong(): InputError {
+  return new InputError(`It has more than ${MAX_TRACE_RECORDS} records. Open the shrunk trace that quorate simulate wrote.`);
+}
+
+/** A plan does not name its workload, so the command's workloads are tried in turn. */
+function runPlan(fields: Record<string, unknown>): Trace {
+  const plan = checkPlan(fields);
+  const correct = runWorkload(plan, registers);
+  if (correct.violation !== null) return correct;
+  const forgetful = runWorkload(plan, forgetfulRegisters);
+  return forgetful.violation === null ? correct : { ...forgetful, note: `${correct.note} ${forgetful.note}` };
+}
+
+function checkPlan(fields: Record<string, unknown>): Plan {
+  const wrong = (name: string, needed: string): InputError =>
+    new InputError(`It is not a valid plan, because "${name}" must be ${needed}. ${REMEDY}`);
+  for (const name of ["seed", "nodes", "standby", "syncMicros", "stormMicros", "stormEvents", "coreExtra"])
+    if (!Number.isSafeInteger(fields[name]) || Number(fields[name]) < 0) throw wrong(name, "a non-negative integer");
+  for (const name of ["incidents", "drift", "priorities"]) if (!Array.isArray(fields[name])) throw wrong(name, "a list");
+  for (const name of ["options", "weather", "clients"])
+    if (typeof fields[name] !== "object" || fields[name] === null) throw wrong(name, "an object");
+  const plan = fields as unknown as Plan;
+  if (plan.nodes < 1 || plan.nodes + plan.standby > MAX_TRACE_NODES)
+    throw wrong("nodes", `from 1 to ${MAX_TRACE_NODES}, including standby`);
+  if (!(plan.clients.count <= 1000)) throw wrong("clients.count", "at most 1000");
+  return plan;
+}
+
+function runWorkload(plan: Plan, workload: typeof registers): Trace {
+  const records: TraceRecord[] = [];
+  const trace = (record: TraceRecord): void => {
+    if (records.push(record) > MAX_TRACE_RECORDS) throw tooLong();
+  };
+  try {
+    const { hash } = new World({ plan, workload, trace }).run();
+    return {
+      records,
+      violation: null,
+      note: `The plan passes with the workload ${workload.name} (event hash ${hash.toString(16)}).`,
+    };
+  } catch (error) {
+    if (records.length > MAX_TRACE_RECORDS) throw tooLong();
+    const isBroken =
+      !(error instanceof Finding) ||
+      records.length === 0 ||
+      error.cause instanceof TypeError ||
+      error.cause instanceof RangeError;
+    if (isBroken)
+      throw new InputError(`The plan cannot be run (${error instanceof Error ? error.message : String(error)}). ${REMEDY}`);
+    return { records, violation: error.complaint, note: `The plan fails with the workload ${workload.name}.` };
+  }
+}

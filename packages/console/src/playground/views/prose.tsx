@@ -1,0 +1,16 @@
+/** Renders an explanation. The engine writes a node's name as ‹a›, so that it can be told apart from the article. */
+export function Prose({ text }: { readonly text: string }) {
+  return (
+    <>
+      {text.split(/‹([^‹›]*)›/).map((part, place) =>
+        place % 2 === 0 ? (
+          part
+        ) : (
+          <span key={place} class="node-name">
+            {part}
+          </span>
+        ),
+      )}
+    </>
+  );
+}

@@ -1,0 +1,83 @@
+/** Opens the files of `quorate simulate` in the playground's engine. */
+import { drawPlan, printTrace, type TraceRecord } from "@quorate/raft/sim";
+import { expect, test } from "vitest";
+import { Finding, forgetfulRegisters, World } from "../../src/playground/engine/raft.js";
+import { Session } from "../../src/playground/engine/session.js";
+import type { Command, Update } from "../../src/playground/model/frame.js";
+import { MAX_FILE_BYTES } from "../../src/playground/model/limits.js";
+import { DEFAULT_LINK } from "../../src/playground/model/link.js";
+
+const plan = drawPlan(1);
+const records: TraceRecord[] = [];
+let finding = "";
+try {
+  new World({ plan, workload: forgetfulRegisters, trace: (record) => records.push(record) }).run();
+} catch (error) {
+  if (!(error instanceof Finding)) throw error;
+  finding = error.complaint;
+}
+const text = printTrace(records, finding);
+const open = (...parts: BlobPart[]): Command => ({ type: "open", file: new File(parts, "run") });
+
+async function playToEnd(command: Command): Promise<Update> {
+  const session = new Session();
+  expect(await session.handle(command)).toMatchObject({ frame: { violation: null } });
+  return (await session.handle({ type: "seek", to: Number.MAX_SAFE_INTEGER })) as Update;
+}
+
+test.each([
+  ["as it was written", text],
+  ["with a BOM and CRLF", `\ufeff${text.replaceAll("\n", "\r\n")}`],
+  ["in UTF-16", new Uint8Array(Buffer.from(`\ufeff${text}`, "utf16le"))],
+  ["as a plan", JSON.stringify(plan, null, 1)],
+])("a failing run %s plays up to its finding", async (_name, content) => {
+  const { frame, history } = await playToEnd(open(content));
+  expect(finding).not.toBe("");
+  expect(frame).toMatchObject({ at: records.length, violation: finding });
+  expect(history?.events.at(-1)).toMatchObject({ why: finding, tone: "bad" });
+});
+
+test("a trace stops at the first step that the reference model rejects", async () => {
+  const place = records.findLastIndex(({ type }) => type === "commitAdvanced");
+  const forged = records.map((record, at) => (at === place ? { ...record, commitIndex: 1_000_000 } : record));
+  const { frame } = await playToEnd(open(printTrace(forged)));
+  expect(frame).toMatchObject({ at: place + 1, violation: expect.stringContaining("The rule:") });
+});
+
+test("a trace without a finding has no violation", async () => {
+  expect((await playToEnd(open(printTrace(records)))).frame.violation).toBeNull();
+});
+
+test("a node shows the entries that it applies, and a message flies until it is received", async () => {
+  const session = new Session();
+  await session.handle(open(text));
+  const frameAt = async (to: number) => ((await session.handle({ type: "seek", to })) as Update).frame;
+  const received = records.findIndex(({ type }) => type === "receive");
+  expect((await frameAt(received)).messages.length - (await frameAt(received + 1)).messages.length).toBe(1);
+  const place = records.findLastIndex(({ type }) => type === "apply");
+  const record = records[place];
+  if (record?.type !== "apply") throw new Error("nothing was applied");
+  const node = (await frameAt(place + 1)).nodes.find(({ name }) => record.node.startsWith(`${name}#`));
+  expect(node?.lastApplied).toBe(record.entry.index);
+  expect(node?.entries).toContainEqual(expect.objectContaining({ index: record.entry.index, term: record.entry.term }));
+});
+
+const manyNodes = Array.from({ length: 17 }, (_, place) => ({ ...records[0], node: `n${place}` }) as TraceRecord);
+
+test.each([
+  ["empty", "", "there is no header"],
+  ["not JSON", "hello", "line 1: not JSON"],
+  ["cut off", text.slice(0, text.indexOf("\n", 2000) - 5), "not JSON"],
+  ["only a header", printTrace([]), "no records"],
+  ["an invalid record", `${printTrace([])}{"type":"stop"}`, 'line 2: stop: "node" must be a string'],
+  ["too many nodes", printTrace(manyNodes), "17 nodes, and the limit is 16"],
+  ["too large", new Uint8Array(MAX_FILE_BYTES + 1), "the limit is 64 MiB"],
+  ["an incomplete plan", '{"incidents":[]}', '"seed" must be'],
+  ["a huge plan", JSON.stringify({ ...plan, nodes: 1e9 }), '"nodes" must be from 1 to 16'],
+  ["a plan with invalid options", JSON.stringify({ ...plan, options: { electionTimeoutMs: -1 } }), "cannot be run"],
+])("a file that is %s is refused, and the current run stays", async (_name, content, message) => {
+  const session = new Session();
+  await session.handle({ type: "load", link: DEFAULT_LINK });
+  expect(await session.handle(open(content))).toEqual({ error: expect.stringContaining(message) });
+  expect(await session.handle({ type: "seek", to: 1000 })).toMatchObject({ frame: { at: 1000, hash: expect.any(String) } });
+});
