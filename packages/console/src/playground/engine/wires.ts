@@ -48,7 +48,9 @@ export class Wires {
     const earlier = this.#heals;
     this.partition = side;
     this.#heals = NAMES.split("").flatMap((from) =>
-      NAMES.split("").filter((to) => this.#separates(from, to)).map((to) => this.network.cut(firstAddress(from), firstAddress(to))),
+      NAMES.split("")
+        .filter((to) => this.#separates(from, to))
+        .map((to) => this.network.cut(firstAddress(from), firstAddress(to))),
     );
     for (const heal of earlier) heal();
     for (const flight of this.flights) if (this.#separates(flight.from, flight.to)) this.#loseMidway(flight);

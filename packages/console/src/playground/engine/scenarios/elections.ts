@@ -85,7 +85,10 @@ export function* splitVote(stage: Stage): Steps {
     "oneVote",
     "‹b› voted for ‹a›, and ‹d› voted for ‹c›, because those requests arrived first. All four votes of term 1 are now taken.",
   );
-  const votes = "abcd".split("").map((name) => nameOf(stage.core(name).votedFor ?? "")).join("");
+  const votes = "abcd"
+    .split("")
+    .map((name) => nameOf(stage.core(name).votedFor ?? ""))
+    .join("");
   yield* stage.all("ac", ({ role }) => role === "follower");
   yield* stage.say(
     "electionTimeout",
