@@ -62,7 +62,7 @@ describe("round trips", () => {
     await round();
     cluster.requests.length = 0;
     await round();
-    expect(cluster.requests).toEqual(["Txn", "Txn", "Txn", "Txn"]);
+    expect(cluster.requests).toEqual(["Txn", "Txn"]);
   });
 
   test("tryLock on a held lock takes one, and writes nothing", async () => {
@@ -81,6 +81,13 @@ describe("a shared transaction", () => {
     expect(callers.map(({ value }) => value !== undefined)).toEqual([true, false, false]);
     const tokens = await Promise.all([1, 2].map(async () => (await acquirePermit(cluster.context, "s", 2, {})).token));
     expect(new Set(tokens).size).toBe(2);
+  });
+
+  test("of releases succeeds for all but the caller whose key is gone", async () => {
+    const locks = await Promise.all([lock("a"), lock("b")]);
+    cluster.store.delete({ key: "a/1" });
+    const results = await Promise.allSettled(locks.map((each) => workLocked(each, () => "done")));
+    expect([results, cluster.leases]).toMatchObject([[{ reason: { code: "lost" } }, { value: "done" }], [2n]]);
   });
 
   test("fails only for the caller that the server rejects", async () => {

@@ -1,11 +1,19 @@
-/** Checks that the holders of a lock or a leadership never overlap, and that their fencing tokens increase. */
+/**
+ * Checks that the holders of a lock or a leadership never overlap, and that their fencing tokens increase.
+ * A semaphore must not have more holders than permits.
+ */
 import type { Tenure } from "./records.js";
 
 export function checkTenures(tenures: readonly Tenure[]): string[] {
   const violations: string[] = [];
   const latest = new Map<string, Tenure>();
   for (const tenure of tenures.toSorted((one, other) => one.from - other.from)) {
-    const { name, token, from } = tenure;
+    const { name, token, from, permits = 1 } = tenure;
+    if (permits > 1) {
+      const holders = tenures.filter((each) => each.name === name && each.from <= from && from < each.to);
+      if (holders.length > permits) violations.push(`${name}: ${holders.length} holders shared ${permits} permits`);
+      continue;
+    }
     const previous = latest.get(name);
     latest.set(name, tenure);
     if (previous === undefined) continue;

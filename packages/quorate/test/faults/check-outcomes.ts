@@ -2,7 +2,7 @@
 import { describeEffect, type Effect, type Event, type LockCall, type Result, type Write } from "./records.js";
 
 /** How often a call with each result may have taken effect. */
-const ALLOWED: Readonly<Record<Result, readonly number[]>> = {
+export const ALLOWED: Readonly<Record<Result, readonly number[]>> = {
   resolved: [1],
   executed: [1],
   unknown: [0, 1],

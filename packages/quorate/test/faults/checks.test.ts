@@ -5,10 +5,11 @@ import { StoreError } from "quorate";
 import { describe, expect, test } from "vitest";
 import { checkTenures } from "./check-locks.js";
 import { checkLockCalls, checkWrites } from "./check-outcomes.js";
+import { checkRecipes } from "./check-recipes.js";
 import { checkWatch } from "./check-watches.js";
 import { ALL_FAULTS, nameOf } from "./faults.js";
 import { drawPlan } from "./plan.js";
-import type { Event, Result, Session, Tenure, Write } from "./records.js";
+import type { Event, Recipes, Result, Session, Tenure, Write } from "./records.js";
 import { settle, Workload } from "./workload.js";
 
 const event = (revision: number, key: string, value?: string): Event => ({ revision, key, value });
@@ -157,5 +158,34 @@ describe("plans", () => {
   test("a hundred seeds schedule every fault", () => {
     const planned = Array.from({ length: 100 }, (_, index) => drawPlan(index + 1)).flat();
     expect(new Set(planned.map(({ fault }) => nameOf(fault)))).toEqual(new Set(ALL_FAULTS.map(nameOf)));
+  });
+});
+
+describe("the checks of recipes", () => {
+  const none: Recipes = { increments: [], ticks: [], onces: [], leaders: [], views: [] };
+  const stored: Event[] = [
+    { revision: 2, key: "n", value: "1" },
+    { revision: 3, key: "n", value: "2" },
+    { revision: 4, key: "d/a", value: "x" },
+    { revision: 4, key: "d/b", value: "x" },
+  ];
+  const run = (event: "started" | "ended" | "resolved", at: number): Recipes["onces"][number] => ({ name: "o", event, at });
+
+  test.each<[string, Partial<Recipes>]>([
+    ["applied 2 time(s)", { increments: [{ key: "n", by: 1, result: "unknown" }] }],
+    ["applied 0 time(s)", { increments: [{ key: "n", by: 4, result: "resolved", value: 4 }] }],
+    ["ran twice", { ticks: [1, 2].map((token) => ({ tick: 1000, token })) }],
+    ["ran again", { onces: [run("ended", 1), run("resolved", 2), run("started", 3)] }],
+    ["resolved before", { onces: [run("started", 1), run("resolved", 2)] }],
+    ["former leader", { leaders: [{ token: 3, floor: 4 }] }],
+    ["revision (any)", { views: [{ revision: undefined, entries: [{ key: "d/a", value: "x" }] }] }],
+    ["revision 4", { views: [{ revision: 4, entries: [] }] }],
+  ])("report %s", (violation, recipes) => {
+    expect(checkRecipes({ ...none, ...recipes }, stored, "d/")).toEqual([expect.stringContaining(violation)]);
+  });
+
+  test("report a semaphore with too many holders", () => {
+    const tenures = [1, 2, 3].map((token) => ({ name: "s", permits: 2, token, from: token, to: 9 }));
+    expect([checkTenures(tenures.slice(1)), checkTenures(tenures)]).toEqual([[], ["s: 3 holders shared 2 permits"]]);
   });
 });

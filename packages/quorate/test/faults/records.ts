@@ -40,6 +40,8 @@ export interface Tenure {
   readonly token: number;
   readonly from: number;
   to: number;
+  /** How many may hold it at once. Default 1. */
+  readonly permits?: number | undefined;
 }
 
 /** One loop over `store.watch`. */
@@ -58,7 +60,27 @@ export interface Watch {
   readonly sessions: Session[];
 }
 
+/** What the calls that are built on the primitives reported. check-recipes.ts reads it. */
+export interface Recipes {
+  /** Each increment adds its own power of two to one of the counters, so a value shows which increments it includes. */
+  readonly increments: {
+    readonly key: string;
+    readonly by: number;
+    readonly result: Result;
+    readonly value?: number | undefined;
+  }[];
+  /** The ticks that the scheduled job ran, with their tokens. */
+  readonly ticks: { readonly tick: number; readonly token: number }[];
+  /** The logical times at which a function passed to `once` started and ended, and at which a call of `once` resolved. */
+  readonly onces: { readonly name: string; readonly event: "started" | "ended" | "resolved"; readonly at: number }[];
+  /** The results of `leader` and `observeLeader`. `floor` is a token that had been granted or reported before the read began. */
+  readonly leaders: { readonly token: number; readonly floor: number }[];
+  /** The contents of a mirror or a scan, and the revision that they must be from, if it is known. */
+  readonly views: { readonly revision: number | undefined; readonly entries: readonly Effect[] }[];
+}
+
 export interface Records {
+  readonly recipes: Recipes;
   readonly writes: Write[];
   readonly lockCalls: LockCall[];
   readonly tenures: Tenure[];

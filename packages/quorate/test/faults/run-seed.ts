@@ -4,11 +4,13 @@ import { GENEROUS_MS, pause, until } from "@quorate/test-support";
 import { connect, type Store } from "quorate";
 import { checkTenures } from "./check-locks.js";
 import { checkLockCalls, checkWrites } from "./check-outcomes.js";
+import { checkRecipes } from "./check-recipes.js";
 import { checkWatch } from "./check-watches.js";
 import type { Cluster } from "./cluster.js";
 import { startHolders } from "./holders.js";
 import { CLIENTS, type ClientName, drawPlan, FAULT_PHASE_MS, type Step } from "./plan.js";
 import { FaultProxy } from "./proxy.js";
+import { startRecipes } from "./recipes.js";
 import { type Event, eventOf, type Records } from "./records.js";
 import { startWatchers } from "./watchers.js";
 import { describeError, END, settle, Workload } from "./workload.js";
@@ -51,6 +53,7 @@ export async function runSeed(seed: number, cluster: Cluster): Promise<SeedRepor
     for (const client of CLIENTS) {
       startWriters(workload, client, stores[client]);
       startHolders(workload, client, stores[client]);
+      startRecipes(workload, client, stores[client]);
     }
     await executePlan(plan, run);
     await recover(run, direct);
@@ -67,6 +70,7 @@ export async function runSeed(seed: number, cluster: Cluster): Promise<SeedRepor
   violations.push(
     ...checkWrites(records.writes, history),
     ...checkLockCalls(records.lockCalls),
+    ...checkRecipes(records.recipes, history, workload.data),
     ...checkTenures(records.tenures),
     ...records.watches.flatMap((watch) => checkWatch(watch, watchedHistory)),
   );

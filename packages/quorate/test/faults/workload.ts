@@ -23,7 +23,13 @@ export async function settle<T>(call: Promise<T>): Promise<Settled<T>> {
 }
 
 export class Workload {
-  readonly records: Records = { writes: [], lockCalls: [], tenures: [], watches: [] };
+  readonly records: Records = {
+    writes: [],
+    lockCalls: [],
+    tenures: [],
+    watches: [],
+    recipes: { increments: [], ticks: [], onces: [], leaders: [], views: [] },
+  };
   readonly violations: string[] = [];
   /** All keys of this seed are below this prefix. */
   readonly root: string;

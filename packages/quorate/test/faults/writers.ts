@@ -21,7 +21,7 @@ interface Call {
 }
 
 export function startWriters(workload: Workload, client: string, store: Store): void {
-  for (const operation of [put, putAndDelete, compareAndSwap, transact]) {
+  for (const operation of [put, putWithTtl, putAndDelete, compareAndSwap, transact]) {
     const name = `${client}.${operation.name}`;
     let count = 0;
     workload.spawn(name, (random) =>
@@ -39,7 +39,7 @@ export function startWriters(workload: Workload, client: string, store: Store): 
 }
 
 /** Short timeouts and aborts make the client give up at arbitrary points of a call. */
-function drawOptions(random: SeededRandom, workload: Workload): () => RequestOptions {
+export function drawOptions(random: SeededRandom, workload: Workload): () => RequestOptions {
   const timeoutMs = pick(random, [5, 300, 2000, 2000, 10_000]);
   const abortMs = random.chance(100) ? random.below(30) : null;
   if (workload.isRecovering) return () => ({});
@@ -71,6 +71,11 @@ function record(
 
 async function put({ workload, store, key, value, options }: Call): Promise<boolean> {
   return record(workload, { method: "put", effects: [{ key, value }] }, await settle(store.put(key, value, options())));
+}
+
+/** The key outlives the seed, so its expiry never appears in the history. */
+function putWithTtl(call: Call): Promise<boolean> {
+  return put({ ...call, options: () => ({ ...call.options(), ttlMs: 86_400_000 }) });
 }
 
 /** A deletion carries no value, so it gets a key of its own to be identifiable in the history. */

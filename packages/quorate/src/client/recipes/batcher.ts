@@ -1,14 +1,14 @@
 /** Combines the operations that concurrent lock calls submit in one turn of the event loop into shared transactions. */
 // Unlike the global, this import keeps working in tests that install fake timers.
 import { setImmediate } from "node:timers";
-import type { RequestOp, ResponseHeader, ResponseOp } from "../../protocol/index.js";
+import type { Compare, RequestOp, ResponseHeader, ResponseOp, TxnRequest } from "../../protocol/index.js";
 import { type Calls, DEFAULT_TIMEOUT_MS, type RequestOptions } from "../calls.js";
 import { StoreError } from "../errors.js";
 import { txn } from "../kv.js";
 import { untilAborted } from "../signals.js";
 
-/** Of the 128 operations that a transaction may have, this leaves enough for nested transactions. */
-const MAX_PARTS = 32;
+/** A transaction may have 128 operations. A part has two, or one that is a nested transaction of one. */
+const MAX_PARTS = 64;
 /** Far below the request limit, so that combining requests does not make them too large. */
 const MAX_BYTES = 64 * 1024;
 
@@ -17,12 +17,16 @@ export interface Part {
   readonly name: string;
   /** They must be safe to execute twice. */
   readonly ops: readonly RequestOp[];
+  /** If the comparison fails, `otherwise` is executed instead of `ops`. It should rarely fail, because that splits the batch. */
+  readonly condition?: { readonly compare: readonly Compare[]; readonly otherwise: RequestOp };
   /** The approximate size of the keys and values in `ops`. */
   readonly bytes: number;
 }
 
 export interface PartResult {
   readonly header: ResponseHeader;
+  /** False if the condition failed. */
+  readonly succeeded: boolean;
   readonly responses: readonly ResponseOp[];
   /** The part was sent more than once. Another copy may have been executed already, or may still be on its way. */
   readonly isRepeated: boolean;
@@ -76,11 +80,16 @@ export class Batcher {
     let sends = earlierSends;
     const options = { timeoutMs, signal: this.#calls.closing, onSend: () => void ++sends };
     try {
-      const success = batch.flatMap(({ part }) => part.ops);
-      const { header, response } = await txn(this.#calls, { success }, "repeatable", options);
+      const { header, response } = await txn(this.#calls, transactionOf(batch), "repeatable", options);
+      const { succeeded } = response;
+      if (!succeeded && batch.length > 1) {
+        // The attempt that was answered has written nothing, so it does not count as a copy.
+        for (const each of batch) void this.#send([each], sends - 1);
+        return;
+      }
       let at = 0;
       for (const { part, resolve } of batch) {
-        resolve({ header, responses: response.responses.slice(at, at + part.ops.length), isRepeated: sends > 1 });
+        resolve({ header, succeeded, responses: response.responses.slice(at, at + part.ops.length), isRepeated: sends > 1 });
         at += part.ops.length;
       }
     } catch (error) {
@@ -92,4 +101,15 @@ export class Batcher {
       }
     }
   }
+}
+
+function transactionOf(batch: readonly Pending[]): TxnRequest {
+  const compare: Compare[] = [];
+  const success: RequestOp[] = [];
+  for (const { part } of batch) {
+    compare.push(...(part.condition?.compare ?? []));
+    success.push(...part.ops);
+  }
+  const otherwise = batch.length === 1 ? batch[0]?.part.condition?.otherwise : undefined;
+  return { compare, success, failure: otherwise === undefined ? [] : [otherwise] };
 }

@@ -4,7 +4,7 @@
  * The lease returns to the pool only with proof that the key is gone and cannot come back. In every other case it is no longer
  * renewed and is revoked, so a failed request never leaves a lock held by a lease that lives on.
  */
-import { candidateKey, conditionalOf, type ResponseHeader, rangeOp, withdrawalOfUntouched } from "../../protocol/index.js";
+import { candidateKey, type ResponseHeader, rangeOp, withdrawalOfUntouched } from "../../protocol/index.js";
 import { StoreError } from "../errors.js";
 import { checkClockOnRead } from "../expiry.js";
 import type { Lease } from "../lease.js";
@@ -108,11 +108,12 @@ export class Claim {
   /** Returns whether it has deleted the key. A delayed copy of this request cannot delete the key of the lease's next claim. */
   async #withdraw(): Promise<boolean> {
     const { key, token } = this;
-    const request = { ...withdrawalOfUntouched(key, token), failure: [rangeOp({ key, keysOnly: true })] };
-    const part = { name: this.#name, ops: [{ kind: "txn", request } as const], bytes: 3 * key.length };
+    const { compare, success } = withdrawalOfUntouched(key, token);
+    const condition = { compare, otherwise: rangeOp({ key, keysOnly: true }) };
+    const part = { name: this.#name, ops: success, condition, bytes: 3 * key.length };
     try {
-      const { responses, isRepeated } = await this.#context.withdrawals.submit(part, { timeoutMs: WITHDRAW_MS });
-      const { succeeded, found } = conditionalOf(responses[0]);
+      const { succeeded, responses, isRepeated } = await this.#context.withdrawals.submit(part, { timeoutMs: WITHDRAW_MS });
+      const found = responses[0]?.kind === "range" ? responses[0].response.kvs[0] : undefined;
       this.wasDeletedUnnoticed = !succeeded && !isRepeated && this.#watchTimer !== null && found?.createRevision !== token;
       return succeeded;
     } catch {

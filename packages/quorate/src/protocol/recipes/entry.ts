@@ -44,7 +44,7 @@ export function entryIfFree(name: Uint8Array, candidate: Candidate): RequestOp {
   return { kind: "txn", request: txnRequest({ compare: [isEmpty], success: [putOp(candidate)], failure: [oldest] }) };
 }
 
-/** Interprets the response to a nested transaction whose failure branch reads one key. */
+/** Interprets the response to `entryIfFree`. `found` is the oldest key. */
 export function conditionalOf(op: ResponseOp | undefined): { readonly succeeded: boolean; readonly found: KeyValue | undefined } {
   if (op?.kind !== "txn") throw new Error("the response does not match the lock request");
   const { succeeded, responses } = op.response;

@@ -25,8 +25,8 @@ export const CLIENT_RECIPES: readonly StoreMutant[] = [
     {
       id: "CX04",
       title: "a late copy of a release deletes the next holder's key",
-      find: "...withdrawalOfUntouched(key, token),",
-      replace: "...withdrawalOfUntouched(key, token), compare: [],",
+      find: "{ compare, otherwise:",
+      replace: "{ compare: [], otherwise:",
     },
     {
       id: "CX05",
@@ -63,8 +63,14 @@ export const CLIENT_RECIPES: readonly StoreMutant[] = [
     {
       id: "CX10",
       title: "one rejected caller fails all callers of its transaction",
-      find: "batch.length > 1 &&",
-      replace: "batch.length > 1000 &&",
+      find: "batch.length > 1 && error",
+      replace: "batch.length > 1000 && error",
+    },
+    {
+      id: "CX31",
+      title: "one deleted key is blamed on all releases of its transaction",
+      find: "!succeeded && batch.length > 1",
+      replace: "!succeeded && batch.length > 1000",
     },
   ]),
   ...bugsIn("client/recipes/lease-pool.ts", "client/lock-reuse.test.ts", [
