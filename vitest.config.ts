@@ -10,6 +10,7 @@ const LONG = [
   "packages/quorate/test/cli/{check,hold,offline,processes,simulate,standard-output,supervisor}.test.ts",
   "packages/quorate/test/client/{docs,failures,held,watch}.test.ts",
   "packages/console/test/playground/**",
+  "packages/quorate/test/embedded/{discovery,docs,node-cluster,placements,pm2,thread}.test.ts",
   "packages/quorate/test/open-server.test.ts",
   "packages/quorate/test/proof/**",
   "packages/quorate/test/server/clients-{etcd3,etcdctl,etcdctl-holding,tls}.test.ts",

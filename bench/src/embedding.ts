@@ -1,6 +1,7 @@
 /** `npm run bench -- embedding`: what an embedded store costs its application, and what `shared` and `thread` add. */
 import { mkdtempSync } from "node:fs";
 import { join } from "node:path";
+import { setTimeout } from "node:timers/promises";
 import { Processes } from "@quorate/test-support";
 import { openStore, type Store, type StoreOptions, setPauseChecks } from "quorate";
 import { count } from "./markdown.js";
@@ -17,6 +18,7 @@ const PLACEMENTS: readonly (readonly [string, Placement])[] = [
 ];
 const AWAITS = 300_000;
 const LOAD_MS = 1000;
+const SETTLE_MS = 700;
 const VALUE = "x".repeat(100);
 
 const OWNER = `
@@ -79,6 +81,8 @@ async function takeoverMs(options: StoreOptions, keys: number): Promise<number> 
     await owner.waitForLine((line) => line === "open", "that it is open");
     await using store = await openStore(options);
     await fill(store, keys);
+    // Lets the successor finish loading its spare thread, as it would have in a long-running application.
+    await setTimeout(SETTLE_MS);
     const start = performance.now();
     owner.kill("SIGKILL");
     await store.put("after", VALUE, { timeoutMs: 60_000 });

@@ -14,6 +14,15 @@ export interface Host {
   close(isHandover: boolean): Promise<void>;
 }
 
+/** Starts hosts with fixed options. */
+export interface Launcher {
+  start(): Promise<Host>;
+  /** Makes the next `start` faster. */
+  prepare?(): void;
+  /** Frees what `prepare` has allocated, unless `start` has used it. */
+  discard?(): Promise<void>;
+}
+
 const GRACE_MS = 1000;
 
 export async function startHost(options: MemberOptions, log: Log): Promise<Host> {

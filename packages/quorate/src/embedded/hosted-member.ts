@@ -13,7 +13,7 @@ import { checkMemberOptions } from "./open-member.js";
 import type { MemberOptions } from "./options.js";
 import { SharedHost } from "./shared-host.js";
 import { SocketChannel } from "./socket-channel.js";
-import { findWorkerFile, startHostInThread } from "./thread.js";
+import { findWorkerFile, threadLauncher } from "./thread.js";
 
 export interface Placement {
   readonly shared: boolean;
@@ -28,10 +28,10 @@ export async function openHosted(given: MemberOptions, { shared, thread }: Place
   // The working directory may change before a takeover.
   const directory = resolve(given.directory);
   const options = { ...given, directory };
-  const start = (): Promise<Host> => (thread ? startHostInThread : startHost)(options, log);
+  const launcher = thread ? threadLauncher(options, log) : { start: () => startHost(options, log) };
   const host = shared
-    ? await SharedHost.open({ directory, start, mayLeave: options.discover !== undefined, log })
-    : soleHost(await start());
+    ? await SharedHost.open({ directory, launcher, mayLeave: options.discover !== undefined, log })
+    : soleHost(await launcher.start());
 
   const control = new ControlClient(directory);
   const node = remoteNode(control);

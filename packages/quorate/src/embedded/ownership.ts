@@ -5,6 +5,8 @@
  *
  * Each of the other processes keeps an idle connection to the owner, and tries to take the lock when that connection closes. No
  * timeout is involved. A paused owner may resume and write to its files at any time, so it must not be replaced.
+ *
+ * The owner sends one byte to the process that has waited longest. That process prepares to take over, and gets a head start.
  */
 import type { Socket } from "node:net";
 import { setTimeout } from "node:timers/promises";
@@ -12,6 +14,8 @@ import { lockDirectory } from "@quorate/raft/directory-lock";
 import { connectLocally, listenLocally, socketFolder, socketFolderError } from "./local-socket.js";
 
 const RETRY_MS = 20;
+const HEAD_START_MS = 50;
+const YOU_ARE_NEXT = Uint8Array.of(1);
 
 export interface Ownership {
   /** The number of processes that are waiting to take over. */
@@ -27,10 +31,20 @@ export async function tryToOwn(directory: string): Promise<Ownership | null> {
   if (lock === null) return null;
   const unlock = (): Promise<void> => new Promise((resolve) => lock.release(resolve));
   const waiting = new Set<Socket>();
+  let next: Socket | undefined;
+  const nominate = (): void => {
+    const [longest] = waiting;
+    if (longest !== next) longest?.write(YOU_ARE_NEXT);
+    next = longest;
+  };
   const listener = await listenLocally(directory, "owner", (socket) => {
     waiting.add(socket);
-    socket.on("error", () => socket.destroy()).on("close", () => waiting.delete(socket));
-    socket.resume();
+    socket.on("error", () => socket.destroy()).resume();
+    socket.on("close", () => {
+      waiting.delete(socket);
+      nominate();
+    });
+    nominate();
   }).catch(async (error: unknown) => {
     await unlock();
     throw error;
@@ -46,14 +60,15 @@ export async function tryToOwn(directory: string): Promise<Ownership | null> {
 }
 
 /** Resolves when it is worth calling `tryToOwn` again, or when the signal is aborted. */
-export async function untilOwnerIsGone(directory: string, signal: AbortSignal): Promise<void> {
+export async function untilOwnerIsGone(directory: string, signal: AbortSignal, onNominated: () => void): Promise<void> {
   const socket = await connectLocally(directory, "owner");
   // The owner has just taken the lock, or is about to release it.
   if (socket === null) return setTimeout(RETRY_MS);
   const stop = (): void => void socket.destroy();
-  const closed = new Promise((resolve) => socket.resume().once("close", resolve));
+  const closed = new Promise((resolve) => socket.on("data", onNominated).once("close", resolve));
   if (signal.aborted) stop();
   signal.addEventListener("abort", stop);
   await closed;
   signal.removeEventListener("abort", stop);
+  if (socket.bytesRead === 0 && !signal.aborted) await setTimeout(HEAD_START_MS);
 }

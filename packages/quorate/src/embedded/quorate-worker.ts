@@ -1,7 +1,7 @@
 /** The entry point of the worker thread that runs the member with `thread: true`. */
 import { parentPort, workerData } from "node:worker_threads";
 import { errorToData } from "./control/protocol.js";
-import { startHost } from "./host.js";
+import { type Host, startHost } from "./host.js";
 import { createLogger, type Log } from "./logger.js";
 import type { FromThread, ThreadData, ToThread } from "./thread-messages.js";
 
@@ -27,22 +27,21 @@ const log: Log = {
   warn: (message) => post({ type: "warning", message }),
 };
 const proxies = Object.fromEntries(functions.map((option) => [option, () => callInMainThread(option)]));
-const started = startHost({ ...options, ...proxies }, log);
+let host: Host | null = null;
+
+async function run(): Promise<never> {
+  host = await startHost({ ...options, ...proxies }, log);
+  post({ type: "opened" });
+  throw new Error(await host.crashed);
+}
 
 parentPort?.on("message", (message: ToThread) => {
-  if (message.type === "close") {
-    void started.then((host) => host.close(message.isHandover)).then(() => post({ type: "closed" }));
-    return;
+  if (message.type === "open") run().catch((error: unknown) => post({ type: "failed", error: errorToData(error) }));
+  else if (message.type === "close") void host?.close(message.isHandover).then(() => post({ type: "closed" }));
+  else {
+    const call = pendingCalls.get(message.id);
+    pendingCalls.delete(message.id);
+    if (message.type === "returned") call?.resolve(message.value);
+    else call?.reject(new Error(message.message));
   }
-  const call = pendingCalls.get(message.id);
-  pendingCalls.delete(message.id);
-  if (message.type === "returned") call?.resolve(message.value);
-  else call?.reject(new Error(message.message));
 });
-
-started
-  .then(async (host) => {
-    post({ type: "opened" });
-    throw new Error(await host.crashed);
-  })
-  .catch((error: unknown) => post({ type: "failed", error: errorToData(error) }));

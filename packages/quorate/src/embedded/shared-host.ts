@@ -1,7 +1,7 @@
 /** Runs the member of a shared directory whenever this process is its owner. */
 import { setTimeout } from "node:timers/promises";
 import { StoreError } from "../client/index.js";
-import type { Host } from "./host.js";
+import type { Host, Launcher } from "./host.js";
 import { prepareSocketFolder } from "./local-socket.js";
 import type { Log } from "./logger.js";
 import { isLockedError } from "./open-member.js";
@@ -18,7 +18,7 @@ const LINGER_CHECK_MS = 20;
 
 export interface SharedHostOptions {
   readonly directory: string;
-  readonly start: () => Promise<Host>;
+  readonly launcher: Launcher;
   /** The member gives up its vote when its last process closes. */
   readonly mayLeave: boolean;
   readonly log: Log;
@@ -45,7 +45,7 @@ export class SharedHost {
   private constructor(options: SharedHostOptions, first: Term | null) {
     this.#options = options;
     const running = this.#run(first);
-    this.#finished = running.catch(() => undefined);
+    this.#finished = running.catch(() => undefined).then(() => options.launcher.discard?.());
     this.failed = new Promise((resolve) => {
       running.catch((error: Error) => resolve(error instanceof StoreError ? error : new StoreError("failed", error.message)));
     });
@@ -76,11 +76,11 @@ export class SharedHost {
 
   /** Resolves with null if the store is closed first. */
   async #takeOver(): Promise<Term | null> {
-    const { directory, log } = this.#options;
+    const { directory, launcher, log } = this.#options;
     const { signal } = this.#closing;
     let lastWarning = "";
     for (;;) {
-      await untilOwnerIsGone(directory, signal);
+      await untilOwnerIsGone(directory, signal, () => launcher.prepare?.());
       if (signal.aborted) return null;
       try {
         const term = await tryToStart(this.#options);
@@ -96,13 +96,13 @@ export class SharedHost {
 }
 
 /** Resolves with null if another process is the owner. */
-async function tryToStart({ directory, start }: SharedHostOptions): Promise<Term | null> {
+async function tryToStart({ directory, launcher }: SharedHostOptions): Promise<Term | null> {
   const ownership = await tryToOwn(directory);
   if (ownership === null) return null;
   const deadline = performance.now() + BUSY_PATIENCE_MS;
   for (;;) {
     try {
-      return { ownership, host: await start() };
+      return { ownership, host: await launcher.start() };
     } catch (error) {
       if (!isBusy(error) || performance.now() >= deadline) {
         await ownership.release();

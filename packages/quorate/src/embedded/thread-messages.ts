@@ -21,6 +21,8 @@ export type FromThread =
   | { readonly type: "call"; readonly id: number; readonly option: string };
 
 export type ToThread =
+  /** Until then, the thread has only loaded its modules. */
+  | { readonly type: "open" }
   | { readonly type: "close"; readonly isHandover: boolean }
   | { readonly type: "returned"; readonly id: number; readonly value: unknown }
   | { readonly type: "threw"; readonly id: number; readonly message: string };

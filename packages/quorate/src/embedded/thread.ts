@@ -4,7 +4,7 @@ import { fileURLToPath } from "node:url";
 import { Worker } from "node:worker_threads";
 import { invalid, StoreError } from "../client/index.js";
 import { errorFromData } from "./control/protocol.js";
-import type { Host } from "./host.js";
+import type { Host, Launcher } from "./host.js";
 import type { Log } from "./logger.js";
 import type { MemberOptions } from "./options.js";
 import type { FromThread, ThreadData, ToThread } from "./thread-messages.js";
@@ -24,7 +24,32 @@ export function findWorkerFile(): string {
   );
 }
 
-export function startHostInThread(options: MemberOptions, log: Log): Promise<Host> {
+/** A thread spends most of its startup time loading modules, which `prepare` does in advance. */
+export function threadLauncher(options: MemberOptions, log: Log): Launcher {
+  let spare: Thread | null = null;
+  return {
+    async start() {
+      const thread = spare ?? spawnThread(options, log);
+      spare = null;
+      return thread.open();
+    },
+    prepare() {
+      try {
+        spare ??= spawnThread(options, log);
+      } catch {
+        // `start` will fail in the same way, and reports the error.
+      }
+    },
+    discard: async () => spare?.discard(),
+  };
+}
+
+interface Thread {
+  open(): Promise<Host>;
+  discard(): Promise<void>;
+}
+
+function spawnThread(options: MemberOptions, log: Log): Thread {
   const worker = createWorker(options, log);
   const post = (message: ToThread): void => worker.postMessage(message);
   const call = async (id: number, option: string): Promise<void> => {
@@ -51,7 +76,7 @@ export function startHostInThread(options: MemberOptions, log: Log): Promise<Hos
     failure ??= new StoreError("failed", `the member's thread crashed: ${error.message}`, { cause: error });
   });
 
-  return new Promise((resolve, reject) => {
+  const opened = new Promise<Host>((resolve, reject) => {
     void crashed.then((reason) => reject(failure ?? new StoreError("failed", reason)));
     worker.on("message", (message: FromThread) => {
       switch (message.type) {
@@ -72,6 +97,15 @@ export function startHostInThread(options: MemberOptions, log: Log): Promise<Hos
       }
     });
   });
+  // A thread that is discarded is never opened.
+  opened.catch(() => undefined);
+  return {
+    open() {
+      post({ type: "open" });
+      return opened;
+    },
+    discard: async () => void (await worker.terminate()),
+  };
 }
 
 function createWorker(options: MemberOptions, log: Log): Worker {

@@ -1,6 +1,7 @@
 /** What the store does to the process that embeds it. */
 import { tracingChannel } from "node:diagnostics_channel";
-import { Processes } from "@quorate/test-support";
+import type { Worker } from "node:worker_threads";
+import { Processes, until } from "@quorate/test-support";
 import { type CallTrace, openStore } from "quorate";
 import { afterAll, expect, test } from "vitest";
 
@@ -81,6 +82,25 @@ test("await is slowed down only while the application has a signal", async () =>
     "with the lease's signal": true,
     "after closing": false,
   });
+});
+
+test("if the member's thread dies, its store fails, and a prepared thread of another store takes over", async () => {
+  const threads: Worker[] = [];
+  const note = (thread: Worker): void => void threads.push(thread);
+  process.on("worker", note);
+  const options = { directory: processes.folder(), shared: true, thread: true };
+  await using owner = await openStore(options);
+  await using successor = await openStore(options);
+  await successor.put("a", "1");
+  await until(
+    () => threads.length === 2,
+    () => "the successor to prepare a thread",
+  );
+  await threads[0]?.terminate();
+  expect(await owner.failed).toBe("the member's thread exited with code 1");
+  expect(await successor.get("a", { timeoutMs: 60_000 })).toBe("1");
+  process.off("worker", note);
+  expect(threads).toHaveLength(2);
 });
 
 test("calls are published on diagnostics_channel", async () => {
