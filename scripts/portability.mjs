@@ -9,8 +9,8 @@ import { parseArgs } from "node:util";
 
 const ROOT = fileURLToPath(new URL("..", import.meta.url));
 /** Only catches hangs. */
-const LIMIT_MS = Number(process.env["PORTABILITY_LIMIT_MS"] ?? 120_000);
-const SCENARIOS = ["embedded", "connect", "cluster", "secret", "shared", "thread", "machine"];
+const LIMIT_MS = 120_000;
+const SCENARIOS = ["embedded", "connect", "cluster", "secret", "tls", "shared", "thread", "machine"];
 const NODE = process.execPath;
 
 /** @param {readonly string[]} words @param {string} cwd */
@@ -77,6 +77,7 @@ function bundle(folder, name, ...flags) {
   return [NODE, join(out, "app.js")];
 }
 
+const NO_PSK = { secret: /secret needs TLS with pre-shared keys/ };
 const WORKER = "quorate-worker=node_modules/quorate/dist/embedded/quorate-worker.js";
 
 /**
@@ -90,8 +91,8 @@ const TARGETS = {
   cjs: { command: (folder) => bundle(folder, "cjs", "--format=cjs"), refuses: { thread: /mark "quorate" as external/ } },
   // Worker threads inherit NODE_OPTIONS.
   windows: { command: () => ["env", "NODE_OPTIONS=--import=./like-windows.mjs", NODE, "app.mjs"] },
-  bun: { command: () => [tool("@oven/bun-linux-x64", "1.5.0", "bin/bun"), "--no-install", "app.mjs"] },
-  deno: { command: () => [tool("@deno/linux-x64-glibc", "2.9.6", "deno"), "run", "--allow-all", "app.mjs"] },
+  bun: { command: () => [tool("@oven/bun-linux-x64", "1.5.0", "bin/bun"), "--no-install", "app.mjs"], refuses: NO_PSK },
+  deno: { command: () => [tool("@deno/linux-x64-glibc", "2.9.6", "deno"), "run", "--allow-all", "app.mjs"], refuses: NO_PSK },
 };
 
 /** @param {string} flag @param {string | undefined} list @param {string[]} known */

@@ -1,16 +1,19 @@
 // An application that uses the installed packages: `app.mjs SCENARIO`. It prints "ok", or fails. It has no top-level await, so that it
 // can also be bundled as CommonJS.
 import assert from "node:assert/strict";
+import { execFileSync } from "node:child_process";
 import { once } from "node:events";
-import { mkdtempSync } from "node:fs";
+import { mkdtempSync, readFileSync, writeFileSync } from "node:fs";
 import { createServer } from "node:net";
 import { join } from "node:path";
+import { setTimeout } from "node:timers/promises";
 import { defineMachine, openRaftNode } from "@quorate/raft";
 import { connect, openStore } from "quorate";
 
 const root = mkdtempSync("data-");
 const directory = join(root, "store");
 const SECRET = "0123456789abcdef".repeat(4);
+const counter = defineMachine({ initial: new Map([["count", 1]]), commands: { set: (state) => state.set("count", 2) } });
 
 /** @param {import("quorate").Store} store */
 async function exercise(store) {
@@ -31,7 +34,7 @@ async function clusterOf(names) {
   return names.map((name, index) => ({ name, address: `127.0.0.1:${ports[index]}` }));
 }
 
-/** Runs three members with a small log. One misses enough writes to need a snapshot. @param {{ secret?: string }} security */
+/** Runs three members with a small log. One misses enough writes to need a snapshot. @param {Partial<import("quorate").StoreOptions>} security */
 async function replicate(security) {
   const cluster = await clusterOf(["a", "b", "c"]);
   const tuning = { electionTimeoutMs: 400, snapshotLogEntries: 10, trailingEntries: 0, segmentBytes: 65_536 };
@@ -43,6 +46,27 @@ async function replicate(security) {
   const restarted = await open("c");
   assert.equal((await restarted.get("large"))?.trim(), "59");
   await Promise.all([a, b, restarted].map((store) => store.close()));
+}
+
+/** Creates a self-signed certificate, which is its own CA. @param {string} name */
+function certificate(name) {
+  const [certFile, keyFile] = [join(root, `${name}.crt`), join(root, `${name}.key`)];
+  const request = `req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=${name} -addext subjectAltName=IP:127.0.0.1 -addext basicConstraints=CA:FALSE`;
+  execFileSync("openssl", [...request.split(" "), "-out", certFile, "-keyout", keyFile], { stdio: "ignore" });
+  return { certFile, keyFile, trustedCaFile: certFile };
+}
+
+/** Checks that a member refuses a peer with an untrusted certificate, in both directions. */
+async function refuseStranger() {
+  const [own, other, both] = [certificate("own"), certificate("other"), join(root, "both.crt")];
+  writeFileSync(both, readFileSync(own.certFile, "utf8") + readFileSync(other.certFile, "utf8"));
+  const common = { cluster: await clusterOf(["x", "y"]), stateMachine: counter };
+  const member = await openRaftNode({ ...common, id: "x", directory: join(root, "x"), tls: own });
+  const stranger = await openRaftNode({ ...common, id: "y", directory: join(root, "y"), tls: { ...other, trustedCaFile: both } });
+  const hasSaid = (/** @type {RegExp} */ words) => member.status().warnings.some((warning) => words.test(warning));
+  while (!hasSaid(/was refused.*certificate/) || !hasSaid(/was given up.*certificate/)) await setTimeout(50);
+  assert.equal(member.status().state, "founding");
+  await Promise.all([member.close(), stranger.close()]);
 }
 
 /** @type {Record<string, () => Promise<void>>} */
@@ -70,6 +94,10 @@ const SCENARIOS = {
   },
   cluster: () => replicate({}),
   secret: () => replicate({ secret: SECRET }),
+  async tls() {
+    await replicate({ peerTls: certificate("members") });
+    await refuseStranger();
+  },
   async shared() {
     const owner = await openStore({ directory, shared: true });
     const other = await openStore({ directory, shared: true });
@@ -85,7 +113,6 @@ const SCENARIOS = {
     await store.close();
   },
   async machine() {
-    const counter = defineMachine({ initial: new Map([["count", 1]]), commands: { set: (state) => state.set("count", 2) } });
     const node = await openRaftNode({ id: "a", cluster: await clusterOf(["a"]), directory, stateMachine: counter });
     assert.deepEqual(await counter.client(node).set(), new Map([["count", 2]]));
     await node.close();

@@ -4,7 +4,15 @@
  */
 import { constants, hkdfSync } from "node:crypto";
 import type { Socket } from "node:net";
-import { connect, createSecureContext, createServer, type SecureContextOptions, type TLSSocket } from "node:tls";
+import {
+  connect,
+  createSecureContext,
+  createServer,
+  type SecureContext,
+  type SecureContextOptions,
+  type TLSSocket,
+} from "node:tls";
+import { invalid } from "../../runtime/api/given-options.js";
 import { tlsErrorText } from "./error-texts.js";
 import { Handshakes } from "./handshakes.js";
 import type { PeerSecurity } from "./peer-security.js";
@@ -46,11 +54,13 @@ export class PeerSecret implements PeerSecurity {
   readonly plaintextObjection = `it does not use a secret, but this node requires one: ${SAME_SECRET}`;
   readonly acceptor: Handshakes;
   readonly #own: Key;
-  readonly #context = createSecureContext(CONTEXT);
+  readonly #context: SecureContext;
 
   /** Dials with the first secret, and accepts all of them. */
   constructor(secrets: readonly [string, ...string[]]) {
+    checkRuntime();
     this.#own = keyOf(secrets[0]);
+    this.#context = createSecureContext(CONTEXT);
     const keys = new Map(secrets.map(keyOf).map(({ identity, psk }) => [identity, psk]));
     const withUnknownKey = new WeakSet<Socket>();
     const server = createServer({
@@ -88,6 +98,15 @@ export class PeerSecret implements PeerSecurity {
   watch(): () => void {
     return () => undefined;
   }
+}
+
+/** Bun and Deno accept `pskCallback` but cannot complete such a handshake, so their members would wait for each other forever. */
+function checkRuntime(): void {
+  const runtime = ["Bun", "Deno"].find((name) => name.toLowerCase() in process.versions);
+  if (runtime !== undefined)
+    throw invalid(
+      `secret needs TLS with pre-shared keys, which ${runtime} does not support: use peer certificates, or run on Node.js`,
+    );
 }
 
 /** TLS 1.3 reports a handshake with a pre-shared key as a resumed session. */
