@@ -1,13 +1,13 @@
 /** The `secret` option: who can connect, what both sides log, and which values are rejected. */
 import { once } from "node:events";
 import { existsSync, readFileSync } from "node:fs";
-import { type AddressInfo, connect as connectPlain } from "node:net";
+import { type AddressInfo, connect as connectPlain, createServer as createPlainServer } from "node:net";
 import { join } from "node:path";
+import { pipeline } from "node:stream";
 import { connect, createServer } from "node:tls";
 import { CertificateFolder, freePorts, hasOpenssl } from "@quorate/test-support";
 import { afterAll, afterEach, describe, expect, test, vi } from "vitest";
 import { openRaftHost, openRaftNode, type RaftNodeOptions, type StateMachine } from "../../src/index.js";
-import { peerSecurityOf } from "../../src/platform/tls/peer-security.js";
 import { Endpoint, helloOf, introduce } from "./tcp-world.js";
 
 const OLD = "0123456789abcdef".repeat(4);
@@ -90,18 +90,31 @@ describe("peers", () => {
     expect(received).toEqual([]);
   });
 
-  test("use TLS 1.3 with an ephemeral key exchange", async () => {
-    const a = await endpoint("a", { secret: OLD });
-    const socket = connectPlain(a.transport.port ?? 0, "127.0.0.1");
-    await once(socket, "connect");
-    const inner = peerSecurityOf({ secret: OLD })?.dial(socket, "127.0.0.1");
-    if (inner === undefined) throw new Error("no peer security");
-    things.push({ close: () => inner.destroy() });
-    await once(inner, "secureConnect");
-    expect(inner.getProtocol()).toBe("TLSv1.3");
-    expect(inner.getEphemeralKeyInfo()).not.toEqual({});
+  test("combine the pre-shared key with an ephemeral key exchange", async () => {
+    const [a, b] = [await endpoint("a", { secret: OLD }), await endpoint("b", { secret: OLD })];
+    const fromServer: Buffer[] = [];
+    const proxy = createPlainServer((client) => {
+      const server = connectPlain(b.transport.port ?? 0, "127.0.0.1").once("data", (chunk) => fromServer.push(chunk));
+      pipeline(client, server, client, () => undefined);
+    });
+    things.push(proxy);
+    await once(proxy.listen(0, "127.0.0.1"), "listening");
+    a.transport.setPeers([{ name: "b", address: `127.0.0.1:${(proxy.address() as AddressInfo).port}` }]);
+    await a.connected("b");
+    const [PRE_SHARED_KEY, KEY_SHARE] = [41, 51];
+    expect(extensionsOf(fromServer[0] ?? Buffer.alloc(0))).toEqual(expect.arrayContaining([PRE_SHARED_KEY, KEY_SHARE]));
   });
 });
+
+/** Returns the extension types of the ServerHello in a TLS record (RFC 8446, section 4.1.3). */
+function extensionsOf(record: Buffer): number[] {
+  const sessionIdAt = 43;
+  const listAt = sessionIdAt + 1 + record.readUInt8(sessionIdAt) + 3;
+  const end = listAt + 2 + record.readUInt16BE(listAt);
+  const types: number[] = [];
+  for (let at = listAt + 2; at < end; at += 4 + record.readUInt16BE(at + 2)) types.push(record.readUInt16BE(at));
+  return types;
+}
 
 describe("the option", () => {
   const stateMachine = (): StateMachine => ({

@@ -8,7 +8,12 @@ import type { Disk, DiskCallback, DiskError } from "../../src/runtime/ports.js";
 
 vi.mock("node:fs", async (original) => {
   const real = await original<typeof fs>();
-  return { ...real, open: vi.fn<typeof fs.open>(real.open), rename: vi.fn<typeof fs.rename>(real.rename), unlink: vi.fn<typeof fs.unlink>(real.unlink) };
+  return {
+    ...real,
+    open: vi.fn<typeof fs.open>(real.open),
+    rename: vi.fn<typeof fs.rename>(real.rename),
+    unlink: vi.fn<typeof fs.unlink>(real.unlink),
+  };
 });
 
 const { platform } = process;
