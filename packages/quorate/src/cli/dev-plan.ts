@@ -95,7 +95,7 @@ function memoryArguments(nodes: number): readonly string[] {
 export function serveArguments(plan: DevPlan, node: NodePlan): readonly string[] {
   const cluster = plan.nodes.map(({ name, peerAddress }) => `${name}=${peerAddress}`).join(",");
   const own = ["--name", node.name, "--cluster", cluster, "--data", node.directory, "--client-listen", node.clientAddress];
-  return ["serve", ...own, ...tlsArguments(plan.tls), ...plan.options];
+  return ["serve", ...own, "--console-actions", ...tlsArguments(plan.tls), ...plan.options];
 }
 
 function tlsArguments(tls: TemporaryTlsFiles | null): readonly string[] {

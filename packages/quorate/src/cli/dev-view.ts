@@ -76,6 +76,7 @@ export function renderView(state: ViewState, columns: number, maxLines = Number.
     ...rows.map((row) => `${align(row.cells)}  ${row.state}`),
     "",
     leaderLine(state),
+    ...consoleLines(state),
     ...tryLines(state, columns),
     COMMANDS_LINE,
     "",
@@ -96,6 +97,12 @@ export function leaderLine(state: ViewState): string {
   if (clients.length < quorum)
     return `leader: none, and none can be elected: ${clients.length} of ${state.nodes.length} nodes are up, ${quorum} are needed`;
   return "leader: none yet";
+}
+
+/** Every node serves the console, so the link names the first node that is up. */
+function consoleLines(state: ViewState): readonly string[] {
+  const node = state.nodes.find(isUp);
+  return node === undefined ? [] : [`console: ${urlOf(state, node.clientAddress)}/console`];
 }
 
 /** Example commands for the user to copy. Each lists as many endpoints as fit on one line. */
@@ -204,7 +211,7 @@ export function reportChanges(previous: ViewState | null, next: ViewState, moves
   const known = { ...next, nodes };
   if (previous !== null && leaderLine(previous) !== leaderLine(known)) {
     lines.push(leaderLine(known));
-    if (leaderOf(previous.nodes) === null && leaderOf(nodes) !== null) lines.push(...tryLines(known));
+    if (leaderOf(previous.nodes) === null && leaderOf(nodes) !== null) lines.push(...consoleLines(known), ...tryLines(known));
   }
   return { lines, known };
 }

@@ -55,6 +55,8 @@ class DevCluster {
   readonly #recent: RecentLine[] = [];
   #quit: (reason: string) => void = () => {};
   #stopping = false;
+  /** The processes and their phases, as last told to the nodes. */
+  #told = "";
   /** Set if no node could be started. */
   failure: string | null = null;
 
@@ -71,6 +73,7 @@ class DevCluster {
     this.#supervisor = new Supervisor(children, {
       changed: () => this.#changed(),
       said: (name, event) => this.#say({ source: "node", name, level: event.level, text: event.text }),
+      asked: ({ action, name }) => this.#command(`${action} ${name}`),
     });
     this.#screen = open({ line: (line) => this.#command(line), quit: () => this.#quit("asked to") });
     this.#timer = setInterval(() => this.#show(), LOOK_EVERY_MS);
@@ -96,8 +99,19 @@ class DevCluster {
     this.#screen.update(this.#state());
   }
 
+  /** The consoles of the nodes show the state of all processes. */
+  #tellNodes(): void {
+    const views = this.#supervisor.views();
+    const current = views.map(({ pid, processState }) => `${pid} ${processState.phase}`).join();
+    if (current === this.#told) return;
+    this.#told = current;
+    const processes = views.map(({ name, processState }) => ({ name, phase: processState.phase }));
+    for (const { name } of views) this.#supervisor.child(name).tell({ type: "quorate-dev-processes", processes });
+  }
+
   #changed(): void {
     this.#show();
+    this.#tellNodes();
     if (!this.#stopping && this.#supervisor.allFailedToStart) {
       const reasons = this.#supervisor
         .views()

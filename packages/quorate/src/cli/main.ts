@@ -76,7 +76,8 @@ const actions: Actions = {
     const stopRequested = Promise.race([stopSignal(), parentGone()]);
     const [{ serve }, { allowV8Flags, openServer }] = await Promise.all([import("./serve.js"), import("../server/index.js")]);
     allowV8Flags();
-    return await serve(settings, openServer, {
+    const processes = (await import("./dev-link.js")).linkToDev();
+    return await serve(settings, (options, extras) => openServer(options, { ...extras, processes }), {
       print: (line) => (jsonStatus ? errors : output).log(line),
       report: (report) => {
         // If the channel closes meanwhile, "disconnect" reports it. This report may be lost.

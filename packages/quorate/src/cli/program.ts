@@ -9,6 +9,7 @@ import { HISTORY_FORMATS, MODEL_NAMES } from "@quorate/raft/check";
 import { Command, CommanderError } from "commander";
 import { type CheckArgs, type CheckSettings, checkSettings } from "./check/settings.js";
 import { addConnection, type ConnectionArgs, connectionOf } from "./connection.js";
+import { addConsoleOptions } from "./console-options.js";
 import { type DevArgs, type DevPlan, devPlan } from "./dev-plan.js";
 import { addDiscoveryOptions } from "./discovery-options.js";
 import { describeFailure, type ExitCode } from "./failure.js";
@@ -239,6 +240,7 @@ function addServe(program: Command, actions: Actions, ended: (code: ExitCode) =>
     .addHelpText("after", notes(SERVE_HELP))
     .action(async (args: ServeArgs) => ended(await actions.serve(serveSettings(args), args.jsonStatus === true)));
   addDiscoveryOptions(serve);
+  addConsoleOptions(serve);
   addSpaceOptions(serve);
   addServeTls(serve);
   return serve;

@@ -1,6 +1,8 @@
 /** Turns the options of `quorate serve` into those of the server. */
 import type { DiscoveryOptions } from "@quorate/raft";
 import { PEER_TLS_FLAGS, schemeMismatch, splitPeerUrl } from "../api/cluster/peer-url.js";
+import type { ConsoleOptions } from "../server/console/options.js";
+import { type ConsoleArgs, consoleSettings } from "./console-options.js";
 import { type DiscoveryArgs, discoverySettings } from "./discovery-options.js";
 import { parseDuration } from "./duration.js";
 import { usage } from "./failure.js";
@@ -9,7 +11,7 @@ import { type SpaceArgs, type SpaceSettings, spaceSettings } from "./space-optio
 import { checkAddress, checkUrl, isEveryHost, type Member, parseCluster, parseWhole, shown, splitAddress } from "./values.js";
 
 /** The options as given on the command line, in variables or in the config file. */
-export interface ServeArgs extends SpaceArgs, TlsArgs, DiscoveryArgs {
+export interface ServeArgs extends SpaceArgs, TlsArgs, DiscoveryArgs, ConsoleArgs {
   readonly name?: string;
   readonly cluster?: string;
   readonly data: string;
@@ -60,6 +62,7 @@ export interface ServeSettings extends SpaceSettings, TlsSettings, Partial<Disco
   readonly memoryBytes?: number;
   readonly maxConnections?: number;
   readonly watchProgressNotifyIntervalMs?: number;
+  readonly console?: ConsoleOptions;
 }
 
 export function serveSettings(args: ServeArgs): ServeSettings {
@@ -97,6 +100,7 @@ export function serveSettings(args: ServeArgs): ServeSettings {
     ...number("maxConnections", "--max-connections", args.maxConnections),
     ...progressInterval(args.watchProgressNotifyInterval),
     ...spaceSettings(args),
+    ...consoleSettings(args),
   };
 }
 

@@ -77,6 +77,8 @@ export async function serve(
     discoveryLog: (level, text) => tell({ level: level === "warn" ? "warning" : level, text: inOptionWords(text) }),
   });
   print({ level: "info", text: greeting(settings) });
+  if (settings.console !== undefined)
+    print({ level: "info", text: `serves the console at ${settings.advertiseClient ?? settings.listenClient}/console` });
   const ended = Promise.race([
     server.failed,
     host.stopRequested.then((reason) => {

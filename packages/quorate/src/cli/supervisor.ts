@@ -3,6 +3,7 @@
  * automatic restart would hide how the cluster handles the failure. Signals go only to these children, through their own handles.
  */
 import { type ChildProcess, spawn } from "node:child_process";
+import { type ProcessList, type ProcessRequest, parseProcessRequest } from "./dev-link.js";
 import type { NodeView, ProcessState } from "./dev-view.js";
 import { type EventReport, parseReport, type StatusReport } from "./report.js";
 import { withoutOptions } from "./sources/environment.js";
@@ -19,6 +20,8 @@ export interface SupervisorEvents {
   readonly changed: () => void;
   /** Called for each line that a node reports. */
   readonly said: (name: string, event: EventReport) => void;
+  /** Called when the console of a node asks for an action. */
+  readonly asked?: (request: ProcessRequest) => void;
 }
 
 /** A child that was asked to stop is killed after this long. */
@@ -128,6 +131,11 @@ export class SupervisedChild {
     this.#events.changed();
   }
 
+  /** Does nothing if the process is not running. */
+  tell(message: ProcessList): void {
+    if (this.#process?.connected === true) this.#process.send(message, () => {});
+  }
+
   /** Sends SIGKILL, to simulate a crash. Returns false if the process is not running. */
   kill(): boolean {
     return this.#process?.kill("SIGKILL") ?? false;
@@ -185,6 +193,9 @@ export class SupervisedChild {
       this.#events.changed();
     } else if (report !== null) {
       this.#events.said(this.#plan.name, report);
+    } else {
+      const request = parseProcessRequest(message);
+      if (request !== null) this.#events.asked?.(request);
     }
   }
 

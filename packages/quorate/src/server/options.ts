@@ -5,6 +5,7 @@ import { inspect } from "node:util";
 import type { DiscoveryOptions, Founder, PeerTlsOptions } from "@quorate/raft";
 import { checkAddress, checkName, checkOptionNames, invalid, isEveryAddress } from "@quorate/raft/runtime";
 import { type AutoCompaction, schemeMismatch, splitPeerUrl } from "../api/index.js";
+import { type ConsoleOptions, checkConsoleOptions } from "./console/options.js";
 import { type ClientTlsOptions, checkTlsOptions, schemeOf } from "./tls/options.js";
 
 /** Options of `openServer`. */
@@ -99,6 +100,8 @@ export interface ServerOptions extends Partial<DiscoveryOptions> {
    * The interval between progress notifications for an idle watch that requested them. At least 100. Default 600,000, as in etcd.
    */
   readonly watchProgressNotifyIntervalMs?: number;
+  /** Serves the web console at /console on the client port. It is read-only unless you pass `{ actions: true }`. Default false. */
+  readonly console?: boolean | ConsoleOptions;
 }
 
 /** Lists every option, so that the compiler reports one that is missing here. */
@@ -136,6 +139,7 @@ const NAMES: { readonly [Name in keyof ServerOptions]-?: true } = {
   memoryBytes: true,
   maxConnections: true,
   watchProgressNotifyIntervalMs: true,
+  console: true,
 };
 export const SERVER_OPTION_NAMES: readonly string[] = Object.keys(NAMES);
 const NEEDED = '{ name: "a", cluster: [{ name: "a", address: "127.0.0.1:2380" }], directory: "data/a" }';
@@ -161,6 +165,7 @@ export function checkServerOptions(options: ServerOptions): ListenAddress {
   if (typeof options.directory !== "string")
     throw invalid('directory is missing: set it to the data directory of this node, such as "data/a"');
   checkTlsOptions(options);
+  checkConsoleOptions(options.console);
   checkRange("maxConnections", options.maxConnections, 1, 2 ** 31 - 1);
   checkRange(
     "watchProgressNotifyIntervalMs",

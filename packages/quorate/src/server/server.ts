@@ -20,6 +20,7 @@ import { GrpcServer } from "../transport/grpc/server.js";
 import { httpRouter } from "../transport/http/router.js";
 import { ClientPort } from "../transport/port/client-port.js";
 import { ConnectionLimit, chooseConnectionLimit, descriptorLimit } from "../transport/port/connection-limit.js";
+import type { ProcessControl } from "./console/options.js";
 import { httpRoutes } from "./http/routes.js";
 import { LeaderWatch } from "./leader-watch.js";
 import { listen } from "./listen.js";
@@ -87,12 +88,15 @@ export interface ServerExtras extends OpenExtras {
   readonly discoveryLog?: ReplicaExtras["log"];
   /** Interceptors for every gRPC method and HTTP route, in addition to the built-in ones. */
   readonly interceptors?: readonly Interceptor[];
+  /** Lets the console control the processes of `quorate dev`. */
+  readonly processes?: ProcessControl;
 }
 
 export async function openServer(options: ServerOptions, extras: ServerExtras = {}): Promise<QuorateServer> {
   const listenClient = checkServerOptions(options);
   const hasClientPort = extras.clientPort !== false;
-  const memory = planMemory(Math.min(options.memoryBytes ?? Number.POSITIVE_INFINITY, availableMemory()));
+  const memoryLimitBytes = Math.min(options.memoryBytes ?? Number.POSITIVE_INFINITY, availableMemory());
+  const memory = planMemory(memoryLimitBytes);
   checkFits(options.directory, memory.maxDataBytes);
   let backend: Backend | null = null;
   let member: ServerMember | null = null;
@@ -122,6 +126,18 @@ export async function openServer(options: ServerOptions, extras: ServerExtras = 
   pipeline.register(
     httpRoutes(backendNow, metrics, discover === undefined ? null : { isSearching: () => backend === null, obstacle }),
   );
+  const webConsole = options.console
+    ? (await import("./console/console.js")).openConsole(options, {
+        backend: () => backend,
+        backendNow,
+        obstacle,
+        alarms: () => member?.alarms() ?? [],
+        memoryLimitBytes,
+        methods: routes,
+        processes: extras.processes,
+      })
+    : null;
+  pipeline.register(webConsole?.routes ?? []);
   const guard = guardOf(options.clientTls, routes, warn, hasClientPort ? clientHostOf(options, listenClient) : {});
   let setReady = (): void => undefined;
   const ready = new Promise<void>((resolve) => {
@@ -138,7 +154,8 @@ export async function openServer(options: ServerOptions, extras: ServerExtras = 
   const common = nodeOptions(withoutPeerSchemes(options), memory, watches.hub);
   const wrapPorts: OpenExtras["wrapPorts"] = (ports) => {
     const wrapped = extras.wrapPorts?.(ports) ?? ports;
-    return metrics?.meter(wrapped) ?? wrapped;
+    const metered = metrics?.meter(wrapped) ?? wrapped;
+    return webConsole?.meter(metered) ?? metered;
   };
   const log = extras.discoveryLog ?? ((level, message) => void (level !== "info" && warn(message)));
   try {
@@ -166,6 +183,7 @@ export async function openServer(options: ServerOptions, extras: ServerExtras = 
     void untilReplayed(node).then(setReady);
     nodeFailed = follow(backend, leaders);
     const clientUrls = hasClientPort ? [clientUrlOf(options, clientAddress, opened.peerAddress())] : [];
+    webConsole?.start(clientUrls);
     published = publish(backend, node.status().id, clientUrls, publishing.signal);
   });
   if (discover === undefined) await started;
@@ -182,6 +200,7 @@ export async function openServer(options: ServerOptions, extras: ServerExtras = 
       stopCollecting?.();
       stopGrowing?.();
       leaders.stop();
+      webConsole?.stop();
       guard.stop();
       await port.stop(GRACE_MS);
       await opened.close(leave);

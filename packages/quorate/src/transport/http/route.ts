@@ -1,4 +1,5 @@
 /** The interface between HTTP/1.1 handlers and the router. */
+import type { Readable } from "node:stream";
 import type { CallContext, ErrorMapper } from "../context.js";
 
 export interface HttpRequest {
@@ -14,7 +15,8 @@ export interface HttpResponse {
   readonly status: number;
   /** The content type. */
   readonly type: string;
-  readonly body: string | Uint8Array | StreamedBody;
+  /** A `Readable` is read as fast as the client accepts it, and destroyed if the client disconnects. */
+  readonly body: string | Uint8Array | StreamedBody | Readable;
   /** Additional headers, with lowercase names. */
   readonly headers?: Readonly<Record<string, string>>;
 }

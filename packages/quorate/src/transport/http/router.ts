@@ -1,5 +1,7 @@
 /** Dispatches HTTP/1.1 requests to routes by path and method, and writes their responses. */
 import type { IncomingMessage, RequestListener, ServerResponse } from "node:http";
+import { Readable } from "node:stream";
+import { pipeline } from "node:stream/promises";
 import { callerOf } from "../caller.js";
 import { type CallContext, mappedError } from "../context.js";
 import { GrpcCode, GrpcError } from "../grpc/status.js";
@@ -93,6 +95,11 @@ async function readBody(request: IncomingMessage, maxBytes: number): Promise<str
 
 async function send(response: ServerResponse, { status, type, body, headers: extra }: HttpResponse): Promise<void> {
   const headers = { ...extra, "content-type": type, "x-content-type-options": "nosniff" };
+  if (body instanceof Readable) {
+    response.writeHead(status, headers);
+    // A failure destroys both streams, so the client sees a truncated response.
+    return pipeline(body, response).catch(() => undefined);
+  }
   if (typeof body !== "function") {
     response.writeHead(status, { ...headers, "content-length": Buffer.byteLength(body) });
     response.end(body);

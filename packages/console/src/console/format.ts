@@ -1,0 +1,107 @@
+/** Numbers, times and bytes as text. */
+
+export const NONE = "–";
+
+export function formatCount(count: number | null | undefined): string {
+  return count === null || count === undefined ? NONE : count.toLocaleString("en-US");
+}
+
+export function plural(count: number, noun: string): string {
+  return `${formatCount(count)} ${noun}${count === 1 ? "" : "s"}`;
+}
+
+function rounded(value: number): string {
+  return String(Number(value.toFixed(value < 1 ? 2 : value < 10 ? 1 : 0)));
+}
+
+export function formatBytes(bytes: number | null | undefined): string {
+  if (bytes === null || bytes === undefined) return NONE;
+  const units = ["B", "KiB", "MiB", "GiB", "TiB", "PiB"];
+  const power = Math.min(units.length - 1, Math.floor(Math.log2(Math.max(1, bytes)) / 10));
+  return `${rounded(bytes / 1024 ** power)} ${units[power]}`;
+}
+
+export function formatDuration(ms: number | null | undefined): string {
+  if (ms === null || ms === undefined || Number.isNaN(ms)) return NONE;
+  if (ms < 1000) return `${rounded(ms)} ms`;
+  if (ms < 120_000) return `${rounded(ms / 1000)} s`;
+  if (ms < 7_200_000) return `${Math.round(ms / 60_000)} min`;
+  return ms < 172_800_000 ? `${Math.round(ms / 3_600_000)} h` : `${Math.round(ms / 86_400_000)} d`;
+}
+
+/** "3 min ago" or "in 3 min". */
+export function formatRelative(time: string | null, nowMs: number): string {
+  const ms = Date.parse(time ?? "") - nowMs;
+  if (Number.isNaN(ms)) return NONE;
+  const distance = formatDuration(Math.max(1, Math.round(Math.abs(ms) / 1000)) * 1000);
+  return ms > 0 ? `in ${distance}` : `${distance} ago`;
+}
+
+const MAX_NAMES = 4;
+
+/** "a, b and c", with a count in place of a long list's end. */
+export function formatNames(names: readonly string[]): string {
+  const shown = names.length > MAX_NAMES ? [...names.slice(0, MAX_NAMES - 1), `${names.length - MAX_NAMES + 1} more`] : names;
+  return shown.length < 2 ? shown.join("") : `${shown.slice(0, -1).join(", ")} and ${shown.at(-1)}`;
+}
+
+/** Turns a message of the server into a sentence, without changing a name or URL at its start. */
+export function sentence(message: string): string {
+  const text = message.replace(/^etcdserver: /, "").replace(/^(the|this|it|an|no|only|waiting|discovery|reduced)(?= )/, capitalized);
+  return /[.?!]$/.test(text) ? text : `${text}.`;
+}
+
+export function capitalized(text: string): string {
+  return text.charAt(0).toUpperCase() + text.slice(1);
+}
+
+export function toBase64(text: string): string {
+  return btoa(Array.from(new TextEncoder().encode(text), (byte) => String.fromCharCode(byte)).join(""));
+}
+
+/** Returns null unless the bytes are UTF-8. A byte order mark is kept. An excerpt may end in the middle of a character. */
+export function decodeText(base64: string, isExcerpt = false): string | null {
+  try {
+    const bytes = Uint8Array.from(atob(base64), (character) => character.charCodeAt(0));
+    return new TextDecoder("utf-8", { fatal: true, ignoreBOM: true }).decode(bytes, { stream: isExcerpt });
+  } catch {
+    return null;
+  }
+}
+
+const ESCAPES: Readonly<Record<string, string>> = { "\n": "\\n", "\r": "\\r", "\t": "\\t" };
+
+function escaped(character: string): string {
+  const code = character.charCodeAt(0);
+  return ESCAPES[character] ?? (code < 256 ? `\\x${code.toString(16).padStart(2, "0")}` : `\\u${code.toString(16).padStart(4, "0")}`);
+}
+
+/** Escapes characters that are invisible or reorder the text around them, so that one key cannot pose as another. */
+export function visible(text: string, multiline = false): string {
+  return text.replaceAll(/\r\n|[\p{Cc}\p{Bidi_Control}\u200b\u2028\u2029\ufeff]/gu, (found) =>
+    multiline && ["\r\n", "\n", "\t"].includes(found) ? found : Array.from(found, escaped).join(""),
+  );
+}
+
+/** Shows text as it is, and binary data with escapes. */
+export function formatData(base64: string, { isExcerpt = false, multiline = false } = {}): string {
+  const text = decodeText(base64, isExcerpt);
+  const shown = text === null ? atob(base64).replaceAll(/[^ -~]/g, escaped) : visible(text, multiline);
+  return isExcerpt ? `${shown}…` : shown;
+}
+
+export function formatValue({ bytes, size }: { readonly bytes: string; readonly size: number }, multiline = false): string {
+  return formatData(bytes, { isExcerpt: atob(bytes).length < size, multiline });
+}
+
+/**
+ * Prepares a value for a text area, which turns every line ending into \n. `restore` converts them back. Returns null if editing
+ * would change bytes that the user did not touch: for binary data and mixed line endings.
+ */
+export function editable(base64: string): { readonly text: string; readonly restore: (edited: string) => string } | null {
+  const original = decodeText(base64);
+  if (original === null) return null;
+  const text = original.replaceAll(/\r\n?/g, "\n");
+  const restore = (edited: string): string => (original.includes("\r\n") ? edited.replaceAll("\n", "\r\n") : edited);
+  return restore(text) === original ? { text, restore } : null;
+}

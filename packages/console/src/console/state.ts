@@ -1,0 +1,80 @@
+/** The state that all views share: the cluster, its recent history, and the location in the URL's fragment. */
+import { batch, computed, signal } from "@preact/signals";
+import { type ClusterState, NoResponse, query, type Sample } from "./api.js";
+import { messageOf, poll } from "./poll.js";
+
+export const HISTORY_SECONDS = 300;
+
+/** Members record their own samples. Lag and round trips are measured only while the page is open. */
+export type Point = Partial<Sample> & { readonly lag?: number | null; readonly roundTripMs?: number | null };
+
+/** Each member's points by member ID and second. */
+export type History = ReadonlyMap<string, ReadonlyMap<number, Point>>;
+
+export const cluster = signal<ClusterState | null>(null);
+export const history = signal<History>(new Map());
+/** Why the last request for the cluster's state failed. `cluster` then holds the last known state. */
+export const failure = signal<{ readonly message: string; readonly responded: boolean } | null>(null);
+export const canAct = computed(() => cluster.value?.actions === true && failure.value === null);
+
+export function followCluster(): void {
+  let receivedAt = Number.NEGATIVE_INFINITY;
+  const step = async (): Promise<void> => {
+    try {
+      // A member whose report is late, or that was out of reach, delivers its older samples later.
+      const isComplete = cluster.value?.members.every(({ up, details }) => !up || details !== null) === true;
+      const seconds = Math.min(HISTORY_SECONDS, Math.ceil((Date.now() - receivedAt) / 1000) + (isComplete ? 5 : 30));
+      const state = await query("cluster", { seconds });
+      receivedAt = Date.now();
+      batch(() => {
+        history.value = extended(history.value, state);
+        cluster.value = state;
+        failure.value = null;
+      });
+    } catch (error) {
+      failure.value = { message: messageOf(error), responded: !(error instanceof NoResponse) };
+    }
+  };
+  void poll(step, (tookMs) => Math.max(250, 950 - tookMs));
+}
+
+function extended(previous: History, { members, nowMs }: ClusterState): History {
+  const now = Math.floor(nowMs / 1000);
+  return new Map(
+    members.map(({ id, up, samples, lag, roundTripMs }) => {
+      const points = new Map([...(previous.get(id) ?? [])].filter(([time]) => time > now - HISTORY_SECONDS));
+      for (const sample of samples) points.set(sample.time, { ...points.get(sample.time), ...sample });
+      points.set(now, { ...points.get(now), lag, roundTripMs: up ? roundTripMs : null });
+      return [id, points];
+    }),
+  );
+}
+
+const fragment = signal(location.hash);
+addEventListener("hashchange", () => {
+  fragment.value = location.hash;
+});
+
+/** The fragment has the form `#view?name=value`, so any view can be bookmarked. */
+export const place = computed(() => {
+  const [view = "", parameters = ""] = fragment.value.slice(1).split("?", 2);
+  return { view, parameters: new URLSearchParams(parameters) };
+});
+
+export function linkTo(view: string, parameters: Readonly<Record<string, string | null>> = {}): string {
+  const given = Object.entries(parameters).flatMap(([name, value]) => (value === null || value === "" ? [] : [[name, value]]));
+  return `#${view}${given.length === 0 ? "" : `?${new URLSearchParams(given)}`}`;
+}
+
+/** Changes parameters of the current view, without an entry in the browser's history. */
+export function setParameters(changes: Readonly<Record<string, string | null>>): void {
+  const { view, parameters } = place.value;
+  location.replace(linkTo(view, { ...Object.fromEntries(parameters), ...changes }));
+  fragment.value = location.hash;
+}
+
+/** The current view in another member's console. Null unless the member advertises an HTTP URL. */
+export function consoleAt(clientUrl: string | null): string | null {
+  if (clientUrl === null || !/^https?:\/\//.test(clientUrl) || !URL.canParse(clientUrl)) return null;
+  return new URL(`/console/${fragment.value}`, clientUrl).href;
+}

@@ -1,0 +1,104 @@
+/** The dialog that every action passes through, and the message that reports its success. */
+import { signal } from "@preact/signals";
+import type { ComponentChildren } from "preact";
+import { useEffect, useLayoutEffect, useRef, useState } from "preact/hooks";
+import { Button, Notice } from "../../ui/components.js";
+import { NoResponse } from "../api.js";
+import { sentence } from "../format.js";
+import { messageOf, refresh } from "../poll.js";
+
+export interface Question {
+  readonly title: string;
+  /** The consequences, and any form fields. */
+  readonly body: ComponentChildren;
+  /** The label of the button that confirms. */
+  readonly verb: string;
+  readonly destructive?: boolean;
+  /** Resolves with a message that says what was done. */
+  readonly run: (field: (name: string) => string) => Promise<string>;
+}
+
+const OUTCOME_MS = 6000;
+const UNKNOWN_OUTCOME = "The member did not respond. The action may still have taken effect, so check before you repeat it.";
+
+const question = signal<Question | null>(null);
+const outcome = signal<{ readonly message: string } | null>(null);
+
+export function ask(next: Question): void {
+  question.value = next;
+}
+
+export function Confirmation() {
+  return question.value === null ? null : <Dialog {...question.value} />;
+}
+
+function Dialog({ title, body, verb, destructive = false, run }: Question) {
+  const dialog = useRef<HTMLDialogElement>(null);
+  const [isBusy, setBusy] = useState(false);
+  const [error, setError] = useState<string | null>(null);
+  // The browser moves the focus to the first field, or to Cancel, and restores it when the dialog closes.
+  useLayoutEffect(() => dialog.current?.showModal(), []);
+  const submit = async (form: HTMLFormElement): Promise<void> => {
+    const data = new FormData(form);
+    setBusy(true);
+    setError(null);
+    try {
+      outcome.value = { message: await run((name) => (data.get(name) as string | null) ?? "") };
+      dialog.current?.close();
+    } catch (thrown) {
+      setError(thrown instanceof NoResponse ? UNKNOWN_OUTCOME : sentence(messageOf(thrown)));
+    }
+    setBusy(false);
+    refresh();
+  };
+  return (
+    <dialog
+      ref={dialog}
+      class="panel"
+      aria-labelledby="question"
+      onCancel={(event) => isBusy && event.preventDefault()}
+      onClose={() => {
+        question.value = null;
+      }}
+    >
+      <form
+        class="stack"
+        onSubmit={(event) => {
+          event.preventDefault();
+          if (!isBusy) void submit(event.currentTarget);
+        }}
+      >
+        <h2 id="question">{title}</h2>
+        {body}
+        {error !== null && (
+          <Notice tone="bad" title="The action failed">
+            {error}
+          </Notice>
+        )}
+        <div class="row">
+          <Button disabled={isBusy} onClick={() => dialog.current?.close()}>
+            Cancel
+          </Button>
+          <Button type="submit" variant={destructive ? "danger" : "primary"} aria-disabled={isBusy}>
+            {isBusy ? "Working…" : verb}
+          </Button>
+        </div>
+      </form>
+    </dialog>
+  );
+}
+
+export function Outcome() {
+  const current = outcome.value;
+  useEffect(() => {
+    const timer = setTimeout(() => {
+      outcome.value = null;
+    }, OUTCOME_MS);
+    return () => clearTimeout(timer);
+  }, [current]);
+  return (
+    <div class="outcome" aria-live="polite">
+      {current !== null && <Notice tone="good" title={current.message} />}
+    </div>
+  );
+}

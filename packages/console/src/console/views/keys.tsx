@@ -1,0 +1,222 @@
+/** The key browser: one page of keys at a time, and the selected key with its history. */
+import { useEffect, useRef, useState } from "preact/hooks";
+import { Button, Empty, Fields, Panel } from "../../ui/components.js";
+import { type ClusterState, type KeyHistory, type KeyPage, type KeyRow, type KeyVersion, query } from "../api.js";
+import { editable, formatBytes, formatCount, formatData, formatValue, NONE, plural, toBase64 } from "../format.js";
+import { usePolled } from "../poll.js";
+import { canAct, place, setParameters } from "../state.js";
+import { askToCreate, askToDelete, askToEdit } from "./actions.js";
+import { type Column, LoadError, Pending, Search, Table } from "./table.js";
+
+/** Counting can visit every key, so the count is refreshed less often than the page. */
+const RECOUNT_MS = 30_000;
+/** How much of a key the list shows, in base64 digits. */
+const MAX_KEY_DIGITS = 268;
+
+interface CountedPage extends KeyPage {
+  readonly count: number;
+  readonly countedAt: number;
+}
+
+async function loadPage(prefix: string, from: string | null, previous: CountedPage | null): Promise<CountedPage> {
+  const isRecent = previous !== null && performance.now() - previous.countedAt < RECOUNT_MS;
+  const page = await query("keys", { prefix: toBase64(prefix), from, through: isRecent ? previous.next : null });
+  if (page.count === null && previous !== null) return { ...page, count: previous.count, countedAt: previous.countedAt };
+  return { ...page, count: page.count ?? 0, countedAt: performance.now() };
+}
+
+/** Ignores a parameter that was damaged by editing the URL. */
+function base64Parameter(name: string): string | null {
+  const text = place.value.parameters.get(name) ?? "";
+  return /^[A-Za-z\d+/]+={0,2}$/.test(text) && text.length % 4 === 0 ? text : null;
+}
+
+export function KeysPage({ state }: { readonly state: ClusterState }) {
+  const prefix = place.value.parameters.get("prefix") ?? "";
+  const from = base64Parameter("from");
+  const selected = base64Parameter("key");
+  const { data, error } = usePolled<CountedPage>(`${from} ${prefix}`, (previous) => loadPage(prefix, from, previous));
+  /** Where each page that was reached with "Next" came from. Reading backward would have to visit all earlier keys. */
+  const before = useRef(new Map<string, string | null>()).current;
+  const goOn = (next: string): void => {
+    before.set(next, from);
+    setParameters({ from: next });
+  };
+  const tools = (
+    <div class="row tools">
+      <Search label="Key prefix" parameter="prefix" resets={{ from: null }} />
+      {state.actions && (
+        <Button disabled={!canAct.value} onClick={() => askToCreate(prefix)}>
+          New key…
+        </Button>
+      )}
+    </div>
+  );
+  return (
+    <div class="keys" data-open={selected !== null}>
+      <Panel title="Keys" class="key-list" aside={tools} flush>
+        <nav class="row pager" aria-label="Pages">
+          <span class="muted">{data === null ? "" : extent(data, from)}</span>
+          <Button disabled={from === null} onClick={() => setParameters({ from: null })}>
+            First
+          </Button>
+          <Button disabled={from === null || !before.has(from)} onClick={() => setParameters({ from: before.get(from ?? "") ?? null })}>
+            Previous
+          </Button>
+          <Button disabled={data?.next === null} onClick={() => data?.next && goOn(data.next)}>
+            Next
+          </Button>
+        </nav>
+        <LoadError what="the keys" error={error} />
+        {data === null && <Pending error={error} />}
+        {data?.rows.length === 0 && <Empty>{emptyText(prefix, from)}</Empty>}
+        {data !== null && data.rows.length > 0 && (
+          <Table columns={columnsOf(selected)} rows={data.rows} keyOf={({ key }) => key} selected={selected} />
+        )}
+      </Panel>
+      {selected !== null && <KeyPanel key={selected} name={selected} actions={state.actions} />}
+    </div>
+  );
+}
+
+function extent({ rows, count, next }: CountedPage, from: string | null): string {
+  if (from === null) return next === null ? plural(rows.length, "key") : `First ${rows.length} of ${plural(count, "key")}`;
+  return next === null ? `Last ${plural(rows.length, "key")}` : `${rows.length} keys, and ${formatCount(count - rows.length)} after them`;
+}
+
+function emptyText(prefix: string, from: string | null): string {
+  if (from !== null) return "There are no more keys.";
+  return prefix === "" ? "The store is empty. Try: quorate put greeting hello" : "No key starts with this prefix.";
+}
+
+function columnsOf(selected: string | null): Column<KeyRow>[] {
+  const label = (key: string): string => formatData(key.slice(0, MAX_KEY_DIGITS), { isExcerpt: key.length > MAX_KEY_DIGITS });
+  return [
+    {
+      title: "Key",
+      kind: "text",
+      cell: ({ key }) => (
+        <button type="button" class="link mono" aria-pressed={key === selected} onClick={() => setParameters({ key })}>
+          {label(key)}
+        </button>
+      ),
+    },
+    { title: "Value", kind: "text", cell: ({ value }) => <span class="mono preview">{value === null ? "…" : formatValue(value)}</span> },
+    { title: "Size", kind: "number", minor: true, cell: ({ value }) => formatBytes(value?.size) },
+    { title: "Version", kind: "number", minor: true, cell: ({ version }) => formatCount(version) },
+    { title: "Revision", kind: "number", minor: true, cell: ({ modRevision }) => modRevision },
+  ];
+}
+
+async function loadHistory(key: string, revision: number, previous: KeyHistory | null): Promise<KeyHistory> {
+  if (revision !== 0 && previous !== null) return previous;
+  const known = previous === null ? null : (previous.versions[0]?.modRevision ?? 0);
+  return (await query("history", { key, revision, known })) ?? previous ?? { versions: [], end: "created" };
+}
+
+function KeyPanel({ name, actions }: { readonly name: string; readonly actions: boolean }) {
+  const { data, error } = usePolled<KeyHistory>(name, (previous) => loadHistory(name, 0, previous));
+  const heading = useRef<HTMLHeadingElement>(null);
+  // On a narrow screen this panel replaces the list, and on a wide one it is fifty rows away for a keyboard.
+  useEffect(() => heading.current?.focus(), []);
+  const current = data?.versions[0];
+  const close = (): void => {
+    const opener = document.querySelector<HTMLElement>('.key-list [aria-pressed="true"]');
+    setParameters({ key: null });
+    requestAnimationFrame(() => opener?.focus());
+  };
+  const buttons = (
+    <div class="row">
+      {actions && current !== undefined && (
+        <>
+          <Button disabled={!canAct.value || editable(current.value.bytes) === null} onClick={() => askToEdit(name, current)}>
+            Edit…
+          </Button>
+          <Button variant="danger" disabled={!canAct.value} onClick={() => askToDelete(name, current)}>
+            Delete…
+          </Button>
+        </>
+      )}
+      <Button variant="quiet" icon="close" label="Close" onClick={close} />
+    </div>
+  );
+  return (
+    <Panel title="Key" class="key" aside={buttons}>
+      <div class="stack">
+        <h3 ref={heading} class="mono" tabIndex={-1}>
+          {formatData(name)}
+        </h3>
+        <LoadError what="the key" error={error} />
+        {data === null && <Pending error={error} />}
+        {data !== null && current === undefined && <Empty>This key does not exist. It may have been deleted, or have expired.</Empty>}
+        {data !== null && current !== undefined && (
+          <>
+            <Value version={current} />
+            {actions && editable(current.value.bytes) === null && (
+              <p class="muted">This value is binary or has mixed line endings, so it cannot be edited here.</p>
+            )}
+            <Fields
+              fields={[
+                ["size", formatBytes(current.value.size)],
+                ["version", formatCount(current.version)],
+                ["created", current.createRevision],
+                ["modified", current.modRevision],
+                ["lease", current.lease ?? NONE],
+              ]}
+            />
+            <h3>History</h3>
+            <Versions name={name} history={{ ...data, versions: data.versions.slice(1) }} oldest={data.versions.at(-1) ?? current} />
+          </>
+        )}
+      </div>
+    </Panel>
+  );
+}
+
+function Value({ version: { value } }: { readonly version: KeyVersion }) {
+  if (value.size === 0) return <p class="value muted">The value is empty.</p>;
+  return (
+    // biome-ignore lint/a11y/noNoninteractiveTabindex: a keyboard must be able to scroll a long value.
+    <pre class="value mono" tabIndex={0}>
+      {formatValue(value, true)}
+    </pre>
+  );
+}
+
+interface VersionsProps {
+  readonly name: string;
+  readonly history: KeyHistory;
+  readonly oldest: KeyVersion;
+}
+
+/** "Show older versions" pins the list, so that new writes do not move what the user is reading. */
+function Versions({ name, history, oldest }: VersionsProps) {
+  const [pinned, setPinned] = useState<KeyHistory | null>(null);
+  const [error, setError] = useState<string | null>(null);
+  const { versions, end } = pinned ?? history;
+  const showOlder = (): void =>
+    void loadHistory(name, (versions.at(-1) ?? oldest).modRevision - 1, null).then(
+      (older) => {
+        setError(null);
+        setPinned({ versions: [...versions, ...older.versions], end: older.end });
+      },
+      (thrown: Error) => setError(thrown.message),
+    );
+  return (
+    <>
+      {pinned !== null && <Button onClick={() => setPinned(null)}>Follow new versions</Button>}
+      {versions.map((version) => (
+        <div key={version.modRevision} class="version">
+          <p class="muted">
+            Version {formatCount(version.version)}, revision {version.modRevision}
+          </p>
+          <Value version={version} />
+        </div>
+      ))}
+      {error !== null && <p role="alert">Could not load older versions: {error}.</p>}
+      {end === "more" && <Button onClick={showOlder}>Show older versions</Button>}
+      {end === "compacted" && <p class="muted">Older versions have been compacted.</p>}
+      {end === "created" && versions.length === 0 && <p class="muted">The key has not changed since it was created.</p>}
+    </>
+  );
+}

@@ -1,0 +1,59 @@
+/** What is wrong, at the top of every view. */
+import { Button, Notice } from "../../ui/components.js";
+import type { Finding } from "../diagnosis.js";
+import { sentence } from "../format.js";
+import { shortName } from "../nodes.js";
+import { canAct, cluster, consoleAt, failure } from "../state.js";
+import { askToDisarm } from "./actions.js";
+
+const MAX_LINKS = 5;
+
+export function Findings({ findings }: { readonly findings: readonly Finding[] }) {
+  if (findings.length === 0) return null;
+  return (
+    <div class="findings stack">
+      {findings.map(({ tone, title, detail, remedy, alarm }) => (
+        <Notice key={title} tone={tone} title={title}>
+          <p>{detail}</p>
+          {remedy !== undefined && (
+            <p>
+              <b>What to do:</b> {remedy.split("`").map((part, at) => (at % 2 === 0 ? part : <code key={part}>{part}</code>))}
+            </p>
+          )}
+          {alarm !== undefined && canAct.value && <Button onClick={() => askToDisarm(alarm)}>Disarm…</Button>}
+        </Notice>
+      ))}
+    </div>
+  );
+}
+
+export function Disconnected() {
+  const state = cluster.value;
+  if (failure.value === null) return null;
+  const { message, responded } = failure.value;
+  const member = state?.servedBy ?? "the member";
+  const others = (state?.members ?? []).flatMap(({ name, details, clientUrl }) => {
+    const url = consoleAt(clientUrl);
+    return name === member || details === null || url === null ? [] : [{ name, url }];
+  });
+  return (
+    <div class="findings">
+      <Notice tone="bad" title={responded ? `The request to ${member} failed` : `Disconnected from ${member}`}>
+        <p>
+          {responded ? sentence(message) : "The member that serves this page does not respond. The cluster may still be healthy."}{" "}
+          The page keeps trying
+          {state === null ? "." : `, and shows the state at ${new Date(state.nowMs).toLocaleTimeString()} until then.`}
+        </p>
+        {others.length > 0 && (
+          <div class="row">
+            {others.slice(0, MAX_LINKS).map(({ name, url }) => (
+              <a key={name} class="button" href={url}>
+                Continue on {shortName(name, 24)}
+              </a>
+            ))}
+          </div>
+        )}
+      </Notice>
+    </div>
+  );
+}

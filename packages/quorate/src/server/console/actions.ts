@@ -1,0 +1,99 @@
+/** The console's actions. Wherever etcd's API has a method for one, the action calls it, so the same checks apply. */
+import { PassThrough } from "node:stream";
+import { RaftError } from "@quorate/raft";
+import { type Backend, peerSchemeOf } from "../../api/index.js";
+import type { InnerCall } from "../../api/pipeline/inner-call.js";
+import { Cluster, MemberAddRequestSchema, MemberRemoveRequestSchema } from "../../protocol/gen/cluster_pb.js";
+import {
+  AlarmRequest_AlarmAction,
+  AlarmRequestSchema,
+  Maintenance,
+  SnapshotResponseSchema,
+} from "../../protocol/gen/maintenance_pb.js";
+import { deleteOp, isAtRevision, putOp, type RequestOp } from "../../protocol/index.js";
+import { decode, encode, pathOf } from "../../protocol/rpc.js";
+import { AlarmType } from "../../store/index.js";
+import { type CallContext, mappedError } from "../../transport/context.js";
+import type { Routes } from "../../transport/grpc/router.js";
+import { GrpcCode, GrpcError } from "../../transport/grpc/status.js";
+import type { HttpResponse } from "../../transport/http/route.js";
+import type { ProcessControl } from "./options.js";
+import { joined, txn } from "./store-calls.js";
+import type { Actions } from "./wire.js";
+
+interface Edit {
+  readonly key: Uint8Array;
+  readonly modRevision: number;
+}
+
+/** An existing key keeps its lease. */
+export function putKey(call: InnerCall, edit: Edit & { readonly value: Uint8Array }): Promise<void> {
+  return ifUnchanged(call, edit, putOp({ key: edit.key, value: edit.value, ignoreLease: edit.modRevision !== 0 }));
+}
+
+export function deleteKey(call: InnerCall, edit: Edit): Promise<void> {
+  return ifUnchanged(call, edit, deleteOp({ key: edit.key }));
+}
+
+async function ifUnchanged(call: InnerCall, { key, modRevision }: Edit, operation: RequestOp): Promise<void> {
+  const { succeeded } = await txn(call, { compare: [isAtRevision(key, modRevision)], success: [operation] });
+  if (succeeded) return;
+  const cause = modRevision === 0 ? "the key already exists" : "the key has changed since you opened it";
+  throw new GrpcError(GrpcCode.ABORTED, `${cause}, so nothing was written: review its current value and try again`);
+}
+
+/** etcd's MoveLeader works only on the leader, whereas the node forwards the request. */
+export async function transferLeadership({ node }: Backend, { name }: Actions["transfer"]): Promise<void> {
+  try {
+    await node.transferLeadership({ to: name });
+  } catch (error) {
+    throw error instanceof RaftError ? new GrpcError(GrpcCode.FAILED_PRECONDITION, error.message) : error;
+  }
+}
+
+export async function addMember({ peerTls }: Backend, call: InnerCall, { address, learner }: Actions["add-member"]): Promise<void> {
+  const url = address.includes("://") ? address : `${peerSchemeOf(peerTls)}://${address}`;
+  await call(Cluster.method.memberAdd, encode(MemberAddRequestSchema, { peerURLs: [url], isLearner: learner }));
+}
+
+export async function removeMember(call: InnerCall, id: bigint): Promise<void> {
+  await call(Cluster.method.memberRemove, encode(MemberRemoveRequestSchema, { ID: id }));
+}
+
+export async function disarm(call: InnerCall, memberID: bigint, type: keyof typeof AlarmType): Promise<void> {
+  const request = { action: AlarmRequest_AlarmAction.DEACTIVATE, memberID, alarm: AlarmType[type] };
+  await call(Maintenance.method.alarm, encode(AlarmRequestSchema, request));
+}
+
+export function controlProcess(control: ProcessControl | undefined, { action, name }: Actions["process"]): void {
+  if (control?.list()?.some((each) => each.name === name) !== true)
+    throw new GrpcError(GrpcCode.FAILED_PRECONDITION, `${JSON.stringify(name)} is not a node that quorate dev has started`);
+  control.request(action, name);
+}
+
+/** Relays the Snapshot method's stream. Waits for the first chunk, so that an early failure still gets an HTTP status. */
+export function downloadBackup(methods: Routes, parent: CallContext): Promise<HttpResponse> {
+  const path = pathOf(Maintenance.method.snapshot);
+  const method = methods.get(path);
+  if (method?.kind !== "stream") throw new GrpcError(GrpcCode.UNIMPLEMENTED, `this server has no method ${path}`);
+  const context: CallContext = { path, caller: parent.caller, metadata: parent.metadata, timeoutMs: null, parent };
+  return new Promise((resolve, reject) => {
+    const body = new PassThrough();
+    const listener = method.open({
+      context,
+      send(message) {
+        resolve({ status: 200, type: "application/octet-stream", body });
+        return body.write(decode(SnapshotResponseSchema, joined(message)).blob);
+      },
+      end: () => void body.end(),
+      fail(error) {
+        reject(mappedError(method, error, context));
+        body.destroy();
+      },
+      pause: () => undefined,
+      resume: () => undefined,
+    });
+    body.on("drain", () => listener.drained()).once("close", () => listener.ended());
+    listener.message(new Uint8Array(0));
+  });
+}

@@ -1,0 +1,166 @@
+/** The web console's routes under /console: the page, and the calls in wire.ts. The server registers them in its pipeline. */
+import type { Ports } from "@quorate/raft/runtime";
+import { z } from "zod";
+import { type Backend, type HttpEndpoint, withCheck } from "../../api/index.js";
+import { type InnerCall, onBehalfOf } from "../../api/pipeline/inner-call.js";
+import type { CallContext } from "../../transport/context.js";
+import type { Routes } from "../../transport/grpc/router.js";
+import { GrpcCode, GrpcError } from "../../transport/grpc/status.js";
+import { type HttpRequest, type HttpResponse, jsonResponse } from "../../transport/http/route.js";
+import { pageRoutes } from "../http/pages.js";
+import type { ServerOptions } from "../options.js";
+import * as actions from "./actions.js";
+import { NOT_STARTED, observeCluster } from "./cluster.js";
+import { checkActionsEnabled, checkHost, checkSameOrigin } from "./guard.js";
+import { listHolders } from "./holders.js";
+import { readHistory, readPage } from "./keys.js";
+import type { ProcessControl } from "./options.js";
+import { Peers } from "./peers.js";
+import { type ObservedServer, Recorder } from "./recorder.js";
+import { ReportClient } from "./report-client.js";
+import { HISTORY_SECONDS } from "./samples.js";
+import type { Actions, ClusterState, Queries } from "./wire.js";
+
+export interface ConsoleHost extends ObservedServer {
+  /** Throws while the member is starting. */
+  readonly backendNow: () => Backend;
+  readonly methods: Routes;
+  readonly processes: ProcessControl | undefined;
+}
+
+export interface WebConsole {
+  readonly routes: readonly HttpEndpoint[];
+  /** Wraps the node's ports to measure its disk and its contact with peers. */
+  meter(ports: Ports): Ports;
+  /** Called when the node has started, with the URLs that it advertises. */
+  start(clientUrls: readonly string[]): void;
+  stop(): void;
+}
+
+/** The largest write in base64, with space to spare. */
+const MAX_REQUEST_BYTES = 4 * 1024 * 1024;
+const CALL_TIMEOUT_MS = 10_000;
+const HEADERS = { "cache-control": "no-store", "cross-origin-resource-policy": "same-origin" };
+
+const bytes = z.base64().transform((text): Uint8Array => Buffer.from(text, "base64"));
+const revision = z.int().nonnegative();
+const memberId = z
+  .string()
+  .regex(/^[\da-f]{1,16}$/)
+  .transform((digits) => BigInt(`0x${digits}`));
+const recent = z.object({ seconds: z.int().min(0).max(HISTORY_SECONDS) });
+
+export function openConsole(options: ServerOptions, host: ConsoleHost): WebConsole {
+  const { actions: enabled = false, hosts = [] } = typeof options.console === "object" ? options.console : {};
+  const allowedHosts = [...hosts, ...hostsOf([options.advertiseClient, `http://${options.listenClient ?? "localhost"}`])];
+  const recorder = new Recorder(host);
+  const client = new ReportClient(options);
+  const peers = new Peers(client);
+  const { backendNow, methods, processes } = host;
+  const calls = (context: CallContext): InnerCall => onBehalfOf(context, methods, CALL_TIMEOUT_MS);
+
+  const query = <Name extends keyof Queries, Request>(
+    name: Name,
+    schema: z.ZodType<Request, Queries[Name][0]>,
+    run: (request: Request, call: InnerCall) => Promise<Queries[Name][1]>,
+  ): HttpEndpoint => apiRoute(name, schema, async (request, context) => jsonResponse(200, await run(request, calls(context))));
+
+  const guarded = (route: HttpEndpoint): HttpEndpoint => withCheck(route, () => checkActionsEnabled(enabled));
+  const action = <Name extends keyof Actions, Request>(
+    name: Name,
+    schema: z.ZodType<Request, Actions[Name]>,
+    run: (request: Request, call: InnerCall) => Promise<void> | void,
+  ): HttpEndpoint =>
+    guarded(
+      apiRoute(name, schema, async (request, context) => {
+        await run(request, calls(context));
+        return jsonResponse(200, null);
+      }),
+    );
+
+  const clusterState = async ({ seconds }: { readonly seconds: number }): Promise<ClusterState> => {
+    const backend = host.backend();
+    return {
+      ...(backend === null ? NOT_STARTED : await observeCluster(backend, recorder, peers, seconds)),
+      nowMs: Date.now(),
+      actions: enabled,
+      usesDiscovery: options.discover !== undefined,
+      notReady: host.obstacle(),
+      discoveryAlarms: host.alarms(),
+      processes: processes?.list() ?? null,
+    };
+  };
+
+  const whileStarting = [...pageRoutes("console", "/console"), query("cluster", recent, clusterState)];
+  const routes: HttpEndpoint[] = [
+    ...whileStarting.map((route): HttpEndpoint => ({ ...route, servesWhileStarting: true })),
+    query("member", recent, ({ seconds }) => recorder.report(backendNow(), seconds)),
+    query("keys", z.object({ prefix: bytes, from: bytes.nullable(), through: bytes.nullable() }), (request, call) =>
+      readPage(call, request),
+    ),
+    query("history", z.object({ key: bytes, revision, known: revision.nullable() }), (request, call) => readHistory(call, request)),
+    query("holders", z.object({ filter: z.string().max(1000) }), ({ filter }, call) => listHolders(backendNow(), call, filter)),
+    action("put", z.object({ key: bytes, value: bytes, modRevision: revision }), (edit, call) => actions.putKey(call, edit)),
+    action("delete", z.object({ key: bytes, modRevision: revision }), (edit, call) => actions.deleteKey(call, edit)),
+    action("transfer", z.object({ name: z.string() }), (request) => actions.transferLeadership(backendNow(), request)),
+    action("add-member", z.object({ address: z.string(), learner: z.boolean() }), (request, call) =>
+      actions.addMember(backendNow(), call, request),
+    ),
+    action("remove-member", z.object({ id: memberId }), ({ id }, call) => actions.removeMember(call, id)),
+    action("disarm", z.object({ memberId, type: z.enum(["NOSPACE", "CORRUPT"]) }), (alarm, call) =>
+      actions.disarm(call, alarm.memberId, alarm.type),
+    ),
+    action("process", z.object({ action: z.enum(["kill", "restart", "stop", "cont"]), name: z.string() }), (request) =>
+      actions.controlProcess(processes, request),
+    ),
+    guarded(apiRoute("backup", z.object({}), (_request, context) => actions.downloadBackup(methods, context))),
+  ];
+  return {
+    routes: routes.map((route) =>
+      withCheck(route, (context) => {
+        checkHost(context, allowedHosts);
+        if (route.method === "POST") checkSameOrigin(context);
+      }),
+    ),
+    meter: (ports) => recorder.meter(ports),
+    start(clientUrls) {
+      allowedHosts.push(...hostsOf(clientUrls));
+      recorder.start();
+    },
+    stop() {
+      recorder.stop();
+      client.close();
+    },
+  };
+}
+
+function apiRoute<Request>(
+  name: string,
+  schema: z.ZodType<Request>,
+  respond: (request: Request, context: CallContext) => Promise<HttpResponse>,
+): HttpEndpoint {
+  const handle = async (request: HttpRequest, context: CallContext): Promise<HttpResponse> => ({
+    ...(await respond(await parse(request, schema), context)),
+    headers: HEADERS,
+  });
+  return { kind: "http", method: "POST", path: `/console/api/${name}`, handle };
+}
+
+async function parse<Request>(request: HttpRequest, schema: z.ZodType<Request>): Promise<Request> {
+  const invalid = (message: string): GrpcError => new GrpcError(GrpcCode.INVALID_ARGUMENT, message);
+  const body = await request.readBody(MAX_REQUEST_BYTES);
+  if (body === null) throw invalid(`the request body exceeds the limit of ${MAX_REQUEST_BYTES} bytes`);
+  let value: unknown;
+  try {
+    value = JSON.parse(body);
+  } catch {
+    throw invalid("the request is not JSON");
+  }
+  const parsed = schema.safeParse(value);
+  if (!parsed.success) throw invalid(`invalid request: ${z.prettifyError(parsed.error).replaceAll(/\s*\n\s*/g, " ")}`);
+  return parsed.data;
+}
+
+function hostsOf(urls: readonly (string | undefined)[]): string[] {
+  return urls.flatMap((url) => (url !== undefined && URL.canParse(url) ? [new URL(url).hostname] : []));
+}

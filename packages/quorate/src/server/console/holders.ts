@@ -1,0 +1,135 @@
+/**
+ * Lists locks, leases and scheduled jobs from this member's own copy. Every lock key is attached to a lease, so locks are found
+ * through the lease table, at a cost that does not depend on the number of other keys.
+ */
+import type { Backend } from "../../api/index.js";
+import { begin } from "../../api/long-reads.js";
+import type { InnerCall } from "../../api/pipeline/inner-call.js";
+import {
+  type Contender,
+  groupLocks,
+  JOBS_PREFIX,
+  type KeyValue,
+  MAX_TXN_OPS,
+  parseJobRecord,
+  rangeOp,
+} from "../../protocol/index.js";
+import { keyFromBytes, keyToBytes } from "../../protocol/keys.js";
+import { type KvMachine, type Lease, STEP_KEYS, type Steps, sorting } from "../../store/index.js";
+import { prefixRange, range, txn } from "./store-calls.js";
+import type { ContenderRow, Holders, JobRow, LeaseRow, Listing, LockRow } from "./wire.js";
+
+const MAX_ROWS = 100;
+const MAX_CONTENDERS = 20;
+const MAX_JOB_KEYS = 10_000;
+const MAX_TEXT = 300;
+const SCAN_TIMEOUT_MS = 10_000;
+
+interface Scan {
+  /** The keys of each lock, by its name. Both have one character per byte. */
+  readonly queues: ReadonlyMap<string, readonly string[]>;
+  readonly names: readonly string[];
+  readonly leases: Listing<LeaseRow>;
+}
+
+/** Lists the locks and jobs whose name contains `filter`, and the leases whose ID or keys contain it. */
+export async function listHolders(backend: Backend, call: InnerCall, filter: string): Promise<Holders> {
+  const leftMs = (lease: Lease): number => Math.round(backend.leases.keeper.leftMs(lease));
+  const { begun, table } = await backend.node.read(
+    (machine) => ({ begun: begin(scanning(machine, keyFromBytes(Buffer.from(filter)), leftMs)), table: machine.leases }),
+    { consistency: "stale" },
+  );
+  const { queues, names, leases } =
+    "result" in begun ? begun.result : await backend.longReads.finish(begun.rest, performance.now() + SCAN_TIMEOUT_MS);
+  const keys = names.slice(0, MAX_ROWS).flatMap((name) => queues.get(name) ?? []);
+  const listing = (contenders: readonly Contender[]): Listing<ContenderRow> => ({
+    total: contenders.length,
+    rows: contenders.slice(0, MAX_CONTENDERS).map(({ value, token, lease }) => {
+      const found = table.get(lease.startsWith("-") ? -BigInt(`0x${lease.slice(1)}`) : BigInt(`0x${lease}`));
+      return { value: shortened(value), token, lease, leftMs: found === undefined ? null : leftMs(found) };
+    }),
+  });
+  const rows = groupLocks(await readKeys(call, keys), text).map(
+    ({ kind, name, holders, waiters }): LockRow => ({
+      kind,
+      name: shortened(name),
+      holders: listing(holders),
+      waiters: listing(waiters),
+    }),
+  );
+  const locks = { rows, total: names.length > MAX_ROWS ? names.length : rows.length };
+  return { locks, leases, jobs: await listJobs(call, filter) };
+}
+
+function* scanning({ leases }: KvMachine, filter: string, leftMs: (lease: Lease) => number): Steps<Scan> {
+  const queues = new Map<string, string[]>();
+  const rows: LeaseRow[] = [];
+  let total = 0;
+  let visited = 0;
+  for (const lease of leases.all()) {
+    const id = lease.id.toString(16);
+    const suffix = `/${id}`;
+    let firstKey: string | null = null;
+    const matchesId = id.includes(filter);
+    for (const key of leases.keysOf(lease.id)) {
+      if (++visited % STEP_KEYS === 0) yield;
+      if (firstKey === null && (matchesId || key.includes(filter))) firstKey = key;
+      const name = key.endsWith(suffix) ? key.slice(0, -suffix.length) : null;
+      if (name === null || !name.includes(filter)) continue;
+      const queue = queues.get(name);
+      if (queue === undefined) queues.set(name, [key]);
+      else queue.push(key);
+    }
+    if ((matchesId || firstKey !== null) && ++total <= MAX_ROWS) {
+      const shown = firstKey === null ? null : shortened(text(keyToBytes(firstKey)));
+      rows.push({ id, ttlSeconds: lease.ttl, leftMs: leftMs(lease), keyCount: lease.keyCount, firstKey: shown });
+    }
+    if (++visited % STEP_KEYS === 0) yield;
+  }
+  // If not all locks fit, those with the longest queues are the ones that an operator is looking for.
+  const length = (name: string): number => queues.get(name)?.length ?? 0;
+  const names = yield* sorting([...queues.keys()], (a, b) => length(b) - length(a) || (a < b ? -1 : 1));
+  return { queues, names, leases: { rows, total } };
+}
+
+async function readKeys(call: InnerCall, keys: readonly string[]): Promise<KeyValue[]> {
+  const found: KeyValue[] = [];
+  for (let at = 0; at < keys.length; at += MAX_TXN_OPS) {
+    // A local read resolves without I/O, so a long queue would otherwise block the event loop.
+    if (at > 0) await new Promise((resolve) => setImmediate(resolve));
+    const success = keys.slice(at, at + MAX_TXN_OPS).map((key) => rangeOp({ key: keyToBytes(key), serializable: true }));
+    for (const each of (await txn(call, { success })).responses) if (each.kind === "range") found.push(...each.response.kvs);
+  }
+  return found;
+}
+
+async function listJobs(call: InnerCall, filter: string): Promise<Listing<JobRow>> {
+  const { kvs, more } = await range(call, { ...prefixRange(Buffer.from(JOBS_PREFIX)), limit: MAX_JOB_KEYS });
+  const values = new Map(kvs.map(({ key, value }) => [text(key).slice(JOBS_PREFIX.length), value]));
+  const jobs = [...values].flatMap(([name, value]): JobRow[] => {
+    const record = name.includes(filter) ? parseJobRecord(text(value)) : null;
+    if (record === null) return [];
+    const { cron, timeZone, runner, startedAt, finishedAt, nextTick, error } = record;
+    // The run's key expires with the lease of a process that died. In a truncated list, the key may just be missing.
+    const isInterrupted = record.state === "running" && !more && !values.has(`${name}/${record.lease}`);
+    return [
+      {
+        ...{ cron, timeZone, runner, startedAt },
+        name: shortened(name),
+        state: isInterrupted ? "interrupted" : record.state,
+        finishedAt: typeof finishedAt === "string" ? finishedAt : null,
+        nextTick: typeof nextTick === "string" ? nextTick : null,
+        error: typeof error === "string" ? shortened(error) : null,
+      },
+    ];
+  });
+  return { rows: jobs.slice(0, MAX_ROWS), total: jobs.length };
+}
+
+function text(bytes: Uint8Array): string {
+  return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString("utf8");
+}
+
+function shortened(full: string): string {
+  return full.length > MAX_TEXT ? `${full.slice(0, MAX_TEXT)}…` : full;
+}

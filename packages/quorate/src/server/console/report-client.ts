@@ -1,0 +1,126 @@
+/** Requests another member's report from its client port. */
+import { readFileSync } from "node:fs";
+import { Agent, type IncomingMessage, request } from "node:http";
+import { Agent as SecureAgent, request as secureRequest } from "node:https";
+import { createSecureContext, rootCertificates } from "node:tls";
+import { z } from "zod";
+import type { ServerOptions } from "../options.js";
+import { HISTORY_SECONDS } from "./samples.js";
+import type { MemberReport } from "./wire.js";
+
+const TIMEOUT_MS = 2000;
+const MAX_REPORT_BYTES = 256 * 1024;
+/** The certificate files are read again after this long, because they may have been renewed. */
+const RELOAD_MS = 60_000;
+
+const number = z.number();
+const optionalNumber = number.nullable();
+const optionalText = z.string().nullable();
+
+const memberReport: z.ZodType<MemberReport> = z.object({
+  id: z.string(),
+  nowMs: number,
+  details: z.object({
+    version: z.string(),
+    uptimeMs: number,
+    state: z.string(),
+    role: z.enum(["leader", "follower", "preCandidate", "candidate"]),
+    term: number,
+    leader: optionalText,
+    leaderHeardMs: optionalNumber,
+    commitIndex: number,
+    lastApplied: number,
+    lastLogIndex: number,
+    snapshotIndex: number,
+    notReady: optionalText,
+    recovering: optionalText,
+    alarms: z.array(z.object({ type: z.string(), message: z.string() })),
+    syncMs: optionalNumber,
+    memoryBytes: number,
+    memoryLimitBytes: number,
+    dataBytes: optionalNumber,
+    quotaBytes: number,
+  }),
+  links: z.array(z.object({ name: z.string(), connected: z.boolean(), silentMs: optionalNumber, matchIndex: optionalNumber })),
+  samples: z
+    .array(
+      z.object({
+        time: number,
+        term: number,
+        appliedPerSecond: number,
+        syncMs: optionalNumber,
+        memoryBytes: number,
+        dataBytes: optionalNumber,
+      }),
+    )
+    .max(HISTORY_SECONDS),
+});
+
+type TlsOptions = Pick<ServerOptions, "clientTls" | "peerTls">;
+
+export class ReportClient {
+  readonly #tls: TlsOptions;
+  readonly #plain = new Agent({ keepAlive: true });
+  #secure: { readonly agent: SecureAgent; readonly at: number } | null = null;
+
+  constructor(tls: TlsOptions) {
+    this.#tls = tls;
+  }
+
+  /** Resolves with the report, or with the reason why there is none. */
+  async fetch(clientUrl: string, seconds: number): Promise<MemberReport | string> {
+    const signal = AbortSignal.timeout(TIMEOUT_MS);
+    try {
+      const url = new URL("/console/api/member", clientUrl);
+      const [send, agent] = url.protocol === "https:" ? [secureRequest, this.#secureAgent()] : [request, this.#plain];
+      const response = await new Promise<IncomingMessage>((resolve, reject) => {
+        send(url, { method: "POST", headers: { "content-type": "application/json" }, agent, signal }, resolve)
+          .on("error", reject)
+          .end(JSON.stringify({ seconds }));
+      });
+      const body = await readBody(response);
+      if (response.statusCode === 404) return "its console is not enabled";
+      if (response.statusCode !== 200) return `${clientUrl} responded with ${response.statusCode}: ${body.trim().slice(0, 300)}`;
+      return memberReport.safeParse(JSON.parse(body)).data ?? "this version cannot read its report";
+    } catch (error) {
+      if (signal.aborted) return `${clientUrl} did not respond within ${TIMEOUT_MS / 1000} seconds`;
+      const { code, message } = error as NodeJS.ErrnoException;
+      return code === "ECONNREFUSED" ? `${clientUrl} refused the connection` : `the request to ${clientUrl} failed: ${message}`;
+    }
+  }
+
+  close(): void {
+    this.#plain.destroy();
+    this.#secure?.agent.destroy();
+  }
+
+  /**
+   * The member presents its server certificate as a client certificate. No option names the CA of the other members' server
+   * certificates, so it trusts the CAs that it is configured with, its own certificate chain, and the public CAs.
+   */
+  #secureAgent(): SecureAgent {
+    if (this.#secure !== null && performance.now() - this.#secure.at < RELOAD_MS) return this.#secure.agent;
+    const { clientTls, peerTls } = this.#tls;
+    const trusted = [clientTls?.trustedCaFile, peerTls?.trustedCaFile, clientTls?.certFile].filter((file) => file !== undefined);
+    const secureContext = createSecureContext({
+      ca: [...trusted.map((file) => readFileSync(file)), ...rootCertificates],
+      ...(clientTls !== undefined && { cert: readFileSync(clientTls.certFile), key: readFileSync(clientTls.keyFile) }),
+    });
+    // Requests that still use the old agent have ended by then.
+    const old = this.#secure?.agent;
+    setTimeout(() => old?.destroy(), TIMEOUT_MS).unref();
+    this.#secure = { agent: new SecureAgent({ keepAlive: true, secureContext }), at: performance.now() };
+    return this.#secure.agent;
+  }
+}
+
+async function readBody(response: IncomingMessage): Promise<string> {
+  const chunks: Buffer[] = [];
+  let bytes = 0;
+  for await (const chunk of response as AsyncIterable<Buffer>) {
+    bytes += chunk.length;
+    if (bytes > MAX_REPORT_BYTES) throw new Error(`the response exceeds ${MAX_REPORT_BYTES} bytes`);
+    chunks.push(chunk);
+  }
+  return Buffer.concat(chunks).toString("utf8");
+}

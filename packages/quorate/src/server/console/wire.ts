@@ -1,0 +1,231 @@
+/**
+ * The JSON that the console's page and server exchange. Every call is a POST to /console/api/<name>. The page is served by the
+ * same build, so only `MemberReport`, which members request from each other, must stay compatible between versions.
+ *
+ * Keys and values are base64, because they need not be text. Member and lease IDs are hexadecimal.
+ */
+
+/** One second of a member's activity. */
+export interface Sample {
+  /** Seconds since the epoch. */
+  readonly time: number;
+  readonly term: number;
+  readonly appliedPerSecond: number;
+  /** The mean duration of the log's syncs, or null if there was none. */
+  readonly syncMs: number | null;
+  readonly memoryBytes: number;
+  readonly dataBytes: number | null;
+}
+
+export interface DiscoveryAlarm {
+  readonly type: string;
+  readonly message: string;
+}
+
+/** What only a member itself knows. */
+export interface MemberDetails {
+  readonly version: string;
+  readonly uptimeMs: number;
+  readonly state: string;
+  readonly role: "leader" | "follower" | "preCandidate" | "candidate";
+  readonly term: number;
+  readonly leader: string | null;
+  readonly leaderHeardMs: number | null;
+  readonly commitIndex: number;
+  readonly lastApplied: number;
+  readonly lastLogIndex: number;
+  readonly snapshotIndex: number;
+  /** Why the member is not ready, or null if it is. */
+  readonly notReady: string | null;
+  readonly recovering: string | null;
+  readonly alarms: readonly DiscoveryAlarm[];
+  /** The mean duration of the log's syncs in the last second that had any. */
+  readonly syncMs: number | null;
+  readonly memoryBytes: number;
+  readonly memoryLimitBytes: number;
+  readonly dataBytes: number | null;
+  readonly quotaBytes: number;
+}
+
+/** A member's view of a peer. */
+export interface Link {
+  readonly name: string;
+  readonly connected: boolean;
+  /** The time since the peer's last message, accurate to a second. Null if there was none. */
+  readonly silentMs: number | null;
+  /** Known only to the leader. */
+  readonly matchIndex: number | null;
+}
+
+export interface MemberReport {
+  readonly id: string;
+  readonly nowMs: number;
+  readonly details: MemberDetails;
+  readonly links: readonly Link[];
+  readonly samples: readonly Sample[];
+}
+
+export interface MemberState {
+  readonly id: string;
+  readonly name: string;
+  readonly address: string;
+  readonly clientUrl: string | null;
+  readonly voter: boolean;
+  /** False if the member was added but has never connected. */
+  readonly started: boolean;
+  /** The member responds to the serving member, or is in contact with one that does. */
+  readonly up: boolean;
+  readonly details: MemberDetails | null;
+  /** Why there are no details. */
+  readonly noDetails: string | null;
+  /** How many of the leader's log entries the member lacks. */
+  readonly lag: number | null;
+  /** For a member with details, the time since it heard from the leader. Otherwise, since any member heard from it. */
+  readonly lastContactMs: number | null;
+  /** Between the serving member and this member's peer port. */
+  readonly roundTripMs: number | null;
+  readonly disconnectedFrom: readonly string[];
+  /** On the serving member's clock. */
+  readonly samples: readonly Sample[];
+}
+
+export interface StoreAlarm {
+  readonly memberId: string;
+  readonly type: "NOSPACE" | "CORRUPT";
+}
+
+/** A node of `quorate dev`. */
+export interface DevProcess {
+  readonly name: string;
+  readonly phase: "running" | "paused" | "stopping" | "stopped" | "dead";
+}
+
+export type ProcessAction = "kill" | "restart" | "stop" | "cont";
+
+export interface ClusterState {
+  readonly nowMs: number;
+  readonly actions: boolean;
+  readonly usesDiscovery: boolean;
+  /** Why the serving member is not ready, or null if it is. */
+  readonly notReady: string | null;
+  readonly discoveryAlarms: readonly DiscoveryAlarm[];
+  /** The name of the serving member. Like `clusterId`, it is null until the member's node has started. */
+  readonly servedBy: string | null;
+  readonly clusterId: string | null;
+  readonly leader: string | null;
+  readonly revision: number | null;
+  readonly alarms: readonly StoreAlarm[];
+  /** The new voters that a membership change is waiting for. */
+  readonly joining: readonly string[];
+  readonly members: readonly MemberState[];
+  /** Null unless the cluster runs under `quorate dev`. */
+  readonly processes: readonly DevProcess[] | null;
+}
+
+/** The first bytes of a value, and its full size. */
+export interface Excerpt {
+  readonly bytes: string;
+  readonly size: number;
+}
+
+export interface KeyVersion {
+  readonly version: number;
+  readonly createRevision: number;
+  readonly modRevision: number;
+  readonly lease: string | null;
+  readonly value: Excerpt;
+}
+
+export interface KeyRow extends Omit<KeyVersion, "value"> {
+  readonly key: string;
+  /** Null if the values before it on the page are too large. */
+  readonly value: Excerpt | null;
+}
+
+export interface KeyPage {
+  readonly rows: readonly KeyRow[];
+  /** The first key of the next page. */
+  readonly next: string | null;
+  /** The number of keys on this and all later pages. Null if `through` made counting unnecessary. */
+  readonly count: number | null;
+}
+
+export interface KeyHistory {
+  /** Newest first, and empty if the key does not exist. Only the current value is complete. */
+  readonly versions: readonly KeyVersion[];
+  /** Why the list ends. */
+  readonly end: "created" | "compacted" | "more";
+}
+
+export interface ContenderRow {
+  readonly value: string;
+  readonly token: number;
+  readonly lease: string;
+  /** Until the lease expires, unless it is renewed. */
+  readonly leftMs: number | null;
+}
+
+export interface LockRow {
+  readonly kind: "lock" | "semaphore" | "once" | "job";
+  readonly name: string;
+  readonly holders: Listing<ContenderRow>;
+  readonly waiters: Listing<ContenderRow>;
+}
+
+export interface LeaseRow {
+  readonly id: string;
+  readonly ttlSeconds: number;
+  readonly leftMs: number;
+  readonly keyCount: number;
+  readonly firstKey: string | null;
+}
+
+export interface JobRow {
+  readonly name: string;
+  readonly cron: string;
+  readonly timeZone: string;
+  readonly state: string;
+  readonly runner: string;
+  readonly startedAt: string;
+  readonly finishedAt: string | null;
+  readonly nextTick: string | null;
+  readonly error: string | null;
+}
+
+/** The first rows of a list. */
+export interface Listing<Row> {
+  readonly rows: readonly Row[];
+  readonly total: number;
+}
+
+export interface Holders {
+  readonly locks: Listing<LockRow>;
+  readonly leases: Listing<LeaseRow>;
+  readonly jobs: Listing<JobRow>;
+}
+
+/** The request and response of each call that changes nothing. */
+export interface Queries {
+  /** `seconds`: how many of the latest samples to include. */
+  member: [{ seconds: number }, MemberReport];
+  cluster: [{ seconds: number }, ClusterState];
+  /** `through`: the `next` of an earlier response for the same page. */
+  keys: [{ prefix: string; from: string | null; through: string | null }, KeyPage];
+  /** Starts at `revision`, or at the current one for 0. The response is null if the key's `modRevision` is still `known`. */
+  history: [{ key: string; revision: number; known: number | null }, KeyHistory | null];
+  holders: [{ filter: string }, Holders];
+}
+
+/** The request of each call that needs actions to be enabled. */
+export interface Actions {
+  /** Fails unless the key is still at `modRevision`, which is 0 for a new key. */
+  put: { key: string; value: string; modRevision: number };
+  delete: { key: string; modRevision: number };
+  transfer: { name: string };
+  "add-member": { address: string; learner: boolean };
+  "remove-member": { id: string };
+  disarm: StoreAlarm;
+  process: { action: ProcessAction; name: string };
+  /** The response is the backup file. */
+  backup: Record<string, never>;
+}
