@@ -108,7 +108,7 @@ function Node({ node, at, selected, onSelect }: NodeProps) {
       </svg>
       <span class="ring-disc" data-long={name.length > 3}>
         {role === "leader" && condition === "up" && <Icon name="crown" size={13} />}
-        <span>{name}</span>
+        <span>{node.label ?? name}</span>
       </span>{" "}
       <span class="ring-label">
         <b>{statusLabel(node)}</b>{" "}

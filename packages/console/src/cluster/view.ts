@@ -8,6 +8,8 @@ export type Condition = "up" | "starting" | "joining" | "outside" | "paused" | "
 export interface NodeView {
   /** Unique within the cluster. */
   readonly name: string;
+  /** Shown in place of a name that is too long. */
+  readonly label?: string;
   readonly condition: Condition;
   /** Null if unknown. */
   readonly role: RoleView | null;

@@ -70,13 +70,20 @@ function quorumOf({ members }: ClusterState): { readonly voters: number; readonl
 
 function tolerance(state: ClusterState): string {
   const { up, needed } = quorumOf(state);
-  return up > needed ? `The cluster tolerates the failure of ${plural(up - needed, "voter")}.` : "If another voter fails, writes stop.";
+  return up > needed
+    ? `The cluster tolerates the failure of ${plural(up - needed, "voter")}.`
+    : "If another voter fails, writes stop.";
 }
 
 function healthy(state: ClusterState): Finding {
   const { voters } = quorumOf(state);
-  if (voters === 1) return { tone: "good", title: "Healthy", detail: `${state.leader} is the only voter, so there is no redundancy.` };
-  return { tone: "good", title: "Healthy", detail: `${state.leader} leads, and all ${voters} voters are up. ${tolerance(state)}` };
+  if (voters === 1)
+    return { tone: "good", title: "Healthy", detail: `${state.leader} is the only voter, so there is no redundancy.` };
+  return {
+    tone: "good",
+    title: "Healthy",
+    detail: `${state.leader} leads, and all ${voters} voters are up. ${tolerance(state)}`,
+  };
 }
 
 function subject(members: readonly MemberState[], singular: string, several: string): string {
@@ -125,7 +132,8 @@ function availability(state: ClusterState): Finding[] {
 function memberProblems(state: ClusterState): Finding[] {
   const { members, leader, joining } = state;
   const up = members.filter((member) => member.up);
-  const where = (test: (details: MemberDetails) => boolean): MemberState[] => up.filter(({ details }) => details && test(details));
+  const where = (test: (details: MemberDetails) => boolean): MemberState[] =>
+    up.filter(({ details }) => details && test(details));
   const findings: Finding[] = [];
   const add = (affected: readonly MemberState[], finding: (first: MemberState) => Finding): void => {
     if (affected[0] !== undefined) findings.push(finding(affected[0]));
@@ -216,7 +224,8 @@ function storeAlarm({ members }: ClusterState, alarm: StoreAlarm): Finding {
       tone: "bad",
       title: `NOSPACE alarm: ${on} has exceeded its storage quota`,
       detail: "All members reject writes. Reads, deletes and compaction still work.",
-      remedy: "Delete keys and run `quorate compact`, or restart the members with a larger `--quota-bytes`. Then disarm the alarm.",
+      remedy:
+        "Delete keys and run `quorate compact`, or restart the members with a larger `--quota-bytes`. Then disarm the alarm.",
       alarm,
     };
   return {

@@ -47,7 +47,9 @@ export function formatNames(names: readonly string[]): string {
 
 /** Turns a message of the server into a sentence, without changing a name or URL at its start. */
 export function sentence(message: string): string {
-  const text = message.replace(/^etcdserver: /, "").replace(/^(the|this|it|an|no|only|waiting|discovery|reduced)(?= )/, capitalized);
+  const text = message
+    .replace(/^etcdserver: /, "")
+    .replace(/^(the|this|it|an|no|only|waiting|discovery|reduced)(?= )/, capitalized);
   return /[.?!]$/.test(text) ? text : `${text}.`;
 }
 
@@ -73,7 +75,9 @@ const ESCAPES: Readonly<Record<string, string>> = { "\n": "\\n", "\r": "\\r", "\
 
 function escaped(character: string): string {
   const code = character.charCodeAt(0);
-  return ESCAPES[character] ?? (code < 256 ? `\\x${code.toString(16).padStart(2, "0")}` : `\\u${code.toString(16).padStart(4, "0")}`);
+  return (
+    ESCAPES[character] ?? (code < 256 ? `\\x${code.toString(16).padStart(2, "0")}` : `\\u${code.toString(16).padStart(4, "0")}`)
+  );
 }
 
 /** Escapes characters that are invisible or reorder the text around them, so that one key cannot pose as another. */

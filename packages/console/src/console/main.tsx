@@ -44,7 +44,9 @@ function App() {
       </AppHeader>
       <main class="console">
         <Disconnected />
-        <Findings findings={view.id === "cluster" ? findings : findings.filter(({ tone }) => tone === "bad" || tone === "warn")} />
+        <Findings
+          findings={view.id === "cluster" ? findings : findings.filter(({ tone }) => tone === "bad" || tone === "warn")}
+        />
         {state === null && failure.value === null && <Empty>Connecting…</Empty>}
         {state?.servedBy === null && <Empty>Members, locks and keys appear here once this member has joined.</Empty>}
         {state?.servedBy && (

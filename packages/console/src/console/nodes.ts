@@ -14,7 +14,13 @@ export function nodeOf(state: ClusterState, member: MemberState): NodeView {
     ...(hasSlowDisk(member) ? ["slow disk"] : []),
     ...(role === "leader" && name !== state.leader ? ["deposed"] : []),
   ];
-  return { name, condition, role: isUp ? role : null, currentTerm: isUp ? (details?.term ?? null) : null, notes: isUp ? notes : [] };
+  return {
+    name,
+    condition,
+    role: isUp ? role : null,
+    currentTerm: isUp ? (details?.term ?? null) : null,
+    notes: isUp ? notes : [],
+  };
 }
 
 function conditionOf({ processes }: ClusterState, { name, up, started, details }: MemberState): Condition {

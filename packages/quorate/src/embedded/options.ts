@@ -64,7 +64,9 @@ export function checkStoreOptions(options: StoreOptions<unknown>): void {
     if (typeof (options[name] ?? false) !== "boolean")
       throw invalid(`${name} is ${inspect(options[name])}: it must be true or false`);
   if (options.console && options.listenClient === undefined)
-    throw invalid('console is set, but listenClient is not: the console needs a client port, such as listenClient: "127.0.0.1:2379"');
+    throw invalid(
+      'console is set, but listenClient is not: the console needs a client port, such as listenClient: "127.0.0.1:2379"',
+    );
   for (const name of ["cluster", "discover"] as const)
     if (options.singleNode === true && options[name] !== undefined)
       throw invalid(`singleNode is true, but ${name} is set too: remove one of them`);

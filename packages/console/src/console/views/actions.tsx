@@ -1,5 +1,13 @@
 /** The question that each action asks, and the request that it sends when the user confirms. */
-import { act, type ClusterState, fetchBackup, type KeyVersion, type MemberState, type ProcessAction, type StoreAlarm } from "../api.js";
+import {
+  act,
+  type ClusterState,
+  fetchBackup,
+  type KeyVersion,
+  type MemberState,
+  type ProcessAction,
+  type StoreAlarm,
+} from "../api.js";
 import { editable, formatBytes, formatData, toBase64 } from "../format.js";
 import { consoleAt, setParameters } from "../state.js";
 import { ask } from "./confirm.js";
@@ -109,7 +117,8 @@ const PROCESS_ACTIONS: Readonly<Record<ProcessAction, readonly [verb: string, ef
 export function askToControl(state: ClusterState, name: string, action: ProcessAction): void {
   const [verb, effect, done] = PROCESS_ACTIONS[action];
   const isOwn = name === state.servedBy;
-  const isRunning = (other: string): boolean => state.processes?.some((each) => each.name === other && each.phase === "running") === true;
+  const isRunning = (other: string): boolean =>
+    state.processes?.some((each) => each.name === other && each.phase === "running") === true;
   const refuge = state.members.find((member) => member.name !== name && member.details !== null && isRunning(member.name));
   const next = isOwn && action !== "restart" ? consoleAt(refuge?.clientUrl ?? null) : null;
   const warning =

@@ -67,7 +67,11 @@ function Chart({ metric, members, now }: ChartProps) {
   useEffect(() => {
     const element = container.current;
     if (element === null) return undefined;
-    const created = new uPlot(optionsOf(metric, element, colors.slice(0, members.length), setHovered), [times, ...lines], element);
+    const created = new uPlot(
+      optionsOf(metric, element, colors.slice(0, members.length), setHovered),
+      [times, ...lines],
+      element,
+    );
     const observer = new ResizeObserver(() => created.setSize({ width: element.clientWidth, height: HEIGHT }));
     observer.observe(element);
     plot.current = created;
@@ -103,13 +107,26 @@ function Chart({ metric, members, now }: ChartProps) {
 /** uPlot draws a line across `undefined`, and leaves a gap at `null`. */
 function bridged(values: readonly (number | null)[]): (number | null | undefined)[] {
   const hasValue = (from: number, to: number): boolean => values.slice(Math.max(0, from), to).some((value) => value !== null);
-  return values.map((value, at) => value ?? (hasValue(at - MAX_BRIDGED, at) && hasValue(at, at + MAX_BRIDGED + 1) ? undefined : null));
+  return values.map(
+    (value, at) => value ?? (hasValue(at - MAX_BRIDGED, at) && hasValue(at, at + MAX_BRIDGED + 1) ? undefined : null),
+  );
 }
 
-function optionsOf(metric: Metric, element: HTMLElement, colors: readonly string[], hover: (at: number | null) => void): uPlot.Options {
+function optionsOf(
+  metric: Metric,
+  element: HTMLElement,
+  colors: readonly string[],
+  hover: (at: number | null) => void,
+): uPlot.Options {
   // A canvas cannot use CSS variables, so the style sheet puts the theme's colors on the container.
   const { color, borderTopColor, fontFamily } = getComputedStyle(element);
-  const axis = { stroke: color, font: `11px ${fontFamily}`, grid: { stroke: borderTopColor, width: 1 }, ticks: { show: false }, gap: 4 };
+  const axis = {
+    stroke: color,
+    font: `11px ${fontFamily}`,
+    grid: { stroke: borderTopColor, width: 1 },
+    ticks: { show: false },
+    gap: 4,
+  };
   const clock = (time: number): string => new Date(time * 1000).toTimeString().slice(0, 5);
   return {
     width: element.clientWidth,
@@ -131,13 +148,15 @@ function optionsOf(metric: Metric, element: HTMLElement, colors: readonly string
     ],
     series: [
       {},
-      ...colors.map((stroke, place): uPlot.Series => ({
-        stroke,
-        width: 1.5,
-        dash: (DASHES[place] ?? []).map((length) => length * devicePixelRatio),
-        // A value between two gaps would otherwise be invisible.
-        points: { show: false, size: 4, fill: stroke, filter: (plot, series) => isolated(plot.data[series] ?? []) },
-      })),
+      ...colors.map(
+        (stroke, place): uPlot.Series => ({
+          stroke,
+          width: 1.5,
+          dash: (DASHES[place] ?? []).map((length) => length * devicePixelRatio),
+          // A value between two gaps would otherwise be invisible.
+          points: { show: false, size: 4, fill: stroke, filter: (plot, series) => isolated(plot.data[series] ?? []) },
+        }),
+      ),
     ],
   };
 }

@@ -77,7 +77,13 @@ function columnsOf(state: ClusterState, selected: MemberState | undefined): Colu
       title: "Name",
       kind: "text",
       cell: (member) => (
-        <button type="button" class="link" title={member.name} aria-pressed={member === selected} onClick={() => select(member.name)}>
+        <button
+          type="button"
+          class="link"
+          title={member.name}
+          aria-pressed={member === selected}
+          onClick={() => select(member.name)}
+        >
           {shortName(member.name, 24)}
         </button>
       ),
@@ -85,11 +91,16 @@ function columnsOf(state: ClusterState, selected: MemberState | undefined): Colu
     { title: "Role", cell: (member) => <Status state={state} member={member} /> },
     number("Term", ({ details }) => details?.term ?? NONE),
     number("Lag", ({ lag }) => flagged((lag ?? 0) > LAG_ENTRIES, formatCount(lag))),
-    number("Last contact", ({ up, lastContactMs: ms }) => flagged(!up && ms !== null, formatDuration(ms === null ? null : Math.round(ms)))),
+    number("Last contact", ({ up, lastContactMs: ms }) =>
+      flagged(!up && ms !== null, formatDuration(ms === null ? null : Math.round(ms))),
+    ),
     number("Disk sync", (member) => flagged(hasSlowDisk(member), formatDuration(member.details?.syncMs))),
     number("Round trip", ({ up, roundTripMs }) => formatDuration(up ? roundTripMs : null)),
     number("Memory", ({ details }) =>
-      flagged(details !== null && details.memoryBytes > MEMORY_SHARE * details.memoryLimitBytes, formatBytes(details?.memoryBytes)),
+      flagged(
+        details !== null && details.memoryBytes > MEMORY_SHARE * details.memoryLimitBytes,
+        formatBytes(details?.memoryBytes),
+      ),
     ),
     number("Quota used", ({ details }) => {
       if (details === null || details.dataBytes === null) return NONE;

@@ -32,7 +32,12 @@ export function HoldersPage({ state }: { readonly state: ClusterState }) {
       <Search label="Filter by name or lease" parameter="filter" />
       <LoadError what="locks and jobs" error={error} />
       {section("Locks and leaders", data?.locks, LOCKS, "Nothing is held. Try: quorate lock demo -- sleep 60")}
-      {section("Scheduled jobs", data?.jobs, jobTable(state.nowMs), "No job has run yet. Jobs from store.schedule appear after their first run.")}
+      {section(
+        "Scheduled jobs",
+        data?.jobs,
+        jobTable(state.nowMs),
+        "No job has run yet. Jobs from store.schedule appear after their first run.",
+      )}
       {section("Leases", data?.leases, LEASES, "There are no leases. Locks and expiring keys create them.")}
     </div>
   );
@@ -89,7 +94,8 @@ const LOCKS: TableOf<LockRow> = {
 
 function jobTable(nowMs: number): TableOf<JobRow> {
   const when = (time: string | null) => <span title={time ?? ""}>{formatRelative(time, nowMs)}</span>;
-  const isOverdue = ({ state, nextTick }: JobRow): boolean => state !== "running" && nowMs - Date.parse(nextTick ?? "") > OVERDUE_MS;
+  const isOverdue = ({ state, nextTick }: JobRow): boolean =>
+    state !== "running" && nowMs - Date.parse(nextTick ?? "") > OVERDUE_MS;
   return {
     keyOf: ({ name }) => name,
     columns: [
@@ -104,7 +110,10 @@ function jobTable(nowMs: number): TableOf<JobRow> {
         ),
       },
       { title: "Started", cell: ({ startedAt }) => when(startedAt) },
-      { title: "Took", cell: ({ startedAt, finishedAt }) => formatDuration(Date.parse(finishedAt ?? "") - Date.parse(startedAt)) },
+      {
+        title: "Took",
+        cell: ({ startedAt, finishedAt }) => formatDuration(Date.parse(finishedAt ?? "") - Date.parse(startedAt)),
+      },
       {
         title: "Next",
         cell: (job) => (

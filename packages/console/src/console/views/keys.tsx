@@ -60,7 +60,10 @@ export function KeysPage({ state }: { readonly state: ClusterState }) {
           <Button disabled={from === null} onClick={() => setParameters({ from: null })}>
             First
           </Button>
-          <Button disabled={from === null || !before.has(from)} onClick={() => setParameters({ from: before.get(from ?? "") ?? null })}>
+          <Button
+            disabled={from === null || !before.has(from)}
+            onClick={() => setParameters({ from: before.get(from ?? "") ?? null })}
+          >
             Previous
           </Button>
           <Button disabled={data?.next === null} onClick={() => data?.next && goOn(data.next)}>
@@ -81,7 +84,9 @@ export function KeysPage({ state }: { readonly state: ClusterState }) {
 
 function extent({ rows, count, next }: CountedPage, from: string | null): string {
   if (from === null) return next === null ? plural(rows.length, "key") : `First ${rows.length} of ${plural(count, "key")}`;
-  return next === null ? `Last ${plural(rows.length, "key")}` : `${rows.length} keys, and ${formatCount(count - rows.length)} after them`;
+  return next === null
+    ? `Last ${plural(rows.length, "key")}`
+    : `${rows.length} keys, and ${formatCount(count - rows.length)} after them`;
 }
 
 function emptyText(prefix: string, from: string | null): string {
@@ -101,7 +106,11 @@ function columnsOf(selected: string | null): Column<KeyRow>[] {
         </button>
       ),
     },
-    { title: "Value", kind: "text", cell: ({ value }) => <span class="mono preview">{value === null ? "…" : formatValue(value)}</span> },
+    {
+      title: "Value",
+      kind: "text",
+      cell: ({ value }) => <span class="mono preview">{value === null ? "…" : formatValue(value)}</span>,
+    },
     { title: "Size", kind: "number", minor: true, cell: ({ value }) => formatBytes(value?.size) },
     { title: "Version", kind: "number", minor: true, cell: ({ version }) => formatCount(version) },
     { title: "Revision", kind: "number", minor: true, cell: ({ modRevision }) => modRevision },
@@ -148,7 +157,9 @@ function KeyPanel({ name, actions }: { readonly name: string; readonly actions: 
         </h3>
         <LoadError what="the key" error={error} />
         {data === null && <Pending error={error} />}
-        {data !== null && current === undefined && <Empty>This key does not exist. It may have been deleted, or have expired.</Empty>}
+        {data !== null && current === undefined && (
+          <Empty>This key does not exist. It may have been deleted, or have expired.</Empty>
+        )}
         {data !== null && current !== undefined && (
           <>
             <Value version={current} />
@@ -165,7 +176,11 @@ function KeyPanel({ name, actions }: { readonly name: string; readonly actions: 
               ]}
             />
             <h3>History</h3>
-            <Versions name={name} history={{ ...data, versions: data.versions.slice(1) }} oldest={data.versions.at(-1) ?? current} />
+            <Versions
+              name={name}
+              history={{ ...data, versions: data.versions.slice(1) }}
+              oldest={data.versions.at(-1) ?? current}
+            />
           </>
         )}
       </div>

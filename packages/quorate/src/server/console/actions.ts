@@ -51,7 +51,11 @@ export async function transferLeadership({ node }: Backend, { name }: Actions["t
   }
 }
 
-export async function addMember({ peerTls }: Backend, call: InnerCall, { address, learner }: Actions["add-member"]): Promise<void> {
+export async function addMember(
+  { peerTls }: Backend,
+  call: InnerCall,
+  { address, learner }: Actions["add-member"],
+): Promise<void> {
   const url = address.includes("://") ? address : `${peerSchemeOf(peerTls)}://${address}`;
   await call(Cluster.method.memberAdd, encode(MemberAddRequestSchema, { peerURLs: [url], isLearner: learner }));
 }

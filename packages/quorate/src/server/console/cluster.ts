@@ -50,7 +50,14 @@ function listMembers(node: NodeStatus, clientUrlOf: (id: bigint) => string | nul
   // A node that is bootstrapping or joining has no configuration, but knows whom it is waiting for.
   const expected = [{ name: node.id, address: "" }, ...(members.length === 0 ? node.peers : [])]
     .filter(({ name }) => !members.some((member) => member.name === name))
-    .map(({ name, address }) => ({ id: `?${name}`, name, address, voter: node.state === "founding", started: true, clientUrl: null }));
+    .map(({ name, address }) => ({
+      id: `?${name}`,
+      name,
+      address,
+      voter: node.state === "founding",
+      started: true,
+      clientUrl: null,
+    }));
   return [...members, ...expected];
 }
 

@@ -98,7 +98,9 @@ export function openConsole(options: ServerOptions, host: ConsoleHost): WebConso
     query("keys", z.object({ prefix: bytes, from: bytes.nullable(), through: bytes.nullable() }), (request, call) =>
       readPage(call, request),
     ),
-    query("history", z.object({ key: bytes, revision, known: revision.nullable() }), (request, call) => readHistory(call, request)),
+    query("history", z.object({ key: bytes, revision, known: revision.nullable() }), (request, call) =>
+      readHistory(call, request),
+    ),
     query("holders", z.object({ filter: z.string().max(1000) }), ({ filter }, call) => listHolders(backendNow(), call, filter)),
     action("put", z.object({ key: bytes, value: bytes, modRevision: revision }), (edit, call) => actions.putKey(call, edit)),
     action("delete", z.object({ key: bytes, modRevision: revision }), (edit, call) => actions.deleteKey(call, edit)),

@@ -36,7 +36,9 @@ export function checkSameOrigin({ metadata }: CallContext): void {
 
 export function checkActionsEnabled(enabled: boolean): void {
   if (!enabled)
-    throw denied("the console is read-only: restart this member with --console-actions (console: { actions: true } in a program)");
+    throw denied(
+      "the console is read-only: restart this member with --console-actions (console: { actions: true } in a program)",
+    );
 }
 
 function canonical(host: string): string {

@@ -119,7 +119,8 @@ export class Recorder {
     this.#syncs = { count: 0, totalMs: 0 };
     const syncMs = count === 0 ? null : Math.round((100 * totalMs) / count) / 100;
     this.#lastSyncMs = syncMs ?? this.#lastSyncMs;
-    const appliedPerSecond = previous === null ? 0 : Math.round((1000 * (lastApplied - previous.lastApplied)) / (at - previous.at));
+    const appliedPerSecond =
+      previous === null ? 0 : Math.round((1000 * (lastApplied - previous.lastApplied)) / (at - previous.at));
     const dataBytes = await peek(backend, (machine) => machine.sizeInBytes);
     this.#history.add({ time, term, appliedPerSecond, syncMs, memoryBytes: process.memoryUsage.rss(), dataBytes });
   }
