@@ -42,7 +42,7 @@ export function mostRelevant({ members, leader }: ClusterState, selected: string
 
 /** Long names in one cluster tend to differ only at the end, such as the names of pods. */
 export function shortName(name: string, length: number): string {
-  const characters = [...name];
+  const characters = Array.from(name);
   return characters.length <= length ? name : `…${characters.slice(1 - length).join("")}`;
 }
 

@@ -57,6 +57,7 @@ describe("the picture on a terminal", () => {
       "c     36379  follower     2      17       17  127.0.0.1:32379  running",
       "",
       "leader: a (term 2), clients: http://127.0.0.1:2379,http://127.0.0.1:22379,http://127.0.0.1:32379",
+      "console: http://127.0.0.1:2379/console",
       "try: etcdctl --endpoints=127.0.0.1:2379,127.0.0.1:22379,127.0.0.1:32379 put k v",
       "commands: kill a, restart a, stop a, cont a, help, quit (kill is -9; stop and cont are SIGSTOP and SIGCONT)",
       "",
@@ -65,8 +66,9 @@ describe("the picture on a terminal", () => {
 
   it("with TLS the commands to copy name the authority", () => {
     const secure = { ...state([A, B]), authority: "data/tls/ca.crt" };
-    expect(renderView(secure, 200).slice(6, 9)).toEqual([
+    expect(renderView(secure, 200).slice(6, 10)).toEqual([
       "leader: a (term 2), clients: https://127.0.0.1:2379,https://127.0.0.1:22379",
+      "console: https://127.0.0.1:2379/console",
       "try: quorate put k v --cacert data/tls/ca.crt --endpoints https://127.0.0.1:2379,https://127.0.0.1:22379",
       "or: etcdctl --cacert=data/tls/ca.crt --endpoints=https://127.0.0.1:2379,https://127.0.0.1:22379 put k v",
     ]);
@@ -85,6 +87,7 @@ describe("the picture on a terminal", () => {
       "c     36379  -            -       -        -  127.0.0.1:32379  starting",
       "",
       "leader: none, and none can be elected: 1 of 3 nodes are up, 2 are needed",
+      "console: http://127.0.0.1:22379/console",
       "try: etcdctl --endpoints=127.0.0.1:2379,127.0.0.1:22379,127.0.0.1:32379 put k v",
       "commands: kill a, restart a, stop a, cont a, help, quit (kill is -9; stop and cont are SIGSTOP and SIGCONT)",
       "",
@@ -148,8 +151,8 @@ describe("the picture on a terminal", () => {
 
   it("a terminal that is not high enough loses what was said first", () => {
     const recent = ["first", "second", "last"].map((text) => ({ source: "node", name: "a", level: "info", text }) as const);
-    const lines = renderView(state([A, B, C], recent), 200, 13);
-    expect(lines).toHaveLength(13);
+    const lines = renderView(state([A, B, C], recent), 200, 14);
+    expect(lines).toHaveLength(14);
     expect(lines.slice(-2)).toEqual(["a: second", "a: last"]);
   });
 
@@ -197,6 +200,7 @@ describe("the lines for a pipe", () => {
     const led = reportChanges(waiting.known, state([A, B, C]), true);
     expect(led.lines.slice(1)).toEqual([
       "leader: a (term 2), clients: http://127.0.0.1:2379,http://127.0.0.1:22379,http://127.0.0.1:32379",
+      "console: http://127.0.0.1:2379/console",
       "try: etcdctl --endpoints=127.0.0.1:2379,127.0.0.1:22379,127.0.0.1:32379 put k v",
     ]);
     const dead = (name: string): NodeView =>
