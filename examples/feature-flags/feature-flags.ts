@@ -5,7 +5,7 @@
  *   curl -X PUT -d '{"isOn":true}' http://127.0.0.1:7600/new-checkout
  *   curl http://127.0.0.1:7602/new-checkout
  *
- * Each process uses a watch to keep all flags in memory, so reading a flag needs no network request.
+ * Each process uses a mirror to keep all flags in memory, so reading a flag needs no network request.
  *
  * Data is stored in ./data/<name>, or under DATA if that is set. PORT and HTTP_PORT are the first of three consecutive peer ports
  * and HTTP ports.
@@ -33,14 +33,7 @@ const directory = join(process.env["DATA"] ?? "data", name);
 const codec = json(parseFlag);
 const store = await openStore({ name, cluster, directory, codec });
 
-const flags = new Map<string, Flag>();
-async function follow(): Promise<void> {
-  for await (const change of store.watch("flags/")) {
-    if (change.type === "put") flags.set(change.key, change.value);
-    else flags.delete(change.key);
-  }
-}
-void follow();
+const flags = await store.mirror("flags/");
 
 async function answer(request: IncomingMessage, response: ServerResponse): Promise<void> {
   const key = `flags${request.url}`;

@@ -1,5 +1,5 @@
 /**
- * A node-cron job that is scheduled in three processes, but runs in only one of them each time.
+ * A job that is scheduled in three processes, but runs in only one of them each time.
  *
  *   node nightly-job.js a        run a, b and c in three terminals
  *
@@ -9,27 +9,7 @@
  * Data is stored in ./data/<name>, or under DATA if that is set. PORT is the first of three consecutive ports.
  */
 import { join } from "node:path";
-import { type RunCoordinator, schedule } from "node-cron";
-import { openStore, type Store } from "quorate";
-
-/**
- * Lets exactly one process claim each run. node-cron's key contains the job's name and scheduled time, and the store records the
- * last claimed time for each job. If a process dies during a run, that run is not retried.
- */
-function runOnce(store: Store): RunCoordinator {
-  return {
-    shouldRun(key) {
-      const [, job, time] = /^(.*):(\d{4}-\d\d-\d\dT.*)$/.exec(key) ?? [];
-      if (job === undefined || time === undefined) throw new Error(`"${key}" is no job and time`);
-      return store.transact(async (transaction) => {
-        const last = await transaction.get(`cron/${job}`);
-        if (last !== undefined && last >= time) return false;
-        transaction.put(`cron/${job}`, time);
-        return true;
-      });
-    },
-  };
-}
+import { openStore } from "quorate";
 
 const name = process.argv[2] ?? "a";
 const port = Number(process.env["PORT"] ?? 7400);
@@ -37,8 +17,5 @@ const cluster = ["a", "b", "c"].map((each, place) => ({ name: each, address: `12
 const store = await openStore({ name, cluster, directory: join(process.env["DATA"] ?? "data", name) });
 console.log(`${name} is open`);
 
-schedule("* * * * * *", ({ date }) => console.log(`${name} reports at ${date.toISOString()}`), {
-  name: "report",
-  distributed: true,
-  runCoordinator: runOnce(store),
-});
+// For a real nightly job, use "0 3 * * *" and pass { timeZone: "Europe/Berlin" }.
+await store.schedule("report", "* * * * * *", ({ tick }) => console.log(`${name} reports at ${tick.toISOString()}`));

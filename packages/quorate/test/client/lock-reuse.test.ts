@@ -229,6 +229,15 @@ test("a waiter in `once` does not repeat what the holder has completed", async (
   expect([await track(calls), work.mock.calls.length]).toEqual([{ value: [true, false] }, 1]);
 });
 
+test("a waiter in `once` takes over from a process that died", async () => {
+  await track(once(cluster.context, "task", () => new Promise(() => undefined), {}));
+  const waiter = await track(once(cluster.context, "task", () => undefined, {}));
+  expect(waiter).toEqual({});
+  cluster.revoke(1n);
+  await settle();
+  expect(waiter).toEqual({ value: true });
+});
+
 test("a semaphore admits its waiters in order, whichever holder leaves", async () => {
   const permit = (): Promise<Lock> => acquirePermit(cluster.context, "s", 2, {});
   const [, second] = [await permit(), await permit()];

@@ -1,4 +1,5 @@
 /** Keys and values, by every way to reach a store. */
+import { subscribe, unsubscribe } from "node:diagnostics_channel";
 import { bytes, json, type ScanOptions } from "quorate";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { rangeOf } from "../../src/client/keys.js";
@@ -116,6 +117,19 @@ describe.each(WAYS)("%s", (_, reach) => {
     await refused(store.put("large", "x".repeat(3_000_000)), { code: "tooLarge", outcome: "not-executed" });
     expect(await store.get("large")).toBeUndefined();
     await refused(store.get("a", { signal: AbortSignal.abort("why") }), { code: "aborted", cause: "why" });
+  });
+
+  test("an uncontended lock takes one round trip to acquire and one to release", async () => {
+    const { store } = reached;
+    await (await store.lock("warm-up")).release();
+    const methods: string[] = [];
+    const record = (trace: unknown): void => void methods.push((trace as { readonly method: string }).method);
+    subscribe("tracing:quorate:call:start", record);
+    const lock = await store.lock("fast");
+    expect(methods).toEqual(["Txn"]);
+    await lock.release();
+    unsubscribe("tracing:quorate:call:start", record);
+    expect(methods).toEqual(["Txn", "Txn"]);
   });
 
   test("increments add up, and each caller gets its own value", async () => {
