@@ -6,12 +6,21 @@ import { freePorts, Processes } from "@quorate/test-support";
 import { afterAll, expect, test } from "vitest";
 import { examplesIn, promised, runProgram } from "./page-program.js";
 
-test("every example of docs/guides/store.md compiles, runs, and prints what it says", async () => {
-  const [opening = "", ...examples] = examplesIn("docs/guides/store.md");
+/** The examples in the doc comments of the store's methods, after the guide's opening lines. */
+function docCommentExamples(): readonly string[] {
+  const examples = examplesIn("packages/quorate/src/client/store.ts").map((example) => example.replace(/^ *\* ?/gm, ""));
+  return [examplesIn("docs/guides/store.md")[0] ?? "", ...examples];
+}
+
+test.concurrent.each([
+  ["docs/guides/store.md", examplesIn("docs/guides/store.md"), 20],
+  ["docs/guides/recipes.md", examplesIn("docs/guides/recipes.md"), 3],
+  ["the store's doc comments", docCommentExamples(), 11],
+])("every example of %s compiles, runs, and prints what it says", async (_, [opening = "", ...examples], count) => {
   const imports = examples.flatMap((example) => example.match(/^import .*$/gm) ?? []);
   const blocks = examples.map((example) => `{\n${example.replace(/^import .*$/gm, "")}\n}`);
   const printed = await runProgram([...imports, opening, ...blocks, "await store.close();"].join("\n"));
-  expect(examples.length).toBeGreaterThan(10);
+  expect(examples.length).toBeGreaterThanOrEqual(count);
   expect(printed).toEqual(examples.flatMap(promised));
 });
 

@@ -35,7 +35,7 @@ interface Run {
   readonly hangs: boolean;
 }
 
-test("three processes schedule a job every second, and are killed in turn during a run", async () => {
+test.concurrent("three processes schedule a job every second, and are killed in turn during a run", async () => {
   const names = ["a", "b", "c"];
   const [ports, folder] = [await freePorts(3), processes.folder()];
   const cluster = names.map((name, index) => `${name}=127.0.0.1:${ports[index]}`).join();
@@ -49,8 +49,8 @@ test("three processes schedule a job every second, and are killed in turn during
       cluster,
       join(folder, name),
     ]);
-    child.onLine((line) => line.startsWith("{") && runs.push(JSON.parse(line) as Run));
     await child.waitForLine((line) => line === "scheduled", "that it has scheduled the job");
+    child.onLine((line) => runs.push(JSON.parse(line) as Run));
     return child;
   };
   const untilRuns = (what: string, isReached: () => boolean): Promise<void> =>
@@ -80,7 +80,7 @@ test("three processes schedule a job every second, and are killed in turn during
   }
 });
 
-test("20 leader kills under 64 concurrent incrementers give the exact total, and no caller sees an error", async () => {
+test.concurrent("20 leader kills under 64 concurrent incrementers give the exact total, and no caller sees an error", async () => {
   await using cluster = await startCluster({ nodes: 3, electionTimeoutMs: 200 });
   const stores = Array.from({ length: 4 }, () => cluster.connect());
   const values: number[] = [];
@@ -88,9 +88,8 @@ test("20 leader kills under 64 concurrent incrementers give the exact total, and
   let isOver = false;
   const incrementers = stores.flatMap((store) =>
     Array.from({ length: 16 }, async () => {
-      // The timeout only allows for an overloaded machine. It does not make the client retry anything that it otherwise would not.
       while (!isOver)
-        await store.increment("total", 1, { timeoutMs: 60_000 }).then(
+        await store.increment("total").then(
           (value) => values.push(value),
           (error: unknown) => errors.push(error),
         );

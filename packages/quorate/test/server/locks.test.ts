@@ -137,6 +137,21 @@ describe.each([["quorate", quorate] as const, ...(hasEtcd ? [["etcd", etcd] as c
     await etcdctl.ended;
   });
 
+  test.skipIf(!hasEtcd)("etcdctl lock and a store that reuses its lease take turns", async () => {
+    const lock = await store.lock("turns");
+    const etcdctl = processes.start("etcdctl", "etcdctl", [`--endpoints=${endpoint}`, "lock", "turns"], { ETCDCTL_API: "3" });
+    await untilCandidates("turns", 2);
+    expect(etcdctl.lines).toEqual([]);
+    await lock.release();
+    // The same key reappears at once, but behind that of etcdctl.
+    const next = store.lock("turns");
+    await etcdctl.waitForLine((line) => line.startsWith("turns"), "its key");
+    await untilCandidates("turns", 2);
+    expect([await store.tryLock("turns"), await Promise.race([next, Promise.resolve("waits")])]).toEqual([null, "waits"]);
+    etcdctl.kill("SIGINT");
+    await (await next).release();
+  });
+
   test("a lease that is not there is refused", async () => {
     await expect(client.call(LOCK, { 1: "leases", 2: 4711 })).rejects.toMatchObject({
       // etcd forgets the code on the way from one service to the other.

@@ -219,6 +219,13 @@ export const LEASE_BUGS: readonly LeaseBug[] = [
     complaint: IS_HELD_TWICE,
   },
   {
+    bug: "a candidate takes the lock as it enters, although the queue is not empty",
+    file: "protocol/recipes/entry.js",
+    find: "kvs.every(",
+    replace: "kvs.slice(1).every(",
+    complaint: IS_HELD_TWICE,
+  },
+  {
     bug: "who asks again for a lock, because the answer was lost, is given another token",
     file: "protocol/recipes/candidates.js",
     find: "before?.createRevision ?? header.revision",

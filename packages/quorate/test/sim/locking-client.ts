@@ -77,6 +77,17 @@ export class LockingClient implements Holder {
     const key = store.candidateKey(name, lease);
     const command = (request: ReturnType<StoreModule["txnRequest"]>): Uint8Array =>
       store.encodeCommand("txn", store.encodeTxnRequest(request));
+    // Every other lease enters as the store's client does, and the rest as etcd's clients do.
+    if (token === 0 && lease % 2n === 1n) {
+      const entry = command(store.txnRequest({ success: store.entry(name, { key, value: new Uint8Array(0), lease }) }));
+      return this.write({ act: "candidate", lease, rewrites: true }, entry, (result) => {
+        const { header, response } = store.decodeTxnResponse(store.encodeResponseWithHeader(ORIGIN, result));
+        const entered = store.enteredOf(name, response.responses, header.revision);
+        this.token = entered.token;
+        truth.checkToken(lease, this.token);
+        if (entered.isFirst) this.hold();
+      });
+    }
     if (token === 0) {
       const candidacy = command(store.candidacy(key, new Uint8Array(0), lease));
       return this.write({ act: "candidate", lease }, candidacy, (result) => {

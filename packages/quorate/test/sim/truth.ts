@@ -18,8 +18,8 @@ export type Act =
   | { readonly act: "grant"; readonly lease: bigint; readonly ttl: number }
   | { readonly act: "renew"; readonly lease: bigint }
   | { readonly act: "revoke"; readonly lease: bigint }
-  /** Becomes a candidate for the lock. */
-  | { readonly act: "candidate"; readonly lease: bigint }
+  /** Becomes a candidate for the lock. With `rewrites`, a repetition writes the key again. */
+  | { readonly act: "candidate"; readonly lease: bigint; readonly rewrites?: true }
   /** Writes its token to what the lock protects, or gives the lock up, if the candidate's key is still the one that it made. */
   | { readonly act: "guarded"; readonly lease: bigint; readonly token: number }
   | { readonly act: "withdraw"; readonly lease: bigint; readonly token: number }
@@ -128,8 +128,9 @@ export class Truth {
     const own = `${LOCK}/${act.lease.toString(16)}`;
     const created = this.keys.get(own)?.created ?? 0;
     if (act.act === "candidate") {
-      if (created !== 0 || !this.leases.has(act.lease)) return;
+      if ((created !== 0 && act.rewrites !== true) || !this.leases.has(act.lease)) return;
       this.put([own], "", act.lease);
+      if (created !== 0) return;
       this.candidacies.set(act.lease, new Set(this.candidacies.get(act.lease)).add(this.revision));
     } else if (created !== act.token) return;
     else if (act.act === "withdraw") this.delete((key) => key === own);

@@ -1,4 +1,5 @@
 /** A local, read-only copy of a range of keys, which a watch keeps current. */
+import { setImmediate } from "node:timers/promises";
 import { isNamedAfterItsLease, type KeyValue } from "../../protocol/index.js";
 import type { RequestOptions } from "../calls.js";
 import type { Codec } from "../codec.js";
@@ -25,6 +26,9 @@ export interface Mirror<Value> extends ReadonlyMap<string, Value>, Disposable {
   close(): void;
 }
 
+/** Decoding a large snapshot at once would block the event loop. */
+const DECODED_PER_TURN = 2000;
+
 class MirrorMap<Value> extends Map<string, Value> implements Mirror<Value> {
   readonly #stopped = new AbortController();
   #revision = 0;
@@ -41,7 +45,7 @@ class MirrorMap<Value> extends Map<string, Value> implements Mirror<Value> {
     const map = new MirrorMap<Value>();
     const replica = map.#replica(codec, omitsLockKeys(range, options));
     const snapshot = await readSnapshot(calls, range, { signal, timeoutMs });
-    replica.reset(snapshot);
+    await replica.reset(snapshot);
     const either = link(map.#stopped.signal, signal);
     const start = { revision: snapshot.revision, clusterId: snapshot.clusterId };
     void replicate({ calls, watches }, range, replica, either.signal, start).then(either[Symbol.dispose]);
@@ -60,29 +64,35 @@ class MirrorMap<Value> extends Map<string, Value> implements Mirror<Value> {
     this.close();
   }
 
-  /** Neither method awaits, which is what makes each revision atomic for readers. */
+  /** Nothing awaits while the map is changing, which is what makes each revision atomic for readers. */
   #replica(codec: Codec<Value>, omitsLocks: boolean): Replica {
-    const put = (keyValue: KeyValue): void => {
+    const put = (map: Map<string, Value>, keyValue: KeyValue): void => {
       const key = keyText(keyValue.key);
       try {
-        if (omitsLocks && isNamedAfterItsLease(keyValue)) this.delete(key);
-        else this.set(key, toEntry(codec, keyValue).value);
+        if (omitsLocks && isNamedAfterItsLease(keyValue)) map.delete(key);
+        else map.set(key, toEntry(codec, keyValue).value);
       } catch (error) {
         // Keeping the previous value would make this process disagree with one that starts later.
-        this.delete(key);
+        map.delete(key);
         warnOnce(`a mirror omits a key: ${messageOf(error)}`);
       }
     };
     return {
-      reset: ({ keyValues, revision }) => {
+      reset: async ({ keyValues, revision }) => {
+        const decoded = new Map<string, Value>();
+        for (const [index, each] of keyValues.entries()) {
+          put(decoded, each);
+          if ((index + 1) % DECODED_PER_TURN === 0) await setImmediate();
+        }
+        if (this.#stopped.signal.aborted) return;
         this.clear();
-        for (const each of keyValues) put(each);
+        for (const [key, value] of decoded) this.set(key, value);
         this.#revision = revision;
       },
       apply: (events) => {
         for (const { isDelete, keyValue } of events) {
           if (isDelete) this.delete(keyText(keyValue.key));
-          else put(keyValue);
+          else put(this, keyValue);
           this.#revision = keyValue.modRevision;
         }
       },

@@ -18,7 +18,7 @@ export interface Snapshot {
 
 export interface Replica {
   /** Replaces the whole copy. The revision is lower than before if the cluster was restored. */
-  reset(snapshot: Snapshot): void;
+  reset(snapshot: Snapshot): void | Promise<void>;
   /** Applies the events of one or more whole revisions. */
   apply(events: readonly WatchEvent[]): void;
 }
@@ -53,7 +53,7 @@ export async function replicate(
   const load = async (): Promise<Omit<Snapshot, "keyValues">> => {
     const snapshot = await readSnapshot(calls, range, { signal });
     calls.check(signal);
-    replica.reset(snapshot);
+    await replica.reset(snapshot);
     return { revision: snapshot.revision, clusterId: snapshot.clusterId };
   };
   for (let position = start; !signal.aborted && !calls.closing.aborted; position = undefined) {
