@@ -1,10 +1,10 @@
 /**
  * The back ends of the client's contract tests: the embedded store (in this thread, in a worker thread, and shared), a Quorate
- * server and real etcd, with and without TLS. The worker thread runs the build.
+ * server and real etcd, with and without TLS.
  * `ETCD_PROGRAMS` lists the etcd binaries, separated by commas. The default is the one on PATH.
  */
 import { spawnSync } from "node:child_process";
-import { mkdtempSync, rmSync } from "node:fs";
+import { existsSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { type Certificate, CertificateFolder, etcdArguments, freePorts, hasOpenssl, Processes } from "@quorate/test-support";
@@ -112,9 +112,13 @@ const ETCDS = (process.env["ETCD_PROGRAMS"] ?? "etcd").split(",").flatMap((progr
 /** `npm run suite -- contract` sets this. Quorate's TLS has tests of its own in the quick suite. */
 const WITH_TLS = process.env["CONTRACT_TLS"] === "1" && hasOpenssl;
 
+/** A worker thread cannot load the sources. The copies in which seeded bugs are tested have no build. */
+const IS_BUILT = existsSync(new URL("../../dist/embedded/quorate-worker.js", import.meta.url));
+if (!IS_BUILT) console.log("skipped: the worker thread needs npm run build");
+
 export const WAYS: readonly (readonly [string, () => Promise<Reached>])[] = [
   ["embedded", () => embedded({})],
-  ["thread", () => embedded({ thread: true })],
+  ...(IS_BUILT ? [["thread", () => embedded({ thread: true })] as const] : []),
   ["shared", () => embedded({ shared: true })],
   ...[["remote", quorate] as const, ...ETCDS].flatMap(([name, start]) => [
     [name, () => remote(start, false)] as const,

@@ -6,7 +6,10 @@ import { afterAll, expect, test } from "vitest";
 const processes = new Processes();
 afterAll(() => processes.endAll());
 
-test.concurrent.each([false, true])("a member keeps its vote until its last process closes (thread: %s)", async (thread) => {
+test.concurrent.each([
+  ["in the main thread", false],
+  ["in a worker thread", true],
+])("a member %s keeps its vote until its last process closes", async (_where, thread) => {
   const addresses = (await freePorts(3)).map((port) => `127.0.0.1:${port}`);
   const directories = addresses.map(() => processes.folder());
   let isResolvable = false;

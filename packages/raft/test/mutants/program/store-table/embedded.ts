@@ -44,6 +44,7 @@ export const EMBEDDED: readonly StoreMutant[] = [
       title: "a member gives up its vote although another process takes it over",
       find: "await host.close(ownership.successors() > 0);",
       replace: "await host.close(false);",
+      caughtBy: { file: "embedded/discovery.test.ts", test: "in the main thread" },
     },
   ]),
 ];
