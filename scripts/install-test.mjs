@@ -1,6 +1,7 @@
 // Installs the packages as a user does, in folders outside this checkout, and uses them there:
 // `npm run test:install [-- --from tarballs|git] [--npm 10]`. From git it is the newest commit that is installed.
 import { execFileSync, spawn, spawnSync } from "node:child_process";
+import { once } from "node:events";
 import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -160,6 +161,24 @@ async function development(folder) {
   if (status !== 0) throw new Error(`quorate dev ended with ${status}\n${printed}`);
 }
 
+/** The installed playground, with the script of its page and the script of its worker. @param {string} folder */
+async function playground(folder) {
+  const server = spawn(join(folder, "node_modules/.bin/quorate"), ["playground", "--port", "0"], { timeout: LIMIT_MS });
+  try {
+    const line = await Promise.race([once(server.stdout, "data"), once(server.stderr, "data"), once(server, "exit")]);
+    let url = /http:\S+/.exec(String(line))?.[0];
+    if (url === undefined) throw new Error(`quorate playground printed no link: ${String(line)}`);
+    for (const next of [/assets\/index-[\w-]+\.js/, /worker-[\w-]+\.js/, /RequestVote/]) {
+      /** @type {string | undefined} */
+      const found = next.exec(await (await fetch(url)).text())?.[0];
+      if (found === undefined) throw new Error(`${url} does not contain ${String(next)}`);
+      url = new URL(found, url).href;
+    }
+  } finally {
+    server.kill();
+  }
+}
+
 let passed = 0;
 let failed = 0;
 
@@ -187,6 +206,7 @@ for (const way of ways) {
     await check(`${way}: the stories at the top of the README run`, () => stories(folder));
     await check(`${way}: require() gives every module`, () => required(folder));
     await check(`${way}: startCluster gives tests a cluster of three`, () => testCluster(folder));
+    await check(`${way}: quorate playground serves its page and worker`, () => playground(folder));
     await check(`${way}: npx quorate dev serves a client`, () => development(folder));
   } finally {
     rmSync(folder, { recursive: true, force: true });

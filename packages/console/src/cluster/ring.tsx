@@ -111,13 +111,14 @@ function Node({ node, at, selected, onSelect }: NodeProps) {
         <span>{node.label ?? name}</span>
       </span>{" "}
       <span class="ring-label">
-        <b>{statusLabel(node)}</b>{" "}
+        <span>
+          <b>{statusLabel(node)}</b> {notes.length > 0 && <em>{notes.join(", ")}</em>}
+        </span>{" "}
         {currentTerm !== null && (
           <span>
             <span>term {currentTerm}</span> {typeof votedFor === "string" && <span class="vote">voted {votedFor}</span>}
           </span>
-        )}{" "}
-        {notes.length > 0 && <em>{notes.join(", ")}</em>}
+        )}
       </span>
     </button>
   );
@@ -135,7 +136,7 @@ function pointAt(place: number, count: number): Point {
 function along(from: Point, to: Point, { progress }: MessageView): Point {
   const length = Math.hypot(to.x - from.x, to.y - from.y) || 1;
   const [dx, dy] = [(to.x - from.x) / length, (to.y - from.y) / length];
-  const margin = DISC_RADIUS + 2;
+  const margin = DISC_RADIUS + 2.5;
   // With reduced motion, a message waits near its sender instead of moving.
   const distance = margin + (length - 2 * margin) * (reducedMotion.value ? 0.3 : progress);
   return { x: from.x + dx * distance - dy * LANE, y: from.y + dy * distance + dx * LANE };

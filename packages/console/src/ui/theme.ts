@@ -41,7 +41,10 @@ try {
   // Storage is disabled, so the theme follows the system.
 }
 
+/** There is no red, which would look like an error. */
+const HUES = [125, 252, 165, 305, 75, 210, 345, 50];
+
 /** The style of an element with the class `term`. Consecutive terms get hues that are far apart, and term 0 is gray. */
 export function termStyle(term: number): Record<string, string> {
-  return { "--hue": String((115 + term * 137) % 360), "--chroma": term === 0 ? "0" : "1" };
+  return { "--hue": String(HUES[term % HUES.length]), "--chroma": term === 0 ? "0" : "1" };
 }

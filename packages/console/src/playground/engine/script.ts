@@ -123,6 +123,8 @@ export class Stage {
       this.sandbox.scheduler.schedule(80_000, () => {});
       yield () => this.sandbox.raftOf(name)?.role === "leader" || this.sandbox.now >= until;
     }
+    // Let the new leader finish its turn.
+    yield* this.wait(0.01);
   }
 
   *restart(name: string): Steps {

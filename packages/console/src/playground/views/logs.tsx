@@ -9,10 +9,10 @@ import { frame } from "../state.js";
 import "./logs.css";
 
 /** The width of a column in pixels, with and without a label in each cell. */
-const WIDE_COLUMN = 36;
+const WIDE_COLUMN = 35;
 const NARROW_COLUMN = 24;
 /** Enough for the logs of Figure 7. */
-const MIN_COLUMNS = 12;
+const MIN_COLUMNS = 13;
 const INDEX_NAMES = ["commitIndex", "lastApplied", "matchIndex", "nextIndex"];
 
 export function Logs() {
@@ -64,13 +64,14 @@ export function Logs() {
         ))}
       </div>
       <ul class="legend">
-        <li>Number and color: term</li>
+        <li>Number: term</li>
         {["committed", "uncommitted", "unsynced"].map((state) => (
           <li key={state}>
             <span class="log-cell sample" data-state={state} />
             {state}
           </li>
         ))}
+        <li>S: in a snapshot</li>
         <li>● matchIndex</li>
         <li>▲ nextIndex</li>
       </ul>
@@ -94,6 +95,7 @@ function Row({ node, indexes }: { readonly node: NodeFrame; readonly indexes: re
       <b title={name}>
         <span>{name}</span>
         {role === "leader" && !isDown && <Icon name="crown" size={11} />}
+        {isDown && <Icon name="close" size={11} />}
       </b>
       <div class="log-cells" role="img" aria-label={`The log of ${name}. ${description || "No entries in view"}.`}>
         {indexes.map((index) => (

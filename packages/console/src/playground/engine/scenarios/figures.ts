@@ -53,6 +53,7 @@ export function* logRepair(stage: Stage): Steps {
   stage.loses = null;
   const since = stage.seen.length;
   yield* stage.elect("g");
+  yield* stage.wait(7);
   const wasDenied = stage.who((event) => event.type === "voteRefused" && event.reason === "logNotUpToDate", since) !== undefined;
   yield* stage.say(
     "upToDate",
