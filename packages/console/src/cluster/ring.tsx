@@ -53,8 +53,8 @@ export function Ring({ view, selectedNode, selectedMessage, onSelectNode, onSele
           aria-label={message.title}
           title={message.title}
           aria-pressed={message.id === selectedMessage}
-          // A moving marker may be gone by the time a click completes.
-          onPointerDown={() => onSelectMessage?.(message.id)}
+          // A moving marker may be gone by the time a click completes. A touch waits, or it could land on what opens.
+          onPointerDown={({ pointerType }) => pointerType !== "touch" && onSelectMessage?.(message.id)}
           onClick={() => onSelectMessage?.(message.id)}
         />
       ))}
