@@ -219,7 +219,9 @@ export class RaftRules {
         this.#complain(
           `matchIndex of ${memberName(peer)} went back from ${matchIndex.get(peer)} to ${progress.matchIndex} at ${name}`,
         );
-      if (progress.matchIndex > 0) matchIndex.set(peer, progress.matchIndex);
+      // A removed member that is still being notified starts with no progress if it is added again.
+      if (progress.removalNotice !== null) matchIndex.delete(peer);
+      else if (progress.matchIndex > 0) matchIndex.set(peer, progress.matchIndex);
     }
   }
 

@@ -1,0 +1,60 @@
+/** Writes continuously through the ready replicas, and records what was acknowledged. */
+import type { Micros } from "../../core/types.js";
+import { submitProposal } from "../../runtime/group/requests.js";
+import type { SeededRandom } from "../random.js";
+import type { Scheduler } from "../scheduler.js";
+import { type Fleet, SECOND } from "./fleet.js";
+import { ledgerCommand } from "./ledger.js";
+
+const MAX_INTERVAL: Micros = SECOND / 2;
+
+export class Writers {
+  readonly #scheduler: Scheduler;
+  readonly #random: SeededRandom;
+  readonly #fleet: Fleet;
+  /** The number of the latest write that was submitted. */
+  submitted = 0;
+  readonly acknowledged: number[] = [];
+  #acknowledgedAt: Micros = 0;
+  #longestPause: Micros = 0;
+
+  constructor(scheduler: Scheduler, random: SeededRandom, fleet: Fleet) {
+    this.#scheduler = scheduler;
+    this.#random = random;
+    this.#fleet = fleet;
+    this.#write();
+  }
+
+  /** Returns the longest time without an acknowledgment since the previous call. */
+  takeLongestPause(): Micros {
+    this.#notePause();
+    const longest = this.#longestPause;
+    this.#longestPause = 0;
+    return longest;
+  }
+
+  #notePause(): void {
+    const now = this.#scheduler.now();
+    this.#longestPause = Math.max(this.#longestPause, now - this.#acknowledgedAt);
+    this.#acknowledgedAt = now;
+  }
+
+  #write(): void {
+    this.#scheduler.schedule(this.#random.below(MAX_INTERVAL), () => this.#write());
+    const serving = this.#fleet.pods.flatMap(({ process }) =>
+      process?.wasReady === true && !process.isTerminating ? [process] : [],
+    );
+    const process = this.#random.pick(serving);
+    const node = process?.host.node ?? null;
+    if (process === undefined || node === null) return;
+    this.submitted += 1;
+    const number = this.submitted;
+    process.clock.asNode(() =>
+      submitProposal(node, ledgerCommand(number), 3000, (_error, result) => {
+        if (result === null) return;
+        this.acknowledged.push(number);
+        this.#notePause();
+      }),
+    );
+  }
+}
