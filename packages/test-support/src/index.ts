@@ -1,5 +1,6 @@
 /** Helpers shared by the tests and benchmarks of all workspaces. This package imports none of them, so each of them can import it. */
 export * from "./certificates.js";
+export * from "./dns.js";
 export * from "./etcd.js";
 export * from "./ports.js";
 export * from "./processes.js";
