@@ -11,6 +11,7 @@ const LONG = [
   "packages/quorate/test/client/{docs,failover,failures,held,watch}.test.ts",
   "packages/console/test/playground/**",
   "packages/quorate/test/embedded/{discovery,docs,node-cluster,placements,pm2,thread}.test.ts",
+  "packages/quorate/test/discovery/deployments.test.ts",
   "packages/quorate/test/open-server.test.ts",
   "packages/quorate/test/proof/**",
   "packages/quorate/test/server/clients-{etcd3,etcdctl,etcdctl-holding,tls}.test.ts",
@@ -30,7 +31,7 @@ const LONG = [
   "packages/raft/test/runtime/log/{disk-faults-cluster,disk-faults-log,log,log-damaged,log-history,log-reader}.test.ts",
   "packages/raft/test/runtime/offline/{disaster,recover-damaged}.test.ts",
   "packages/raft/test/runtime/process/other-names.test.ts",
-  "packages/raft/test/sim/{crash-points,groups,reference}/**",
+  "packages/raft/test/sim/{crash-points,deployment,groups,reference}/**",
   "packages/raft/test/sim/{determinism,leases,long-commands,pauses,power,power-more,programs,request-numbers}.test.ts",
 ];
 /** These files leave no global state, sockets or processes behind, so they share workers and load each module only once. */

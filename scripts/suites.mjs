@@ -48,6 +48,16 @@ export const SUITES = {
     numbers: { seeds: "WATCH_SEEDS", "first-seed": "WATCH_FIRST_SEED" },
     env: { WATCH_SEEDS: "200" },
   },
+  deployment: {
+    about: "simulated self-managing clusters under deploys, scaling, lost disks and faults",
+    files: [`${RAFT}/sim/deployment`],
+    numbers: { seeds: "DEPLOYMENT_SEEDS", "first-seed": "DEPLOYMENT_FIRST_SEED" },
+    env: { DEPLOYMENT_SEEDS: "1000" },
+  },
+  discovery: {
+    about: "real replicas find each other through DNS, and are deployed, scaled and killed under load",
+    files: [`${QUORATE}/discovery/deployments.test.ts`],
+  },
   kill: {
     about: "servers are killed under load, and the history is checked for linearizability",
     files: [`${QUORATE}/proof/kill.test.ts`],

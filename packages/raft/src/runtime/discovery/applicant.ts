@@ -32,6 +32,7 @@ export class Applicant {
   readonly #electionMicros: Micros;
   readonly #proposer: Proposer;
   #isProposing = false;
+  #hasDecided = false;
   /** When this replica may propose next. Null while a bootstrap is not possible. */
   #proposeAt: Micros | null = null;
   /** A replica that is known to belong to a cluster. It rules out a bootstrap, even if it disappears from discovery. */
@@ -69,10 +70,10 @@ export class Applicant {
 
   consider(): void {
     const { neighbors } = this.#parts;
-    for (const address of neighbors.addresses) neighbors.refresh(address, this.#electionMicros / 2);
     const members = [...neighbors.reports.values()].filter(({ cluster }) => cluster !== null);
     this.#witness ??= members[0] ?? null;
     this.reason = this.#witness === null ? this.#considerBootstrap() : this.#considerJoining(members, this.#witness);
+    if (!this.#hasDecided) neighbors.sweep();
   }
 
   #considerJoining(members: readonly Report[], witness: Report): string {
@@ -84,6 +85,7 @@ export class Applicant {
     const clusterIds = new Set(working.map(({ cluster }) => cluster?.id));
     const chosen = members.find(isOwn) ?? (clusterIds.size === 1 ? working[0] : undefined);
     if (chosen?.cluster != null) {
+      this.#hasDecided = true;
       decide(chosen.cluster);
       return `joining the cluster of ${chosen.name}`;
     }

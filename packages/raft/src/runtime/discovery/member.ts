@@ -80,7 +80,7 @@ export class Member {
     const isInPlace = running.raft.configuration.members.some((member) => member.id === id && member.address === from.address);
     if (from.cluster !== null && !isInPlace) {
       neighbors.mention(from.address);
-      if (running.raft.role === "leader") neighbors.refresh(from.address, this.#electionMicros / 10);
+      if (running.raft.role === "leader" && !this.#hasResponded(from)) neighbors.refresh(from.address, this.#electionMicros / 10);
     }
     if (from.cluster?.id !== clusterId) return null;
     if (from.isLeaving) {
@@ -90,16 +90,18 @@ export class Member {
     return this.#autopilot.verdictOn(id);
   }
 
+  #hasResponded({ address, name }: Report): boolean {
+    return this.#candidates.some((candidate) => candidate.address === address && candidate.name === name);
+  }
+
   tick(): void {
     const { neighbors, running } = this.#parts;
     const timeout = this.#electionMicros;
     const { leader } = this;
     this.#catchUpOnce();
     if (running.raft.role === "leader") this.#lead();
-    else if (leader === null) {
-      neighbors.lookUp(timeout);
-      for (const address of neighbors.addresses) neighbors.refresh(address, timeout / 2);
-    } else if (this.isLeaving || !this.#isAdmitted) {
+    else if (leader === null) this.#search();
+    else if (this.isLeaving || !this.#isAdmitted) {
       // Only a verdict on a request that announced the departure can release this member.
       const { isLeaving } = this;
       neighbors.refresh(leader, isLeaving ? 0 : timeout / 4, ({ verdict }) => this.#judged(verdict, isLeaving));
@@ -118,6 +120,23 @@ export class Member {
     running.notes.look();
   }
 
+  /** Looks for a leader. Probing it announces this replica, and the leader then admits it or records its new address. */
+  #search(): void {
+    const { neighbors } = this.#parts;
+    neighbors.lookUp(this.#electionMicros);
+    const leader = this.#rumoredLeader;
+    if (leader !== null) neighbors.refresh(leader, this.#electionMicros / 2);
+    if (leader === null || neighbors.reports.get(leader)?.leader !== leader) neighbors.sweep();
+  }
+
+  /** The address of a leader of this cluster that another replica has reported, preferably that leader itself. */
+  get #rumoredLeader(): string | null {
+    const reports = [...this.#parts.neighbors.reports.values()].filter(
+      (report) => report.leader !== null && !this.#isForeign(report),
+    );
+    return (reports.find(({ address, leader }) => address === leader) ?? reports[0])?.leader ?? null;
+  }
+
   #lead(): void {
     const { neighbors, running, group } = this.#parts;
     const autopilot = this.#autopilot;
@@ -130,7 +149,7 @@ export class Member {
     const accountedFor = (address: string): boolean =>
       address === group.options.address ||
       configuration.members.some((member) => member.address === address && peers.reachedAt(member.id) === address);
-    for (const address of neighbors.addresses) if (!accountedFor(address)) neighbors.refresh(address, this.#electionMicros);
+    neighbors.sweep(neighbors.addresses.filter((address) => !accountedFor(address)));
   }
 
   #judged(verdict: Verdict | null, knewOfDeparture: boolean): void {
@@ -187,15 +206,15 @@ export class Member {
 
   /** Why the member is not ready, or null if it is. */
   get reason(): string | null {
-    const { group, running, neighbors } = this.#parts;
+    const { group, running } = this.#parts;
     const { id, configuration } = running.raft;
     if (this.isLeaving) return "the replica is shutting down";
     if (this.leader !== null) {
       if (this.#isAdmitted) return null;
       return this.#catchUp === "done" ? "waiting to be promoted, or confirmed as a standby" : "catching up with the leader";
     }
-    const leader = [...neighbors.reports.values()].find((report) => report.leader !== null && !this.#isForeign(report))?.leader;
-    if (leader != null)
+    const leader = this.#rumoredLeader;
+    if (leader !== null)
       return `waiting to be contacted by the leader at ${leader}, which must be able to reach ${group.options.address} and admits at most ${MAX_MEMBERS} members`;
     const { voters, votersOutgoing, members } = configuration;
     const isMissing = (member: MemberRecord): boolean =>

@@ -10,8 +10,15 @@ import { type ProbeResponse, type Report, requestCodec, responseCodec } from "./
 /** The maximum number of discovered addresses, and of further addresses that other replicas have mentioned. */
 export const MAX_ADDRESSES = 256;
 
-/** A response stays valid for this many election timeouts, and a mentioned address for twice as long. */
-const VALID_TIMEOUTS = 3;
+/** A response stays valid for this many sweep intervals, and a mentioned address for twice as long. */
+const VALID_SWEEPS = 6;
+
+/**
+ * Each probe costs a TLS handshake on both sides. When many replicas start together and all probe each other, that load could keep
+ * the leader from admitting them. A sweep therefore has a limited rate per election timeout, and a limited concurrency.
+ */
+const SWEEP_PROBES_PER_TIMEOUT = 8;
+const MAX_SWEEP_PROBES_IN_FLIGHT = 6;
 
 export type Lookup = (done: (error: Error | null, addresses: readonly string[] | null) => void) => void;
 
@@ -92,6 +99,19 @@ export class Neighbors {
       this.#mentioned.set(address, this.#parts.clock.now());
   }
 
+  /** Probes those of the addresses that are due, starting with the one whose outcome is oldest. */
+  sweep(addresses = this.addresses): void {
+    const probedAt = (address: string): Micros => this.#outcomes.get(address)?.at ?? -1;
+    for (const address of addresses.toSorted((one, other) => probedAt(one) - probedAt(other))) {
+      if (this.#inFlight.size >= MAX_SWEEP_PROBES_IN_FLIGHT) return;
+      this.refresh(address, this.#sweepInterval);
+    }
+  }
+
+  get #sweepInterval(): Micros {
+    return this.#parts.electionMicros * Math.max(1 / 2, this.discovered.length / SWEEP_PROBES_PER_TIMEOUT);
+  }
+
   /** Probes an address, unless a probe is in flight or the latest outcome is younger than `maxAge`. */
   refresh(address: string, maxAge: Micros, responded?: (response: ProbeResponse) => void): void {
     const age = this.#parts.clock.now() - (this.#outcomes.get(address)?.at ?? Number.NEGATIVE_INFINITY);
@@ -125,9 +145,8 @@ export class Neighbors {
   }
 
   #expire(): void {
-    const { clock, electionMicros } = this.#parts;
-    const valid = VALID_TIMEOUTS * electionMicros;
-    const now = clock.now();
+    const valid = VALID_SWEEPS * this.#sweepInterval;
+    const now = this.#parts.clock.now();
     for (const [address, { at }] of this.#outcomes) if (now - at > valid) this.#outcomes.delete(address);
     for (const [address, at] of this.#mentioned) if (now - at > 2 * valid) this.#mentioned.delete(address);
   }

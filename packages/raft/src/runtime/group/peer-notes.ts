@@ -3,6 +3,7 @@
  * checksums of applied entries. This file also decides which peers the group connects to.
  */
 import { isPlaceholder, type MemberRecord } from "../../core/membership/configuration.js";
+import { isLearner, isVoter } from "../../core/membership/quorum.js";
 import type { Entry, MemberId } from "../../core/types.js";
 import type { StateMachine } from "../api/state-machine.js";
 import { memberOf } from "../member-id.js";
@@ -36,7 +37,12 @@ export class PeerNotes {
     const { reachable } = raft;
     // A node that is no member yet waits until a leader finds it.
     const isLost = search.isSearching && reachable.length > 0;
-    group.hostProcess.peers.look(group.number, reachable, isLost ? [...group.hostProcess.places, ...moved.places] : []);
+    // Standbys exchange no messages with each other, and a discovered cluster can have dozens of them.
+    const { configuration } = raft;
+    const isStandby = (id: MemberId): boolean => isLearner(configuration, id) && !isVoter(configuration, id);
+    const skipsStandbys = group.options.discovered !== undefined && isStandby(raft.id) && raft.role === "follower";
+    const needed = skipsStandbys ? reachable.filter(({ id }) => id === raft.id || !isStandby(id)) : reachable;
+    group.hostProcess.peers.look(group.number, needed, isLost ? [...group.hostProcess.places, ...moved.places] : []);
   }
 
   /** A connection to another process has opened, or was already open when this group started. */
