@@ -83,6 +83,11 @@ describe("a shared transaction", () => {
     expect(new Set(tokens).size).toBe(2);
   });
 
+  test("treats names with the same bytes as one name", async () => {
+    const callers = await Promise.all([track(lock("\ud800")), track(lock("\ud801"))]);
+    expect(callers.map(({ value }) => value !== undefined)).toEqual([true, false]);
+  });
+
   test("of releases succeeds for all but the caller whose key is gone", async () => {
     const locks = await Promise.all([lock("a"), lock("b")]);
     cluster.store.delete({ key: "a/1" });

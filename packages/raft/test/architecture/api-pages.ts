@@ -176,7 +176,7 @@ function codeOf(text: string, statement: Statement): string {
     .replace(/^declare /, "")
     .replaceAll(", }", " }")
     .replaceAll(/^( {4})+/gm, (indent) => " ".repeat(indent.length / 2))
-    .replaceAll(/^([ |]*)\/\*\*(.*?)\*\/ */gms, (_, indent: string, comment: string) => wrapped(prose(comment), `${indent}// `))
+    .replaceAll(/^([ |]*)\/\*\*(.*?)\*\/ */gms, (_, indent: string, comment: string) => memberComment(prose(comment), `${indent}// `))
     .split("\n")
     .flatMap((line) => (declared.type === "TSTypeAliasDeclaration" ? brokenUnion(line) : brokenUp(line)))
     .join("\n");
@@ -199,6 +199,17 @@ function brokenUnion(line: string): readonly string[] {
 
 function prose(comment: string): string {
   return comment.replaceAll(/^[ \t]*\* ?/gm, "").trim();
+}
+
+/** Wraps the prose, and keeps the lines of each example as they are. */
+function memberComment(text: string, start: string): string {
+  return text
+    .split(/\n*```(?:ts)?\n*/)
+    .flatMap((part, index) => {
+      if (index % 2 === 1) return part.split("\n").map((line) => `${start}  ${line}`.trimEnd());
+      return part === "" ? [] : wrapped(part, start);
+    })
+    .join("\n");
 }
 
 /** Paragraphs and items of lists keep their beginnings. */

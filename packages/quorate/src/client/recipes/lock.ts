@@ -29,7 +29,7 @@ export class Lock implements AsyncDisposable {
   readonly token: number;
   readonly #claim: Claim;
 
-  /** Created by `store.lock()`. */
+  /** @internal Created by `store.lock()`. */
   constructor(name: string, claim: Claim) {
     this.name = name;
     this.token = claim.token;

@@ -2,7 +2,7 @@
 import { type Candidate, type Entered, enteredOf, entry, type RequestOp, type ResponseHeader } from "../../protocol/index.js";
 import { DEFAULT_TIMEOUT_MS, type RequestOptions } from "../calls.js";
 import { hasCode, StoreError, withOutcome } from "../errors.js";
-import { keyBytes } from "../keys.js";
+import { keyBytes, keyText } from "../keys.js";
 import { link } from "../signals.js";
 import type { PartResult } from "./batcher.js";
 import { Claim } from "./claim.js";
@@ -109,7 +109,8 @@ export abstract class Queue {
 
   /** Sends operations that may write the claim's key. */
   protected submit(claim: Claim, ops: readonly RequestOp[]): Promise<PartResult> {
-    const part = { name: this.name, ops, bytes: 5 * claim.key.length + this.#value.length };
+    // Different strings can have the same bytes, because every lone surrogate is encoded as U+FFFD.
+    const part = { name: keyText(this.nameBytes), ops, bytes: 5 * claim.key.length + this.#value.length };
     return this.request(this.#options.signal, (options) => {
       claim.sending();
       return this.context.entries.submit(part, options);

@@ -15,6 +15,7 @@ export const CLIENT_RECIPES: readonly StoreMutant[] = [
       title: "a lease is reused although its acquisition was never answered",
       find: "this.#unanswered === 0 &&",
       replace: "",
+      caughtBy: { file: "client/lock-reuse.test.ts", test: "if its caller gave up" },
     },
     {
       id: "CX03",
