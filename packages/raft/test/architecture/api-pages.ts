@@ -176,7 +176,9 @@ function codeOf(text: string, statement: Statement): string {
     .replace(/^declare /, "")
     .replaceAll(", }", " }")
     .replaceAll(/^( {4})+/gm, (indent) => " ".repeat(indent.length / 2))
-    .replaceAll(/^([ |]*)\/\*\*(.*?)\*\/ */gms, (_, indent: string, comment: string) => memberComment(prose(comment), `${indent}// `))
+    .replaceAll(/^([ |]*)\/\*\*(.*?)\*\/ */gms, (_, indent: string, comment: string) =>
+      memberComment(prose(comment), `${indent}// `),
+    )
     .split("\n")
     .flatMap((line) => (declared.type === "TSTypeAliasDeclaration" ? brokenUnion(line) : brokenUp(line)))
     .join("\n");
