@@ -24,7 +24,8 @@ addEventListener("drop", (event) => {
   event.preventDefault();
   openFile(file);
 });
-addEventListener("hashchange", loadFromUrl);
+// The event arrives a moment after the change, by which time playback may have overwritten the address.
+addEventListener("hashchange", ({ newURL }) => loadFromUrl(newURL));
 
 loadFromUrl();
 render(<App />, document.body);

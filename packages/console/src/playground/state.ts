@@ -101,9 +101,10 @@ export function load(next: Link, plays = false): void {
 }
 
 /** Loads the run that the URL describes. A shared link opens paused, and a plain visit starts playing. */
-export function loadFromUrl(): void {
+export function loadFromUrl(url = location.href): void {
+  const { hash } = new URL(url);
   try {
-    load(parseLink(location.hash), location.hash === "");
+    load(parseLink(hash), hash === "");
   } catch (error) {
     if (!(error instanceof InputError)) throw error;
     load(DEFAULT_LINK);

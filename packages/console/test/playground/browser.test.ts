@@ -152,6 +152,16 @@ describe.skipIf(chromiumMissing)("the playground", () => {
     expect(await eventNamed(page, "election timer expired").count()).toBe(1);
   });
 
+  test("a new link wins over a simultaneous update of the address bar", async () => {
+    const page = await open("#t=0");
+    await page.evaluate(() => {
+      location.hash = "#scenario=split-vote";
+      history.replaceState(null, "", "#t=0");
+    });
+    await page.getByRole("heading", { name: "Split vote" }).waitFor();
+    expect(await page.locator(".ring-node").count()).toBe(4);
+  });
+
   test("a worker that cannot be loaded is reported, and can be tried again", async () => {
     const { page } = await openPage(browser, `${server.url}licenses.txt`);
     onTestFinished(() => page.close());

@@ -56,7 +56,7 @@ function Problems() {
       <div class="problem">
         <Notice tone="bad" title="The simulator stopped">
           <p>{failure.value}</p>
-          <Button icon="restart" onClick={loadFromUrl}>
+          <Button icon="restart" onClick={() => loadFromUrl()}>
             Try again
           </Button>
         </Notice>
