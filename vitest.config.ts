@@ -27,6 +27,7 @@ const LONG = [
   "packages/raft/test/platform/{recover,tls-node}.test.ts",
   "packages/raft/test/proof/{fifty-starts,killed-leader,order,repair,sigstop,stalled-disk,strace}.test.ts",
   "packages/raft/test/runtime/{bounds,snapshot-rests}.test.ts",
+  "packages/raft/test/runtime/discovery/replicas.test.ts",
   "packages/raft/test/runtime/group/sessions/table-random.test.ts",
   "packages/raft/test/runtime/log/{disk-faults-cluster,disk-faults-log,log,log-damaged,log-history,log-reader}.test.ts",
   "packages/raft/test/runtime/offline/{disaster,recover-damaged}.test.ts",

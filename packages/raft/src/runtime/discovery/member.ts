@@ -23,6 +23,9 @@ const LEADER_LOOKUP_TIMEOUTS = 5;
 /** The longest time that a shutdown waits for the member to be relieved of its vote. */
 const LEAVE_TIMEOUTS = 5;
 
+/** About how many probes a leader receives per election timeout from the replicas that are not ready. */
+const LEADER_PROBES_PER_TIMEOUT = 16;
+
 export interface MemberParts {
   readonly group: Group;
   readonly running: StartedGroup<StateMachine>;
@@ -96,7 +99,6 @@ export class Member {
 
   tick(): void {
     const { neighbors, running } = this.#parts;
-    const timeout = this.#electionMicros;
     const { leader } = this;
     this.#catchUpOnce();
     if (running.raft.role === "leader") this.#lead();
@@ -104,7 +106,7 @@ export class Member {
     else if (this.isLeaving || !this.#isAdmitted) {
       // Only a verdict on a request that announced the departure can release this member.
       const { isLeaving } = this;
-      neighbors.refresh(leader, isLeaving ? 0 : timeout / 4, ({ verdict }) => this.#judged(verdict, isLeaving));
+      neighbors.refresh(leader, isLeaving ? 0 : this.#leaderProbeInterval, ({ verdict }) => this.#judged(verdict, isLeaving));
     }
     this.#admitVoter();
   }
@@ -125,8 +127,15 @@ export class Member {
     const { neighbors } = this.#parts;
     neighbors.lookUp(this.#electionMicros);
     const leader = this.#rumoredLeader;
-    if (leader !== null) neighbors.refresh(leader, this.#electionMicros / 2);
+    if (leader !== null) neighbors.refresh(leader, this.#leaderProbeInterval);
     if (leader === null || neighbors.reports.get(leader)?.leader !== leader) neighbors.sweep();
+  }
+
+  /** Grows with the cluster, so that the leader's load stays the same if all replicas wait for it at once. */
+  get #leaderProbeInterval(): Micros {
+    const { neighbors, running } = this.#parts;
+    const replicas = Math.max(1, neighbors.discovered.length, running.raft.configuration.members.length);
+    return (replicas * this.#electionMicros) / LEADER_PROBES_PER_TIMEOUT;
   }
 
   /** The address of a leader of this cluster that another replica has reported, preferably that leader itself. */

@@ -17,8 +17,10 @@ const VALID_SWEEPS = 6;
  * Each probe costs a TLS handshake on both sides. When many replicas start together and all probe each other, that load could keep
  * the leader from admitting them. A sweep therefore has a limited rate per election timeout, and a limited concurrency.
  */
-const SWEEP_PROBES_PER_TIMEOUT = 8;
-const MAX_SWEEP_PROBES_IN_FLIGHT = 6;
+const SWEEP_PROBES_PER_TIMEOUT = 4;
+const MAX_SWEEP_PROBES_IN_FLIGHT = 4;
+/** A slow probe suggests overload, so the next probe of that address is delayed by this many times its duration. */
+const BACKOFF_FACTOR = 3;
 
 export type Lookup = (done: (error: Error | null, addresses: readonly string[] | null) => void) => void;
 
@@ -35,6 +37,7 @@ export interface NeighborsParts {
 /** The outcome of the latest probe of an address. */
 interface Outcome {
   readonly at: Micros;
+  readonly took: Micros;
   readonly result: Report | { readonly failure: string };
 }
 
@@ -112,10 +115,11 @@ export class Neighbors {
     return this.#parts.electionMicros * Math.max(1 / 2, this.discovered.length / SWEEP_PROBES_PER_TIMEOUT);
   }
 
-  /** Probes an address, unless a probe is in flight or the latest outcome is younger than `maxAge`. */
+  /** Probes an address, unless a probe is in flight or the latest outcome is recent. A `maxAge` of 0 disables the backoff. */
   refresh(address: string, maxAge: Micros, responded?: (response: ProbeResponse) => void): void {
-    const age = this.#parts.clock.now() - (this.#outcomes.get(address)?.at ?? Number.NEGATIVE_INFINITY);
-    if (this.#inFlight.has(address) || age < maxAge) return;
+    const { at = Number.NEGATIVE_INFINITY, took = 0 } = this.#outcomes.get(address) ?? {};
+    const dueAt = maxAge === 0 ? at : at + Math.max(maxAge, BACKOFF_FACTOR * took);
+    if (this.#inFlight.has(address) || this.#parts.clock.now() < dueAt) return;
     this.#inFlight.add(address);
     this.ask(address, NO_STEP, (response) => {
       this.#inFlight.delete(address);
@@ -127,11 +131,12 @@ export class Neighbors {
   ask(address: string, step: BootstrapStep, done: (response: ProbeResponse | null) => void): void {
     const { clock, ownReport, probe, changed } = this.#parts;
     const from = ownReport();
+    const sentAt = clock.now();
     probe(address, requestCodec.encode({ from, ...step }), (error, bytes) => {
       const response = bytes === null ? null : responseCodec.decode(bytes);
       const failure = error?.message ?? objectionTo(response, from);
       const result = failure === null && response !== null ? response.from : { failure: failure ?? "" };
-      this.#outcomes.set(address, { at: clock.now(), result });
+      this.#outcomes.set(address, { at: clock.now(), took: clock.now() - sentAt, result });
       if (!("failure" in result)) this.#follow(address, result);
       done(failure === null ? response : null);
       changed();
@@ -147,7 +152,8 @@ export class Neighbors {
   #expire(): void {
     const valid = VALID_SWEEPS * this.#sweepInterval;
     const now = this.#parts.clock.now();
-    for (const [address, { at }] of this.#outcomes) if (now - at > valid) this.#outcomes.delete(address);
+    for (const [address, { at, took }] of this.#outcomes)
+      if (now - at > valid + 2 * BACKOFF_FACTOR * took) this.#outcomes.delete(address);
     for (const [address, at] of this.#mentioned) if (now - at > 2 * valid) this.#mentioned.delete(address);
   }
 }

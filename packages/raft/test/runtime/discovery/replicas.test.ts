@@ -1,0 +1,204 @@
+/** Replicas on virtual ports, in situations that the deployment simulation does not produce or cannot judge. */
+import { expect, test } from "vitest";
+import type { ReplicaOptions } from "../../../src/runtime/index.js";
+import { Fleet, type FleetObserver, type Pod, SECOND } from "../../../src/sim/deployment/fleet.js";
+import { Scheduler } from "../../../src/sim/scheduler.js";
+
+class Replicas {
+  readonly scheduler = new Scheduler();
+  readonly log: string[] = [];
+  readonly fleet: Fleet;
+  /** The options of the replicas that start next. */
+  readonly options: { -readonly [Name in keyof ReplicaOptions]?: ReplicaOptions[Name] };
+  /** Replaces the complete discovery result. */
+  lookup: (() => readonly string[] | null) | null = null;
+  lookups = 0;
+
+  constructor(options: Partial<ReplicaOptions> = {}) {
+    this.options = { name: "app", insecure: true, segmentBytes: 65_536, ...options };
+    const ignore = (): void => undefined;
+    const observer: FleetObserver = {
+      ...{ processStarted: ignore, terminating: ignore, nodeCreated: ignore, coreStarted: ignore },
+      ...{ event: ignore, stepped: ignore, ready: ignore, trace: ignore },
+      complain: (text) => expect.fail(text),
+    };
+    const lookup = () => {
+      this.lookups += 1;
+      return this.lookup === null ? this.fleet.pods.map(({ address }) => address) : this.lookup();
+    };
+    this.fleet = new Fleet({
+      seed: 1,
+      scheduler: this.scheduler,
+      replica: this.options,
+      observer,
+      lookup,
+      log: (text) => this.log.push(text),
+    });
+  }
+
+  start(count: number): [Pod, Pod, Pod, ...Pod[]] {
+    const pods = Array.from({ length: count }, () => this.fleet.create());
+    for (const pod of pods) this.fleet.start(pod);
+    return pods as [Pod, Pod, Pod, ...Pod[]];
+  }
+
+  wait(seconds: number): void {
+    this.scheduler.runUntil(() => false, seconds * SECOND);
+  }
+
+  untilReady(pods = this.fleet.pods): void {
+    this.scheduler.runUntil(() => pods.every(({ process }) => process?.wasReady), 30 * SECOND);
+    expect(pods.map(reasonOf)).toEqual(pods.map(() => null));
+  }
+
+  get leader(): Pod {
+    return this.fleet.pods.find(({ process, raft }) => process !== null && raft?.role === "leader") ?? expect.fail("no leader");
+  }
+
+  get clusterIds(): ReadonlySet<string> {
+    return new Set(this.fleet.pods.flatMap(({ process }) => process?.host.node?.status().clusterId ?? []));
+  }
+}
+
+const reasonOf = ({ process }: Pod) => process?.host.status().reason;
+const alarmsOf = ({ process }: Pod) => process?.host.status().alarms.map(({ type }) => type);
+
+test("replicas wait, and say for what, until enough are discovered and every address has responded", () => {
+  const replicas = new Replicas();
+  const [first] = replicas.start(2);
+  replicas.wait(10);
+  expect(reasonOf(first)).toBe("discovered 2 of the 3 replicas that a new cluster needs (expect)");
+
+  const silent = replicas.fleet.create();
+  replicas.wait(2);
+  replicas.start(1);
+  replicas.wait(10);
+  expect(reasonOf(first)).toMatch(`waiting for 1 of the 4 discovered addresses, which may hold data (${silent.address}: `);
+  expect(replicas.log.join("\n")).toMatch(/warn: not ready: waiting for 1 of the 4/);
+  expect(replicas.clusterIds.size).toBe(0);
+
+  replicas.fleet.start(silent);
+  replicas.untilReady();
+  expect(replicas.clusterIds.size).toBe(1);
+});
+
+test("a failed lookup blocks the bootstrap even if all known replicas respond", () => {
+  const replicas = new Replicas();
+  const pods = replicas.start(3);
+  const heal = replicas.fleet.network.cut(pods[0].address, pods[1].address);
+  const healOther = replicas.fleet.network.cut(pods[2].address, pods[1].address);
+  replicas.wait(3);
+  replicas.lookup = () => null;
+  replicas.wait(2);
+  heal();
+  healOther();
+  replicas.wait(15);
+  expect(reasonOf(pods[0])).toBe("discovery failed: the lookup failed");
+  expect(replicas.clusterIds.size).toBe(0);
+});
+
+test("with bootstrap disabled, replicas neither form a cluster nor help others to, but they join one", () => {
+  const replicas = new Replicas({ bootstrap: false, expect: 1 });
+  const [joiner] = replicas.start(1);
+  replicas.wait(5);
+  expect(reasonOf(joiner)).toBe("no discovered replica belongs to a cluster, and bootstrap is disabled");
+  replicas.options.bootstrap = true;
+  const [founder] = replicas.start(1);
+  replicas.wait(15);
+  expect(replicas.clusterIds.size).toBe(0);
+  replicas.lookup = () => [founder.address];
+  replicas.untilReady();
+  expect(replicas.clusterIds.size).toBe(1);
+});
+
+test("a member restarts while discovery is down", () => {
+  const replicas = new Replicas();
+  const pods = replicas.start(3);
+  replicas.untilReady();
+  replicas.lookup = () => null;
+  for (const pod of pods) replicas.fleet.kill(pod, true);
+  for (const pod of pods) replicas.fleet.start(pod);
+  replicas.untilReady();
+});
+
+test("two clusters that discover each other raise an alarm and never merge", () => {
+  const replicas = new Replicas({ expect: 1, voters: 1 });
+  const pods = [replicas.fleet.create(), replicas.fleet.create()];
+  for (const pod of pods) {
+    replicas.lookup = () => [pod.address];
+    replicas.fleet.start(pod);
+    replicas.scheduler.runUntil(() => pod.process?.wasReady === true, SECOND / 2);
+    replicas.fleet.kill(pod);
+  }
+  replicas.lookup = null;
+  for (const pod of pods) replicas.fleet.start(pod);
+  replicas.wait(10);
+  expect(pods.map(alarmsOf)).toEqual([["secondCluster"], ["secondCluster"]]);
+  expect(replicas.log.join("\n")).toMatch(/error: discovery shows a second cluster/);
+  expect(pods.map(({ raft }) => raft?.configuration.members.length)).toEqual([1, 1]);
+  expect(replicas.clusterIds.size).toBe(2);
+});
+
+test("replicas with another clusterToken are not admitted", () => {
+  const replicas = new Replicas({ expect: 1 });
+  replicas.untilReady(replicas.start(1));
+  replicas.options.clusterToken = "other";
+  const [stranger] = replicas.start(1);
+  replicas.wait(10);
+  expect(reasonOf(stranger)).toMatch("it has another clusterToken or other lease settings");
+  expect(replicas.leader.raft?.configuration.members).toHaveLength(1);
+});
+
+test("a replica that has lost its log but not its identity refuses to start", () => {
+  const replicas = new Replicas({ expect: 1 });
+  const [pod] = replicas.start(1);
+  replicas.untilReady();
+  replicas.fleet.kill(pod);
+  const disk = pod.disk.mount((body) => body());
+  for (const path of pod.disk.paths) if (path !== "replica") disk.remove(path, () => undefined);
+  replicas.wait(1);
+  replicas.fleet.start(pod);
+  expect(() => replicas.wait(1)).toThrow(/has lost its log, and with it the votes of app-\w+: empty the directory/);
+});
+
+test("a new replica is not ready while a dead voter still has to be replaced", () => {
+  const replicas = new Replicas();
+  const pods = replicas.start(3);
+  replicas.untilReady();
+  replicas.fleet.delete(pods.find((pod) => pod !== replicas.leader) ?? pods[0]);
+  const [added] = replicas.start(1);
+  replicas.wait(8);
+  expect(reasonOf(added)).toBe("waiting to be promoted, or confirmed as a standby");
+  expect(alarmsOf(replicas.leader)).toEqual(["reducedRedundancy"]);
+  replicas.untilReady();
+  expect(added.raft?.configuration.voters).toContain(added.raft?.id);
+  expect(alarmsOf(replicas.leader)).toEqual([]);
+});
+
+test("a standby that cannot store the log is neither promoted nor ready", () => {
+  const replicas = new Replicas({ expect: 1 });
+  replicas.untilReady(replicas.start(1));
+  const [slow] = replicas.start(1);
+  replicas.scheduler.runUntil(
+    () => slow.process?.host.node?.state === "joining" && slow.process.host.status().reason !== "the node is starting",
+    SECOND,
+  );
+  slow.disk.faults.extraSyncMicros = 8 * SECOND;
+  replicas.wait(6);
+  expect(replicas.leader.raft?.configuration).toMatchObject({ learners: [slow.raft?.id], staged: null, votersOutgoing: [] });
+  expect(slow.process?.wasReady).toBe(false);
+});
+
+test("a settled cluster of 64 makes one lookup per five election timeouts, and a further replica is told about the limit", () => {
+  const replicas = new Replicas({ heartbeatIntervalMs: 400 });
+  replicas.untilReady(replicas.start(3));
+  replicas.untilReady(replicas.start(61));
+  const before = replicas.lookups;
+  replicas.wait(10);
+  expect(replicas.lookups - before).toBeLessThanOrEqual(2);
+  const standby = replicas.fleet.pods[10]?.process?.host.node?.status();
+  expect(standby?.peers.filter(({ connected }) => connected)).toHaveLength(3);
+  const [surplus] = replicas.start(1);
+  replicas.wait(5);
+  expect(reasonOf(surplus)).toMatch("admits at most 64 members");
+});
