@@ -99,7 +99,7 @@ export class Calls {
           const limitMs = timerMs(kind === "write" && ticket === null ? deadline - now : Math.min(attemptMs, deadline - now));
           isSent = true;
           const response = await (ticket === null
-            ? this.channel.unary(path, request, { timeoutMs: limitMs, signal, isStale })
+            ? this.channel.unary(path, request, { timeoutMs: limitMs, signal, isStale, isWrite: kind !== "read" })
             : ticket.session.send(ticket.sequence, method, request, limitMs, signal));
           this.waitWarning.served();
           return response;

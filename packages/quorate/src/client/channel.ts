@@ -52,6 +52,8 @@ export interface CallOptions {
   readonly signal?: AbortSignal | undefined;
   /** Allows a member to respond from its local state, even if it knows no leader. */
   readonly isStale?: boolean | undefined;
+  /** A write goes to the leader if that is known, because any other member would have to forward it. */
+  readonly isWrite?: boolean | undefined;
 }
 
 export interface StreamListener {

@@ -4,6 +4,7 @@ import type { LeaderState } from "../api/index.js";
 
 export class LeaderWatch implements LeaderState {
   hasLeader = false;
+  isLeader = false;
   /** The number of leader changes seen, including a leader's return after a time without one. */
   changes = 0;
   #timer: NodeJS.Timeout | null = null;
@@ -20,11 +21,14 @@ export class LeaderWatch implements LeaderState {
   }
 
   /** Sets the initial state, from the node's status at the time its events were subscribed to. */
-  begin({ leader }: NodeStatus): void {
+  begin({ leader, role }: NodeStatus): void {
+    this.isLeader = role === "leader";
     if (leader !== null) this.#set(true);
   }
 
   follow(event: NodeEvent, status: () => NodeStatus): void {
+    if (event.type === "roleChanged") this.isLeader = event.role === "leader";
+    else if (event.type === "dropped") this.isLeader = status().role === "leader";
     if (event.type === "leaderChanged") this.#set(event.leader !== null);
     else if (event.type === "dropped" && this.hasLeader !== (status().leader !== null)) this.#set(!this.hasLeader);
   }

@@ -118,6 +118,7 @@ export async function openServer(options: ServerOptions, extras: ServerExtras = 
     routes,
     stopError: SERVER_STOPPED,
     overloadError: TOO_MANY_REQUESTS,
+    isLeader: () => leaders.isLeader,
     limits: { maxUnfinishedBytes: memory.maxUnfinishedBytes, maxUnreadBytes: memory.maxUnreadBytes },
   });
   const metrics = extras.metrics === false ? null : await openMetrics(() => backend, leaders, grpc.methods, watches, connections);

@@ -35,8 +35,9 @@ export class ByteWriter {
   #bytes: Uint8Array;
   #length = 0;
 
-  constructor(capacity = 256) {
-    this.#bytes = new Uint8Array(capacity);
+  /** Takes the initial capacity, or the buffer to start with. */
+  constructor(capacity: number | Uint8Array = 256) {
+    this.#bytes = typeof capacity === "number" ? new Uint8Array(capacity) : capacity;
   }
 
   get length(): number {
@@ -106,6 +107,7 @@ export class ByteWriter {
   /** Returns the written bytes. The writer must not be used afterwards. */
   finish(): Uint8Array {
     const bytes = this.#bytes;
+    if (this.#length === bytes.length) return bytes;
     return bytes.length <= MOST_HEAP_BYTES ? bytes.slice(0, this.#length) : bytes.subarray(0, this.#length);
   }
 }

@@ -13,12 +13,15 @@ const STAMP_BYTES = 8;
 /** The maximum overhead that a session request adds to a command. */
 export const SESSION_HEADER_BYTES = 64;
 
-/** A request with the leader's stamp in front. */
-export function stamped(state: RaftState, leadership: Leadership, request: Uint8Array): Uint8Array {
-  const writer = new ByteWriter(STAMP_BYTES + request.length);
-  writer.u64(state.now - leadership.since);
-  writer.raw(request);
-  return writer.finish();
+/** Puts the leader's stamp in front of each request. The results share a buffer, because allocating one each is much slower. */
+export function stamped(state: RaftState, leadership: Leadership, requests: readonly Uint8Array[]): Uint8Array[] {
+  const writer = new ByteWriter(requests.reduce((sum, request) => sum + STAMP_BYTES + request.length, 0));
+  for (const request of requests) {
+    writer.u64(state.now - leadership.since);
+    writer.raw(request);
+  }
+  const reader = new ByteReader(writer.finish());
+  return requests.map((request) => reader.raw(STAMP_BYTES + request.length));
 }
 
 /** Splits a session entry into its stamp and its request. Null if the entry has no valid stamp. */
@@ -29,5 +32,5 @@ export function readStamp(data: Uint8Array): { readonly ledFor: Micros; readonly
   const low = reader.u32();
   const high = reader.u32();
   if (high > 0x1fffff) return null;
-  return { ledFor: high * 2 ** 32 + low, request: data.subarray(STAMP_BYTES) };
+  return { ledFor: high * 2 ** 32 + low, request: reader.raw(reader.remaining) };
 }

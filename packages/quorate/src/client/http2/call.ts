@@ -44,6 +44,8 @@ export interface CallHost {
   heard(): void;
   /** The connection was ended by an error. Node.js then copies the error code of the GOAWAY frame to every open stream. */
   readonly isBroken: boolean;
+  /** Whether the last successful unary call was served by the leader. Only Quorate servers say so. */
+  isLeader: boolean;
 }
 
 export class GrpcCall {
@@ -106,6 +108,7 @@ export class GrpcCall {
     this.#host.heard();
     this.#headers = headers;
     if (headers["grpc-status"] !== undefined) return;
+    if (!this.isLongLived) this.#host.isLeader = headers["quorate-leader"] !== undefined;
     const status = Number(headers[":status"]);
     // The body is an error page, which must not be parsed as gRPC messages.
     if (status !== 200 || headers["content-type"]?.startsWith("application/grpc") !== true) this.end(httpError(status));

@@ -46,6 +46,7 @@ export class Connection implements CallHost {
   /** Resolves with the reason when the connection has ended. */
   readonly ended: Promise<string>;
   isBroken = false;
+  isLeader = false;
   /** A call timed out, and nothing has arrived since. */
   isSilent = false;
 

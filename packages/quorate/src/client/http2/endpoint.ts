@@ -89,6 +89,11 @@ export class Endpoint {
     return this.isResponsive && (this.#failingSince === null || performance.now() >= this.#avoidUntil);
   }
 
+  /** The member last said that it is the leader, and no call to it has failed since. */
+  get isLeader(): boolean {
+    return this.#current?.isLeader === true && this.isHealthy;
+  }
+
   /** Connects if necessary. Returns null while the endpoint is backing off after a failure. Rejects with a CallError. */
   connect(): Promise<void> | null {
     if (this.#dialing !== null) return this.#dialing;
@@ -128,6 +133,7 @@ export class Endpoint {
   }
 
   #failed(connection: Connection): void {
+    connection.isLeader = false;
     if (connection !== this.#current || !connection.acceptsCalls) return;
     const now = performance.now();
     this.#failingSince ??= now;

@@ -1,5 +1,5 @@
 /**
- * A channel to a remote cluster. It balances calls over the responsive servers. Each call goes to one server; retries are handled
+ * A channel to a remote cluster. It sends writes to the leader if it is known, and balances other calls over the responsive servers. Each call goes to one server; retries are handled
  * in calls.ts.
  */
 import type { TlsCredentials } from "@quorate/raft/tls";
@@ -21,7 +21,7 @@ export class RemoteChannel implements Channel {
     return new RemoteChannel(addresses.map((address) => new Endpoint(address, { credentials })));
   }
 
-  unary(path: string, request: Uint8Array, { timeoutMs, signal, isStale = false }: CallOptions): Promise<Uint8Array> {
+  unary(path: string, request: Uint8Array, { timeoutMs, signal, isStale = false, isWrite }: CallOptions): Promise<Uint8Array> {
     return new Promise((resolve, reject) => {
       let answer: Uint8Array | null = null;
       const settle = (action: () => void): void => {
@@ -54,7 +54,7 @@ export class RemoteChannel implements Channel {
       call.send(request);
       call.halfClose();
       signal?.addEventListener("abort", aborted, { once: true });
-      this.#route(call, { path, isStale, isBackground: false });
+      this.#route(call, { path, isStale, isBackground: false }, isWrite);
     });
   }
 
@@ -69,10 +69,11 @@ export class RemoteChannel implements Channel {
     for (const endpoint of this.#endpoints) endpoint.close();
   }
 
-  #route(call: RoutedCall, target: CallTarget): void {
+  #route(call: RoutedCall, target: CallTarget, isWrite = false): void {
     const begin = (endpoint: Endpoint): void => call.begin((listener) => endpoint.open(target, listener));
-    // Fast path: if all endpoints are healthy, route the call synchronously.
-    const endpoint = this.#endpoints.every(isHealthy) ? this.#next(isHealthy) : null;
+    // Fast path: if the leader is known or all endpoints are healthy, route the call synchronously.
+    const leader = isWrite ? this.#endpoints.find(({ isLeader }) => isLeader) : undefined;
+    const endpoint = leader ?? (this.#endpoints.every(isHealthy) ? this.#next(isHealthy) : null);
     if (endpoint !== null) begin(endpoint);
     else this.#choose().then(begin, (error: CallError) => call.fail(error));
   }

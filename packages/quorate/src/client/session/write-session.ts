@@ -109,7 +109,7 @@ export class WriteSession {
     const sentAt = performance.now();
     try {
       const request = encodeSessionWrite({ session: this.id, lowestWaiting: this.#lowestWaiting, calls });
-      const response = await this.#channel.unary(WRITE, request, { timeoutMs, signal: aborts?.all });
+      const response = await this.#channel.unary(WRITE, request, { timeoutMs, signal: aborts?.all, isWrite: true });
       resultsOf(response, calls.length).forEach((result, place) => {
         const { resolve, reject } = calls[place] as Attempt;
         if (result instanceof Uint8Array) resolve(result);

@@ -6,6 +6,12 @@ const STATUS_200: HeaderToSend = { name: ":status", value: "200" };
 const CONTENT_TYPE: HeaderToSend = { name: "content-type", value: "application/grpc", isCommon: true };
 
 export const RESPONSE_HEADERS = new PreparedHeaders([STATUS_200, CONTENT_TYPE]);
+/** Tells Quorate's own client that writes sent to this member need not be forwarded. */
+export const LEADER_HEADERS = new PreparedHeaders([
+  STATUS_200,
+  CONTENT_TYPE,
+  { name: "quorate-leader", value: "1", isCommon: true },
+]);
 export const OK_TRAILERS = new PreparedHeaders([{ name: "grpc-status", value: "0", isCommon: true }]);
 
 /** A request that is not gRPC gets a plain HTTP status, because its client cannot read trailers. */

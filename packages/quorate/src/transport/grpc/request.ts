@@ -21,6 +21,8 @@ export class GrpcRequest implements CallContext {
   readonly encoding: string | undefined;
   /** How much its headers use of the budget for unfinished requests. */
   readonly headerBytes: number;
+  /** The caller is Quorate's own client. */
+  readonly wantsLeaderHint: boolean;
   /** Null: no such method. */
   readonly served: ServedMethod | null;
   /** The response to a request that can never be served. `code` is null if the request is not gRPC. */
@@ -41,6 +43,7 @@ export class GrpcRequest implements CallContext {
     this.path = headers.path;
     this.caller = caller;
     this.served = methods.get(headers.path) ?? null;
+    this.wantsLeaderHint = headers.get("user-agent") === "quorate";
     this.encoding = headers.get("grpc-encoding") ?? undefined;
     const timeout = headers.get("grpc-timeout");
     this.timeoutMs = timeout === null ? null : parseGrpcTimeout(timeout);

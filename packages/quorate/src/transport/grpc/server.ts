@@ -55,6 +55,8 @@ export interface GrpcServerOptions {
   readonly stopError?: GrpcError;
   /** The status for calls beyond `maxCalls`, or beyond the limit of their connection. */
   readonly overloadError?: GrpcError;
+  /** Whether responses should tell Quorate's own client to send its writes here. */
+  readonly isLeader?: () => boolean;
 }
 
 /** The flow-control windows. The connection's window lets several requests of the maximum size be in flight. */
@@ -94,6 +96,7 @@ export class GrpcServer {
       streams: this.#streams,
       calls: 0,
       overloadError: options.overloadError ?? new GrpcError(GrpcCode.RESOURCE_EXHAUSTED, "too many requests"),
+      isLeader: options.isLeader ?? (() => false),
       refusal: () => this.#refusal(),
     };
   }

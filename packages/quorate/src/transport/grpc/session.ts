@@ -1,10 +1,10 @@
 /** The calls of one connection. */
 
 import type { Caller } from "../context.js";
-import type { RequestHeaders, RequestListener, Stream } from "../index.js";
+import type { PreparedHeaders, RequestHeaders, RequestListener, Stream } from "../index.js";
 import type { Deadlines } from "./deadlines.js";
 import type { ReceiveBudget } from "./frame.js";
-import { errorHeaders } from "./headers.js";
+import { errorHeaders, LEADER_HEADERS, RESPONSE_HEADERS } from "./headers.js";
 import { GrpcRequest } from "./request.js";
 import type { ServedMethod } from "./server.js";
 import type { GrpcError } from "./status.js";
@@ -27,6 +27,7 @@ export interface CallHost {
   calls: number;
   /** The status for calls beyond a limit. */
   readonly overloadError: GrpcError;
+  isLeader(): boolean;
   /** Why a call can't be accepted now. */
   refusal(): GrpcError | null;
 }
@@ -73,6 +74,10 @@ export class Session implements RequestListener<GrpcRequest> {
     stream.listener = call;
     this.host.streams.add(call);
     call.start();
+  }
+
+  responseHeaders(request: GrpcRequest): PreparedHeaders {
+    return request.wantsLeaderHint && this.host.isLeader() ? LEADER_HEADERS : RESPONSE_HEADERS;
   }
 
   #admit(request: GrpcRequest): GrpcError | null {

@@ -11,7 +11,7 @@ import { ErrorCode, type Stream, type StreamListener } from "../index.js";
 import type { CallCounts } from "./call-counts.js";
 import type { Expiring } from "./deadlines.js";
 import { bytesOf, FRAME_HEADER_BYTES, FrameReader, isOneWholeMessage, prefixOf, type Reply } from "./frame.js";
-import { errorHeaders, OK_TRAILERS, RESPONSE_HEADERS } from "./headers.js";
+import { errorHeaders, OK_TRAILERS } from "./headers.js";
 import type { GrpcRequest } from "./request.js";
 import type { UnaryMethod } from "./router.js";
 import type { Session } from "./session.js";
@@ -126,7 +126,7 @@ export class UnaryCall implements StreamListener, Expiring {
     const bytes = bytesOf(reply);
     this.#counts.sent(bytes);
     this.#counts.end(GrpcCode.OK, this.#startedAt);
-    this.#stream.respondWhole(RESPONSE_HEADERS, prefixOf(bytes), reply, bytes, OK_TRAILERS);
+    this.#stream.respondWhole(this.#session.responseHeaders(this.#request), prefixOf(bytes), reply, bytes, OK_TRAILERS);
     if (this.#stream.waitingBytes > 0) this.#session.host.unread.add(this, reply);
   }
 

@@ -109,7 +109,7 @@ export function proposeCommands(
   // A command larger than the whole limit is still accepted if nothing else is pending.
   if (leadership.uncommittedBytes > 0 && leadership.uncommittedBytes + bytes > options.maxUncommittedBytes)
     return { refusal: "overloaded" };
-  const payloads = type === "session" ? commands.map((request) => stamped(state, leadership, request)) : commands;
+  const payloads = type === "session" ? stamped(state, leadership, commands) : commands;
   const firstIndex = appendAsLeader(state, type, payloads);
   return { firstIndex, term: state.currentTerm };
 }

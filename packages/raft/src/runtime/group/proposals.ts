@@ -80,8 +80,8 @@ export class Proposals {
   /** Proposals that are restricted to one term, in any state. */
   readonly #bound = new Set<Proposal>();
   /** The pending commands of each named caller, in any state. */
-  readonly #callers = new Map<string, Held>();
-  readonly #room = new PayloadRoom();
+  readonly #callers = new Map<string, { count: number; bytes: number }>();
+  readonly room = new PayloadRoom();
   /** No proposal expires before this time. */
   #nextExpiry: Micros = Number.MAX_SAFE_INTEGER;
 
@@ -105,7 +105,7 @@ export class Proposals {
 
   /** Copies a command into a shared buffer. Allocating a buffer per command would double the cost of a small command. */
   copy(command: Uint8Array): Uint8Array {
-    return this.#room.copy(command, 0, command.length);
+    return this.room.copy(command, 0, command.length);
   }
 
   add(proposal: Proposal): void {
@@ -124,9 +124,14 @@ export class Proposals {
     this.#count += by;
     this.#bytes += by * command.length;
     if (caller === "") return;
-    const { count, bytes } = this.heldBy(caller);
-    if (count + by === 0) this.#callers.delete(caller);
-    else this.#callers.set(caller, { count: count + by, bytes: bytes + by * command.length });
+    const held = this.#callers.get(caller);
+    if (held === undefined) {
+      this.#callers.set(caller, { count: 1, bytes: command.length });
+      return;
+    }
+    held.count += by;
+    held.bytes += by * command.length;
+    if (held.count === 0) this.#callers.delete(caller);
   }
 
   /**

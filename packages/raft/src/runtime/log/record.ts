@@ -232,15 +232,20 @@ export class PayloadRoom {
     const length = end - start;
     // Avoid `slice`, which returns a view if `from` is a Buffer.
     if (length > ROOM_BYTES / 4) return new Uint8Array(from.subarray(start, end));
+    const copy = this.allocate(length);
+    copy.set(length === from.length ? from : from.subarray(start, end));
+    return copy;
+  }
+
+  allocate(length: number): Uint8Array {
+    if (length > ROOM_BYTES / 4) return new Uint8Array(length);
     if (this.#at + length > this.#size) {
       this.#buffer = new ArrayBuffer(ROOM_BYTES);
       this.#size = ROOM_BYTES;
       this.#at = 0;
     }
-    const copy = new Uint8Array(this.#buffer, this.#at, length);
-    copy.set(length === from.length ? from : from.subarray(start, end));
     this.#at += length;
-    return copy;
+    return new Uint8Array(this.#buffer, this.#at - length, length);
   }
 }
 

@@ -31,7 +31,7 @@ export function relayCommand(
   const refusal = checkPosition(position) ?? checkTimeout(timeoutMs) ?? checkCaller(caller) ?? refuseSize(node, command);
   if (refusal !== null) return settleNow(settle, refusal);
   const { id, sequence, lowestWaiting } = position;
-  const request = encodeSessionRequest({ kind: "command", session: id, sequence, lowestWaiting, command });
+  const request = encodeSessionRequest({ kind: "command", session: id, sequence, lowestWaiting, command }, node.proposals.room);
   const applied: SettleProposal = (error, _place, reply) => {
     if (reply?.type === "result") settle(null, reply);
     // A client does not send numbers that it has given up, so the ID now belongs to another client, or this copy is late.
