@@ -119,6 +119,17 @@ describe("when all members have moved", () => {
     world.settles("a", "b", "c", "d", "e");
   });
 
+  test("and one starts late and knows only a follower, it learns where the leader is", () => {
+    const world = new World(["a"], ["b", "c"]);
+    world.stop("a", "b", "c");
+    world.founders = [{ name: "a", address: "a2:7001" }];
+    for (const name of ["a", "b"]) world.start(name, `${name}2:7001`);
+    world.settles("a", "b");
+    world.founders = [{ name: "a", address: world.at(world.leader === "a" ? "b" : "a") }];
+    world.start("c", "c2:7001");
+    world.settles("a", "b", "c");
+  });
+
   test("and no founder is left, they say where they looked, and find each other by the address of any member", () => {
     const world = new World(["a"], ["b", "c", "d"]);
     world.change({ kind: "members", remove: ["a"] });

@@ -84,7 +84,12 @@ export class MovedMembers {
   /** Tells every peer, including the member itself. If that member leads, it needs confirmation that its new address works. */
   #tellOf(member: MemberId): void {
     const moved = this.#vouchedFor.find(({ id }) => id === member);
-    if (moved !== undefined) for (const { name } of this.#peers.connected) this.#tell(name, moved);
+    if (moved === undefined) return;
+    // The member's log may lack moves that this node's log has already recorded, and the leader cannot reach it to deliver them.
+    const recorded = this.#raft.configuration.members.filter(
+      ({ id, address }) => id !== this.#raft.id && this.#peers.reachedAt(id) === address,
+    );
+    for (const { name } of this.#peers.connected) for (const each of [moved, ...recorded]) this.#tell(name, each);
   }
 
   #tell(peer: string, moved: Moved): void {
