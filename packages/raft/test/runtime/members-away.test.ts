@@ -190,5 +190,6 @@ test("a new node takes the place, and the address, of a dead member in one chang
   const replaced = change(nodes, leader, { kind: "members", remove: ["b"], add: [{ name: "d", address: dead }] });
   nodes.until("the change", () => replaced.code !== null, 60_000);
   expect(replaced.code).toBe("done");
-  expect(nodes.node("d").host.status().voters).toEqual(["a", "c", "d"]);
+  // The other two are a quorum, so d may learn of the change a moment later.
+  nodes.until("d to know the new voters", () => nodes.node("d").host.status().voters.join() === "a,c,d");
 });

@@ -2,6 +2,7 @@
 import { expect, test } from "vitest";
 import type { AppendEntries } from "../../src/core/index.js";
 import { BLOCK_ENTRIES } from "../../src/runtime/group/applied-checksums.js";
+import { DelayedNotices, RepeatedAcks } from "../../src/runtime/group/steady-writes.js";
 import { BytesDisk } from "./log/bytes-disk.js";
 import { NodeBench } from "./node-bench.js";
 
@@ -59,6 +60,67 @@ test("and by itself, if nothing follows", () => {
   bench.clock.run();
   expect(told(bench)).toEqual([[0, first]]);
   bench.close();
+});
+
+/** Commits one command, and returns what the leader sends once it is committed. */
+function commitOne(bench: NodeBench, propose = (): unknown => bench.propose(1)): ReturnType<typeof told> {
+  propose();
+  bench.clock.run();
+  told(bench);
+  acknowledge(bench, bench.host.status().lastLogIndex);
+  bench.clock.run();
+  return told(bench);
+}
+
+function steadyBench(): NodeBench {
+  const bench = leadingBench();
+  for (let count = 0; count < 10; count += 1) commitOne(bench);
+  return bench;
+}
+
+test("in a steady stream, a notice waits up to four milliseconds for the next command", () => {
+  const bench = steadyBench();
+  expect(commitOne(bench)).toEqual([]);
+  bench.clock.advance(5);
+  expect(told(bench)).toEqual([[0, bench.host.status().commitIndex]]);
+  // No command followed, so the next one may depend on the notice.
+  expect(commitOne(bench)).toEqual([[0, bench.host.status().commitIndex]]);
+  bench.close();
+});
+
+test("a follower that has forwarded a command or a read does not wait for a delayed notice", () => {
+  const bench = steadyBench();
+  const term = bench.host.status().currentTerm;
+  const forward = (): unknown =>
+    bench.hears("b", { type: "ProposeRequest", term, requestId: 1, entryType: "command", commands: [Uint8Array.of(1)] });
+  expect(commitOne(bench, forward)).toEqual([[0, bench.host.status().commitIndex]]);
+  expect(commitOne(bench)).toEqual([]);
+  bench.close();
+
+  const notices = new DelayedNotices();
+  const notice = (index: number): AppendEntries => ({
+    type: "AppendEntries",
+    term,
+    prevLogIndex: index,
+    prevLogTerm: term,
+    entries: [],
+    leaderCommit: index,
+    leases: false,
+  });
+  for (let index = 1; index <= 10; index += 1) notices.delays("b", notice(index), true, index);
+  expect(notices.expedite("b", 10)).toEqual({ to: "b", message: notice(10) });
+});
+
+test("a follower omits one prompt repetition of an acknowledgement, and nothing else", () => {
+  const acks = new RepeatedAcks();
+  const isOmitted = (prevLogIndex: number, matchIndex: number, now: number, term = 1): boolean =>
+    acks.isRepeated(
+      { type: "AppendEntriesResponse", term, success: true, prevLogIndex, matchIndex, hintIndex: 0, hintTerm: 0 },
+      now,
+    );
+  expect([isOmitted(0, 1, 0), isOmitted(1, 1, 1), isOmitted(1, 1, 2)]).toEqual([false, true, false]);
+  expect([isOmitted(1, 2, 3), isOmitted(2, 2, 20_000)]).toEqual([false, false]);
+  expect([isOmitted(2, 3, 20_001), isOmitted(3, 3, 20_002, 2)]).toEqual([false, false]);
 });
 
 /** Both others have an entry, and commit it, before the leader's own disk has it. */

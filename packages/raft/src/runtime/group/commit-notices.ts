@@ -4,11 +4,13 @@
  * matters because wake-ups dominate latency when only one command is in flight.
  *
  * If the followers commit a command before the leader's own sync completes, the caller has no result yet. The notices then wait for
- * that sync too, but only briefly, because callers on other members depend on them.
+ * that sync too, but only briefly, because callers on other members depend on them. In a steady stream of commands, most notices
+ * wait longer, and are usually never sent (steady-writes.ts).
  */
 import type { Envelope } from "../../core/output.js";
 import type { Raft } from "../../core/raft.js";
 import type { MemberId, Micros } from "../../core/types.js";
+import { DelayedNotices, RepeatedAcks } from "./steady-writes.js";
 
 const MOST_MICROS = 2000;
 
@@ -18,33 +20,49 @@ export class CommitNotices {
   #due = new Map<MemberId, Envelope>();
   /** When the notices started waiting for the local sync. */
   #heldSince: Micros | null = null;
+  readonly #delayed = new DelayedNotices();
+  readonly #acks = new RepeatedAcks();
 
   get isEmpty(): boolean {
+    return this.#hasNoneDue && this.#delayed.isEmpty;
+  }
+
+  get #hasNoneDue(): boolean {
     return this.#fresh.size === 0 && this.#due.size === 0;
   }
 
   /** True if notices are waiting for the next turn, which should then be scheduled promptly. */
   get waitForTurn(): boolean {
-    return this.#heldSince === null && !this.isEmpty;
+    return this.#heldSince === null && !this.#hasNoneDue;
+  }
+
+  get deadline(): Micros {
+    return Math.min(this.#syncDeadline, this.#delayed.deadline);
   }
 
   /** When the notices are sent even if the sync has not completed. */
-  get deadline(): Micros {
+  get #syncDeadline(): Micros {
     return this.#heldSince === null ? Number.MAX_SAFE_INTEGER : this.#heldSince + MOST_MICROS;
   }
 
   /**
    * Returns true, and holds the message, if it carries only a commit index. A message with entries for the same follower
-   * supersedes it.
+   * supersedes it. Also returns true for the acknowledgement of such a message, which need not be sent at all.
    */
-  holds(envelope: Envelope): boolean {
+  holds(envelope: Envelope, raft: Raft, now: Micros): boolean {
     const { to, message } = envelope;
+    if (message.type === "AppendEntriesResponse") return this.#acks.isRepeated(message, now);
+    if (message.type === "ProposeResponse" || message.type === "ReadIndexResponse") {
+      const delayed = this.#delayed.expedite(to, raft.lastLogIndex);
+      if (delayed !== undefined) this.#fresh.set(to, delayed);
+    }
     if (message.type !== "AppendEntries") return false;
     this.#due.delete(to);
-    if (message.entries.length > 0) {
+    const isDelayed = this.#delayed.delays(to, message, message.entries.length === 0 && isSettled(raft), now);
+    if (message.entries.length > 0 || isDelayed) {
       this.#fresh.delete(to);
-      if (this.isEmpty) this.#heldSince = null;
-      return false;
+      if (this.#hasNoneDue) this.#heldSince = null;
+      return isDelayed;
     }
     this.#fresh.set(to, envelope);
     return true;
@@ -56,13 +74,20 @@ export class CommitNotices {
       // The new leader tells the others what is committed.
       this.#fresh.clear();
       this.#due.clear();
-    } else if (hasCallers && isAheadOfDisk(raft) && now < this.deadline) {
-      this.#heldSince ??= now;
-      return [];
+      this.#delayed.clear();
     }
-    const isOverdue = this.#heldSince !== null && now >= this.deadline;
+    const delayed = this.#delayed.takeOverdue(now);
+    if (this.#hasNoneDue) {
+      this.#heldSince = null;
+      return delayed;
+    }
+    if (hasCallers && isAheadOfDisk(raft) && now < this.#syncDeadline) {
+      this.#heldSince ??= now;
+      return delayed;
+    }
+    const isOverdue = this.#heldSince !== null && now >= this.#syncDeadline;
     this.#heldSince = null;
-    const due = [...this.#due.values(), ...(isOverdue ? this.#fresh.values() : [])];
+    const due = [...delayed, ...this.#due.values(), ...(isOverdue ? this.#fresh.values() : [])];
     this.#due = isOverdue ? new Map<string, Envelope>() : this.#fresh;
     this.#fresh = new Map();
     return due;
@@ -72,4 +97,9 @@ export class CommitNotices {
 /** Never delay while a removed member is being notified, because the core treats every message that it has output as sent. */
 function isAheadOfDisk({ durableIndex, commitIndex, reachable, configuration }: Raft): boolean {
   return durableIndex < commitIndex && reachable.length === configuration.members.length;
+}
+
+/** Members learn of a membership change promptly. */
+function isSettled({ configurationIndex, lastApplied, reachable, configuration }: Raft): boolean {
+  return configurationIndex <= lastApplied && reachable.length === configuration.members.length;
 }

@@ -323,9 +323,10 @@ export class Driver<Machine extends StateMachine> implements GroupLogHandler {
     }
     // Replication runs in parallel with the local write (dissertation 10.2.1), and starts first. The core holds back any message
     // that depends on the write.
-    for (const envelope of output.messages) if (!this.#notices.holds(envelope)) this.#sendOut(envelope);
+    const now = output.messages.length === 0 ? 0 : this.#clock.now();
+    for (const envelope of output.messages) if (!this.#notices.holds(envelope, this.#raft, now)) this.#sendOut(envelope);
+    if (output.messages.length > 0 && (output.persist !== null || output.snapshotWrites.length > 0)) this.#parts.flush();
     if (output.persist !== null) {
-      if (output.messages.length > 0) this.#parts.flush();
       // A follower may block on the sync, because it has nothing else to do. A leader must not, so that it can detect a stalled
       // disk.
       this.#log?.append(output.persist, this.#raft.role === "follower");
