@@ -1,6 +1,6 @@
 /** Reading files, of which some may be missing. */
 import { type Disk, DiskError, type DiskFile } from "../ports.js";
-import { call, perform, type Task } from "../task.js";
+import { call, perform, runTask, type Task } from "../task.js";
 
 /** Opens a file for reading, and always closes it afterwards. */
 export function* withFile<T>(disk: Disk, path: string, body: (file: DiskFile) => Task<T>): Task<T> {
@@ -49,4 +49,43 @@ export function* ifThere<T>(task: Task<T>): Task<T | null> {
 /** Names in a folder that may be missing. */
 export function* listFolder(disk: Disk, folder: string): Task<readonly string[]> {
   return (yield* ifThere(call<readonly string[]>((done) => disk.list(folder, done)))) ?? [];
+}
+
+/** Reads `[start, end)` in parts of `partBytes`. The next part is read while `each` processes the current one. */
+export function* readParts(
+  file: DiskFile,
+  start: number,
+  end: number,
+  partBytes: number,
+  each: (bytes: Uint8Array) => Task<void>,
+): Task<void> {
+  const read = (at: number) => (at < end ? inBackground(() => readExactly(file, at, Math.min(partBytes, end - at))) : null);
+  let next = read(start);
+  try {
+    for (let at = start + partBytes; next !== null; at += partBytes) {
+      const bytes = yield* call(next);
+      next = read(at);
+      yield* each(bytes);
+    }
+  } finally {
+    // The caller may close the file only when no read is in flight.
+    const pending = next;
+    if (pending !== null) yield* perform((done) => pending(() => done(null)));
+  }
+}
+
+type Finished<T> = (error: Error | null, result: T | null) => void;
+
+/** Starts a task now. Returns an operation that waits for its result. */
+function inBackground<T>(body: () => Task<T>): (done: Finished<T>) => void {
+  let outcome: Parameters<Finished<T>> | null = null;
+  let waiting: Finished<T> | null = null;
+  runTask(body, (...result) => {
+    outcome = result;
+    waiting?.(...result);
+  });
+  return (done) => {
+    if (outcome === null) waiting = done;
+    else done(...outcome);
+  };
 }

@@ -17,7 +17,7 @@ import type { LogPosition } from "../../../core/types.js";
 import { hexadecimal } from "../../cluster-id.js";
 import { hash128 } from "../../hash128.js";
 import { decodeOwnerBlock, encodeOwnerBlock, foreignOwner, type Owner } from "../../log/owner-block.js";
-import { readExactly, sizeOf, withFile } from "../../log/read.js";
+import { readExactly, readParts, sizeOf, withFile } from "../../log/read.js";
 import { BLOCK_BYTES } from "../../log/record.js";
 import type { Disk } from "../../ports.js";
 import { asError, perform, type Task } from "../../task.js";
@@ -92,10 +92,9 @@ export function* readBody(
     const { owner, added } = decodeOwnerBlock(beginning, MAGIC, "a snapshot's file");
     added.end();
     checkOwner(owner);
-    for (let at = BLOCK_BYTES; at < size; at += READ_BYTES) {
-      const bytes = yield* readExactly(file, at, Math.min(READ_BYTES, size - at));
+    yield* readParts(file, BLOCK_BYTES, size, READ_BYTES, function* (bytes) {
       for (let from = 0; from < bytes.length; from += CHUNK_BYTES) yield* each(bytes.subarray(from, from + CHUNK_BYTES)) ?? [];
-    }
+    });
   });
 }
 
