@@ -79,6 +79,7 @@ const actions: Actions = {
     const processes = (await import("./dev-link.js")).linkToDev();
     return await serve(settings, (options, extras) => openServer(options, { ...extras, processes }), {
       print: (line) => (jsonStatus ? errors : output).log(line),
+      wantsReports: jsonStatus || process.connected === true,
       report: (report) => {
         // If the channel closes meanwhile, "disconnect" reports it. This report may be lost.
         if (process.connected) process.send?.(report, undefined, undefined, () => {});

@@ -35,6 +35,8 @@ export interface ServeHost {
   readonly print: (line: string) => void;
   /** Sends a report to the supervisor. */
   readonly report: (report: Report) => void;
+  /** False if nobody receives the reports, so that an idle node need not prepare them. */
+  readonly wantsReports?: boolean;
   /** Resolves with the reason when the node must stop. */
   readonly stopRequested: Promise<string>;
 }
@@ -103,7 +105,8 @@ export async function serve(
   if (opened.state === "joining" && settings.discover === undefined) print({ level: "info", text: joiningLine(settings) });
   if (opened.state === "founding" && (settings.cluster?.length ?? 0) > 1) print({ level: "info", text: foundingLine(settings) });
   for (const text of warnings) warned.say({ level: "warning", text });
-  const reporter = new Reporter(() => statusReport(settings, server.node.status()), host.report);
+  const reporter =
+    host.wantsReports === false ? null : new Reporter(() => statusReport(settings, server.node.status()), host.report);
   const events = server.node.events();
   let standing = standingOf(server.node.status());
   const followed = follow(events, (event) => {
@@ -116,11 +119,11 @@ export async function serve(
       const change = event.type === "founded" ? null : standingLine(before, standing);
       if (change !== null) tell(change);
     }
-    if (SHOWS.has(event.type)) reporter.look();
+    if (SHOWS.has(event.type)) reporter?.look();
   });
   const failure = await ended;
   const removed = server.node.status().state === "removed";
-  reporter.stop();
+  reporter?.stop();
   // A discovered member first waits to be relieved of its vote.
   const limitMs = stopLimitMs + (settings.discover === undefined ? 0 : LEAVE_TIMEOUTS * (settings.electionTimeoutMs ?? 1000));
   await within(

@@ -42,6 +42,7 @@ export class DataQuota {
   readonly #pressure: LogPressure;
   readonly #nowMs: () => number;
   readonly #warn: (message: string) => void;
+  #seenRevision = 0;
   #timer: NodeJS.Timeout | undefined;
   /** The store at the last check. Installing a snapshot replaces it. */
   #machine: KvMachine | null = null;
@@ -104,9 +105,14 @@ export class DataQuota {
 
   /** Called periodically: compacts, frees memory, and raises the alarm. */
   async look(): Promise<void> {
-    this.#pressure.look();
-    this.#machine = await this.#now((machine) => machine);
-    const { size, isFull, revision, isTidying } = await this.#now(factsOf);
+    if (this.#pressure.isOutdated) this.#pressure.look();
+    const { size, isFull, revision, isTidying } = await this.#now((machine) => {
+      this.#machine = machine;
+      return factsOf(machine);
+    });
+    // The log also grows by writes through other members.
+    if (revision !== this.#seenRevision) this.#pressure.look();
+    this.#seenRevision = revision;
     if (this.#isShort(size)) void this.#makeRoom(KEPT_PART);
     else if (isTidying && this.#making === null) await freeCompacted(this.#node);
     if (size > this.quotaBytes && !isFull && !(await this.#hasRoomFor(0))) await this.#raise();

@@ -21,6 +21,11 @@ export class LogPressure {
     this.#logBytes = logBytes;
   }
 
+  /** Writes have passed since the last check, or the log was large and may have shrunk. */
+  get isOutdated(): boolean {
+    return this.#passedBytes > 0 || this.#seenBytes > this.#maxBytes / 2;
+  }
+
   look(): void {
     this.#seenBytes = this.#logBytes();
     this.#passedBytes = 0;

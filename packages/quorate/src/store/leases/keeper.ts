@@ -125,6 +125,11 @@ export class LeaseKeeper {
     return thinned(ages.filter(({ ageMs }) => ageMs > 0));
   }
 
+  /** No lease is scheduled. */
+  get isIdle(): boolean {
+    return this.slots.size === 0;
+  }
+
   /** Scheduled leases, including some that have ended. */
   get expected(): number {
     let count = 0;

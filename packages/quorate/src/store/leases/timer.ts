@@ -35,6 +35,8 @@ interface Due {
   readonly checkpoint: LeaseCheckpoint | null;
 }
 
+const NOTHING_DUE: Due = { term: 0, expired: [], checkpoint: null };
+
 export class LeaseTimer {
   readonly keeper = new LeaseKeeper();
   private readonly member: LeaseMember;
@@ -61,6 +63,8 @@ export class LeaseTimer {
 
   private check(leases: LeaseTable): Due {
     const { member, keeper } = this;
+    // Reading the status is most of the cost of an idle check. To the keeper, the skipped checks look like a pause.
+    if (leases.size === 0 && keeper.isIdle) return NOTHING_DUE;
     const { role, leader, transferring, currentTerm, leaderHeardMs, clusterId } = member.status();
     // 0 while nobody accepts commands. Clients can't renew their leases then, so that time must not count.
     const term = leader === null || transferring ? 0 : currentTerm;

@@ -34,6 +34,8 @@ export const SLAB_BYTES = UNITS * 8;
 const FIRST_SLAB_BYTES = 65_536;
 /** A closed slab is copied to a smaller buffer if more than one part in this many is unused. */
 const WASTE_PART = 8;
+/** Allows for keys and revisions of different lengths in a slab of large records. */
+const SLACK_BYTES = 1024;
 
 export interface Slab {
   /** The range of slab ids that this slab covers. A merged slab covers several. */
@@ -252,7 +254,9 @@ export class RecordLog {
     if (open !== undefined) this.close(this.order.length - 1, open);
     const id = this.byId.length;
     const usual = Math.min(FIRST_SLAB_BYTES * 2 ** Math.min(id, 8), SLAB_BYTES);
-    const slab = createSlab(id, id, new ArrayBuffer(Math.max(usual, size)), null, null);
+    // Large records tend to have similar sizes. A slab that fits a whole number of them need not be trimmed, which would copy it.
+    const fitted = size * WASTE_PART > usual ? Math.min(usual, Math.floor(usual / size) * size + SLACK_BYTES) : usual;
+    const slab = createSlab(id, id, new ArrayBuffer(Math.max(fitted, size)), null, null);
     this.order.push(slab);
     this.byId.push(slab);
     this.capacityBytes += slab.bytes.length;

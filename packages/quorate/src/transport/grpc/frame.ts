@@ -129,7 +129,7 @@ export class FrameReader {
     }
     const end = FRAME_HEADER_BYTES + this.#checkedLength(this.#held);
     const lacking = Math.min(end - this.#heldBytes, rest.length);
-    this.#hold(rest.subarray(0, lacking));
+    this.#hold(rest.subarray(0, lacking), end);
     if (this.#heldBytes === end) {
       const message = this.#messageIn(this.#held, end);
       this.release();
@@ -158,14 +158,16 @@ export class FrameReader {
     return length;
   }
 
-  #hold(bytes: Uint8Array): void {
+  /** `largest` is the size of the whole frame, if it is known. The buffer grows only as data arrives. */
+  #hold(bytes: Uint8Array, largest = FRAME_HEADER_BYTES + this.#maxMessageBytes): void {
     if (bytes.length === 0) {
       return;
     }
     const needed = this.#heldBytes + bytes.length;
     if (needed > this.#held.length) {
-      const largest = FRAME_HEADER_BYTES + this.#maxMessageBytes;
-      const capacity = Math.min(Math.max(needed, this.#held.length * 2, FIRST_CAPACITY_BYTES), Math.max(largest, needed));
+      const doubled = Math.max(needed, this.#held.length * 2, FIRST_CAPACITY_BYTES);
+      // Skip the last step if it would add little.
+      const capacity = doubled * 1.5 >= largest ? Math.max(largest, needed) : doubled;
       this.#budget.take(capacity - this.#held.length);
       const grown = new Uint8Array(capacity);
       grown.set(this.#held.subarray(0, this.#heldBytes));
