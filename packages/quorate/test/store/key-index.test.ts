@@ -43,13 +43,16 @@ function expectRange({ index }: MvccStore, model: string[], low: string, high: s
 }
 
 describe("the index of keys", () => {
-  it.each([1, 2])("agrees with a sorted array while it grows and shrinks (seed %i)", (seed) => {
+  it.each([1, 2, 3, 4])("agrees with a sorted array while it grows and shrinks (seed %i)", (seed) => {
     let state = seed;
     const below = (limit: number): number => {
       state = (state * 48_271) % 0x7fff_ffff;
       return state % limit;
     };
-    const newKey = (): string =>
+    // Long shared prefixes make leaves change their abbreviations when they split and merge.
+    const prefixes = seed <= 2 ? [""] : ["app/", "app/users/", "app/users/1", `app/${"x".repeat(130)}`, "zone/"];
+    const newKey = (): string => (prefixes[seed <= 2 ? 0 : below(prefixes.length)] ?? "") + suffix();
+    const suffix = (): string =>
       Array.from({ length: 1 + below(8) }, () => "\0a\x80\xff".charAt(below(4)))
         .join("")
         .padEnd([127, 128, 1025][below(30)] ?? 0, "\0");

@@ -33,6 +33,15 @@ export function compareKeyOf(cursor: RecordCursor, key: string): number {
   return length - key.length;
 }
 
+export function threeBytesOf(cursor: RecordCursor, from: number): number {
+  const { bytes, bodyStart } = cursor;
+  const start = (bytes[bodyStart + 1] as number) < 0x80 ? bodyStart + 2 : readerAfterKey(cursor).spanStart;
+  const end = bodyStart + keyFieldLength(cursor);
+  let value = 0;
+  for (let at = start + from; at < start + from + 3; at += 1) value = (value << 8) | (at < end ? (bytes[at] as number) : 0);
+  return value;
+}
+
 /** The bytes of the key with its tag and length. */
 export function keyFieldLength(cursor: RecordCursor): number {
   const length = cursor.bytes[cursor.bodyStart + 1] as number;
