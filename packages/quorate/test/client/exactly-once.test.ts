@@ -115,6 +115,17 @@ test("a rejected or aborted write does not affect the others in its request", as
   ]);
 });
 
+test("later writes do not discard the result that a retry still needs", async () => {
+  const { store, faults } = await setUp();
+  faults.push(async (send) => {
+    await send();
+    for (const key of ["b", "c"]) await store.put(key, "");
+    throw new CallError(CallCode.UNAVAILABLE, "the connection was reset");
+  });
+  expect(await store.put("a", "1")).toBe(2);
+  expect(await store.revision()).toBe(4);
+});
+
 test("writes beyond the session's window wait for their turn", async () => {
   const { store, faults } = await setUp({ maxSessionRequests: 4 });
   faults.push(loseResponse, loseResponse);

@@ -3,6 +3,7 @@ import type { StoreMutant } from "../mutant.js";
 import { CLIENT_LEASES } from "./client-leases.js";
 import { CLIENT_LOCKS } from "./client-locks.js";
 import { CLIENT_RECIPES } from "./client-recipes.js";
+import { CLIENT_SESSIONS } from "./client-sessions.js";
 import { CLIENT_WATCHES } from "./client-watches.js";
 import { EMBEDDED } from "./embedded.js";
 import { SERVER_LEASES } from "./server-leases.js";
@@ -11,7 +12,7 @@ import { SERVER_WATCHES } from "./server-watches.js";
 
 export const STORE_MUTANTS: readonly StoreMutant[] = [
   ...CLIENT_LEASES,
-  ...CLIENT_WATCHES,
+  ...CLIENT_SESSIONS, ...CLIENT_WATCHES,
   ...CLIENT_LOCKS,
   ...CLIENT_RECIPES,
   ...SERVER_WATCHES,

@@ -1,0 +1,38 @@
+/** A write in a session is executed at most once, and its outcome covers all its attempts. */
+import type { StoreMutant } from "../mutant.js";
+import { bugsIn } from "./bugs-in.js";
+
+const TEST = "client/exactly-once.test.ts";
+
+export const CLIENT_SESSIONS: readonly StoreMutant[] = [
+  ...bugsIn("client/calls.ts", TEST, [
+    {
+      id: "CS01",
+      title: "a write that may have been executed is retried with a new sequence number",
+      find: 'if (ticket !== null && outcome === "not-executed") {',
+      replace: 'if (ticket !== null && outcome !== "executed") {',
+    },
+    {
+      id: "CS02",
+      title: "a rejection that was not recorded hides an earlier attempt",
+      find: "if (error instanceof RecordedRefusal) outcome",
+      replace: "if (error instanceof RecordedRefusal || isSessionEnded(error)) outcome",
+    },
+  ]),
+  ...bugsIn("client/session/write-session.ts", TEST, [
+    {
+      id: "CS03",
+      title: "a finished write releases the results of earlier writes that are still retried",
+      find: "this.#finished.add(sequence);",
+      replace: "this.#lowestWaiting = Math.max(this.#lowestWaiting, sequence + 1);",
+    },
+  ]),
+  ...bugsIn("api/store-access.ts", TEST, [
+    {
+      id: "CS04",
+      title: "the server proposes a write without its session",
+      find: "{ timeoutMs: timeoutOf(context), session }",
+      replace: "{ timeoutMs: timeoutOf(context) }",
+    },
+  ]),
+];
