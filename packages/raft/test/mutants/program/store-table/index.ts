@@ -12,7 +12,8 @@ import { SERVER_WATCHES } from "./server-watches.js";
 
 export const STORE_MUTANTS: readonly StoreMutant[] = [
   ...CLIENT_LEASES,
-  ...CLIENT_SESSIONS, ...CLIENT_WATCHES,
+  ...CLIENT_SESSIONS,
+  ...CLIENT_WATCHES,
   ...CLIENT_LOCKS,
   ...CLIENT_RECIPES,
   ...SERVER_WATCHES,
