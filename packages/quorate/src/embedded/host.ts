@@ -17,8 +17,8 @@ export interface Host {
 /** Starts hosts with fixed options. */
 export interface Launcher {
   start(): Promise<Host>;
-  /** Makes the next `start` faster. */
-  prepare?(): void;
+  /** Makes the next `start` faster. Never rejects. */
+  prepare?(): Promise<void>;
   /** Frees what `prepare` has allocated, unless `start` has used it. */
   discard?(): Promise<void>;
 }

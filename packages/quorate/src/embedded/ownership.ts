@@ -6,7 +6,8 @@
  * Each of the other processes keeps an idle connection to the owner, and tries to take the lock when that connection closes. No
  * timeout is involved. A paused owner may resume and write to its files at any time, so it must not be replaced.
  *
- * The owner sends one byte to the process that has waited longest. That process prepares to take over, and gets a head start.
+ * The owner sends one byte to the process that has waited longest. That process prepares to take over, responds with one
+ * byte when it has, and gets a head start.
  */
 import type { Socket } from "node:net";
 import { setTimeout } from "node:timers/promises";
@@ -14,12 +15,15 @@ import { lockDirectory } from "@quorate/raft/directory-lock";
 import { connectLocally, listenLocally, socketFolder, socketFolderError } from "./local-socket.js";
 
 const RETRY_MS = 20;
-const HEAD_START_MS = 50;
+const HEAD_START_MS = 200;
 const YOU_ARE_NEXT = Uint8Array.of(1);
+const PREPARED = Uint8Array.of(1);
 
 export interface Ownership {
   /** The number of processes that are waiting to take over. */
   successors(): number;
+  /** Whether the process that is next to take over is still preparing. */
+  isSuccessorPreparing(): boolean;
   release(): Promise<void>;
 }
 
@@ -51,6 +55,7 @@ export async function tryToOwn(directory: string): Promise<Ownership | null> {
   });
   return {
     successors: () => waiting.size,
+    isSuccessorPreparing: () => next?.bytesRead === 0,
     async release() {
       listener.close();
       await unlock();
@@ -60,12 +65,13 @@ export async function tryToOwn(directory: string): Promise<Ownership | null> {
 }
 
 /** Resolves when it is worth calling `tryToOwn` again, or when the signal is aborted. */
-export async function untilOwnerIsGone(directory: string, signal: AbortSignal, onNominated: () => void): Promise<void> {
+export async function untilOwnerIsGone(directory: string, signal: AbortSignal, prepare: () => Promise<void>): Promise<void> {
   const socket = await connectLocally(directory, "owner");
   // The owner has just taken the lock, or is about to release it.
   if (socket === null) return setTimeout(RETRY_MS);
   const stop = (): void => void socket.destroy();
-  const closed = new Promise((resolve) => socket.on("data", onNominated).once("close", resolve));
+  socket.once("data", () => void prepare().then(() => socket.write(PREPARED)));
+  const closed = new Promise((resolve) => socket.once("close", resolve));
   if (signal.aborted) stop();
   signal.addEventListener("abort", stop);
   await closed;

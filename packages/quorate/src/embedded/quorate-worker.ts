@@ -45,3 +45,4 @@ parentPort?.on("message", (message: ToThread) => {
     else call?.reject(new Error(message.message));
   }
 });
+post({ type: "loaded" });

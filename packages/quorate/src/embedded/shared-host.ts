@@ -14,7 +14,12 @@ const BUSY_PATIENCE_MS = 1000;
 const TAKEOVER_RETRY_MS = 1000;
 /** When a whole service is stopped, its processes close at about the same time. The owner waits this long to be the last. */
 const LINGER_MS = 500;
-const LINGER_CHECK_MS = 20;
+/**
+ * A closing owner keeps serving for up to this long while its successor prepares. In a rolling reload, the process that was
+ * prepared is often stopped together with the owner.
+ */
+const PREPARE_MS = 5000;
+const CHECK_MS = 20;
 
 export interface SharedHostOptions {
   readonly directory: string;
@@ -66,8 +71,8 @@ export class SharedHost {
     try {
       const crash = await Promise.race([host.crashed, closed]);
       if (crash !== null) throw new StoreError("failed", crash);
-      for (let ms = 0; mayLeave && ownership.successors() > 0 && ms < LINGER_MS; ms += LINGER_CHECK_MS)
-        await setTimeout(LINGER_CHECK_MS);
+      if (mayLeave) await waitWhile(() => ownership.successors() > 0, LINGER_MS);
+      await waitWhile(() => ownership.isSuccessorPreparing(), PREPARE_MS);
       await host.close(ownership.successors() > 0);
     } finally {
       await ownership.release();
@@ -80,7 +85,7 @@ export class SharedHost {
     const { signal } = this.#closing;
     let lastWarning = "";
     for (;;) {
-      await untilOwnerIsGone(directory, signal, () => launcher.prepare?.());
+      await untilOwnerIsGone(directory, signal, async () => launcher.prepare?.());
       if (signal.aborted) return null;
       try {
         const term = await tryToStart(this.#options);
@@ -115,4 +120,9 @@ async function tryToStart({ directory, launcher }: SharedHostOptions): Promise<T
 
 function isBusy(error: unknown): error is StoreError {
   return isLockedError(error) || (error instanceof StoreError && error.code === "address");
+}
+
+async function waitWhile(condition: () => boolean, limitMs: number): Promise<void> {
+  const deadline = performance.now() + limitMs;
+  while (condition() && performance.now() < deadline) await setTimeout(CHECK_MS);
 }

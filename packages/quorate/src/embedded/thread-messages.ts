@@ -12,6 +12,7 @@ export interface ThreadData {
 }
 
 export type FromThread =
+  | { readonly type: "loaded" }
   | { readonly type: "opened" }
   /** The member could not be opened, or has crashed. It has released the directory. */
   | { readonly type: "failed"; readonly error: ErrorData }

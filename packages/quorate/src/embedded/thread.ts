@@ -33,9 +33,10 @@ export function threadLauncher(options: MemberOptions, log: Log): Launcher {
       spare = null;
       return thread.open();
     },
-    prepare() {
+    async prepare() {
       try {
         spare ??= spawnThread(options, log);
+        await spare.loaded;
       } catch {
         // `start` will fail in the same way, and reports the error.
       }
@@ -45,6 +46,8 @@ export function threadLauncher(options: MemberOptions, log: Log): Launcher {
 }
 
 interface Thread {
+  /** Resolves when the thread has loaded its modules, or has exited. */
+  readonly loaded: Promise<unknown>;
   open(): Promise<Host>;
   discard(): Promise<void>;
 }
@@ -80,6 +83,8 @@ function spawnThread(options: MemberOptions, log: Log): Thread {
     void crashed.then((reason) => reject(failure ?? new StoreError("failed", reason)));
     worker.on("message", (message: FromThread) => {
       switch (message.type) {
+        case "loaded":
+          return;
         case "opened":
           return resolve({ crashed, close });
         case "failed":
@@ -100,6 +105,8 @@ function spawnThread(options: MemberOptions, log: Log): Thread {
   // A thread that is discarded is never opened.
   opened.catch(() => undefined);
   return {
+    // The first message is "loaded".
+    loaded: Promise.race([new Promise((resolve) => worker.once("message", resolve)), exited]),
     open() {
       post({ type: "open" });
       return opened;

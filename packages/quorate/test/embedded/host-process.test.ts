@@ -1,5 +1,6 @@
 /** What the store does to the process that embeds it. */
 import { tracingChannel } from "node:diagnostics_channel";
+import { once } from "node:events";
 import type { Worker } from "node:worker_threads";
 import { Processes, until } from "@quorate/test-support";
 import { type CallTrace, openStore } from "quorate";
@@ -101,6 +102,22 @@ test("if the member's thread dies, its store fails, and a prepared thread of ano
   expect(await successor.get("a", { timeoutMs: 60_000 })).toBe("1");
   process.off("worker", note);
   expect(threads).toHaveLength(2);
+});
+
+test("a closing owner keeps serving until its successor has loaded a thread", async () => {
+  const options = { directory: processes.folder(), shared: true, thread: true };
+  const owner = await openStore(options);
+  const spawned = once(process, "worker") as Promise<[Worker]>;
+  await using successor = await openStore({ ...options, waitUntilReady: false });
+  const [thread] = await spawned;
+  let hasLoaded = false;
+  thread.once("message", () => {
+    hasLoaded = true;
+  });
+  const start = performance.now();
+  await owner.close();
+  expect(hasLoaded || performance.now() - start >= 5000).toBe(true);
+  await successor.ready;
 });
 
 test("calls are published on diagnostics_channel", async () => {
