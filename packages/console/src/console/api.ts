@@ -23,8 +23,16 @@ async function post(name: string, request: unknown, timeoutMs: number | null): P
   return response;
 }
 
+const serverTimes = new Map<keyof Queries, number>();
+
+/** How long the server worked on the last query of this kind. */
+export function serverMs(name: keyof Queries): number {
+  return serverTimes.get(name) ?? 0;
+}
+
 export async function query<Name extends keyof Queries>(name: Name, request: Queries[Name][0]): Promise<Queries[Name][1]> {
   const response = await post(name, request, name === "cluster" ? STATUS_TIMEOUT_MS : CALL_TIMEOUT_MS);
+  serverTimes.set(name, Number(response.headers.get("server-timing")?.split("dur=")[1] ?? 0));
   return (await response.json()) as Queries[Name][1];
 }
 

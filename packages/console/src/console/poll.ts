@@ -1,5 +1,6 @@
 /** Keeps data current by asking for it again. A hidden tab asks for nothing. */
 import { useEffect, useState } from "preact/hooks";
+import { type Queries, serverMs } from "./api.js";
 
 const INTERVAL_MS = 1000;
 /** A query that is expensive for the server is repeated less often: the pause is this many times its duration. */
@@ -38,8 +39,8 @@ export interface Polled<T> {
   readonly error: string | null;
 }
 
-/** Polls `load`, which gets its previous result. Starts over when `identity` changes. */
-export function usePolled<T>(identity: string, load: (previous: T | null) => Promise<T>): Polled<T> {
+/** Polls `load`, which sends the query `name` and gets its own previous result. Starts over when `identity` changes. */
+export function usePolled<T>(name: keyof Queries, identity: string, load: (previous: T | null) => Promise<T>): Polled<T> {
   const [state, setState] = useState<Polled<T> & { readonly identity: string }>({ identity, data: null, error: null });
   useEffect(() => {
     const stop = new AbortController();
@@ -54,8 +55,7 @@ export function usePolled<T>(identity: string, load: (previous: T | null) => Pro
       }
       if (!stop.signal.aborted) setState({ identity, data, error });
     };
-    const pauseMs = (tookMs: number): number =>
-      error === null ? Math.min(MAX_INTERVAL_MS, Math.max(INTERVAL_MS, BACKOFF * tookMs)) : INTERVAL_MS;
+    const pauseMs = (): number => Math.min(MAX_INTERVAL_MS, Math.max(INTERVAL_MS, BACKOFF * serverMs(name)));
     void poll(step, pauseMs, stop.signal);
     return () => stop.abort();
   }, [identity]);

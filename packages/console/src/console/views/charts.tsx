@@ -31,19 +31,26 @@ const COLORS = {
   dark: ["#8db1ff", "#f0bd5e", "#5eead4", "#f0abfc", "#cbd5e1"],
 };
 const DASHES = [[], [6, 3], [2, 2], [8, 3, 2, 3], [12, 4]];
-const HEIGHT = 128;
+const HEIGHT = 112;
+/** The time axis starts this short, and grows with the history. */
+const MIN_SECONDS = 60;
 /** A poll can skip a second. Only a longer run without values is drawn as a gap. */
 const MAX_BRIDGED = 2;
+const COUNT_STEPS = Array.from({ length: 12 }, (_, power) => [1, 2, 5].map((digit) => digit * 10 ** power)).flat();
 const SIZE_STEPS = Array.from({ length: 50 }, (_, power) => 2 ** power);
 
 export function Charts({ state, selected }: { readonly state: ClusterState; readonly selected: string | null }) {
   const members = mostRelevant(state, selected, DASHES.length);
   const share = members.length < state.members.length ? `${members.length} of ${state.members.length} members` : "";
+  const now = Math.floor(state.nowMs / 1000);
+  const first = Math.min(...members.flatMap(({ id }) => [...(history.value.get(id)?.keys() ?? [])]));
+  const seconds = Math.min(HISTORY_SECONDS, Math.max(MIN_SECONDS, now - first + 1));
+  const times = Array.from({ length: seconds }, (_, place) => now - seconds + 1 + place);
   return (
-    <Panel title="Last five minutes" class="history" aside={<span class="muted">{share}</span>}>
+    <Panel title="Recent activity" class="history" aside={<span class="muted">{share}</span>}>
       <div class="charts">
         {METRICS.map((metric) => (
-          <Chart key={metric.field} metric={metric} members={members} now={Math.floor(state.nowMs / 1000)} />
+          <Chart key={metric.field} metric={metric} members={members} times={times} />
         ))}
       </div>
     </Panel>
@@ -53,15 +60,14 @@ export function Charts({ state, selected }: { readonly state: ClusterState; read
 interface ChartProps {
   readonly metric: Metric;
   readonly members: readonly MemberState[];
-  readonly now: number;
+  readonly times: number[];
 }
 
-function Chart({ metric, members, now }: ChartProps) {
+function Chart({ metric, members, times }: ChartProps) {
   const container = useRef<HTMLDivElement>(null);
   const plot = useRef<uPlot | null>(null);
   const [hovered, setHovered] = useState<number | null>(null);
   const colors = COLORS[theme.value];
-  const times = Array.from({ length: HISTORY_SECONDS }, (_, place) => now - HISTORY_SECONDS + 1 + place);
   const lines = members.map(({ id }) => bridged(times.map((time) => history.value.get(id)?.get(time)?.[metric.field] ?? null)));
 
   useEffect(() => {
@@ -127,21 +133,22 @@ function optionsOf(
     ticks: { show: false },
     gap: 4,
   };
-  const clock = (time: number): string => new Date(time * 1000).toTimeString().slice(0, 5);
+  const clock = (time: number): string => new Date(time * 1000).toTimeString().slice(0, 8);
   return {
     width: element.clientWidth,
     height: HEIGHT,
-    padding: [8, 14, 0, 0],
+    padding: [8, 26, 0, 0],
     legend: { show: false },
     cursor: { y: false, drag: { x: false, y: false }, points: { show: false } },
     hooks: { setCursor: [({ cursor }) => hover(cursor.idx ?? null)] },
     scales: { y: { range: (_plot, _min, max) => [0, Math.max(metric.floor, 1.15 * (max ?? 0))] } },
     axes: [
-      { ...axis, size: 22, incrs: [60, 120], space: 45, values: (_plot, ticks) => ticks.map(clock) },
+      { ...axis, size: 22, incrs: [15, 30, 60, 120], space: 70, values: (_plot, ticks) => ticks.map(clock) },
       {
         ...axis,
         size: 56,
         space: 24,
+        ...(metric.format === formatCount && { incrs: COUNT_STEPS }),
         ...(metric.format === formatBytes && { incrs: SIZE_STEPS }),
         values: (_plot, ticks) => ticks.map((value) => (value === 0 ? "0" : metric.format(value))),
       },

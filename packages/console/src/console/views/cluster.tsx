@@ -88,7 +88,7 @@ function columnsOf(state: ClusterState, selected: MemberState | undefined): Colu
         </button>
       ),
     },
-    { title: "Role", cell: (member) => <Status state={state} member={member} /> },
+    { title: "Role", kind: "tag", cell: (member) => <Status state={state} member={member} /> },
     number("Term", ({ details }) => details?.term ?? NONE),
     number("Lag", ({ lag }) => flagged((lag ?? 0) > LAG_ENTRIES, formatCount(lag))),
     number("Last contact", ({ up, lastContactMs: ms }) =>
@@ -107,7 +107,7 @@ function columnsOf(state: ClusterState, selected: MemberState | undefined): Colu
       const share = details.dataBytes / details.quotaBytes;
       return flagged(share > QUOTA_SHARE, `${Math.round(100 * share)}%`);
     }),
-    { title: "Version", minor: true, cell: ({ details }) => details?.version ?? NONE },
+    { title: "Version", kind: "number", minor: true, cell: ({ details }) => details?.version ?? NONE },
   ];
 }
 

@@ -19,7 +19,7 @@ const OVERDUE_MS = 60_000;
 
 export function HoldersPage({ state }: { readonly state: ClusterState }) {
   const filter = place.value.parameters.get("filter") ?? "";
-  const { data, error } = usePolled(filter, () => query("holders", { filter }));
+  const { data, error } = usePolled("holders", filter, () => query("holders", { filter }));
   const section = <Row,>(title: string, listing: Listing<Row> | undefined, table: TableOf<Row>, empty: string) => (
     <Panel title={title} aside={listing && <span class="muted">{extent(listing)}</span>} flush>
       {listing === undefined && <Pending error={error} />}
@@ -74,15 +74,13 @@ const LOCKS: TableOf<LockRow> = {
   keyOf: ({ kind, name }) => `${kind} ${name}`,
   columns: [
     { title: "Name", kind: "text", cell: ({ name }) => <b class="mono">{visible(name)}</b> },
-    { title: "Kind", cell: ({ kind }) => KINDS[kind] },
+    { title: "Kind", kind: "tag", cell: ({ kind }) => <Badge>{KINDS[kind]}</Badge> },
     { title: "Held by", kind: "text", cell: ({ holders }) => <Contenders listing={holders} /> },
     {
       title: "Waiting",
       kind: "text",
       cell: ({ waiters }) =>
-        waiters.total === 0 ? (
-          NONE
-        ) : (
+        waiters.total > 0 && (
           <details open={waiters.total <= 3}>
             <summary>{plural(waiters.total, "waiter")}</summary>
             <Contenders listing={waiters} />

@@ -35,7 +35,7 @@ export function KeysPage({ state }: { readonly state: ClusterState }) {
   const prefix = place.value.parameters.get("prefix") ?? "";
   const from = base64Parameter("from");
   const selected = base64Parameter("key");
-  const { data, error } = usePolled<CountedPage>(`${from} ${prefix}`, (previous) => loadPage(prefix, from, previous));
+  const { data, error } = usePolled<CountedPage>("keys", `${from} ${prefix}`, (previous) => loadPage(prefix, from, previous));
   /** Where each page that was reached with "Next" came from. Reading backward would have to visit all earlier keys. */
   const before = useRef(new Map<string, string | null>()).current;
   const goOn = (next: string): void => {
@@ -124,7 +124,7 @@ async function loadHistory(key: string, revision: number, previous: KeyHistory |
 }
 
 function KeyPanel({ name, actions }: { readonly name: string; readonly actions: boolean }) {
-  const { data, error } = usePolled<KeyHistory>(name, (previous) => loadHistory(name, 0, previous));
+  const { data, error } = usePolled<KeyHistory>("history", name, (previous) => loadHistory(name, 0, previous));
   const heading = useRef<HTMLHeadingElement>(null);
   // On a narrow screen this panel replaces the list, and on a wide one it is fifty rows away for a keyboard.
   useEffect(() => heading.current?.focus(), []);
@@ -170,8 +170,8 @@ function KeyPanel({ name, actions }: { readonly name: string; readonly actions: 
               fields={[
                 ["size", formatBytes(current.value.size)],
                 ["version", formatCount(current.version)],
-                ["created", current.createRevision],
-                ["modified", current.modRevision],
+                ["create revision", current.createRevision],
+                ["mod revision", current.modRevision],
                 ["lease", current.lease ?? NONE],
               ]}
             />

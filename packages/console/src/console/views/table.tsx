@@ -8,8 +8,8 @@ import { failure, place, setParameters } from "../state.js";
 export interface Column<Row> {
   readonly title: string;
   readonly cell: (row: Row) => ComponentChildren;
-  /** `number` is aligned to the right. `text` may be long, and takes a card's whole width. */
-  readonly kind?: "number" | "text";
+  /** `number` is aligned to the right. `text` may be long, and takes a card's whole width, unless a `tag` follows it. */
+  readonly kind?: "number" | "text" | "tag";
   /** Hides the column in a card. */
   readonly minor?: boolean;
 }

@@ -32,7 +32,7 @@ interface Scan {
   readonly leases: Listing<LeaseRow>;
 }
 
-/** Lists the locks and jobs whose name contains `filter`, and the leases whose ID or keys contain it. */
+/** Lists the locks and jobs whose name contains `filter`, and the leases whose ID or keys do. A whole lease ID finds its locks. */
 export async function listHolders(backend: Backend, call: InnerCall, filter: string): Promise<Holders> {
   const leftMs = (lease: Lease): number => Math.round(backend.leases.keeper.leftMs(lease));
   const { begun, table } = await backend.node.read(
@@ -63,6 +63,7 @@ export async function listHolders(backend: Backend, call: InnerCall, filter: str
 
 function* scanning({ leases }: KvMachine, filter: string, leftMs: (lease: Lease) => number): Steps<Scan> {
   const queues = new Map<string, string[]>();
+  const matching = new Set<string>();
   const rows: LeaseRow[] = [];
   let total = 0;
   let visited = 0;
@@ -75,7 +76,8 @@ function* scanning({ leases }: KvMachine, filter: string, leftMs: (lease: Lease)
       if (++visited % STEP_KEYS === 0) yield;
       if (firstKey === null && (matchesId || key.includes(filter))) firstKey = key;
       const name = key.endsWith(suffix) ? key.slice(0, -suffix.length) : null;
-      if (name === null || !name.includes(filter)) continue;
+      if (name === null) continue;
+      if (id === filter || name.includes(filter)) matching.add(name);
       const queue = queues.get(name);
       if (queue === undefined) queues.set(name, [key]);
       else queue.push(key);
@@ -88,7 +90,7 @@ function* scanning({ leases }: KvMachine, filter: string, leftMs: (lease: Lease)
   }
   // If not all locks fit, those with the longest queues are the ones that an operator is looking for.
   const length = (name: string): number => queues.get(name)?.length ?? 0;
-  const names = yield* sorting([...queues.keys()], (a, b) => length(b) - length(a) || (a < b ? -1 : 1));
+  const names = yield* sorting([...matching], (a, b) => length(b) - length(a) || (a < b ? -1 : 1));
   return { queues, names, leases: { rows, total } };
 }
 

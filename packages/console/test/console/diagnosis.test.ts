@@ -1,0 +1,63 @@
+/** What the console tells an operator about each condition, and how it shows bytes as text. */
+import { expect, test } from "vitest";
+import type { ClusterState } from "../../src/console/api.js";
+import { diagnose } from "../../src/console/diagnosis.js";
+import { editable, formatData, formatValue, toBase64 } from "../../src/console/format.js";
+import { cluster, down, member } from "./states.js";
+
+const [a, b, c] = [member("a", {}, { role: "leader" }), member("b"), member("c")];
+const slow = { time: 0, term: 2, appliedPerSecond: 0, syncMs: 300, memoryBytes: 0, dataBytes: 0 };
+const second = { type: "secondCluster", message: "discovery shows a second cluster" };
+
+const CASES: readonly (readonly [ClusterState, ...string[]])[] = [
+  [cluster([a, b, c]), "good: Healthy"],
+  [cluster([a, b, down("c")]), "warn: c is unreachable"],
+  [cluster([a, b, down("c")], { leader: null }), "bad: There is no leader", "warn: c is unreachable"],
+  [
+    cluster([a, down("b"), down("c"), member("d", { voter: false })]),
+    "bad: Quorum is lost: 1 of 3 voters is up, and 2 are needed",
+  ],
+  [cluster([a, b, member("c", {}, { leader: null })]), "warn: c has no contact with the leader"],
+  [cluster([a, b, member("c", { lag: 10_001 })]), "warn: c is lagging"],
+  [cluster([a, b, member("c", { samples: [slow, slow] })]), "warn: c has a slow disk"],
+  [cluster([a, b, member("c", {}, { recovering: "it lost entries" })]), "warn: c is repairing a damaged log"],
+  [cluster([a, b, member("c", {}, { dataBytes: 2 ** 28 })]), "warn: c is close to the storage quota"],
+  [cluster([a, b, member("c", {}, { memoryBytes: 2 ** 30 })]), "warn: c is low on memory"],
+  [cluster([a, b, member("c", {}, { version: "2.0.0" })]), "good: Healthy", "accent: The members run different versions"],
+  [cluster([a, down("d", { voter: false, started: false })]), "good: Healthy", "accent: d is joining"],
+  [
+    cluster([a, b, down("c")], { alarms: [{ memberId: "b", type: "NOSPACE" }] }),
+    "bad: NOSPACE alarm: b has exceeded its storage quota",
+    "warn: c is unreachable",
+  ],
+  [
+    cluster([a, member("b", {}, { alarms: [second] }), c], { discoveryAlarms: [second] }),
+    "bad: Discovery has found a second cluster",
+  ],
+  [
+    cluster([member("a", {}, { state: "founding" }), down("b"), down("c")], { leader: null }),
+    "warn: The cluster has not formed yet",
+  ],
+  [cluster([], { notReady: "waiting for 2 replicas" }), "warn: This member has not joined a cluster yet"],
+];
+
+test.each(CASES.map(([state, ...expected]) => ({ state, expected })))("$expected", ({ state, expected }) => {
+  expect(diagnose(state).map(({ tone, title }) => `${tone}: ${title}`)).toEqual(expected);
+});
+
+test("many elections in the history are reported", () => {
+  const history = new Map([["a", new Map([1, 2, 3, 4, 5, 6].map((term) => [term, { term }]))]]);
+  expect(diagnose(cluster([a, b, c]), history)).toMatchObject([{ title: "Leadership is unstable" }]);
+});
+
+test("invisible characters and binary data are escaped", () => {
+  expect(formatData(toBase64("é\u202etxt\n\0"))).toBe("é\\u202etxt\\n\\x00");
+  expect(formatData(btoa("a\xff"))).toBe("a\\xff");
+  expect(formatValue({ bytes: btoa("a\xc3"), size: 3 })).toBe("a…");
+});
+
+test("editing preserves a byte order mark and CRLF, and refuses what it would damage", () => {
+  const draft = editable(toBase64("\ufeffa\r\nb\r\n"));
+  expect(draft?.restore(`${draft.text}c\n`)).toBe("\ufeffa\r\nb\r\nc\r\n");
+  expect([toBase64("a\r\nb\n"), toBase64("a\rb"), btoa("\xff")].map(editable)).toEqual([null, null, null]);
+});

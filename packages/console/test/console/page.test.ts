@@ -1,0 +1,213 @@
+/** The console in Chromium, served by an embedded store. Run `npm run build` first. */
+import { execFileSync } from "node:child_process";
+import { once } from "node:events";
+import { mkdtempSync, rmSync } from "node:fs";
+import { createServer } from "node:http";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { fileURLToPath } from "node:url";
+import { freePort } from "@quorate/test-support";
+import type { Browser, Page } from "playwright-core";
+import { openStore, type StoreOptions } from "quorate";
+import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
+import { accessibilityViolations, chromiumMissing, launchChromium, openPage, type PageOptions } from "../browser.js";
+import { cluster, down, member } from "./states.js";
+
+const PROGRAM = fileURLToPath(new URL("../../../quorate/dist/cli/main.js", import.meta.url));
+const MARKUP = '<img src=x onerror="document.title=1"><script>document.title=1</script>';
+
+describe.skipIf(chromiumMissing)("the console", () => {
+  let browser: Browser;
+  beforeAll(async () => {
+    browser = await launchChromium();
+  });
+  afterAll(() => browser.close());
+
+  async function start(options: Partial<StoreOptions>, fragment = "", pageOptions: PageOptions = {}) {
+    const folder = mkdtempSync(join(tmpdir(), "quorate-console-"));
+    const port = await freePort();
+    const store = await openStore({ directory: join(folder, "data"), listenClient: `127.0.0.1:${port}`, ...options });
+    const opened = await openPage(browser, `http://127.0.0.1:${port}/console${fragment}`, pageOptions);
+    onTestFinished(async () => {
+      await opened.page.close();
+      await store.close();
+      rmSync(folder, { recursive: true, force: true });
+    });
+    return { ...opened, store, port, folder };
+  }
+
+  const shows = (page: Page, text: string) => page.getByText(text).first().waitFor();
+  const press = (page: Page, name: string) => page.getByRole("button", { name, exact: true }).click();
+  const overflow = (page: Page) => page.evaluate(() => document.documentElement.scrollWidth - innerWidth);
+
+  test("keeps markup as text, and passes axe in both themes, in every view", async () => {
+    const { page, store, problems } = await start({ console: { actions: true } });
+    await store.put(MARKUP, "old");
+    await store.put(MARKUP, MARKUP);
+    await store.lock(MARKUP);
+    store.lock(MARKUP).catch(() => undefined);
+    const time = new Date().toISOString();
+    const run = {
+      cron: MARKUP,
+      timeZone: "UTC",
+      tick: time,
+      runner: MARKUP,
+      lease: "1",
+      state: "failed",
+      startedAt: time,
+      error: MARKUP,
+    };
+    await store.put("_quorate/jobs/nightly", JSON.stringify(run));
+    const check = async (): Promise<void> => {
+      for (const [colorScheme, width] of [["dark", 390] as const, ["light", 1440] as const]) {
+        await page.emulateMedia({ colorScheme, reducedMotion: "reduce" });
+        await page.setViewportSize({ width, height: 900 });
+        expect(await accessibilityViolations(page)).toEqual([]);
+        expect(await overflow(page)).toBe(0);
+      }
+      expect(await page.locator("body img, body script").count()).toBe(0);
+    };
+    await shows(page, "Healthy");
+    await page.locator("canvas").nth(5).waitFor();
+    await check();
+    await page.getByRole("link", { name: "Locks and jobs" }).click();
+    await shows(page, "1 waiter");
+    await page.getByRole("cell", { name: `Failed ${MARKUP}` }).waitFor();
+    await check();
+    await page.getByRole("link", { name: "Keys" }).click();
+    await press(page, MARKUP);
+    await shows(page, "Version 1, revision");
+    expect(await page.locator(".key pre").allTextContents()).toEqual([MARKUP, "old"]);
+    await check();
+    await press(page, "Edit…");
+    expect(await page.getByRole("dialog").getByRole("heading").textContent()).toBe(`Edit ${MARKUP}`);
+    await check();
+    expect(problems).toEqual([]);
+  });
+
+  test("pages through keys, follows changes, and edits a key by keyboard", async () => {
+    const { page, store } = await start({ console: { actions: true } }, "#keys");
+    await Promise.all(Array.from({ length: 60 }, (_, place) => store.put(`user/${100 + place}`, "old")));
+    await store.put("other", "");
+    await page.getByRole("searchbox").fill("user/");
+    await shows(page, "First 50 of 60 keys");
+    await press(page, "Next");
+    await shows(page, "Last 10 keys");
+    await store.put("user/155", "live\r\n");
+    await page.getByRole("button", { name: "user/155" }).press("Enter");
+    await page.locator(".key pre", { hasText: "live" }).waitFor();
+
+    await page.getByRole("button", { name: "Edit…" }).press("Enter");
+    await page.getByRole("dialog").waitFor();
+    await page.keyboard.press("Control+End");
+    await page.keyboard.type("mine");
+    for (const key of ["Tab", "Tab", "Enter"]) await page.keyboard.press(key);
+    await shows(page, "The value was saved");
+    expect(await store.get("user/155")).toBe("live\r\nmine");
+
+    await page.locator(".key pre", { hasText: "mine" }).waitFor();
+    await press(page, "Delete…");
+    await store.put("user/155", "theirs");
+    await press(page, "Delete");
+    await shows(page, "The key has changed since you opened it");
+    await page.keyboard.press("Escape");
+    await page.locator(".key pre", { hasText: "theirs" }).waitFor();
+    await press(page, "Delete…");
+    await press(page, "Delete");
+    await shows(page, "This key does not exist");
+    await press(page, "Previous");
+    await shows(page, "First 50 of 59 keys");
+  });
+
+  test("downloads a backup, adds and removes a member, and disarms an alarm", async () => {
+    const cluster = `a=127.0.0.1:${await freePort()}`;
+    const { page, store, folder } = await start({ console: { actions: true }, cluster, quotaBytes: 2_000_000 });
+    await store.put("large", "x".repeat(1_000_000));
+    await press(page, "Download backup…");
+    const [download] = await Promise.all([page.waitForEvent("download"), press(page, "Download")]);
+    const restore = [
+      "restore",
+      await download.path(),
+      "--data",
+      join(folder, "restored"),
+      "--name",
+      "r",
+      "--cluster",
+      "r=127.0.0.1:1",
+    ];
+    expect(execFileSync(process.execPath, [PROGRAM, ...restore], { encoding: "utf8" })).toContain("restored");
+
+    const address = `127.0.0.1:${await freePort()}`;
+    await press(page, "Add member…");
+    await page.getByLabel("Peer address").fill(address);
+    await press(page, "Add");
+    await shows(page, `${address} is joining`);
+    await page.locator(".members").getByRole("button", { name: address }).click();
+    await press(page, "Remove…");
+    await press(page, "Remove");
+    await shows(page, `${address} was removed`);
+    expect(store.node.status().members).toHaveLength(1);
+
+    await expect(store.put("larger", "x".repeat(1_200_000))).rejects.toThrow("space");
+    await shows(page, "NOSPACE alarm: a has exceeded its storage quota");
+    await press(page, "Disarm…");
+    await press(page, "Disarm");
+    await shows(page, "The alarm was disarmed");
+    await store.put("small", "fits");
+  });
+
+  test("offers no actions when it is read-only, and the server refuses them", async () => {
+    const { page, store } = await start({ console: true });
+    await store.put("k", "v");
+    await shows(page, "Read-only");
+    expect(await page.getByRole("button", { name: /…$/ }).count()).toBe(0);
+    await page.getByRole("link", { name: "Keys" }).click();
+    await press(page, "k");
+    await shows(page, "History");
+    expect(await page.getByRole("button", { name: /…$/ }).count()).toBe(0);
+    const status = await page.evaluate(async () => {
+      const body = JSON.stringify({ key: btoa("new"), value: "", modRevision: 0 });
+      return (await fetch("api/put", { method: "POST", headers: { "content-type": "application/json" }, body })).status;
+    });
+    expect([status, await store.get("new")]).toEqual([403, undefined]);
+  });
+
+  test("cannot be used from another origin, or under a foreign host name", async () => {
+    const { page: own, store, port } = await start({ console: { actions: true } });
+    expect((await own.reload())?.headers()["content-security-policy"]).toMatch(/default-src 'none'.*frame-ancestors 'none'/);
+    const sitePort = await freePort();
+    const site = createServer((_request, response) => response.end("another site")).listen(sitePort, "127.0.0.1");
+    await once(site, "listening");
+    const page = await browser.newPage();
+    onTestFinished(async () => {
+      await page.close();
+      site.close();
+    });
+    await page.goto(`http://127.0.0.1:${sitePort}`);
+    const outcomes = await page.evaluate(async (url) => {
+      const request = { method: "POST", body: JSON.stringify({ key: btoa("k"), value: "", modRevision: 0 }) };
+      const headers = { "content-type": "application/json" };
+      const attempts = [fetch(url, { ...request, mode: "no-cors" }), fetch(url, { ...request, headers })];
+      return (await Promise.allSettled(attempts)).map(({ status }) => status);
+    }, `http://127.0.0.1:${port}/console/api/put`);
+    expect([outcomes[1], await store.get("k")]).toEqual(["rejected", undefined]);
+    // Chromium resolves every name below localhost to the loopback address, as DNS rebinding would.
+    expect((await page.goto(`http://rebound.localhost:${port}/console/`))?.status()).toBe(403);
+  });
+
+  test("fits 64 members with long names, and shows failed requests", async () => {
+    const { page } = await start({ console: true }, "", { width: 390 });
+    const name = (place: number): string => `<b>${"w".repeat(58)}-${String(place).padStart(2, "0")}`;
+    const members = Array.from({ length: 64 }, (_, place) =>
+      (place % 9 === 1 ? down : member)(name(place), { voter: place < 5 }),
+    );
+    await page.route("**/api/cluster", (route) => route.fulfill({ json: cluster(members) }));
+    await shows(page, "7 of 64 members shown · Revision 1800000000000001");
+    await shows(page, `${name(19)} and 4 more are unreachable`);
+    expect(await overflow(page)).toBe(0);
+    await page.route("**/api/keys", (route) => route.fulfill({ status: 503, body: "the node is starting" }));
+    await page.getByRole("link", { name: "Keys" }).click();
+    await shows(page, "Could not load the keys");
+    expect(await accessibilityViolations(page)).toEqual([]);
+  });
+});

@@ -1,0 +1,145 @@
+/** The console's reads and writes of keys, locks, leases and jobs. */
+import { present, until } from "@quorate/test-support";
+import { expect, test } from "vitest";
+import { encodeCompactionRequest, JOBS_PREFIX } from "../../../src/protocol/index.js";
+import { prefixRange } from "../../../src/server/console/store-calls.js";
+import type { KeyPage } from "../../../src/server/console/wire.js";
+import { encodeCommand } from "../../../src/store/index.js";
+import { base64, fromBase64, openWithStore, post, query } from "./calls.js";
+
+const open = () => openWithStore(true, { console: { actions: true } });
+const namesOf = ({ rows }: KeyPage): string[] => rows.map(({ key }) => fromBase64(key));
+
+test("pages cover a prefix exactly once, and a refresh counts only after a deletion", async () => {
+  const { port, store } = await open();
+  const keys = Array.from({ length: 120 }, (_, place) => `u/${1000 + place}`);
+  await Promise.all([...keys, "u", "u0"].map((key) => store.put(key, key)));
+  const page = (from: string | null, through: string | null = null) =>
+    query(port, "keys", { prefix: base64("u/"), from, through });
+  const first = await page(null);
+  const second = await page(first.next);
+  const third = await page(second.next);
+  expect([first, second, third].flatMap(namesOf)).toEqual(keys);
+  expect([first.count, second.count, third.count, third.next]).toEqual([120, 70, 20, null]);
+  expect(await page(base64("a"), base64("z"))).toEqual(first);
+
+  await store.put("u/1000a", "new");
+  const refreshed = await page(null, first.next);
+  expect(refreshed).toMatchObject({ count: null, next: base64("u/1049") });
+  expect(namesOf(refreshed).slice(0, 3)).toEqual(["u/1000", "u/1000a", "u/1001"]);
+  await store.delete("u/1000a");
+  expect(await page(null, refreshed.next)).toEqual(first);
+});
+
+test("the range of a prefix carries over 0xff", () => {
+  expect(prefixRange(Uint8Array.of(1, 0xff)).rangeEnd).toEqual(Uint8Array.of(2));
+  expect(prefixRange(Uint8Array.of(0xff)).rangeEnd).toEqual(Uint8Array.of(0));
+});
+
+test("a page of large values stays small", async () => {
+  const { port, store } = await open();
+  for (const key of "abcd") await store.put(key, "x".repeat(1024 * 1024));
+  const { rows } = await query(port, "keys", { prefix: "", from: null, through: null });
+  const excerpt = { bytes: base64("x".repeat(120)), size: 1024 * 1024 };
+  expect(rows.map(({ value }) => value)).toEqual([excerpt, excerpt, null, null]);
+});
+
+test("history goes back to the key's creation, or to the compacted revision", async () => {
+  const { port, store, server } = await open();
+  const revisions: number[] = [];
+  for (let version = 1; version <= 25; version += 1) revisions.push(await store.put("k", `v${version}`));
+  const history = async (revision: number, known: number | null = null) => {
+    const found = await query(port, "history", { key: base64("k"), revision, known });
+    return found && { values: found.versions.map(({ value }) => fromBase64(value.bytes)), end: found.end };
+  };
+  const at = (version: number): number => present(revisions[version - 1], "revision");
+  expect(await history(0)).toEqual({ values: Array.from({ length: 20 }, (_, place) => `v${25 - place}`), end: "more" });
+  expect(await history(at(6) - 1)).toEqual({ values: ["v5", "v4", "v3", "v2", "v1"], end: "created" });
+  expect(await history(0, at(25))).toBeNull();
+  await server.node.propose(encodeCommand("compact", encodeCompactionRequest({ revision: at(24), physical: false })));
+  expect(await history(0, at(24))).toEqual({ values: ["v25", "v24"], end: "compacted" });
+  await store.delete("k");
+  expect(await history(0, at(25))).toEqual({ values: [], end: "created" });
+});
+
+test("an edit keeps the lease, and never overwrites another client's write", async () => {
+  const { port, store } = await open();
+  const lease = await store.lease();
+  const modRevision = await store.put("k", "old", { lease });
+  const edit = { key: base64("k"), value: base64("new"), modRevision };
+  expect((await post(port, "put", edit)).status).toBe(200);
+  const conflict = { status: 409, text: expect.stringContaining("nothing was written") };
+  expect(await post(port, "put", { ...edit, value: base64("stale") })).toMatchObject(conflict);
+  expect(await post(port, "put", { ...edit, value: base64("stale"), modRevision: 0 })).toMatchObject(conflict);
+  expect(await post(port, "delete", edit)).toMatchObject(conflict);
+  expect(await store.get("k")).toBe("new");
+  await lease.release();
+  expect(await store.get("k")).toBeUndefined();
+});
+
+test("locks are listed with their holders and waiters, in order", async () => {
+  const { port, store } = await open();
+  const held = await store.lock("deploy");
+  const waiting = store.lock("deploy");
+  await Promise.all([store.semaphore("up/loads", 3), store.semaphore("up/loads", 3)]);
+  await store.put("session/1", "not a lock", { lease: await store.lease() });
+  const list = (filter = "") => query(port, "holders", { filter });
+  await until(
+    async () => (await list()).locks.rows[0]?.waiters.total === 1,
+    () => "the waiter",
+  );
+  const { locks, leases } = await list();
+  expect(locks).toMatchObject({
+    total: 2,
+    rows: [
+      { kind: "lock", name: "deploy", holders: { rows: [{ token: held.token }] } },
+      { kind: "semaphore", name: "up/loads", holders: { total: 2 }, waiters: { total: 0 } },
+    ],
+  });
+  expect(leases.rows).toContainEqual(expect.objectContaining({ firstKey: "session/1", keyCount: 1 }));
+  const waiter = present(locks.rows[0]?.waiters.rows[0], "waiter");
+  expect(await list(waiter.lease)).toMatchObject({
+    locks: { rows: [{ holders: { rows: [{ token: held.token }] } }] },
+    leases: { rows: [{ id: waiter.lease }] },
+  });
+  await held.release();
+  expect((await waiting).token).toBe(waiter.token);
+  expect((await list("depl")).locks.rows).toMatchObject([
+    { holders: { rows: [{ token: waiter.token }] }, waiters: { total: 0 } },
+  ]);
+});
+
+test("of more locks than fit, the contended ones are listed", async () => {
+  const { port, store } = await open();
+  await Promise.all([...Array.from({ length: 110 }, (_, place) => `a${place}`), "z"].map((name) => store.lock(name)));
+  store.lock("z").catch(() => undefined);
+  const list = async () => (await query(port, "holders", { filter: "" })).locks;
+  await until(
+    async () => (await list()).rows.at(-1)?.name === "z",
+    () => "the contended lock",
+  );
+  const { rows, total } = await list();
+  expect([rows.length, total]).toEqual([100, 111]);
+});
+
+test("a run whose process died is shown as interrupted", async () => {
+  const { port, store } = await open();
+  const tick = "2030-01-01T00:00:00.000Z";
+  const record = {
+    cron: "@daily",
+    timeZone: "UTC",
+    tick,
+    nextTick: null,
+    runner: "w 1",
+    lease: "a1",
+    state: "running",
+    startedAt: tick,
+  };
+  await store.put(`${JOBS_PREFIX}alive`, JSON.stringify(record));
+  await store.put(`${JOBS_PREFIX}alive/a1`, "w 1");
+  await store.put(`${JOBS_PREFIX}dead`, JSON.stringify({ ...record, error: { not: "text" } }));
+  expect((await query(port, "holders", { filter: "" })).jobs.rows).toMatchObject([
+    { name: "alive", state: "running" },
+    { name: "dead", state: "interrupted", error: null },
+  ]);
+});
