@@ -9,6 +9,7 @@ const LONG = [
   "examples/test/{bank,feature-flags,many-groups,nightly-job,on-disk,payment,simulate}.test.ts",
   "packages/quorate/test/cli/{check,hold,offline,processes,simulate,standard-output,supervisor}.test.ts",
   "packages/quorate/test/client/{docs,failover,failures,held,watch}.test.ts",
+  "packages/console/test/console/{cluster,page}.test.ts",
   "packages/console/test/playground/**",
   "packages/quorate/test/embedded/{discovery,docs,node-cluster,placements,pm2,thread}.test.ts",
   "packages/quorate/test/discovery/deployments.test.ts",

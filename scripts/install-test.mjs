@@ -129,6 +129,17 @@ console.log(times.sort((a, b) => a - b).join(", "));
   console.log(`        ready to write after ${run([process.execPath, "cluster.mjs"], folder).trim()} ms`);
 }
 
+/** The installed console: the script of its page, and the key that was just written. @param {string} url */
+async function webConsole(url) {
+  const script = /assets\/index-[\w-]+\.js/.exec(await (await fetch(url)).text())?.[0];
+  if (script === undefined || !(await fetch(url + script)).ok) throw new Error(`${url} does not serve the console's script`);
+  const body = JSON.stringify({ prefix: "", from: null, through: null });
+  const keys = await (
+    await fetch(`${url}api/keys`, { method: "POST", headers: { "content-type": "application/json" }, body })
+  ).text();
+  if (!keys.includes(btoa("greeting"))) throw new Error(`the console does not list the key: ${keys}`);
+}
+
 /** @param {string} folder */
 async function development(folder) {
   const ports = ["--base-client-port", String(2379 + shift), "--base-peer-port", String(2380 + shift)];
@@ -153,6 +164,7 @@ async function development(folder) {
     }
     const value = await etcd.get("greeting").string();
     if (value !== "hello") throw new Error(`the value read is ${JSON.stringify(value)}`);
+    await webConsole(`http://127.0.0.1:${2379 + shift}/console/`);
   } finally {
     etcd.close();
     cluster.stdin.end("quit\n");
@@ -207,7 +219,7 @@ for (const way of ways) {
     await check(`${way}: require() gives every module`, () => required(folder));
     await check(`${way}: startCluster gives tests a cluster of three`, () => testCluster(folder));
     await check(`${way}: quorate playground serves its page and worker`, () => playground(folder));
-    await check(`${way}: npx quorate dev serves a client`, () => development(folder));
+    await check(`${way}: npx quorate dev serves a client and the console`, () => development(folder));
   } finally {
     rmSync(folder, { recursive: true, force: true });
   }

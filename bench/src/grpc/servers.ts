@@ -54,6 +54,8 @@ export interface ServerSettings {
   readonly members?: number;
   /** The file that starts our server (default: this checkout's), or the other etcd. */
   readonly program?: string;
+  /** Further command-line options for each server. */
+  readonly words?: readonly string[];
 }
 
 const OWN_PROGRAM = join(dirname(createRequire(import.meta.url).resolve("quorate/package.json")), "dist/cli/main.js");
@@ -92,7 +94,13 @@ const commandLines: { readonly [Kind in ServerKind]: (place: Place) => CommandLi
 export async function openServers(
   kind: ServerKind,
   directory: string,
-  { execArgv = [], keepsLog = false, members = NAMES.length, program: ownProgram = OWN_PROGRAM }: ServerSettings = {},
+  {
+    execArgv = [],
+    keepsLog = false,
+    members = NAMES.length,
+    program: ownProgram = OWN_PROGRAM,
+    words: more = [],
+  }: ServerSettings = {},
 ): Promise<ServerCluster> {
   const ports = await freePorts(2 * NAMES.length);
   const peers = new Map(NAMES.slice(0, members).map((name, place) => [name, ports[place] ?? 0]));
@@ -103,7 +111,10 @@ export async function openServers(
     const clientPort = ports[NAMES.length + place] ?? 0;
     const where = { name, directory: join(directory, name), clientPort, peers, keepsLog, program: ownProgram };
     const { program, words } = commandLines[kind](where);
-    return { port: clientPort, child: processes.start(name, program, kind === "quorate" ? [...execArgv, ...words] : words) };
+    return {
+      port: clientPort,
+      child: processes.start(name, program, [...(kind === "quorate" ? execArgv : []), ...words, ...more]),
+    };
   };
   const servers = NAMES.slice(0, members).map((_, place) => start(place));
   const placeOf = (port: number): number => servers.findIndex((server) => server.port === port);

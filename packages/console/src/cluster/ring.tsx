@@ -106,7 +106,7 @@ function Node({ node, at, selected, onSelect }: NodeProps) {
         {left !== undefined && <circle class="track" cx="20" cy="20" r="18.5" />}
         {left !== undefined && <circle cx="20" cy="20" r="18.5" pathLength="1" stroke-dasharray={`${left} 1`} />}
       </svg>
-      <span class="ring-disc" data-long={name.length > 3}>
+      <span class="ring-disc" data-long={(node.label ?? name).length > 3}>
         {role === "leader" && condition === "up" && <Icon name="crown" size={13} />}
         <span>{node.label ?? name}</span>
       </span>{" "}

@@ -72,7 +72,7 @@ function tolerance(state: ClusterState): string {
   const { up, needed } = quorumOf(state);
   return up > needed
     ? `The cluster tolerates the failure of ${plural(up - needed, "voter")}.`
-    : "If another voter fails, writes stop.";
+    : "The next failure of a voter stops all writes.";
 }
 
 function healthy(state: ClusterState): Finding {
@@ -239,7 +239,9 @@ function storeAlarm({ members }: ClusterState, alarm: StoreAlarm): Finding {
 
 function discoveryAlarms({ discoveryAlarms: own, members }: ClusterState): Finding[] {
   const all = [...members.flatMap(({ details }) => details?.alarms ?? []), ...own];
-  return [...new Map(all.map(({ type, message }) => [type, message]))].map(([type, message]) => ({
+  // A member that is down has its own finding, which explains the reduced redundancy.
+  const news = all.filter(({ type }) => type !== "reducedRedundancy" || members.every(({ up, started }) => up || !started));
+  return [...new Map(news.map(({ type, message }) => [type, message]))].map(([type, message]) => ({
     tone: type === "reducedRedundancy" ? "warn" : "bad",
     title: DISCOVERY_TITLES[type] ?? `Discovery alarm: ${type}`,
     detail: sentence(message.replace(/^reduced redundancy: /, "")),

@@ -49,7 +49,7 @@ export function formatNames(names: readonly string[]): string {
 export function sentence(message: string): string {
   const text = message
     .replace(/^etcdserver: /, "")
-    .replace(/^(the|this|it|an|no|only|waiting|discovery|reduced)(?= )/, capitalized);
+    .replace(/^(the|this|it|an|no|only|waiting|discovery|context|request|invalid)(?= )/, capitalized);
   return /[.?!]$/.test(text) ? text : `${text}.`;
 }
 

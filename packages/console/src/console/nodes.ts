@@ -3,6 +3,8 @@ import type { ClusterView, Condition, NodeView } from "../cluster/view.js";
 import type { ClusterState, MemberState } from "./api.js";
 import { hasSlowDisk, LAG_ENTRIES } from "./diagnosis.js";
 
+const MAX_LABEL = 3;
+
 export function nodeOf(state: ClusterState, member: MemberState): NodeView {
   const { name, details, voter, lag } = member;
   const condition = conditionOf(state, member);
@@ -46,6 +48,11 @@ export function shortName(name: string, length: number): string {
   return characters.length <= length ? name : `…${characters.slice(1 - length).join("")}`;
 }
 
+/** Names that do not fit into the ring or a legend are replaced by numbers, which the table of members explains. */
+export function labelOf({ members }: ClusterState, member: MemberState): string {
+  return members.every(({ name }) => name.length <= MAX_LABEL) ? member.name : `#${members.indexOf(member) + 1}`;
+}
+
 export function clusterViewOf(state: ClusterState, members: readonly MemberState[]): ClusterView {
   const brokenLinks = members.flatMap((one, place) =>
     members
@@ -53,5 +60,5 @@ export function clusterViewOf(state: ClusterState, members: readonly MemberState
       .filter((other) => one.disconnectedFrom.includes(other.name) || other.disconnectedFrom.includes(one.name))
       .map((other) => [one.name, other.name] as const),
   );
-  return { nodes: members.map((member) => ({ ...nodeOf(state, member), label: shortName(member.name, 7) })), brokenLinks };
+  return { nodes: members.map((member) => ({ ...nodeOf(state, member), label: labelOf(state, member) })), brokenLinks };
 }

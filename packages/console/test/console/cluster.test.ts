@@ -46,7 +46,7 @@ test.skipIf(chromiumMissing)("follows a cluster through kill -9, the loss of its
   dev.send(`kill ${second}`);
   await node(second, 'data-condition="down"');
   await page.locator('.ring-node[data-role="leader"]').waitFor();
-  await shows("If another voter fails, writes stop");
+  await shows("The next failure of a voter stops all writes");
 
   await confirm(third, "Pause");
   await shows("Quorum is lost: 1 of 3 voters is up");

@@ -6,7 +6,7 @@ import { Panel } from "../../ui/components.js";
 import { theme } from "../../ui/theme.js";
 import type { ClusterState, MemberState } from "../api.js";
 import { formatBytes, formatCount, formatDuration } from "../format.js";
-import { mostRelevant, shortName } from "../nodes.js";
+import { labelOf, mostRelevant } from "../nodes.js";
 import { HISTORY_SECONDS, history, type Point } from "../state.js";
 
 interface Metric {
@@ -21,7 +21,7 @@ const METRICS: readonly Metric[] = [
   { title: "Entries applied per second", field: "appliedPerSecond", format: formatCount, floor: 10 },
   { title: "Replication lag, in entries", field: "lag", format: formatCount, floor: 10 },
   { title: "Disk sync", field: "syncMs", format: formatDuration, floor: 2 },
-  { title: "Round trip from this member", field: "roundTripMs", format: formatDuration, floor: 2 },
+  { title: "Round trip from the serving member", field: "roundTripMs", format: formatDuration, floor: 2 },
   { title: "Memory", field: "memoryBytes", format: formatBytes, floor: 1024 },
   { title: "Data", field: "dataBytes", format: formatBytes, floor: 1024 },
 ];
@@ -50,7 +50,12 @@ export function Charts({ state, selected }: { readonly state: ClusterState; read
     <Panel title="Recent activity" class="history" aside={<span class="muted">{share}</span>}>
       <div class="charts">
         {METRICS.map((metric) => (
-          <Chart key={metric.field} metric={metric} members={members} times={times} />
+          <Chart
+            key={metric.field}
+            metric={metric}
+            members={members.map((member) => ({ ...member, label: labelOf(state, member) }))}
+            times={times}
+          />
         ))}
       </div>
     </Panel>
@@ -59,7 +64,7 @@ export function Charts({ state, selected }: { readonly state: ClusterState; read
 
 interface ChartProps {
   readonly metric: Metric;
-  readonly members: readonly MemberState[];
+  readonly members: readonly (MemberState & { readonly label: string })[];
   readonly times: number[];
 }
 
@@ -95,12 +100,12 @@ function Chart({ metric, members, times }: ChartProps) {
       <figcaption>
         <h3>{metric.title}</h3>
         <ul class="legend">
-          {members.map(({ id, name }, place) => (
+          {members.map(({ id, name, label }, place) => (
             <li key={id} title={name}>
               <svg width="18" height="8" aria-hidden="true">
                 <path d="M0 4h18" stroke={colors[place]} stroke-width="2" stroke-dasharray={DASHES[place]?.join(" ")} />
               </svg>
-              <span class="muted">{shortName(name, 10)}</span> {metric.format(shown(lines[place]))}
+              <span class="muted">{label}</span> {metric.format(shown(lines[place]))}
             </li>
           ))}
         </ul>

@@ -7,7 +7,7 @@ import { Icon } from "../../ui/icon.js";
 import type { ClusterState, MemberState } from "../api.js";
 import { hasSlowDisk, LAG_ENTRIES, MEMORY_SHARE, QUOTA_SHARE } from "../diagnosis.js";
 import { formatBytes, formatCount, formatDuration, formatNames, NONE, sentence } from "../format.js";
-import { clusterViewOf, mostRelevant, nodeOf, shortName } from "../nodes.js";
+import { clusterViewOf, labelOf, mostRelevant, nodeOf, shortName } from "../nodes.js";
 import { canAct, place, setParameters } from "../state.js";
 import { askToAdd, askToBackUp, askToControl, askToRemove, askToTransfer } from "./actions.js";
 import { Charts } from "./charts.js";
@@ -84,7 +84,8 @@ function columnsOf(state: ClusterState, selected: MemberState | undefined): Colu
           aria-pressed={member === selected}
           onClick={() => select(member.name)}
         >
-          {shortName(member.name, 24)}
+          {labelOf(state, member) !== member.name && <span class="muted">{labelOf(state, member)} </span>}
+          {shortName(member.name, 22)}
         </button>
       ),
     },

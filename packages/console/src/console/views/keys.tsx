@@ -66,7 +66,7 @@ export function KeysPage({ state }: { readonly state: ClusterState }) {
           >
             Previous
           </Button>
-          <Button disabled={data?.next === null} onClick={() => data?.next && goOn(data.next)}>
+          <Button disabled={data === null ? error !== null : data.next === null} onClick={() => data?.next && goOn(data.next)}>
             Next
           </Button>
         </nav>

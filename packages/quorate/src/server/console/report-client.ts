@@ -1,5 +1,5 @@
 /** Requests another member's report from its client port. */
-import { readFileSync } from "node:fs";
+import { existsSync, readFileSync } from "node:fs";
 import { Agent, type IncomingMessage, request } from "node:http";
 import { Agent as SecureAgent, request as secureRequest } from "node:https";
 import { createSecureContext, rootCertificates } from "node:tls";
@@ -101,7 +101,9 @@ export class ReportClient {
   #secureAgent(): SecureAgent {
     if (this.#secure !== null && performance.now() - this.#secure.at < RELOAD_MS) return this.#secure.agent;
     const { clientTls, peerTls } = this.#tls;
-    const trusted = [clientTls?.trustedCaFile, peerTls?.trustedCaFile, clientTls?.certFile].filter((file) => file !== undefined);
+    // Node.js ignores NODE_EXTRA_CA_CERTS when it is given a list of CAs.
+    const files = [clientTls?.trustedCaFile, peerTls?.trustedCaFile, clientTls?.certFile, process.env["NODE_EXTRA_CA_CERTS"]];
+    const trusted = files.filter((file) => file !== undefined).filter((file) => existsSync(file));
     const secureContext = createSecureContext({
       ca: [...trusted.map((file) => readFileSync(file)), ...rootCertificates],
       ...(clientTls !== undefined && { cert: readFileSync(clientTls.certFile), key: readFileSync(clientTls.keyFile) }),
