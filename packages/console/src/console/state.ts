@@ -4,6 +4,8 @@ import { type ClusterState, NoResponse, query, type Sample } from "./api.js";
 import { messageOf, poll } from "./poll.js";
 
 export const HISTORY_SECONDS = 300;
+/** Consecutive requests overlap, because the samples of other members arrive with a delay. */
+const OVERLAP_SECONDS = 5;
 
 /** Members record their own samples. Lag and round trips are measured only while the page is open. */
 export type Point = Partial<Sample> & { readonly lag?: number | null; readonly roundTripMs?: number | null };
@@ -21,11 +23,12 @@ export function followCluster(): void {
   let receivedAt = Number.NEGATIVE_INFINITY;
   const step = async (): Promise<void> => {
     try {
-      // A member whose report is late, or that was out of reach, delivers its older samples later.
-      const isComplete = cluster.value?.members.every(({ up, details }) => !up || details !== null) === true;
-      const seconds = Math.min(HISTORY_SECONDS, Math.ceil((Date.now() - receivedAt) / 1000) + (isComplete ? 5 : 30));
-      const state = await query("cluster", { seconds });
-      receivedAt = Date.now();
+      const seconds = Math.min(HISTORY_SECONDS, Math.ceil((Date.now() - receivedAt) / 1000) + OVERLAP_SECONDS);
+      const state = await query("cluster", { seconds: Math.max(OVERLAP_SECONDS, seconds) });
+      // A member whose report was late or missing has older samples too, so the next request asks for all of them.
+      const hadNoDetails = (id: string): boolean => cluster.value?.members.find((each) => each.id === id)?.details === null;
+      const isBack = state.members.some(({ id, details }) => details !== null && hadNoDetails(id));
+      receivedAt = isBack ? Number.NEGATIVE_INFINITY : Date.now();
       batch(() => {
         history.value = extended(history.value, state);
         cluster.value = state;
