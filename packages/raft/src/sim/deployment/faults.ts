@@ -68,7 +68,7 @@ export class DeploymentFaults {
   strike(): void {
     const { random, log } = this.#parts;
     const fleet = this.#parts.fleet();
-    const running = fleet.pods.filter(({ process }) => process !== null);
+    const running = fleet.pods.filter(({ instance }) => instance !== null);
     const leader = running.find(({ raft }) => raft?.role === "leader");
     const victim = (random.chance(400) ? leader : undefined) ?? random.pick(running);
     if (victim === undefined) return;
@@ -79,7 +79,7 @@ export class DeploymentFaults {
       fleet.kill(victim, kind < 2);
       this.#hold(duration, () => fleet.start(victim));
     } else if (kind < 5) {
-      const clock = victim.process?.clock;
+      const clock = victim.instance?.clock;
       log(`pod ${victim.number} is paused`);
       clock?.pause();
       this.#hold(Math.min(duration, 5 * SECOND), () => clock?.resume());

@@ -12,7 +12,7 @@ import { Ledger } from "./ledger.js";
 
 export const SECOND: Micros = 1_000_000;
 
-export interface PodProcess {
+export interface PodInstance {
   readonly clock: VirtualClock;
   readonly host: ReplicaHost<Ledger>;
   isOpen: boolean;
@@ -25,7 +25,7 @@ export interface Pod {
   readonly number: number;
   address: string;
   readonly disk: VirtualDisk;
-  process: PodProcess | null;
+  instance: PodInstance | null;
   /** The core of the latest process that had one. It outlives the process, as the disk does. */
   raft: Raft | null;
   /** Whether the platform wants the pod to run, and restarts it after a crash. */
@@ -87,13 +87,13 @@ export class Fleet {
     const { seed, scheduler } = this.#options;
     const number = this.#pods.length;
     const disk = new VirtualDisk({ scheduler, random: new SeededRandom(seed, 100 + number), location: `/pod${number}` });
-    const pod: Pod = { number, address, disk, process: null, raft: null, isWanted: true, isDeleted: false };
+    const pod: Pod = { number, address, disk, instance: null, raft: null, isWanted: true, isDeleted: false };
     this.#pods.push(pod);
     return pod;
   }
 
   start(pod: Pod): void {
-    if (pod.process !== null || pod.isDeleted || !pod.isWanted) return;
+    if (pod.instance !== null || pod.isDeleted || !pod.isWanted) return;
     const { seed, scheduler, replica, observer, lookup, log } = this.#options;
     log(`pod ${pod.number} starts at ${pod.address}`);
     this.#starts += 1;
@@ -134,7 +134,7 @@ export class Fleet {
           };
         },
         ready: () => {
-          process.wasReady = true;
+          instance.wasReady = true;
           log(`pod ${pod.number} is ready`);
           observer.ready(pod);
         },
@@ -143,41 +143,41 @@ export class Fleet {
       },
       (start) => new TracedRaft(start, (record) => observer.trace(record)),
     );
-    const process: PodProcess = { clock, host, isOpen: false, wasReady: false, isTerminating: false };
-    pod.process = process;
+    const instance: PodInstance = { clock, host, isOpen: false, wasReady: false, isTerminating: false };
+    pod.instance = instance;
     clock.afterRun = () => {
-      const core = pod.process === process ? noticeCore() : null;
+      const core = pod.instance === instance ? noticeCore() : null;
       if (core !== null) observer.stepped(core);
     };
     observer.processStarted(pod);
     host.open((error) => {
       if (error !== null) observer.complain(`pod ${pod.number} could not be opened: ${error.message}`);
-      process.isOpen = true;
+      instance.isOpen = true;
     });
   }
 
   /** Sends SIGTERM. The process exits by itself. */
   terminate(pod: Pod): void {
-    const { process } = pod;
+    const { instance } = pod;
     const { scheduler, observer, log } = this.#options;
     pod.isWanted = false;
-    if (process === null || process.isTerminating) return;
-    if (!process.isOpen) return this.kill(pod);
+    if (instance === null || instance.isTerminating) return;
+    if (!instance.isOpen) return this.kill(pod);
     log(`pod ${pod.number} gets SIGTERM`);
-    process.isTerminating = true;
+    instance.isTerminating = true;
     observer.terminating(pod);
-    const exit = (): void => void scheduler.schedule(0, () => pod.process === process && this.kill(pod));
-    process.clock.asNode(() => process.host.close(exit));
+    const exit = (): void => void scheduler.schedule(0, () => pod.instance === instance && this.kill(pod));
+    instance.clock.asNode(() => instance.host.close(exit));
   }
 
   kill(pod: Pod, losesPower = false): void {
-    const { process } = pod;
-    if (process === null) return;
+    const { instance } = pod;
+    if (instance === null) return;
     this.#options.log(`pod ${pod.number} ${losesPower ? "loses power" : "exits"}`);
-    pod.process = null;
-    const raft = process.host.node?.running?.raft;
+    pod.instance = null;
+    const raft = instance.host.node?.running?.raft;
     if (raft !== undefined) this.#options.observer.trace({ type: "stop", node: raft.id });
-    process.clock.kill();
+    instance.clock.kill();
     this.network.crash(pod.address);
     if (losesPower) pod.disk.powerLoss(this.#random);
     else pod.disk.kill();

@@ -44,7 +44,7 @@ export class Platform {
     faults.heal();
     if (!scheduler.runUntil(condition, CALM_PATIENCE)) {
       const reasons = fleet.pods.map(
-        ({ number, process }) => `pod ${number}: ${process === null ? "down" : (process.host.status().reason ?? "ready")}`,
+        ({ number, instance }) => `pod ${number}: ${instance === null ? "down" : (instance.host.status().reason ?? "ready")}`,
       );
       checks.complain(`no progress without faults, waiting until ${what} (${reasons.join("; ")})`);
     }
@@ -52,7 +52,7 @@ export class Platform {
   }
 
   untilReady(pods: readonly Pod[]): void {
-    this.until("the pods are ready", () => pods.every(({ process }) => process?.wasReady === true));
+    this.until("the pods are ready", () => pods.every(({ instance }) => instance?.wasReady === true));
   }
 
   launch(address?: string): Pod {
@@ -70,7 +70,7 @@ export class Platform {
       else fleet.kill(pod, random.chance(500));
       if (spread > 0) this.wait(random.below(spread));
     }
-    this.until("the pods have exited", () => pods.every(({ process }) => process === null));
+    this.until("the pods have exited", () => pods.every(({ instance }) => instance === null));
   }
 
   restart(pod: Pod): void {

@@ -258,8 +258,8 @@ class DeploymentRun {
     platform.wait(10 * SECOND);
     for (const pod of survivors) platform.restart(pod);
     platform.wait(10 * SECOND);
-    for (const { number, process } of fleet.pods) {
-      const reason = process?.host.status().reason ?? "ready";
+    for (const { number, instance } of fleet.pods) {
+      const reason = instance?.host.status().reason ?? "ready";
       if (!reason.includes("quorate recover"))
         this.#checks.complain(`pod ${number} does not name the recovery command: ${reason}`);
     }
@@ -298,8 +298,8 @@ class DeploymentRun {
     const before = writers.submitted;
     this.#platform.until("a write is acknowledged", () => (writers.acknowledged.at(-1) ?? 0) > before);
     const acknowledged = [...writers.acknowledged];
-    for (const { number, process } of this.#fleet.pods) {
-      const node = process?.host.node ?? checks.complain(`pod ${number} has no node`);
+    for (const { number, instance } of this.#fleet.pods) {
+      const node = instance?.host.node ?? checks.complain(`pod ${number} has no node`);
       let stored = null as ReadonlySet<number> | null;
       submitQuery(
         node,

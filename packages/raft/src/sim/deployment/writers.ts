@@ -41,15 +41,15 @@ export class Writers {
 
   #write(): void {
     this.#scheduler.schedule(this.#random.below(MAX_INTERVAL), () => this.#write());
-    const serving = this.#fleet.pods.flatMap(({ process }) =>
-      process?.wasReady === true && !process.isTerminating ? [process] : [],
+    const serving = this.#fleet.pods.flatMap(({ instance }) =>
+      instance?.wasReady === true && !instance.isTerminating ? [instance] : [],
     );
-    const process = this.#random.pick(serving);
-    const node = process?.host.node ?? null;
-    if (process === undefined || node === null) return;
+    const instance = this.#random.pick(serving);
+    const node = instance?.host.node ?? null;
+    if (instance === undefined || node === null) return;
     this.submitted += 1;
     const number = this.submitted;
-    process.clock.asNode(() =>
+    instance.clock.asNode(() =>
       submitProposal(node, ledgerCommand(number), 3000, (_error, result) => {
         if (result === null) return;
         this.acknowledged.push(number);

@@ -47,21 +47,21 @@ class Replicas {
   }
 
   untilReady(pods = this.fleet.pods): void {
-    this.scheduler.runUntil(() => pods.every(({ process }) => process?.wasReady), 30 * SECOND);
+    this.scheduler.runUntil(() => pods.every(({ instance }) => instance?.wasReady), 30 * SECOND);
     expect(pods.map(reasonOf)).toEqual(pods.map(() => null));
   }
 
   get leader(): Pod {
-    return this.fleet.pods.find(({ process, raft }) => process !== null && raft?.role === "leader") ?? expect.fail("no leader");
+    return this.fleet.pods.find(({ instance, raft }) => instance !== null && raft?.role === "leader") ?? expect.fail("no leader");
   }
 
   get clusterIds(): ReadonlySet<string> {
-    return new Set(this.fleet.pods.flatMap(({ process }) => process?.host.node?.status().clusterId ?? []));
+    return new Set(this.fleet.pods.flatMap(({ instance }) => instance?.host.node?.status().clusterId ?? []));
   }
 }
 
-const reasonOf = ({ process }: Pod) => process?.host.status().reason;
-const alarmsOf = ({ process }: Pod) => process?.host.status().alarms.map(({ type }) => type);
+const reasonOf = ({ instance }: Pod) => instance?.host.status().reason;
+const alarmsOf = ({ instance }: Pod) => instance?.host.status().alarms.map(({ type }) => type);
 
 test("replicas wait, and say for what, until enough are discovered and every address has responded", () => {
   const replicas = new Replicas();
@@ -127,7 +127,7 @@ test("two clusters that discover each other raise an alarm and never merge", () 
   for (const pod of pods) {
     replicas.lookup = () => [pod.address];
     replicas.fleet.start(pod);
-    replicas.scheduler.runUntil(() => pod.process?.wasReady === true, SECOND / 2);
+    replicas.scheduler.runUntil(() => pod.instance?.wasReady === true, SECOND / 2);
     replicas.fleet.kill(pod);
   }
   replicas.lookup = null;
@@ -180,13 +180,13 @@ test("a standby that cannot store the log is neither promoted nor ready", () => 
   replicas.untilReady(replicas.start(1));
   const [slow] = replicas.start(1);
   replicas.scheduler.runUntil(
-    () => slow.process?.host.node?.state === "joining" && slow.process.host.status().reason !== "the node is starting",
+    () => slow.instance?.host.node?.state === "joining" && slow.instance.host.status().reason !== "the node is starting",
     SECOND,
   );
   slow.disk.faults.extraSyncMicros = 8 * SECOND;
   replicas.wait(6);
   expect(replicas.leader.raft?.configuration).toMatchObject({ learners: [slow.raft?.id], staged: null, votersOutgoing: [] });
-  expect(slow.process?.wasReady).toBe(false);
+  expect(slow.instance?.wasReady).toBe(false);
 });
 
 test("a settled cluster of 64 makes one lookup per five election timeouts, and a further replica is told about the limit", () => {
@@ -196,7 +196,7 @@ test("a settled cluster of 64 makes one lookup per five election timeouts, and a
   const before = replicas.lookups;
   replicas.wait(10);
   expect(replicas.lookups - before).toBeLessThanOrEqual(2);
-  const standby = replicas.fleet.pods[10]?.process?.host.node?.status();
+  const standby = replicas.fleet.pods[10]?.instance?.host.node?.status();
   expect(standby?.peers.filter(({ connected }) => connected)).toHaveLength(3);
   const [surplus] = replicas.start(1);
   replicas.wait(5);
