@@ -66,6 +66,7 @@ const STORE_AREAS = [
   ["SW", "the watch hub and the Watch service"],
   ["SL", "etcd's lock recipe, and the Lock and Election services"],
   ["SX", "the lease table, lease expiry and the Lease service"],
+  ["WC", "the web console: its guards and its edits"],
 ] as const;
 
 function storeSection(): string {

@@ -5,6 +5,7 @@ import { CLIENT_LOCKS } from "./client-locks.js";
 import { CLIENT_RECIPES } from "./client-recipes.js";
 import { CLIENT_SESSIONS } from "./client-sessions.js";
 import { CLIENT_WATCHES } from "./client-watches.js";
+import { CONSOLE } from "./console.js";
 import { EMBEDDED } from "./embedded.js";
 import { SERVER_LEASES } from "./server-leases.js";
 import { SERVER_LOCKS } from "./server-locks.js";
@@ -20,4 +21,5 @@ export const STORE_MUTANTS: readonly StoreMutant[] = [
   ...SERVER_LOCKS,
   ...EMBEDDED,
   ...SERVER_LEASES,
+  ...CONSOLE,
 ];
