@@ -12,6 +12,7 @@ const LONG = [
   "packages/console/test/console/{cluster,page}.test.ts",
   "packages/console/test/playground/**",
   "packages/quorate/test/embedded/{discovery,docs,node-cluster,placements,pm2,thread}.test.ts",
+  "packages/quorate/test/deploy/**",
   "packages/quorate/test/discovery/deployments.test.ts",
   "packages/quorate/test/open-server.test.ts",
   "packages/quorate/test/proof/**",

@@ -25,7 +25,12 @@ if (!existsSync(folder)) {
 
 const { status } = spawnSync(
   process.execPath,
-  ["node_modules/vitest/vitest.mjs", "run", "packages/quorate/test/embedded/pm2.test.ts"],
+  [
+    "node_modules/vitest/vitest.mjs",
+    "run",
+    "packages/quorate/test/embedded/pm2.test.ts",
+    "packages/quorate/test/deploy/pm2.test.ts",
+  ],
   {
     stdio: "inherit",
     env: { ...process.env, TEST_TARGET: "build", PM2_PROGRAM: join(folder, "node_modules/pm2/bin/pm2") },

@@ -116,6 +116,12 @@ export const SUITES = {
     program: "scripts/pm2.mjs",
     synopsis: "",
   },
+  manifests: {
+    about: "the example manifests are validated by kube-apiserver and Docker Compose",
+    files: [`${QUORATE}/deploy/manifests.test.ts`],
+    executables: { apiserver: "MANIFESTS_APISERVER", compose: "MANIFESTS_COMPOSE" },
+    env: { MANIFESTS_APISERVER: "kube-apiserver", MANIFESTS_COMPOSE: "docker-compose" },
+  },
   etcdctl: { about: "etcdctl 3.5 and 3.6, and etcd's Go client", program: "scripts/etcdctl.mjs", synopsis: "" },
   grpc: {
     about: "gRPC clients in several languages, curl and h2load",

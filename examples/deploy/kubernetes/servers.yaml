@@ -1,0 +1,117 @@
+# Three servers with persistent volumes. Clients connect to quorate:2379. Create the secret first:
+#   openssl rand -hex 32 | kubectl create secret generic quorate-peers --from-file=secret=/dev/stdin
+apiVersion: apps/v1
+kind: StatefulSet
+metadata:
+  name: quorate
+spec:
+  replicas: 3
+  serviceName: quorate-peers
+  # OrderedReady would wait forever for the first pod, which cannot become ready alone. Updates still go one pod at a time.
+  podManagementPolicy: Parallel
+  updateStrategy: { type: RollingUpdate }
+  # Gives clients time to reconnect before the next server stops.
+  minReadySeconds: 5
+  selector:
+    matchLabels: { app: quorate }
+  template:
+    metadata:
+      labels: { app: quorate }
+    spec:
+      terminationGracePeriodSeconds: 30
+      # The Services below would otherwise add variables that start with QUORATE_.
+      enableServiceLinks: false
+      topologySpreadConstraints:
+        - topologyKey: kubernetes.io/hostname
+          maxSkew: 1
+          whenUnsatisfiable: DoNotSchedule
+          nodeTaintsPolicy: Honor
+          labelSelector:
+            matchLabels: { app: quorate }
+      securityContext:
+        runAsNonRoot: true
+        fsGroup: 1000
+        fsGroupChangePolicy: OnRootMismatch
+        seccompProfile: { type: RuntimeDefault }
+      containers:
+        - name: quorate
+          image: registry.example/app:1
+          command: [quorate, serve]
+          env:
+            - { name: QUORATE_DATA, value: /data/quorate }
+            - { name: QUORATE_CLIENT_LISTEN, value: "0.0.0.0:2379" }
+            - { name: QUORATE_DISCOVER, value: "dns:quorate-peers:2380" }
+            # With persistent volumes, any two servers can resume after a full shutdown.
+            - { name: QUORATE_MIN_VOTERS, value: "3" }
+            # Set this to "true" after the first rollout, so that three empty volumes never become a new, empty cluster.
+            - { name: QUORATE_NO_BOOTSTRAP, value: "false" }
+            - name: POD_IP
+              valueFrom:
+                fieldRef: { fieldPath: status.podIP }
+            # Lets a restarted pod rejoin before cached DNS responses list it. With IPv6, write "[$(POD_IP)]:2380".
+            - { name: QUORATE_PEER_ADDRESS, value: "$(POD_IP):2380" }
+            - name: QUORATE_SECRET
+              valueFrom:
+                secretKeyRef: { name: quorate-peers, key: secret }
+          ports:
+            - { name: client, containerPort: 2379 }
+            - { name: peer, containerPort: 2380 }
+          # Allows five minutes for loading the data.
+          startupProbe:
+            httpGet: { path: /livez, port: client }
+            periodSeconds: 2
+            failureThreshold: 150
+          readinessProbe:
+            httpGet: { path: /readyz, port: client }
+            periodSeconds: 2
+            timeoutSeconds: 2
+          livenessProbe:
+            httpGet: { path: /livez, port: client }
+            timeoutSeconds: 5
+            failureThreshold: 6
+          resources:
+            requests: { cpu: 500m, memory: 1Gi }
+            limits: { memory: 1Gi }
+          securityContext:
+            allowPrivilegeEscalation: false
+            capabilities: { drop: [ALL] }
+          volumeMounts:
+            - { name: data, mountPath: /data }
+  volumeClaimTemplates:
+    - metadata:
+        name: data
+      spec:
+        accessModes: [ReadWriteOnce]
+        resources:
+          requests: { storage: 8Gi }
+---
+# Discovery. It must list pods before they are ready, because they become ready only after they have found each other.
+apiVersion: v1
+kind: Service
+metadata:
+  name: quorate-peers
+spec:
+  clusterIP: None
+  publishNotReadyAddresses: true
+  selector: { app: quorate }
+  ports:
+    - { name: peer, port: 2380, targetPort: peer }
+---
+# The secret protects only the peer port. Restrict this port with a NetworkPolicy or client certificates.
+apiVersion: v1
+kind: Service
+metadata:
+  name: quorate
+spec:
+  selector: { app: quorate }
+  ports:
+    - { name: client, port: 2379, targetPort: client }
+---
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata:
+  name: quorate
+spec:
+  maxUnavailable: 1
+  selector:
+    matchLabels: { app: quorate }
