@@ -119,7 +119,7 @@ export function askToControl(state: ClusterState, name: string, action: ProcessA
   const isOwn = name === state.servedBy;
   const isRunning = (other: string): boolean =>
     state.processes?.some((each) => each.name === other && each.phase === "running") === true;
-  const refuge = state.members.find((member) => member.name !== name && member.details !== null && isRunning(member.name));
+  const refuge = state.members.find((member) => member.name !== name && member.up && isRunning(member.name));
   const next = isOwn && action !== "restart" ? consoleAt(refuge?.clientUrl ?? null) : null;
   const warning =
     next !== null

@@ -32,9 +32,11 @@ export function Disconnected() {
   if (failure.value === null) return null;
   const { message, responded } = failure.value;
   const member = state?.servedBy ?? "the member";
-  const others = (state?.members ?? []).flatMap(({ name, details, clientUrl }) => {
+  const others = (state?.members ?? []).flatMap(({ name, up, details, clientUrl }) => {
     const url = consoleAt(clientUrl);
-    return name === member || details === null || url === null ? [] : [{ name, url }];
+    // Every node of `quorate dev` has a console, even if its last report was late.
+    const hasConsole = details !== null || (up && state?.processes !== null);
+    return name === member || !hasConsole || url === null ? [] : [{ name, url }];
   });
   return (
     <div class="findings">
