@@ -10,7 +10,7 @@ import { parseArgs } from "node:util";
 const ROOT = fileURLToPath(new URL("..", import.meta.url));
 /** Only catches hangs. */
 const LIMIT_MS = 120_000;
-const SCENARIOS = ["embedded", "connect", "cluster", "secret", "tls", "shared", "thread", "machine"];
+const SCENARIOS = ["embedded", "connect", "cluster", "secret", "tls", "discover", "shared", "thread", "machine"];
 const NODE = process.execPath;
 
 /** @param {readonly string[]} words @param {string} cwd */

@@ -98,6 +98,18 @@ const SCENARIOS = {
     await replicate({ peerTls: certificate("members") });
     await refuseStranger();
   },
+  async discover() {
+    const discover = (await clusterOf(["a", "b", "c"])).map(({ address }) => address);
+    const options = { discover, peerTls: certificate("members"), electionTimeoutMs: 400 };
+    const open = (/** @type {string} */ name) => openStore({ ...options, directory: join(root, name) });
+    const [a, b, c] = await Promise.all([open("a"), open("b"), open("c")]);
+    await c.put("kept", "yes");
+    await c.close();
+    const replacement = await open("empty");
+    assert.equal(await replacement.get("kept"), "yes");
+    await exercise(replacement);
+    await Promise.all([a, b, replacement].map((store) => store.close()));
+  },
   async shared() {
     const owner = await openStore({ directory, shared: true });
     const other = await openStore({ directory, shared: true });
