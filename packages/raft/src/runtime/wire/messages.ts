@@ -299,7 +299,8 @@ function dataBytes(message: Message): number {
     case "AppendEntries":
       return message.entries.reduce((sum, entry) => sum + ENTRY_HEADER_BYTES + entry.data.length, 0);
     case "InstallSnapshot":
-      return message.data.length;
+      // Its other fields are longer than those of most messages.
+      return 64 + message.data.length;
     case "ProposeRequest":
       return message.commands.reduce((sum, command) => sum + 4 + command.length, 0);
     case "EntryStatusResponse":

@@ -21,7 +21,6 @@ import type { Group } from "../group.js";
 import type { MachineHost } from "../machine-host.js";
 import { MOST_WAITS, patientCompactionPoint } from "../trailing.js";
 import { causeOf, guard } from "../user-code.js";
-import { ChunkPrefetch } from "./chunk-prefetch.js";
 import { positionOf } from "./snapshot-file.js";
 import type { SnapshotStore, SnapshotWriting } from "./snapshot-store.js";
 import { createTakeover } from "./snapshot-takeover.js";
@@ -67,7 +66,6 @@ export function createSnapshotWork<Machine extends StateMachine>(parts: Snapshot
   const { group, raft, driver, host, files, log } = parts;
   const { clock, options } = group;
   const electionMicros = options.electionTimeoutMs * 1000;
-  const prefetch = new ChunkPrefetch(files);
   let taking: SnapshotWriting | null = null;
   let stopped = false;
   /** True while an on-disk state machine is syncing. */
@@ -376,13 +374,12 @@ export function createSnapshotWork<Machine extends StateMachine>(parts: Snapshot
       return count;
     },
     readPiece(request) {
-      prefetch.read(request, (piece, isDamaged) => {
+      files.read(positionOf(request), request.offset, request.maxBytes, (piece, isDamaged) => {
         if (stopped) return;
         if (isDamaged) replace(request.lastIncludedIndex);
         // The file is missing or corrupt. Write a new one, which may be ready when the transfer is retried.
         else if (piece === null && host.durable !== null && taking === null) take();
         driver.tell((core, now) => core.snapshotChunkRead(now, request.to, request.lastIncludedIndex, request.offset, piece));
-        if (piece !== null) prefetch.after(request, piece, (id) => raft.progress.get(id)?.state === "snapshot");
       });
     },
     writePiece,
