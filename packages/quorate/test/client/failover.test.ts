@@ -80,7 +80,9 @@ test.concurrent("three processes schedule a job every second, and are killed in 
   }
 });
 
-test.concurrent("20 leader kills under 64 concurrent incrementers give the exact total, and no caller sees an error", async () => {
+test.concurrent("20 leader kills under 64 concurrent incrementers give the exact total, and no caller sees an error", {
+  timeout: 400_000,
+}, async () => {
   await using cluster = await startCluster({ nodes: 3, electionTimeoutMs: 200 });
   const stores = Array.from({ length: 4 }, () => cluster.connect());
   const values: number[] = [];

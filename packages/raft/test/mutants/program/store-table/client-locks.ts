@@ -143,8 +143,8 @@ export const CLIENT_LOCKS: readonly StoreMutant[] = [
     {
       id: "CL22",
       title: "a write with an unknown outcome is sent again",
-      find: '&& (kind !== "write" || outcome === "not-executed")',
-      replace: "",
+      find: "const mayRepeat = isSafe &&",
+      replace: "const mayRepeat =",
     },
     {
       id: "CL23",
