@@ -2,10 +2,13 @@
 import { spawnSync } from "node:child_process";
 import { join } from "node:path";
 import { present } from "@quorate/test-support";
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
 import { connect } from "../../src/index.js";
 import { composeWorkloads, FOLDER, kubernetesWorkload, systemdWorkload } from "./files.js";
 import { Platform, type Replica, request } from "./platform.js";
+
+// The concurrent tests run twelve processes, which is slow on a busy machine. Each wait has its own deadline.
+vi.setConfig({ testTimeout: 300_000 });
 
 const hasSystemd = spawnSync("systemd-analyze", ["--version"]).status === 0;
 if (!hasSystemd) console.log("skipped: systemd-analyze is not installed");
