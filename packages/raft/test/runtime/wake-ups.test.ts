@@ -111,16 +111,23 @@ test("a follower that has forwarded a command or a read does not wait for a dela
   expect(notices.expedite("b", 10)).toEqual({ to: "b", message: notice(10) });
 });
 
-test("a follower omits one prompt repetition of an acknowledgement, and nothing else", () => {
+test("in a steady stream, a follower omits one prompt repetition of an acknowledgement, and nothing else", () => {
   const acks = new RepeatedAcks();
   const isOmitted = (prevLogIndex: number, matchIndex: number, now: number, term = 1): boolean =>
     acks.isRepeated(
       { type: "AppendEntriesResponse", term, success: true, prevLogIndex, matchIndex, hintIndex: 0, hintTerm: 0 },
       now,
     );
-  expect([isOmitted(0, 1, 0), isOmitted(1, 1, 1), isOmitted(1, 1, 2)]).toEqual([false, true, false]);
-  expect([isOmitted(1, 2, 3), isOmitted(2, 2, 20_000)]).toEqual([false, false]);
-  expect([isOmitted(2, 3, 20_001), isOmitted(3, 3, 20_002, 2)]).toEqual([false, false]);
+  const streak = (to: number, now: number): void => {
+    for (let index = to - 10; index < to; index += 1) expect(isOmitted(index, index + 1, now)).toBe(false);
+  };
+  expect([isOmitted(0, 1, 0), isOmitted(1, 1, 1)]).toEqual([false, false]);
+  streak(20, 2);
+  expect([isOmitted(20, 20, 3), isOmitted(20, 20, 4)]).toEqual([true, false]);
+  streak(30, 5);
+  expect(isOmitted(30, 30, 20_000)).toBe(false);
+  streak(40, 20_001);
+  expect(isOmitted(40, 40, 20_002, 2)).toBe(false);
 });
 
 /** Both others have an entry, and commit it, before the leader's own disk has it. */

@@ -10,7 +10,7 @@ import type { Index, MemberId, Micros } from "../../core/types.js";
 const NEVER = Number.MAX_SAFE_INTEGER;
 /** Messages that are at most this far apart belong to a steady stream. */
 const STEADY_MICROS = 10_000;
-/** Notices are delayed only after this many commits in a stream, so that a short burst is not affected. */
+/** Messages are saved only after this many commits in a stream, so that a short burst is not affected. */
 const MIN_STREAK = 8;
 const MAX_DELAY_MICROS = 4000;
 /**
@@ -84,17 +84,21 @@ export class DelayedNotices {
 export class RepeatedAcks {
   #last: AppendEntriesResponse | null = null;
   #sentAt: Micros = 0;
+  #streak = 0;
 
   /** A later repetition is sent, because it may be the response to a leader that lost the original. */
   isRepeated(ack: AppendEntriesResponse, now: Micros): boolean {
     const last = this.#last;
     const isSame = ack.success && last?.success === true && ack.term === last.term && ack.matchIndex === last.matchIndex;
-    if (isSame && ack.prevLogIndex === ack.matchIndex && now - this.#sentAt <= STEADY_MICROS) {
+    const isPrompt = now - this.#sentAt <= STEADY_MICROS;
+    if (isSame && ack.prevLogIndex === ack.matchIndex && isPrompt && this.#streak >= MIN_STREAK) {
       // Only one is dropped per original, so a leader that asks again gets a response.
       this.#last = null;
       return true;
     }
     this.#last = ack.prevLogIndex === ack.matchIndex ? null : ack;
+    if (!isPrompt) this.#streak = 0;
+    else if (this.#last !== null) this.#streak += 1;
     this.#sentAt = now;
     return false;
   }
