@@ -38,9 +38,13 @@ export class Machine<State extends object> implements DefinedMachine<State> {
   }
 
   read<Result>(query: (state: State) => Result): Result {
-    const result = query(new Draft(this.#state, this.#codec).view as State);
+    const draft = new Draft(this.#state, this.#codec);
+    const result = query(draft.view as State);
     if (isPromise(result)) throw new TypeError("the query returned a promise: it must be synchronous, because the state changes");
-    return copyTree(result, "the query's result") as Result;
+    const copy = copyTree(result, "the query's result") as Result;
+    // An iterator, a function or a class instance is not copied, and could otherwise read a later state.
+    draft.revoke();
+    return copy;
   }
 
   apply(entries: readonly CommittedEntry[]): Results {
@@ -111,5 +115,10 @@ function isPromise(value: unknown): boolean {
 
 function describe(error: unknown): string {
   if (error instanceof InvalidValue) return error.message;
-  return error instanceof Error ? `${error.name}: ${error.message}` : `it threw ${shown(error)}`;
+  return error instanceof Error ? `${textOf(error.name)}: ${textOf(error.message)}` : `it threw ${shown(error)}`;
+}
+
+/** A command may have copied an argument into its error, and converting an arbitrary object to a string can throw. */
+function textOf(value: unknown): string {
+  return typeof value === "string" ? value : shown(value);
 }

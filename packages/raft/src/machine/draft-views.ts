@@ -1,5 +1,6 @@
 /** Presents a draft to a command as an ordinary object, array, Map or Set. */
 import type { Draft } from "./draft.js";
+import { inherited } from "./inherited.js";
 import { InvalidValue } from "./values.js";
 
 /** Array methods may write beyond the end before they fill the gap, but never this far. It bounds the work of truncating. */
@@ -47,9 +48,7 @@ class Handler implements ProxyHandler<object> {
 
 class ObjectHandler extends Handler {
   get(base: object, key: PropertyKey): unknown {
-    if (this.draft.has(key)) return this.draft.get(key);
-    // A key from a user must not lead to Object.prototype, which is not replicated.
-    return key === "__proto__" ? undefined : (Reflect.getPrototypeOf(base) as Record<PropertyKey, unknown> | null)?.[key];
+    return this.draft.has(key) ? this.draft.get(key) : inherited(Reflect.getPrototypeOf(base), key);
   }
 
   has(base: object, key: PropertyKey): boolean {

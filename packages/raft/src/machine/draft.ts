@@ -21,6 +21,8 @@ export class Draft {
   readonly #codec: MachineCodec;
   readonly #parent: Draft | null;
   readonly #key: unknown;
+  readonly #root: Draft;
+  #isRevoked = false;
   // These are created on first use, because most drafts are only read.
   /** New values for keys of `base` that keep their position. */
   #replaced: Map<unknown, unknown> | undefined;
@@ -37,6 +39,7 @@ export class Draft {
     this.#codec = codec;
     this.#parent = parent;
     this.#key = key;
+    this.#root = parent === null ? this : parent.#root;
     this.view = viewOf(this);
   }
 
@@ -46,6 +49,7 @@ export class Draft {
 
   /** The size of a map or set. */
   get size(): number {
+    this.#checkNotRevoked();
     return (this.base as Set<unknown>).size - (this.#deleted?.size ?? 0) + (this.#added?.size ?? 0);
   }
 
@@ -92,10 +96,21 @@ export class Draft {
 
   /** Like the iterator of a Map, this sees the changes that are made while it runs. */
   *keys(): Generator<unknown, undefined> {
+    this.#checkNotRevoked();
     const { base } = this;
     for (const key of base instanceof Map || base instanceof Set ? base.keys() : Object.keys(base))
       if (this.#deleted?.has(key) !== true) yield key;
     if (this.#added !== undefined) yield* this.#added.keys();
+  }
+
+  /** Makes the views of the whole state throw when they are read. */
+  revoke(): void {
+    this.#root.#isRevoked = true;
+  }
+
+  #checkNotRevoked(): void {
+    if (this.#root.#isRevoked)
+      throw new TypeError(`${this.path} was used after the query had returned: return plain data, such as [...map.keys()]`);
   }
 
   /**
@@ -150,6 +165,7 @@ export class Draft {
 
   /** Whether the key is in `base` and has not been deleted. */
   #isInPlace(key: unknown): boolean {
+    this.#checkNotRevoked();
     const { base } = this;
     if (this.#deleted?.has(key) === true) return false;
     return base instanceof Map || base instanceof Set ? base.has(key) : Object.hasOwn(base, key as string);

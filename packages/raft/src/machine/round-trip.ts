@@ -6,6 +6,8 @@ import { shown } from "../runtime/api/given-options.js";
 import type { MachineCodec } from "./codec.js";
 import { checkDepth, copyTree, InvalidValue, isObject, keysOf, kindOf, pathTo } from "./values.js";
 
+const STACK_OVERFLOW = ["Maximum call stack size exceeded", "Maximum call stack size exceeded."];
+
 export interface RoundTrip {
   readonly bytes: Uint8Array;
   /** An equal value that shares nothing with the original. */
@@ -42,9 +44,12 @@ export function decode(codec: MachineCodec, bytes: Uint8Array): unknown {
   return codec.decode(new Uint8Array(bytes));
 }
 
-/** Whether a stack overflows depends on the member, so this error must never decide the result of a command. */
+/**
+ * Whether a stack overflows depends on the member, so this error must never decide the result of a command. The whole message is
+ * compared, because other RangeErrors quote arguments. Bun adds the period.
+ */
 export function isStackOverflow(error: unknown): boolean {
-  return error instanceof RangeError && error.message.includes("call stack");
+  return error instanceof RangeError && STACK_OVERFLOW.includes(error.message);
 }
 
 /** Takes the path of the compared value and returns the error message. Paths are built only if there is a difference. */

@@ -34,6 +34,10 @@ class Point {
   x = 1;
 }
 
+function raise(error: Error): never {
+  throw error;
+}
+
 function cyclic(): object {
   const list: unknown[] = [];
   list.push(list);
@@ -60,6 +64,37 @@ test("results and reads are copies, and a query cannot change the state", async 
   await client.read((state) => state.log.pop());
   expect([result, read, machine.state.log, counter().state.log]).toEqual([[], [], ["a"], []]);
   await expect(client.read(async (state) => state.count)).rejects.toThrow("must be synchronous");
+});
+
+test("an iterator or a function that a query returns cannot read a later state", async () => {
+  const { client } = localClient(defineMachine({ initial: newState(), commands: { add: (state) => void state.set.add(1) } }));
+  const leaked = await client.read((state) => ({ set: state.set.keys(), list: state.list.values(), count: () => state.count }));
+  await client.add();
+  expect(() => [...leaked.set]).toThrow("state.set was used after the query had returned");
+  expect(() => [...leaked.list]).toThrow("state.list was used after");
+  expect(leaked.count).toThrow("state was used after");
+});
+
+test("a key that a caller chooses cannot reach a built-in object", async () => {
+  type Table = Record<string, Record<string, number>>;
+  const groups: Table = {};
+  const table = defineMachine({
+    initial: { groups, rows: [] as unknown as Table },
+    commands: {
+      put(state, group: string, key: string) {
+        state.groups[group] ??= {};
+        state.groups[group][key] = 1;
+      },
+      edit: ({ rows }, row: string, key: string) => void Object.assign(rows[row] as object, { [key]: 1 }),
+    },
+  });
+  const { client, machine } = localClient(table);
+  await client.put("constructor", "polluted");
+  await expect(client.put("toString", "polluted")).rejects.toThrow("it modified the built-in method toString: use a Map");
+  for (const row of ["constructor", "push"]) await expect(client.edit(row, "polluted")).rejects.toThrow(CommandError);
+  for (const builtIn of [Object, Array, Reflect.get({}, "toString"), Reflect.get([], "push")])
+    expect(builtIn).not.toHaveProperty("polluted");
+  expect(Object.entries(restored(table, machine).state.groups)).toEqual([["constructor", { polluted: 1 }]]);
 });
 
 test("a rejection discards all changes, including those inside a Date", async () => {
@@ -95,6 +130,8 @@ test.each<[string, (state: State) => unknown]>([
   ["does not support freezing", (state) => Object.freeze(state.any)],
   ["incompatible receiver", (state) => Map.prototype.set.call(state.map, 1, 1)],
   ["result is an instance of RegExp", () => /a/],
+  ["RangeError: Invalid time zone", () => new Intl.DateTimeFormat("en", { timeZone: "Maximum call stack size exceeded" })],
+  ["Error: an object", () => raise(Object.assign(new Error("replaced"), { message: { toString: 1 } }))],
   ["it returned a promise", () => Promise.reject(new Error("later"))],
 ])("a faulty command changes nothing, and the machine keeps running: %s", async (words, body) => {
   const commands = {
