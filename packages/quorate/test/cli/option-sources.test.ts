@@ -79,6 +79,18 @@ describe("serve", () => {
     expect(await quorate(["serve", "--config", file(contents)], BASE)).toMatchObject({ code: 0, text: "" });
   });
 
+  it.each(["cluster-token: ~\npriority:\nleases: null", '{ "cluster-token": null, "priority": "", "leases": null }'])(
+    "treats null and empty values as unset: %j",
+    async (contents) => {
+      expect(await quorate(["serve", "--config", file(contents)], BASE)).toEqual(await quorate(["serve"], BASE));
+    },
+  );
+
+  it("reads a quoted null as text, and a value on the line after its key", async () => {
+    const { settings } = await quorate(["serve", "--config", file('cluster-token: "null"\npriority:\n  3\n')], BASE);
+    expect(settings).toMatchObject({ clusterToken: "null", priority: 3 });
+  });
+
   it("reads the example in the reference", async () => {
     const page = readFileSync(new URL("../../../../docs/reference/command-line.md", import.meta.url), "utf8");
     const { settings } = await quorate(["serve", "--config", file(/```yaml\n(.*?)```/s.exec(page)?.[1] ?? ""), "--name", "a"]);
@@ -98,6 +110,8 @@ describe("serve", () => {
     ["priority: [[1]]", "must be a single value"],
     [`secret=${SECRET}`, "is not a YAML or JSON mapping"],
     [`{ secret=${SECRET} }`, 'unknown key "secret…"'],
+    [`election-ms: 500\n  secret=${SECRET}`, "line 1 continues on the next line"],
+    ["secret: null", "secret is empty"],
     [`secret: "${SECRET}`, "is not valid YAML"],
     [`secret: ${SECRET}\nsecret-file: x`, "are both set"],
     ["#".repeat(2 ** 20 + 1), "larger than 1 MiB"],

@@ -5,7 +5,7 @@
 import { isMap, isNode, isScalar, isSeq, LineCounter, parseDocument } from "yaml";
 import { usage } from "../failure.js";
 import { shown } from "../values.js";
-import { closest, type Given, type Setting } from "./layer.js";
+import { closest, type Given, isUnset, type Setting } from "./layer.js";
 import { readTextFile } from "./text-file.js";
 
 const FORM = 'write one option per line, such as "name: a"';
@@ -24,7 +24,7 @@ export async function fromConfigFile(settings: ReadonlyMap<string, Setting>, pat
   if (contents === null || (isScalar(contents) && contents.value === "")) return [];
   if (!isMap(contents)) throw usage(`${path} is not a YAML or JSON mapping: ${FORM}`);
   const names = [...settings.keys()].filter((name) => name !== "config");
-  return contents.items.map(({ key, value }) => {
+  return contents.items.flatMap(({ key, value }) => {
     const name = isScalar(key) ? String(key.value) : "";
     const place = at(isNode(key) ? key.range[0] : 0);
     const setting = names.includes(name) ? settings.get(name) : undefined;
@@ -35,10 +35,21 @@ export async function fromConfigFile(settings: ReadonlyMap<string, Setting>, pat
       throw usage(`${place} has the unknown key ${shown(name.replace(/[:=\s].*/s, "…"))}: ${remedy}`);
     }
     const origin = `${name} in ${place}`;
-    const text = textOf(value);
+    if (
+      isScalar(value) &&
+      value.type === "PLAIN" &&
+      lineCounter.linePos(value.range[0]).line < lineCounter.linePos(value.range[1] - 1).line
+    )
+      throw usage(`${origin} continues on the next line: remove that line's indentation, or put quotes around the value`);
+    const text = isNull(value) ? "" : textOf(value);
     if (text === null) throw usage(`${origin} must be a single value, a list of values, or name: address pairs`);
-    return { ...setting, text, origin };
+    return isUnset(name, text) ? [] : [{ ...setting, text, origin }];
   });
+}
+
+/** The failsafe schema has no null, and would read it as the text "null". */
+function isNull(node: unknown): boolean {
+  return isScalar(node) && node.type === "PLAIN" && /^(~|null|Null|NULL)$/.test(String(node.value));
 }
 
 /** Writes a value as on the command line: a list as `a,b`, and a mapping as `a=1,b=2`. Returns null for anything deeper. */

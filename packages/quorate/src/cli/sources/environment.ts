@@ -1,5 +1,5 @@
 /** Reads the options of a command from `QUORATE_*` environment variables. */
-import { closest, type Given, type Setting, variableOf } from "./layer.js";
+import { closest, type Given, isUnset, type Setting, variableOf } from "./layer.js";
 
 export type Environment = Readonly<Record<string, string | undefined>>;
 
@@ -29,8 +29,7 @@ export function fromEnvironment(
       warn(
         `${variable} is ignored, because it matches no option${meant === undefined ? "" : `: did you mean ${variableOf(meant)}?`}`,
       );
-    } else if (text !== "" || name === "secret" || name === "secret-file") {
-      // Templates leave unused variables empty, so those count as unset. An empty secret must fail rather than disable encryption.
+    } else if (!isUnset(name, text)) {
       given.push({ ...setting, text, origin: variable });
     }
   }
