@@ -86,7 +86,7 @@ export interface QuorateServer extends AsyncDisposable {
 export function openStore(options: StoreOptions): Promise<EmbeddedStore>;
 export function openStore<Value>(options: StoreOptions<Value> & { readonly codec: Codec<Value> }): Promise<EmbeddedStore<Value>>;
 export async function openStore(options: StoreOptions<unknown>): Promise<EmbeddedStore<unknown>> {
-  const given = snapshotOf(options);
+  const given = snapshotOf(options, INHERITED_BY_STORE);
   return (await import("./embedded/index.js")).openStore(given);
 }
 
@@ -97,11 +97,25 @@ export async function openStore(options: StoreOptions<unknown>): Promise<Embedde
  * `address` for an unusable port.
  */
 export async function openServer(options: ServerOptions): Promise<QuorateServer> {
-  const given = snapshotOf(options);
+  const given = snapshotOf(options, INHERITED_BY_SERVER);
   return (await import("./server/index.js")).openServer(given);
 }
 
+/**
+ * The options that may be inherited, such as getters of a configuration class. Losing one could split a cluster or disable TLS.
+ * Earlier releases ignored the others, and reading them now could change the identity of an existing cluster.
+ */
+const INHERITED = ["name", "discover", "secret"];
+const INHERITED_BY_STORE = [...INHERITED, "cluster", "codec", "signal"];
+const INHERITED_BY_SERVER = [
+  ...INHERITED,
+  ...["listenPeer", "peerAddress", "peerTls", "listenClient", "advertiseClient", "clientTls"],
+  ...["memoryBytes", "quotaBytes", "autoCompaction"],
+];
+
 /** A caller may reuse its options object for the next member before the import has finished. */
-function snapshotOf<Options>(options: Options): Options {
-  return typeof options === "object" && options !== null && !Array.isArray(options) ? { ...options } : options;
+function snapshotOf<Options>(options: Options, inherited: readonly string[]): Options {
+  if (typeof options !== "object" || options === null || Array.isArray(options)) return options;
+  const entries = inherited.filter((name) => name in options).map((name) => [name, Reflect.get(options, name)] as const);
+  return { ...Object.fromEntries(entries), ...options };
 }

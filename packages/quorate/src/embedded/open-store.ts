@@ -1,6 +1,7 @@
 /** Opens an embedded store: starts or finds its cluster member, and connects a Store to it. */
-import { type Codec, fromRaftError, Store, StoreError, text } from "../client/index.js";
+import { type Codec, Store, StoreError, text } from "../client/index.js";
 import type { Readiness } from "../server/index.js";
+import { readOptions } from "./given-options.js";
 import { openHosted } from "./hosted-member.js";
 import { openInProcess } from "./in-process-member.js";
 import { type Log, logOf } from "./logger.js";
@@ -45,13 +46,11 @@ const WARN_AFTER_MS = 5000;
 const CLOSED: Readiness = { ready: false, reason: "the store is closed" };
 
 /** Documented in ../index.ts, which loads this module on first use. */
-export async function openStore(options: StoreOptions<unknown>): Promise<EmbeddedStore<unknown>> {
-  try {
-    checkStoreOptions(options);
-  } catch (error) {
-    throw fromRaftError(error);
-  }
+export async function openStore(given: StoreOptions<unknown>): Promise<EmbeddedStore<unknown>> {
+  const { options, warnings } = readOptions(given);
+  checkStoreOptions(options);
   const log = logOf(options.logger);
+  for (const warning of warnings) log.warn(warning);
   warnIfClusterIsMissing(options, log.warn);
   const placement = { shared: options.shared === true, thread: options.thread === true };
   const member =

@@ -1,9 +1,7 @@
 /** The options of `openStore`, and the checks that need no server. */
-import { inspect } from "node:util";
 import type { Founder } from "@quorate/raft";
-import { checkOptionNames } from "@quorate/raft/runtime";
 import { type Codec, invalid } from "../client/index.js";
-import { SERVER_OPTION_NAMES, type ServerOptions } from "../server/index.js";
+import type { ServerOptions } from "../server/index.js";
 import type { Logger } from "./logger.js";
 
 /** Options of `openStore`. It also accepts the options of a server. */
@@ -55,14 +53,8 @@ export type MemberOptions = Omit<
   "codec" | "signal" | "shared" | "thread" | "waitUntilReady" | "logger" | "singleNode"
 >;
 
-const SWITCHES = ["shared", "thread", "waitUntilReady", "metrics"] as const;
-const NAMES = [...SERVER_OPTION_NAMES, ...SWITCHES, "codec", "signal", "singleNode", "logger"];
-
+/** Rejects combinations of options that contradict each other. */
 export function checkStoreOptions(options: StoreOptions<unknown>): void {
-  checkOptionNames("openStore", options, NAMES, '{ directory: "data" }');
-  for (const name of SWITCHES)
-    if (typeof (options[name] ?? false) !== "boolean")
-      throw invalid(`${name} is ${inspect(options[name])}: it must be true or false`);
   if (options.console && options.listenClient === undefined)
     throw invalid(
       'console is set, but listenClient is not: the console needs a client port, such as listenClient: "127.0.0.1:2379"',

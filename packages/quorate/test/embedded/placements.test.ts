@@ -3,7 +3,7 @@ import { mkdirSync, readdirSync, statSync, symlinkSync } from "node:fs";
 import { join } from "node:path";
 import { checkBackup, type MembershipProgress, writeBackupFile } from "@quorate/raft";
 import { freePorts, Processes, until } from "@quorate/test-support";
-import { type EmbeddedStore, type Logger, openStore, RaftError, type StoreOptions } from "quorate";
+import { type EmbeddedStore, type Logger, openServer, openStore, RaftError, type StoreOptions } from "quorate";
 import { afterAll, describe, expect, test } from "vitest";
 import { collectWarnings } from "../client/warnings.js";
 
@@ -228,6 +228,37 @@ test.each<[object, string]>([
     code: "invalidArgument",
     message: expect.stringContaining(message),
   });
+});
+
+test("options that are getters of a class are not lost", async () => {
+  const cluster = await clusterOf("b");
+  class Configuration {
+    readonly directory = processes.folder();
+    get name(): string {
+      return "b";
+    }
+    get cluster(): string {
+      return cluster;
+    }
+  }
+  await using store = await openStore(new Configuration());
+  expect(store.node.status().members.map(({ name, address }) => `${name}=${address}`)).toEqual([cluster]);
+
+  const inherited = Object.create({ clientTls: { certFile: "missing.crt", keyFile: "missing.key" } }) as object;
+  const own = { name: "a", cluster: [{ name: "a", address: cluster.slice(2) }], listenClient: "127.0.0.1:0" };
+  await expect(openServer(Object.assign(inherited, own, { directory: processes.folder() }))).rejects.toThrow("missing.");
+});
+
+test.each([{}, { thread: true }])("an application's whole configuration can be passed, with %o", async (placement) => {
+  const logger = recordingLogger();
+  const own: object = { metrics: { port: 9090 }, shared: "/mnt", discovery: "consul", secrets: "hidden", pool: { query() {} } };
+  await (await openStore({ ...own, ...SMALL, ...placement, directory: processes.folder(), logger })).close();
+  expect(logger.lines.slice(0, 4).map(({ message }) => message)).toEqual([
+    "metrics is [Object]: it must be true or false, so it is ignored",
+    "shared is '/mnt': it must be true or false, so it is ignored",
+    'openStore has no option discovery (it is "consul"): did you mean discover? If not, leave it out',
+    "openStore has no option secrets: did you mean secret? If not, leave it out",
+  ]);
 });
 
 test("warnings go to the logger, and a broken logger only causes warnings", async () => {

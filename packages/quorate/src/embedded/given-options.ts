@@ -1,0 +1,67 @@
+/**
+ * Reads the object that a program has passed to `openStore`. Programs often pass their whole configuration, whose own keys may
+ * resemble options that Quorate has added since they were written. Such keys get a warning instead of an error.
+ */
+import { inspect } from "node:util";
+import { checkOptionNames } from "@quorate/raft/runtime";
+import { fromRaftError, invalid } from "../client/index.js";
+import { SERVER_OPTION_NAMES } from "../server/index.js";
+import type { StoreOptions } from "./options.js";
+
+const SWITCHES = ["shared", "thread", "waitUntilReady", "metrics"];
+const DISCOVERY = ["discover", "expect", "bootstrap", "voters", "minVoters", "replaceAfterMs", "insecure"];
+/** The options that earlier releases ignored. */
+const NEWER = [...SWITCHES, ...DISCOVERY, "singleNode", "logger", "secret", "console"];
+const OLDER = [...SERVER_OPTION_NAMES.filter((name) => !NEWER.includes(name)), "codec", "signal"];
+const NEEDED = '{ directory: "data" }';
+
+export interface GivenOptions {
+  /** Without the keys that caused the warnings. */
+  readonly options: StoreOptions<unknown>;
+  readonly warnings: readonly string[];
+}
+
+export function readOptions(given: StoreOptions<unknown>): GivenOptions {
+  try {
+    checkOptionNames("openStore", given, OLDER, NEEDED);
+  } catch (error) {
+    throw fromRaftError(error);
+  }
+  const kept: [string, unknown][] = [];
+  const warnings: string[] = [];
+  for (const [name, value] of Object.entries(given) as [string, unknown][]) {
+    const isKnown = OLDER.includes(name) || NEWER.includes(name);
+    const warning = isKnown ? wrongSwitch(name, value) : misspelling(name, value, given);
+    if (warning !== null) warnings.push(warning);
+    else if (isKnown || given.thread !== true || canClone(value)) kept.push([name, value]);
+  }
+  return { options: Object.fromEntries(kept) as unknown as StoreOptions<unknown>, warnings };
+}
+
+function wrongSwitch(name: string, value: unknown): string | null {
+  if (!SWITCHES.includes(name) || typeof (value ?? false) === "boolean") return null;
+  const problem = `${name} is ${inspect(value, { depth: -1 })}: it must be true or false`;
+  // Such a value comes from an environment variable and is meant for us, unless it switches the application's own metrics.
+  if (name !== "metrics" && (value === "true" || value === "false")) throw invalid(problem);
+  return `${problem}, so it is ignored`;
+}
+
+function misspelling(name: string, value: unknown, given: object): string | null {
+  const unset = NEWER.filter((option) => Reflect.get(given, option) === undefined);
+  try {
+    checkOptionNames("openStore", { [name]: value }, unset, NEEDED);
+    return null;
+  } catch (error) {
+    return (error as Error).message;
+  }
+}
+
+/** Whether the value can be copied to a worker thread. */
+function canClone(value: unknown): boolean {
+  try {
+    structuredClone(value);
+    return true;
+  } catch {
+    return false;
+  }
+}
