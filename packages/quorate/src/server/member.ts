@@ -5,13 +5,13 @@ import {
   type OpenExtras,
   openRaftNode,
   openReplica,
+  RaftError,
   type RaftNode,
   type RaftNodeOptions,
   type ReplicaExtras,
   type ReplicaOptions,
 } from "@quorate/raft";
 import { FeatureVersion, type KvMachine, raiseFeatureVersionCommand, startRevisionCommand } from "../store/index.js";
-import { untilReplayed } from "./member-tasks.js";
 import { obstacleOf, untilCaughtUp } from "./readiness.js";
 
 export interface ServerMember {
@@ -86,9 +86,14 @@ export async function openDiscoveredMember(options: ReplicaOptions<KvMachine>, e
  * Every member waits for this before it serves a client, so no write can come first.
  */
 async function startRevisionsFromClock(node: RaftNode<KvMachine>, signal: AbortSignal): Promise<void> {
-  await untilReplayed(node);
   const isEmpty = (machine: KvMachine): boolean => machine.currentRevision === EMPTY_STORE_REVISION;
-  while (await node.read(isEmpty, { consistency: "stale" })) {
+  // A stale read waits for the log to be replayed, and for a snapshot to be restored. Neither has a time limit.
+  const mayBeEmpty = (): Promise<boolean> =>
+    node.read(isEmpty, { consistency: "stale" }).catch((error: unknown) => {
+      if (error instanceof RaftError && error.code === "timeout") return mayBeEmpty();
+      throw error;
+    });
+  while (await mayBeEmpty()) {
     try {
       if (!(await node.read(isEmpty, { signal }))) return;
       // Only builds that support this version can join a cluster that discovery has bootstrapped, so no gate is needed.

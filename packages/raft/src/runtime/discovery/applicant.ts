@@ -8,7 +8,7 @@ import { runTask } from "../task.js";
 import { distinct, Proposer } from "./bootstrap.js";
 import type { Neighbors } from "./neighbors.js";
 import type { ReplicaSettings } from "./options.js";
-import { type ClusterSeed, idOf, type Report } from "./probe.js";
+import { areNamesakes, type ClusterSeed, idOf, type Report } from "./probe.js";
 import type { ReplicaState } from "./replica-file.js";
 
 export const RECOVERY_ADVICE =
@@ -82,7 +82,8 @@ export class Applicant {
     // An initial voter is needed for the first election. Any other replica commits only to a cluster that works, so that it
     // remains free to join the result of a recovery.
     const working = members.filter(({ leader }) => leader !== null);
-    const clusterIds = new Set(working.map(({ cluster }) => cluster?.id));
+    const hasNamesake = ({ cluster }: Report): boolean => working.some((other) => areNamesakes(cluster, other.cluster));
+    const clusterIds = new Set(working.map((report) => (hasNamesake(report) ? report.cluster?.soleFounder : report.cluster?.id)));
     const chosen = members.find(isOwn) ?? (clusterIds.size === 1 ? working[0] : undefined);
     if (chosen?.cluster != null) {
       this.#hasDecided = true;

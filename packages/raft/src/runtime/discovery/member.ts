@@ -14,7 +14,7 @@ import { listOf, RECOVERY_ADVICE } from "./applicant.js";
 import { Autopilot } from "./autopilot.js";
 import type { Neighbors } from "./neighbors.js";
 import type { MembershipPolicy } from "./policy.js";
-import { idOf, type Report, type Verdict } from "./probe.js";
+import { areNamesakes, type ClusterSeed, idOf, type Report, type Verdict } from "./probe.js";
 
 /** The following durations are in election timeouts. A leader that has been silent for this long counts as gone. */
 const LEADER_TIMEOUTS = 2;
@@ -30,6 +30,7 @@ export interface MemberParts {
   readonly group: Group;
   readonly running: StartedGroup<StateMachine>;
   readonly clusterId: string;
+  readonly cluster: ClusterSeed;
   readonly policy: MembershipPolicy;
   readonly neighbors: Neighbors;
   readonly info: (message: string) => void;
@@ -56,7 +57,7 @@ export class Member {
       clock: group.clock,
       policy,
       electionMicros: this.#electionMicros,
-      candidates: () => this.#candidates,
+      candidates: () => this.#candidates.filter((candidate) => !this.#isCopy(candidate)),
       info,
     });
   }
@@ -124,8 +125,11 @@ export class Member {
 
   /** Looks for a leader. Probing it announces this replica, and the leader then admits it or records its new address. */
   #search(): void {
-    const { neighbors } = this.#parts;
+    const { neighbors, running, group } = this.#parts;
     neighbors.lookUp(this.#electionMicros);
+    // If this replica runs on a copied directory, the original is still at the recorded address.
+    const recorded = running.raft.configuration.members.find(({ id }) => id === running.raft.id)?.address;
+    if (recorded !== undefined && recorded !== group.options.address) neighbors.refresh(recorded, 2 * this.#electionMicros);
     const leader = this.#rumoredLeader;
     if (leader !== null) neighbors.refresh(leader, this.#leaderProbeInterval);
     if (leader === null || neighbors.reports.get(leader)?.leader !== leader) neighbors.sweep();
@@ -189,8 +193,17 @@ export class Member {
     const { neighbors, clusterId } = this.#parts;
     return [...neighbors.reports]
       .filter(([address, report]) => report.address === address && report.cluster?.id === clusterId && !report.isLeaving)
+      .filter(([, report]) => !areNamesakes(report.cluster, this.#parts.cluster))
       .map(([address, report]) => ({ id: idOf(report), name: report.name, address }))
       .sort((one, other) => (one.address < other.address ? -1 : 1));
+  }
+
+  /** A member that is still running at its recorded address has not moved. Following its copy would flap between the two. */
+  #isCopy({ id, address }: MemberRecord): boolean {
+    const { group, running } = this.#parts;
+    if (id === running.raft.id) return address !== group.options.address;
+    const recorded = running.raft.configuration.members.find((member) => member.id === id)?.address;
+    return address !== recorded && group.hostProcess.peers.reachedAt(id) === recorded;
   }
 
   // ---- Leaving ----
@@ -234,6 +247,7 @@ export class Member {
   }
 
   #isForeign({ cluster }: Report): boolean {
+    if (areNamesakes(cluster, this.#parts.cluster)) return true;
     return cluster !== null && cluster.id !== this.#parts.clusterId;
   }
 

@@ -89,6 +89,9 @@ export function isReadyMember(view: ClusterView, policy: MembershipPolicy, id: M
 /** Whether a departing member should keep running, because a change needs its vote or will soon relieve it of that vote. */
 export function mustStay(view: ClusterView, policy: MembershipPolicy, id: MemberId): boolean {
   if (isChanging(view.configuration)) return true;
+  // A standby that is still catching up may be the only substitute. To a new leader, all standbys look like that.
+  const { voters, learners } = view.configuration;
+  if (voters.includes(id) && learners.some((standby) => isResponsive(view, standby) && !isLeaving(view, standby))) return true;
   return planVoters(view, { ...policy, stabilizationMs: 0 })?.demote.includes(id) === true;
 }
 

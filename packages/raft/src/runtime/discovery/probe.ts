@@ -5,7 +5,7 @@
  */
 import { ByteReader, ByteWriter, decoding } from "../../core/bytes.js";
 import type { MemberId } from "../../core/types.js";
-import { memberId } from "../member-id.js";
+import { memberId, memberName } from "../member-id.js";
 import { big64, type Field, flag, listOf, notEmpty, optional, struct, text, u64 } from "../wire/fields.js";
 
 /** The limit keeps a probe within the size of a handshake. */
@@ -24,6 +24,17 @@ export interface ClusterSeed {
   readonly id: string;
   /** The voters of configuration 0. Empty if the cluster was not bootstrapped by discovery. */
   readonly initialVoters: readonly Contact[];
+  /** The member that founded the cluster alone, without discovery. Null if there was none, or if the replica does not know it. */
+  readonly soleFounder: MemberId | null;
+}
+
+/**
+ * Whether two clusters were founded separately by members with the same name. A static cluster's ID is a hash of its options, so
+ * all single-member stores with default options have the same ID, although their logs are unrelated.
+ */
+export function areNamesakes(one: ClusterSeed | null, other: ClusterSeed | null): boolean {
+  const [ours, theirs] = [one?.soleFounder ?? null, other?.soleFounder ?? null];
+  return ours !== null && theirs !== null && ours !== theirs && memberName(ours) === memberName(theirs);
 }
 
 /** Ballots are ordered by round, and then by proposer. */
@@ -86,6 +97,7 @@ const ballot = struct<Ballot>({ round: u64, proposer: name });
 export const clusterSeed = struct<ClusterSeed>({
   id: hash,
   initialVoters: listOf(struct<Contact>(contact), MAX_INITIAL_VOTERS, "initial voters"),
+  soleFounder: optional(notEmpty(128)),
 });
 const proposal = struct<Proposal>({ ballot, cluster: clusterSeed });
 export const acceptorState = struct<AcceptorState>({ promised: optional(ballot), accepted: optional(proposal) });

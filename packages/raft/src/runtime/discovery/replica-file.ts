@@ -15,7 +15,7 @@ import { readIdentity } from "../process/identity.js";
 import { perform, type Task } from "../task.js";
 import { big64, flag, notEmpty, optional, struct, text } from "../wire/fields.js";
 import { UNPROMISED } from "./bootstrap.js";
-import { type AcceptorState, acceptorState, type ClusterSeed, clusterSeed } from "./probe.js";
+import { type AcceptorState, acceptorState, type ClusterSeed, clusterSeed, idOf } from "./probe.js";
 
 export interface ReplicaState {
   /** The member name. It is unique to this directory, so that an empty disk is a new member whatever the replica is called. */
@@ -70,7 +70,8 @@ export function* openReplicaFile(disk: Disk, random: Random, prefix: string, set
       throw new Error(
         `${disk.location} was created with another clusterToken or other lease settings (leases, and with it electionTimeoutMs): restore them, or start with an empty directory`,
       );
-    return { ...stored, settings };
+    // An accepted proposal names a cluster with the old settings, and must not be proposed to replicas with the new ones.
+    if (stored.acceptor.accepted === null) return { ...stored, settings };
   }
   const blank = { settings, address: null, acceptor: UNPROMISED, cluster: null, hasNode: false };
   let state: ReplicaState;
@@ -79,8 +80,10 @@ export function* openReplicaFile(disk: Disk, random: Random, prefix: string, set
     state = { ...blank, name: `${prefix}-${incarnationText(incarnation).slice(0, 8)}`, incarnation };
   } else {
     // The directory comes from a static cluster, a restore or a recovery. A replica that has data never bootstraps.
-    const { name, incarnation, clusterId } = identity;
-    state = { ...blank, name, incarnation, cluster: { id: hexadecimal(clusterId), initialVoters: [] }, hasNode: true };
+    const { name, incarnation, clusterId, founders, joined } = identity;
+    const soleFounder = founders.length === 0 && joined === null ? idOf(identity) : null;
+    const cluster = { id: hexadecimal(clusterId), initialVoters: [], soleFounder };
+    state = { ...blank, name, incarnation, cluster, hasNode: true };
   }
   yield* writeReplicaFile(disk, state);
   return state;

@@ -334,6 +334,7 @@ export class ReplicaHost<Machine extends StateMachine> {
         group: node,
         running: node.running,
         clusterId: cluster.id,
+        cluster,
         policy,
         neighbors: this.#neighbors,
         info,

@@ -1,6 +1,9 @@
 /** Replicas on virtual ports, in situations that the deployment simulation does not produce or cannot judge. */
 import { expect, test } from "vitest";
 import type { ReplicaOptions } from "../../../src/runtime/index.js";
+import { readWhole } from "../../../src/runtime/log/read.js";
+import { replaceFile } from "../../../src/runtime/log/replace-file.js";
+import { perform, runTask, type Task } from "../../../src/runtime/task.js";
 import { Fleet, type FleetObserver, type Pod, SECOND } from "../../../src/sim/deployment/fleet.js";
 import { Scheduler } from "../../../src/sim/scheduler.js";
 
@@ -201,4 +204,56 @@ test("a settled cluster of 64 makes one lookup per five election timeouts, and a
   const [surplus] = replicas.start(1);
   replicas.wait(5);
   expect(reasonOf(surplus)).toMatch("admits at most 64 members");
+});
+
+test("a departing voter waits for a standby that is still catching up", () => {
+  const replicas = new Replicas({ expect: 1 });
+  const [old] = replicas.start(1);
+  replicas.untilReady();
+  const [added] = replicas.start(1);
+  replicas.scheduler.runUntil(() => reasonOf(added)?.startsWith("waiting to be contacted") === true, SECOND);
+  added.disk.faults.extraSyncMicros = SECOND / 2;
+  replicas.scheduler.runUntil(() => old.raft?.configuration.learners.length === 1, 5 * SECOND);
+  replicas.wait(0.3);
+  added.disk.faults.extraSyncMicros = 0;
+  replicas.fleet.terminate(old);
+  replicas.scheduler.runUntil(() => old.instance === null, 10 * SECOND);
+  replicas.fleet.delete(old);
+  replicas.untilReady();
+});
+
+test.each(["follower", "leader"])("a replica on a copy of the %s's directory raises an alarm, and evicts nobody", (role) => {
+  const replicas = new Replicas();
+  const pods = replicas.start(3);
+  replicas.untilReady();
+  const original = pods.find(({ raft }) => raft?.role === role) ?? pods[0];
+  const copy = replicas.fleet.create();
+  const [from, to] = [original.disk.mount((body) => body()), copy.disk.mount((body) => body())];
+  const copyFiles = function* (): Task<void> {
+    for (const path of original.disk.paths) {
+      if (path.includes("/")) yield* perform((done) => to.makeDirectory(path.slice(0, path.indexOf("/")), done));
+      const bytes = yield* readWhole(from, path, 1 << 20);
+      yield* replaceFile(to, path, bytes);
+    }
+  };
+  runTask(copyFiles, (error) => expect(error).toBeNull());
+  replicas.wait(1);
+  replicas.fleet.start(copy);
+  replicas.wait(20);
+  expect(alarmsOf(copy)).toEqual(["copiedDirectory"]);
+  expect(copy.instance?.wasReady).toBe(false);
+  expect(replicas.leader.raft?.configurationIndex).toBe(0);
+});
+
+test("a proposal that was accepted under one clusterToken is not carried over to another", () => {
+  const replicas = new Replicas({ expect: 1 });
+  const [pod] = replicas.start(1);
+  // The ballot has succeeded, but the decision is not durable yet.
+  replicas.scheduler.runUntil(() => reasonOf(pod) === "the node is starting", SECOND);
+  const before = pod.instance?.host.status().name;
+  replicas.fleet.kill(pod, true);
+  replicas.options.clusterToken = "other";
+  replicas.fleet.start(pod);
+  replicas.untilReady();
+  expect(pod.instance?.host.status().name).not.toBe(before);
 });
