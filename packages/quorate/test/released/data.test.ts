@@ -46,10 +46,13 @@ async function check(
   clusterToken: string,
   expected: typeof EXPECTED,
   leases: object,
+  discovers = false,
 ): Promise<void> {
   const [port = 0] = await freePorts(1);
   const cluster = [{ name, address: `127.0.0.1:${port}` }];
-  await using server = await openServer({ name, cluster, clusterToken, directory, listenClient: "127.0.0.1:0" });
+  const members = discovers ? { discover: [`127.0.0.1:${port}`], insecure: true } : { name, cluster };
+  await using server = await openServer({ ...members, clusterToken, directory, listenClient: "127.0.0.1:0" });
+  await server.ready;
   const etcd = connect([server.clientAddress], 60_000);
   try {
     expect(await etcd.getAll().strings()).toEqual(expected);
@@ -69,13 +72,15 @@ async function check(
   }
 }
 
-test.each(RELEASES)("a directory of the $release release", async ({ release, stored, leases }) => {
-  const directory = join(folder, release);
+const OPENINGS = RELEASES.flatMap((each) => [false, true].map((discovers) => ({ ...each, discovers })));
+
+test.each(OPENINGS)("a directory of the $release release (discovery: $discovers)", async ({ stored, leases, discovers }) => {
+  const directory = mkdtempSync(join(folder, "directory-"));
   for (const [path, packed] of Object.entries(stored.directory)) {
     mkdirSync(dirname(join(directory, path)), { recursive: true });
     writeFileSync(join(directory, path), unpacked(packed));
   }
-  await check("a", directory, "", EXPECTED, leases);
+  await check("a", directory, "", EXPECTED, leases, discovers);
 });
 
 test.each(RELEASES)("a backup of the $release release", async ({ release, stored, leases }) => {

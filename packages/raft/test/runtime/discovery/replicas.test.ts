@@ -51,7 +51,7 @@ class Replicas {
 
   untilReady(pods = this.fleet.pods): void {
     this.scheduler.runUntil(() => pods.every(({ instance }) => instance?.wasReady), 30 * SECOND);
-    expect(pods.map(reasonOf)).toEqual(pods.map(() => null));
+    expectReady(pods);
   }
 
   get leader(): Pod {
@@ -65,6 +65,10 @@ class Replicas {
 
 const reasonOf = ({ instance }: Pod) => instance?.host.status().reason;
 const alarmsOf = ({ instance }: Pod) => instance?.host.status().alarms.map(({ type }) => type);
+
+function expectReady(pods: readonly Pod[]): void {
+  expect(pods.map(reasonOf)).toEqual(pods.map(() => null));
+}
 
 test("replicas wait, and say for what, until enough are discovered and every address has responded", () => {
   const replicas = new Replicas();
@@ -220,6 +224,7 @@ test("a departing voter waits for a standby that is still catching up", () => {
   replicas.scheduler.runUntil(() => old.instance === null, 10 * SECOND);
   replicas.fleet.delete(old);
   replicas.untilReady();
+  expect(added.raft?.configuration.voters).toEqual([added.raft?.id]);
 });
 
 test.each(["follower", "leader"])("a replica on a copy of the %s's directory raises an alarm, and evicts nobody", (role) => {
