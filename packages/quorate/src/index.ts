@@ -11,12 +11,12 @@
  *
  * `connect` provides the same API for a remote cluster, and `openServer` runs a server for etcd clients.
  */
-import type { RaftNode } from "@quorate/raft";
+import type { Alarm, RaftNode } from "@quorate/raft";
 import type { Codec } from "./client/index.js";
 import type { EmbeddedStore, StoreOptions } from "./embedded/index.js";
-import type { ServerOptions } from "./server/index.js";
+import type { Readiness, ServerOptions } from "./server/index.js";
 
-export { type Founder, type NodeEvent, type NodeStatus, type PeerTlsOptions, RaftError } from "@quorate/raft";
+export { type Alarm, type Founder, type NodeEvent, type NodeStatus, type PeerTlsOptions, RaftError } from "@quorate/raft";
 export {
   bytes,
   type CallTrace,
@@ -63,12 +63,23 @@ export type { ClientTlsOptions, ConsoleOptions, Readiness, ServerOptions } from 
 
 /** A running server. */
 export interface QuorateServer extends AsyncDisposable {
-  /** The Raft node: its status, its events and the cluster's membership. Data is accessed through the client port. */
+  /**
+   * The Raft node: its status, its events and the cluster's membership. Data is accessed through the client port. With `discover`,
+   * this throws until `started` has resolved.
+   */
   readonly node: Pick<RaftNode, "status" | "events" | "membership" | "transferLeadership" | "stepDown" | "backup">;
   /** The host:port on which the server listens for clients. */
   readonly clientAddress: string;
   /** Resolves with the reason if the node fails or is removed from its cluster, and otherwise never. Close the server then. */
   readonly failed: Promise<string>;
+  /** Resolves when `node` exists. Stays pending if the server fails or closes first. */
+  readonly started: Promise<void>;
+  /** Resolves when the member is ready for the first time. Stays pending if the server fails or closes first. */
+  readonly ready: Promise<void>;
+  /** Whether the member has caught up and knows a leader. With `discover`, it must also vote if its vote is needed. */
+  readiness(): Readiness;
+  /** The conditions that discovery has found and that need an operator, such as a second cluster. */
+  alarms(): readonly Alarm[];
   /**
    * Gives calls in flight a moment to finish, transfers leadership, and releases the directory and the ports. It is safe to call
    * more than once.
