@@ -66,9 +66,9 @@ async function starterWithoutProc(addresses: string[]): Promise<Module> {
       return net.connect(path);
     },
     createServer: (listener: () => void) => ({
-      listen: (path: string) => {
-        addresses.push(path);
-        return net.createServer(listener).listen(path);
+      listen: (options: { readonly path: string }) => {
+        addresses.push(options.path);
+        return net.createServer(listener).listen(options);
       },
     }),
   }));
