@@ -83,6 +83,16 @@ describe("a shared transaction", () => {
     expect(new Set(tokens).size).toBe(2);
   });
 
+  // Release da4d1ac looks for the holder of "a" below the revision of each data key under "a/", such as the key of lock "a/b".
+  test.each([
+    ["a", "a/b"],
+    ["a/b/c", "a"],
+    ["a", "a/"],
+  ])("does not give %s and %s the same revision, which would hide a holder from older clients", async (first, second) => {
+    const locks = await Promise.all([lock(first), lock(second)]);
+    expect(locks[0].token).not.toBe(locks[1].token);
+  });
+
   test("treats names with the same bytes as one name", async () => {
     const callers = await Promise.all([track(lock("\ud800")), track(lock("\ud801"))]);
     expect(callers.map(({ value }) => value !== undefined)).toEqual([true, false]);

@@ -13,7 +13,7 @@ const MAX_PARTS = 64;
 const MAX_BYTES = 64 * 1024;
 
 export interface Part {
-  /** Parts with the same name never share a transaction, so each gets its own revision. */
+  /** Parts whose names overlap never share a transaction, so each gets its own revision. */
   readonly name: string;
   /** They must be safe to execute twice. */
   readonly ops: readonly RequestOp[];
@@ -59,20 +59,21 @@ export class Batcher {
   #flush(): void {
     const pending = this.#pending;
     this.#pending = [];
-    let batch = new Map<string, Pending>();
+    let batch: Pending[] = [];
     let bytes = 0;
     for (const each of pending) {
       if (each.options.signal?.aborted === true) continue;
       const { name } = each.part;
-      if (batch.has(name) || batch.size === MAX_PARTS || (batch.size > 0 && bytes + each.part.bytes > MAX_BYTES)) {
-        void this.#send([...batch.values()], 0);
-        batch = new Map();
+      const isFull = batch.length === MAX_PARTS || (batch.length > 0 && bytes + each.part.bytes > MAX_BYTES);
+      if (isFull || batch.some(({ part }) => overlap(part.name, name))) {
+        void this.#send(batch, 0);
+        batch = [];
         bytes = 0;
       }
-      batch.set(name, each);
+      batch.push(each);
       bytes += each.part.bytes;
     }
-    if (batch.size > 0) void this.#send([...batch.values()], 0);
+    if (batch.length > 0) void this.#send(batch, 0);
   }
 
   async #send(batch: readonly Pending[], earlierSends: number): Promise<void> {
@@ -101,6 +102,18 @@ export class Batcher {
       }
     }
   }
+}
+
+/**
+ * Whether the names are equal, or one is below the other. To a waiter for "a", the key of lock "a/b" is data. Clients and servers
+ * of release da4d1ac skip data by its creation revision, so they would also skip a holder of "a" that has the same revision.
+ */
+function overlap(a: string, b: string): boolean {
+  return a === b || isBelow(a, b) || isBelow(b, a);
+}
+
+function isBelow(name: string, parent: string): boolean {
+  return name.length > parent.length && name[parent.length] === "/" && name.startsWith(parent);
 }
 
 function transactionOf(batch: readonly Pending[]): TxnRequest {

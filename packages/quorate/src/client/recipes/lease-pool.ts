@@ -5,8 +5,8 @@
 import { DEFAULT_TTL_MS, type Lease, type LeaseOptions, type Leases } from "../lease.js";
 
 /**
- * How long after its grant a lease may be reused. This ends the renewals of a process that has stopped locking. It also bounds
- * the life of a key that a proxy recreates by replaying a request without the client's knowledge.
+ * How long after its grant a lease may be reused. This ends the renewals of a process that has stopped locking. A key that a
+ * proxy recreates, by replaying a request without the client's knowledge, lasts until then or until the lease's last lock ends.
  */
 export const REUSE_MS = 30_000;
 const MAX_IDLE_LEASES = 1000;

@@ -1,7 +1,7 @@
 /**
  * Joins a lock's queue and learns in the same request whether the lock was free. These are operations instead of whole
  * transactions, so that one transaction can carry those of many locks. It must not carry two for the same name: their keys would
- * have the same creation revision, and neither would wait for the other.
+ * have the same creation revision, and neither would wait for the other. For older clients, the same holds for nested names.
  */
 import { type KeyValue, type RequestOp, type ResponseOp, SortOrder, SortTarget } from "../kv/messages.js";
 import { putOp, rangeOp, txnRequest, wasCreatedAt } from "../kv/operations.js";
