@@ -3,9 +3,11 @@
  * long TTL share a lease, because servers limit the number of leases.
  */
 import { Lease as LeaseService } from "../protocol/gen/lease_pb.js";
-import { type Calls, DEFAULT_TIMEOUT_MS, type RequestOptions } from "./calls.js";
+import { type Calls, DEFAULT_TIMEOUT_MS, MAX_TIMER_MS, type RequestOptions } from "./calls.js";
 import { describeValue, hasCode, withOutcome } from "./errors.js";
+import { type Moment, now } from "./expiry.js";
 import type { Lease } from "./lease.js";
+import { link } from "./signals.js";
 import { warnOnce } from "./warnings.js";
 
 /** How long a written key lives. Without either option, it stays until it is deleted. */
@@ -39,10 +41,18 @@ export function ttlSecondsOf(options: LifetimeOptions | undefined): number | nul
 }
 
 interface SharedLease {
-  readonly id: bigint;
-  /** By the wall clock, which also counts the time in which the machine was suspended. */
-  readonly requestedAt: number;
+  /** Null until the lease is granted. */
+  id: bigint | null;
+  /** Aborted when the grant has succeeded or failed. */
+  readonly answered: AbortSignal;
+  readonly requestedAt: Moment;
   keys: number;
+}
+
+/** Both clocks count: the monotonic clock stops while the machine is suspended, and the wall clock can be set back. */
+function ageMsOf({ requestedAt }: SharedLease): number {
+  const { monotonicMs, wallMs } = now();
+  return Math.max(monotonicMs - requestedAt.monotonicMs, wallMs - requestedAt.wallMs);
 }
 
 export class ExpiringKeys {
@@ -64,7 +74,7 @@ export class ExpiringKeys {
     const remaining = (): RequestOptions => ({ signal, timeoutMs: Math.max(1, deadline - performance.now()) });
     const leases = new Map<number, bigint>();
     for (let isLast = false; ; isLast = true) {
-      for (const seconds of new Set(ttls)) leases.set(seconds, await this.#leaseFor(seconds, remaining()));
+      for (const seconds of new Set(ttls)) leases.set(seconds, await this.#leaseFor(seconds, remaining));
       try {
         return await write(leases, remaining());
       } catch (error) {
@@ -75,21 +85,35 @@ export class ExpiringKeys {
     }
   }
 
-  async #leaseFor(seconds: number, options: RequestOptions): Promise<bigint> {
+  async #leaseFor(seconds: number, remaining: () => RequestOptions): Promise<bigint> {
     const extra = Math.min(Math.floor(seconds * SHARED_FRACTION), MAX_SHARED_SECONDS, MAX_TTL_MS / 1000 - seconds);
-    const requestedAt = Date.now();
+    if (extra === 0) return await this.#grant(seconds, remaining());
     const shared = this.#shared.get(seconds);
-    if (shared !== undefined && shared.keys < MAX_KEYS_PER_LEASE) {
-      const ageMs = requestedAt - shared.requestedAt;
-      if (ageMs >= 0 && ageMs < extra * 1000) {
-        shared.keys += 1;
-        return shared.id;
-      }
+    if (shared === undefined || shared.keys >= MAX_KEYS_PER_LEASE || ageMsOf(shared) >= extra * 1000)
+      return await this.#grantShared(seconds, extra, remaining());
+    shared.keys += 1;
+    if (shared.id === null) {
+      const { signal, timeoutMs = DEFAULT_TIMEOUT_MS } = remaining();
+      using either = link(shared.answered, signal);
+      await this.#calls.pause(Math.min(timeoutMs, MAX_TIMER_MS), either.signal);
     }
-    const id = await this.#grant(seconds + extra, options);
+    // The grant may have failed only because of its own caller's signal or timeout.
+    return shared.id ?? (await this.#grant(seconds, remaining()));
+  }
+
+  /** The lease is offered before it is granted, because otherwise each write of a burst would request its own. */
+  async #grantShared(seconds: number, extra: number, options: RequestOptions): Promise<bigint> {
+    const answered = new AbortController();
+    const shared: SharedLease = { id: null, answered: answered.signal, requestedAt: now(), keys: 1 };
     if (this.#shared.size >= MAX_SHARED_LEASES) this.#shared.clear();
-    if (extra > 0) this.#shared.set(seconds, { id, requestedAt, keys: 1 });
-    return id;
+    this.#shared.set(seconds, shared);
+    try {
+      shared.id = await this.#grant(seconds + extra, options);
+      return shared.id;
+    } finally {
+      if (shared.id === null && this.#shared.get(seconds) === shared) this.#shared.delete(seconds);
+      answered.abort();
+    }
   }
 
   async #grant(seconds: number, options: RequestOptions): Promise<bigint> {
