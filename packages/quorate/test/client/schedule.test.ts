@@ -42,10 +42,20 @@ function start(work?: Work, options: ScheduleOptions = {}, cron = EVERY_SECOND):
   return schedule(cluster.context, { name: "job", cron, work: recorded(work) }, options, () => undefined);
 }
 
+/** Runs the action between the execution of the next write and its response. */
+function afterNextWrite(action: () => unknown): void {
+  cluster.beforeResponse = (method) => {
+    if (method !== "Txn") return undefined;
+    cluster.beforeResponse = () => undefined;
+    return action();
+  };
+}
+
 /** Tries one tick, as a process does whose clock shows that time. */
 async function attempt(second: number, work?: Work, context = cluster.context): Promise<boolean> {
   const ticks = await parseTicks(EVERY_SECOND, "UTC");
-  const job = { name: "job", ticks, ttlMs: undefined, work: recorded(work), signal: new AbortController().signal };
+  const { signal } = new AbortController();
+  const job = { name: "job", ticks, ttlMs: undefined, work: recorded(work), signal, unstarted: [] };
   return runTick(context, job, () => START + second * 1000);
 }
 
@@ -116,10 +126,35 @@ describe("overlaps", () => {
     expect([first?.aborted, await attempt(2), await state()]).toEqual([true, false, "succeeded"]);
   });
 
-  test("a process that was paused after its claim does not start the run", async () => {
-    cluster.beforeResponse = (method) => method === "Txn" && vi.setSystemTime(Date.now() + TTL_MS);
-    await attempt(1);
-    expect([runs, await state()]).toEqual([[], "interrupted"]);
+  test("a process that was paused after its claim starts the run only under a new claim", async () => {
+    afterNextWrite(() => vi.setSystemTime(Date.now() + TTL_MS));
+    const aborted: boolean[] = [];
+    await attempt(1, ({ signal }) => aborted.push(signal.aborted));
+    expect([aborted, await state()]).toEqual([[false], "succeeded"]);
+  });
+
+  test("a process that was paused after its claim does not run its tick after a later one", async () => {
+    afterNextWrite(async () => {
+      vi.setSystemTime(Date.now() + TTL_MS);
+      cluster.revoke(1n);
+      await attempt(2, undefined, createLockContext(cluster.calls));
+    });
+    expect([await attempt(1), runs]).toEqual([false, [2]]);
+  });
+
+  test("a run is told if its key was deleted while its claim was being repeated", async () => {
+    afterNextWrite(() => {
+      cluster.revoke(1n);
+      throw new CallError(CallCode.UNAVAILABLE, "connection reset");
+    });
+    let first: AbortSignal | undefined;
+    await track(
+      attempt(1, ({ signal }) => {
+        first = signal;
+        return forever();
+      }),
+    );
+    expect(first?.aborted).toBe(true);
   });
 });
 
@@ -161,12 +196,26 @@ describe("missed ticks", () => {
   });
 
   test("a claim whose response was lost still runs", async () => {
-    cluster.beforeResponse = (method) => {
-      if (method !== "Txn") return;
-      cluster.beforeResponse = () => undefined;
+    afterNextWrite(() => {
+      throw new CallError(CallCode.UNAVAILABLE, "connection reset");
+    });
+    expect([await track(attempt(1)), runs]).toEqual([{ value: true }, [1]]);
+  });
+
+  test("a tick runs once if an outage began before its claim was confirmed", async () => {
+    const fail = (): never => {
       throw new CallError(CallCode.UNAVAILABLE, "connection reset");
     };
-    expect([await track(attempt(1)), runs]).toEqual([{ value: true }, [1]]);
+    afterNextWrite(() => {
+      cluster.beforeRequest = fail;
+      fail();
+    });
+    collectWarnings();
+    await Promise.all([1, 2].map(() => start(undefined, {}, "0 * * * * *")));
+    await settle(80_000);
+    cluster.beforeRequest = () => undefined;
+    await settle();
+    expect([runs, await state()]).toEqual([[60], "succeeded"]);
   });
 
   test("the latest tick is found among millions", async () => {
@@ -201,6 +250,8 @@ test("stop aborts a run and waits for it", async () => {
 test.each([
   ["a skipped time runs when the clocks change", "30 2 * * *", "2030-03-30T12:00Z", ["03-31T01:00", "04-01T00:30"]],
   ["a repeated time runs once", "30 2 * * *", "2030-10-26T12:00Z", ["10-27T00:30", "10-28T01:30"]],
+  ["a skipped time in a list runs too", "30 2,14 * * *", "2030-03-30T20:00Z", ["03-31T01:00", "03-31T12:30"]],
+  ["a repeated time in a list runs once", "30 2,14 * * *", "2030-10-26T20:00Z", ["10-27T00:30", "10-27T13:30"]],
   ["an hourly job runs in both repeated hours", "30 * * * *", "2030-10-27T00:00Z", ["10-27T00:30", "10-27T01:30"]],
 ])("daylight saving time: %s", async (_, cron, from, expected) => {
   const { after } = await parseTicks(cron, "Europe/Berlin");

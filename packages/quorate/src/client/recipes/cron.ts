@@ -21,7 +21,8 @@ export async function parseTicks(cron: string, timeZone: string): Promise<Ticks>
   const { Cron } = await import("croner");
   let pattern: InstanceType<typeof Cron>;
   try {
-    pattern = new Cron(cron, { timezone: timeZone });
+    // By default, the library treats a list of times as an interval, and skips or repeats those times when the clocks change.
+    pattern = new Cron(cron, { timezone: timeZone, fixedTimeRule: "no-wildcard" });
   } catch (error) {
     throw invalid(`the cron pattern is "${cron}": ${example} (${messageOf(error).replace(/^CronPattern: /, "")})`);
   }

@@ -43,8 +43,20 @@ export interface Job {
   readonly work: (run: JobRun) => unknown;
   /** Aborted when the job is stopped or the store is closed. */
   readonly signal: AbortSignal;
+  /**
+   * The claims that this process has sent, but under which it has not started the function. Only this process knows that such a
+   * tick has not run, so it claims the tick again. Otherwise, an outage that begins during a claim would drop the tick.
+   */
+  readonly unstarted: string[];
 }
 
+interface Claimed {
+  readonly claim: Claim;
+  readonly record: JobRecord;
+}
+
+/** Forgetting a claim can drop its tick, but never repeat it. */
+const MAX_UNSTARTED = 100;
 const MAX_ERROR_LENGTH = 1000;
 /** A record that is further ahead than this cannot be explained by ordinary clock skew. */
 const SUSPICIOUS_SKEW_MS = 60_000;
@@ -69,7 +81,13 @@ function recordIn(stored: KeyValue | undefined): JobRecord | null {
  * delay that read past further ticks.
  */
 export async function runTick(context: LockContext, job: Job, dueTick: () => number): Promise<boolean> {
-  const claimed = await claimTick(context, job, dueTick, { signal: job.signal });
+  let claimed = await claimTick(context, job, dueTick, { signal: job.signal });
+  // An outage or a pause of this process may have outlasted the lease.
+  while (claimed?.claim.isOver === true) {
+    void claimed.claim.release();
+    claimed = await claimTick(context, job, dueTick, { signal: job.signal });
+  }
+  job.unstarted.length = 0;
   if (claimed === null) return false;
   const { claim, record } = claimed;
   using either = link(claim.ended, job.signal);
@@ -88,7 +106,7 @@ async function claimTick(
   job: Job,
   dueTick: () => number,
   options: RequestOptions,
-): Promise<{ readonly claim: Claim; readonly record: JobRecord } | null> {
+): Promise<Claimed | null> {
   const { calls, pool } = context;
   const name = JOBS_PREFIX + job.name;
   const key = keyBytes(name);
@@ -96,12 +114,13 @@ async function claimTick(
     const { revision, record: last } = await readRecord(calls, job.name, options);
     const tick = dueTick();
     if (last !== null) warnAboutSkew(job, last);
-    if (last !== null && Date.parse(last.tick) >= tick) return null;
+    const isUnstarted = last !== null && Date.parse(last.tick) <= tick && job.unstarted.includes(idOf(last));
+    if (last !== null && !isUnstarted && Date.parse(last.tick) >= tick) return null;
     const lease = pool.takeIdle(job.ttlMs) ?? (await pool.grant({ ...options, ttlMs: job.ttlMs }));
     const claim = new Claim(context, name, key, lease);
     const record = startedRecord(job, tick, lease.id);
     const value = keyBytes(JSON.stringify(record));
-    const noOverlap = last?.state === "running" ? [wasCreatedAt(keyBytes(`${name}/${last.lease}`), 0)] : [];
+    const noOverlap = last?.state === "running" && !isUnstarted ? [wasCreatedAt(keyBytes(`${name}/${last.lease}`), 0)] : [];
     const request = {
       compare: [isAtRevision(key, revision), ...noOverlap],
       success: [putOp({ key, value }), putOp({ key: claim.key, value: keyBytes(record.runner), lease: lease.id })],
@@ -110,6 +129,7 @@ async function claimTick(
     try {
       let sends = 0;
       claim.sending();
+      if (job.unstarted.push(idOf(record)) > MAX_UNSTARTED) job.unstarted.shift();
       const { header, response } = await txn(calls, request, "repeatable", { ...options, onSend: () => void ++sends });
       const [read] = response.responses;
       const current = read?.kind === "range" ? read.response.kvs[0] : undefined;
@@ -117,7 +137,8 @@ async function claimTick(
       const isOwn = current !== undefined && Buffer.compare(current.value, value) === 0;
       claim.answered(response.succeeded ? header.revision : isOwn ? current.modRevision : 0, sends > 1);
       if (claim.token !== 0) {
-        claim.hold(header);
+        // The response to a repetition does not prove that the run's key still exists, so the watch starts at its creation.
+        claim.hold({ ...header, revision: claim.token });
         return { claim, record };
       }
       void claim.release();
@@ -127,6 +148,10 @@ async function claimTick(
       throw error;
     }
   }
+}
+
+function idOf({ tick, lease }: JobRecord): string {
+  return `${tick} ${lease}`;
 }
 
 function startedRecord({ ticks }: Job, tick: number, lease: bigint): JobRecord {
@@ -145,8 +170,6 @@ function startedRecord({ ticks }: Job, tick: number, lease: bigint): JobRecord {
 
 async function execute(job: Job, claim: Claim, tick: number, signal: AbortSignal): Promise<Pick<JobRecord, "state" | "error">> {
   try {
-    // The process may have been paused since it claimed the tick.
-    if (claim.isOver) return { state: "interrupted" };
     await job.work({
       tick: new Date(tick),
       get signal() {

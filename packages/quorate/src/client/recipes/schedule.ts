@@ -46,7 +46,7 @@ export async function schedule(
   context.calls.check(signal);
   const stopped = new AbortController();
   const any = link(stopped.signal, signal, context.calls.closing);
-  const job = { name, ticks, ttlMs, work, signal: any.signal };
+  const job = { name, ticks, ttlMs, work, signal: any.signal, unstarted: [] };
   const ended = runTimer(context, job, start, catchUp).finally(() => any[Symbol.dispose]());
   track(ended);
   const stop = (): Promise<void> => {

@@ -59,7 +59,13 @@ export const CLIENT_RECIPES: readonly StoreMutant[] = [
       id: "CX09",
       title: "two callers of one name enter at the same revision",
       find: "const { name } = each.part;",
-      replace: "const name = String(batch.size);",
+      replace: "const name = String(batch.length);",
+    },
+    {
+      id: "CX32",
+      title: "callers of nested names enter at the same revision",
+      find: "a === b || isBelow(a, b) || isBelow(b, a)",
+      replace: "a === b || (isBelow(a, b) && isBelow(b, a))",
     },
     {
       id: "CX10",
@@ -170,8 +176,20 @@ export const CLIENT_RECIPES: readonly StoreMutant[] = [
     {
       id: "CX25",
       title: "a run starts although its lease expired after the claim",
-      find: 'if (claim.isOver) return { state: "interrupted" };',
-      replace: "",
+      find: "claimed?.claim.isOver === true",
+      replace: "claimed?.claim.token === 0",
+    },
+    {
+      id: "CX33",
+      title: "a tick that has run is claimed again",
+      find: "job.unstarted.includes(idOf(last))",
+      replace: "job.unstarted.length >= 0",
+    },
+    {
+      id: "CX34",
+      title: "a run misses a deletion of its key that preceded the repetition of its claim",
+      find: "claim.hold({ ...header, revision: claim.token });",
+      replace: "claim.hold(header);",
     },
     {
       id: "CX26",
