@@ -11,8 +11,12 @@
 import { fileURLToPath, pathToFileURL } from "node:url";
 import { Processes, until } from "@quorate/test-support";
 import fc from "fast-check";
-import { afterEach, expect, test } from "vitest";
-import { encodePutRequest, WireWriter } from "../../src/protocol/index.js";
+import { afterEach, expect, test, vi } from "vitest";
+import { RemoteChannel } from "../../src/client/http2/remote-channel.js";
+import { Session } from "../../src/protocol/gen/session_pb.js";
+import { decodePutResponse, encodePutRequest, WireWriter } from "../../src/protocol/index.js";
+import { decode, pathOf } from "../../src/protocol/rpc.js";
+import { decodeCallResults, encodeSessionWrite } from "../../src/protocol/session.js";
 import { GrpcCode } from "../../src/server/index.js";
 import * as store from "../../src/store/index.js";
 import { type Answer, call, frame } from "../server/single.js";
@@ -20,7 +24,7 @@ import { putRequest } from "../store/harness.js";
 import { connect } from "./etcd.js";
 import { History } from "./history.js";
 import { judge } from "./judge.js";
-import { Servers } from "./servers.js";
+import { type Name, Servers } from "./servers.js";
 import { Workload } from "./workload.js";
 
 const OLD = process.env["OLD_PROGRAM"] ?? "";
@@ -239,6 +243,67 @@ test.skipIf(OLD === "")(
       }
     }
     for (const client of [any, ...clients]) client.close();
+  },
+);
+
+/** Calls a method of one member, and repeats the call until it succeeds. */
+async function callUntilServed(endpoint: string, path: string, request: Uint8Array): Promise<Uint8Array> {
+  const channel = RemoteChannel.to([endpoint], null);
+  try {
+    return await vi.waitFor(() => channel.unary(path, request, { timeoutMs: 3000 }), { timeout: 60_000, interval: 100 });
+  } finally {
+    channel.close();
+  }
+}
+
+test.skipIf(OLD === "")(
+  "the other build applies a session's writes once, and keeps their results",
+  { timeout: 600_000 },
+  async () => {
+    const servers = await Servers.make(processes, { words: ["--snapshot-entries", "20", "--trailing-entries", "5"] });
+    servers.startAll(OLD);
+    await servers.waitForLeader();
+    const restart = async (name: Name, program: string): Promise<void> => {
+      await servers.kill(name);
+      servers.start(name, program);
+    };
+    await restart("a", NEW);
+    const { open, write } = Session.method;
+    const { session } = decode(open.output, await callUntilServed(servers.endpoint("a"), pathOf(open), new Uint8Array(0)));
+    const revisions = Array.from({ length: 100 }, (_, place) => place + 2);
+    const calls = revisions.map((sequence) => ({
+      sequence,
+      method: 1,
+      request: encodePutRequest(putRequest({ key: `k${sequence}` })),
+    }));
+    const request = encodeSessionWrite({ session: Number(session), lowestWaiting: 1, calls });
+    const expectOriginalResults = (name: Name): Promise<void> =>
+      expect
+        .poll(
+          async () =>
+            decodeCallResults(await callUntilServed(servers.endpoint(name), pathOf(write), request))
+              .map((result) => (result instanceof Uint8Array ? decodePutResponse(result).header.revision : 0))
+              .sort((one, other) => one - other),
+          { timeout: 60_000 },
+        )
+        .toEqual(revisions);
+
+    // Member c misses the first attempt, and catches up while it runs the other build.
+    await servers.kill("c");
+    await expectOriginalResults("a");
+    servers.start("c", OLD);
+    await expectOriginalResults("a");
+    await restart("a", OLD);
+    const clients = servers.endpoints.map((endpoint) => connect([endpoint], 5000));
+    for (const client of clients)
+      await expect
+        .poll(async () => (await client.getAll().exec()).kvs.map(({ version }) => version), { timeout: 60_000 })
+        .toEqual(revisions.map(() => "1"));
+    for (const client of clients) client.close();
+    for (const name of servers.names) {
+      await restart(name, NEW);
+      await expectOriginalResults(name);
+    }
   },
 );
 
