@@ -113,8 +113,10 @@ export class Calls {
           if (isUnsupported) this.#sessions.usePlainMethods();
           else if (ticket !== null && isEnded) this.#sessions.ended(ticket);
           else if (verdict.isTransient) this.waitWarning.failed(error.message);
-          // If an attempt may have been executed, only the same ticket makes another attempt safe.
-          if (ticket !== null && outcome === "not-executed") {
+          // If an attempt may have been executed, only the same ticket makes another attempt safe. A usable ticket is kept even
+          // after a rejection, because a proxy that retries by itself shows only the last of its attempts.
+          const isUsable = !(isUnsupported || isEnded || error instanceof RecordedRefusal);
+          if (ticket !== null && !isUsable && outcome === "not-executed") {
             this.#sessions.release(ticket);
             ticket = null;
           }

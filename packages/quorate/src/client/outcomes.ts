@@ -73,7 +73,8 @@ const TABLE: readonly (readonly [Match, StoreErrorCode, Outcome, "transient" | "
   [says(/^request is too large$|^grpc: received message .*larger than max/), "tooLarge", "not-executed", "final"],
 
   [isSessionEnded, "unavailable", "not-executed", "transient"],
-  [saysExactly(RESULT_NOT_KEPT), "tooLarge", "executed", "final"],
+  // The lost result may have been a rejection or a failed comparison.
+  [saysExactly(RESULT_NOT_KEPT), "tooLarge", "unknown", "final"],
 
   // The state machine rejected the request.
   [says(/^mvcc: required revision has been compacted$/), "compacted", "not-executed", "final"],

@@ -92,6 +92,36 @@ test("after the first write, a write is one request, and concurrent writes share
   expect(server.node.status().sessions.open).toBe(0);
 });
 
+test("concurrent writes are executed in call order, whatever their sizes and timeouts", async () => {
+  const { store } = await setUp();
+  await store.put("a", "0");
+  const writes = [
+    store.put("a", "1"),
+    store.put("a", "x".repeat(110_000)),
+    store.put("a", "2", { timeoutMs: 2900 }),
+    store.put("a", "3"),
+  ];
+  expect(await Promise.all(writes)).toEqual([3, 4, 5, 6]);
+});
+
+test("concurrent writes with the same short timeout share a request", async () => {
+  const { store, sent } = await setUp();
+  await store.put("a", "0");
+  const revisions = await Promise.all(Array.from({ length: 200 }, () => store.put("a", "1", { timeoutMs: 2900 })));
+  expect(revisions).toEqual(Array.from({ length: 200 }, (_, n) => n + 3));
+  expect(sent).toEqual(["Open", "Write", "Write"]);
+});
+
+test("a write is executed once if a proxy retries it on a member that rejects it", async () => {
+  const { store, faults } = await setUp();
+  faults.push(async (send) => {
+    await send();
+    throw new RefusedCall(CallCode.UNAVAILABLE, "etcdserver: no leader");
+  });
+  expect(await store.put("a", "1")).toBe(2);
+  expect(await store.revision()).toBe(2);
+});
+
 test("a rejected or aborted write does not affect the others in its request", async () => {
   const { calls, faults } = await setUp();
   await put(calls, { key: bytes("a") });
@@ -169,7 +199,7 @@ test("a client never gets the results of another client with the same session ID
   expect(await store.get("a")).toBe("1");
 });
 
-test("a result that is too large to keep is returned once, and a retry reports that the write was executed", async () => {
+test("a result that is too large to keep is returned once, and a retry does not execute the write again", async () => {
   const { store, calls, faults } = await setUp({ maxSessionResultBytes: 100 });
   await store.put("large", "x".repeat(200));
   const request = {
@@ -180,8 +210,15 @@ test("a result that is too large to keep is returned once, and a retry reports t
   } as const;
   expect((await txn(calls, request, "write")).header.revision).toBe(3);
   faults.push(loseResponse);
-  await expect(txn(calls, request, "write")).rejects.toMatchObject({ code: "tooLarge", outcome: "executed" });
+  await expect(txn(calls, request, "write")).rejects.toMatchObject({ code: "tooLarge", outcome: "unknown" });
   expect(await store.revision()).toBe(4);
+});
+
+test("a failed comparison whose result was not kept is not reported as executed", async () => {
+  const { store, faults } = await setUp({ maxSessionResultBytes: 1 });
+  faults.push(loseResponse);
+  await expect(store.compareAndSwap("a", 7, "1")).rejects.toMatchObject({ code: "tooLarge", outcome: "unknown" });
+  expect(await store.get("a")).toBeUndefined();
 });
 
 test("at the session limit, clients write without a session", async () => {

@@ -28,6 +28,8 @@ interface Attempt extends SessionCall {
 
 interface Batch {
   readonly attempts: Attempt[];
+  /** All calls of a request share its timeout. */
+  readonly timeoutMs: number;
   bytes: number;
 }
 
@@ -45,8 +47,8 @@ export class WriteSession {
   #lowestWaiting = this.#nextSequence;
   /** The finished sequence numbers above `#lowestWaiting`. */
   readonly #finished = new Set<number>();
-  /** The batches that are being filled, by timeout. All calls of a request share its timeout. */
-  readonly #batches = new Map<number, Batch>();
+  /** The batch that is being filled. There is only one, so that writes are sent in call order. */
+  #batch: Batch | null = null;
 
   constructor(channel: Channel, id: number, window: number, openedAt: number) {
     this.#channel = channel;
@@ -76,18 +78,23 @@ export class WriteSession {
   /** Makes one attempt, like `Channel.unary`. */
   send(sequence: number, method: number, request: Uint8Array, timeoutMs: number, signal?: AbortSignal): Promise<Uint8Array> {
     return new Promise((resolve, reject) => {
-      this.#add({ sequence, method, request, signal, resolve, reject }, Math.ceil(timeoutMs));
+      // The timeout is a difference of two floats. Rounding up would split equal timeouts into two values.
+      this.#add({ sequence, method, request, signal, resolve, reject }, Math.round(timeoutMs));
     });
   }
 
   #add(attempt: Attempt, timeoutMs: number): void {
-    if (this.#batches.size === 0) setImmediate(this.flush);
+    if (this.#batch === null) setImmediate(this.flush);
     const { length } = attempt.request;
-    let batch = this.#batches.get(timeoutMs);
-    if (batch === undefined || batch.attempts.length === MAX_CALLS_PER_WRITE || batch.bytes + length > MAX_BATCH_BYTES) {
-      if (batch !== undefined) void this.#sendBatch(batch.attempts, timeoutMs);
-      batch = { attempts: [], bytes: 0 };
-      this.#batches.set(timeoutMs, batch);
+    let batch = this.#batch;
+    if (
+      batch?.timeoutMs !== timeoutMs ||
+      batch.attempts.length === MAX_CALLS_PER_WRITE ||
+      batch.bytes + length > MAX_BATCH_BYTES
+    ) {
+      this.flush();
+      batch = { attempts: [], timeoutMs, bytes: 0 };
+      this.#batch = batch;
     }
     batch.attempts.push(attempt);
     batch.bytes += length;
@@ -95,8 +102,9 @@ export class WriteSession {
 
   /** Sends the attempts that are waiting for the end of the turn. */
   readonly flush = (): void => {
-    for (const [timeoutMs, { attempts }] of this.#batches) void this.#sendBatch(attempts, timeoutMs);
-    this.#batches.clear();
+    const batch = this.#batch;
+    this.#batch = null;
+    if (batch !== null) void this.#sendBatch(batch.attempts, batch.timeoutMs);
   };
 
   async #sendBatch(all: readonly Attempt[], timeoutMs: number): Promise<void> {

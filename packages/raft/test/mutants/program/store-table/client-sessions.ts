@@ -9,14 +9,20 @@ export const CLIENT_SESSIONS: readonly StoreMutant[] = [
     {
       id: "CS01",
       title: "a write that may have been executed is retried with a new sequence number",
-      find: 'if (ticket !== null && outcome === "not-executed") {',
-      replace: 'if (ticket !== null && outcome !== "executed") {',
+      find: '!isUsable && outcome === "not-executed") {',
+      replace: "!isUsable) {",
     },
     {
       id: "CS02",
       title: "a rejection that was not recorded hides an earlier attempt",
       find: "if (error instanceof RecordedRefusal) outcome",
       replace: "if (error instanceof RecordedRefusal || isSessionEnded(error)) outcome",
+    },
+    {
+      id: "CS05",
+      title: "a rejected write gets a new sequence number, although a proxy may have sent it twice",
+      find: "ticket !== null && !isUsable &&",
+      replace: "ticket !== null &&",
     },
   ]),
   ...bugsIn("client/session/write-session.ts", TEST, [
