@@ -86,6 +86,16 @@ export const TIERS: readonly Tier[] = [
     seeds: 15,
     env: (seeds) => ({ GROUP_SEEDS: String(seeds) }),
   },
+  {
+    ...vitest(
+      "deployment",
+      "self-managing clusters in chosen situations, and under random deploys, scaling and faults",
+      ["runtime/discovery", "sim/deployment"],
+      { deadlineMs: 300_000 },
+    ),
+    seeds: 30,
+    env: (seeds) => ({ DEPLOYMENT_SEEDS: String(seeds) }),
+  },
   vitest(
     "crash points",
     "a crash at every disk operation of scripted workloads, and whatever the disk may keep",

@@ -1,5 +1,6 @@
 /** All mutants, in the order of the parts of the house. */
 import type { Mutant } from "../mutant.js";
+import { DISCOVERY } from "./discovery.js";
 import { DURABLE } from "./durable.js";
 import { ELECTION } from "./election.js";
 import { FILES } from "./files.js";
@@ -32,4 +33,5 @@ export const MUTANTS: readonly Mutant[] = [
   ...OFFLINE,
   ...REPAIR,
   ...GROUPS,
+  ...DISCOVERY,
 ];

@@ -1,0 +1,148 @@
+/** Self-managing membership: each bug breaks one of the rules in docs/internals/discovery.md. */
+import type { Mutant } from "../mutant.js";
+
+type Bug = readonly [id: string, title: string, file: string, find: string, replace: string, kind?: Mutant["kind"]];
+
+const BUGS: readonly Bug[] = [
+  [
+    "DS01",
+    "a replica forgets a cluster that discovery stops listing",
+    "applicant",
+    "this.#witness ??= members[0] ?? null;",
+    "this.#witness = members[0] ?? null;",
+  ],
+  [
+    "DS02",
+    "a replica bootstraps from the addresses that respond",
+    "applicant",
+    "const silent = discovered.filter((address) => !reports.has(address));",
+    "neighbors.discovered = discovered.filter((address) => reports.has(address));\n    const silent: string[] = [];",
+  ],
+  [
+    "DS03",
+    "a replica bootstraps although the lookup failed",
+    "applicant",
+    "if (lookupFailure !== null) return `discovery",
+    "if (lookupFailure !== null && discovered.length === 0) return `discovery",
+  ],
+  [
+    "DS04",
+    "a ballot succeeds with fewer replicas than expected",
+    "bootstrap",
+    "quorum.length < expect ||",
+    "quorum.length < expect - 1 ||",
+  ],
+  [
+    "DS05",
+    "a proposer ignores an earlier accepted proposal",
+    "bootstrap",
+    "latestAccepted(promises)?.cluster ??",
+    "latestAccepted(promises.slice(0, 1))?.cluster ??",
+  ],
+  [
+    "DS06",
+    "an acceptor accepts a ballot below its promise",
+    "bootstrap",
+    "compare(ballot, state.promised) < 0) return state;",
+    "(accept === null && compare(ballot, state.promised) < 0)) return state;",
+  ],
+  [
+    "DS07",
+    "a replica that replaced another between the phases counts toward the ballot",
+    "bootstrap",
+    "from.name === promises[place]?.from.name",
+    "from.address === promises[place]?.from.address",
+  ],
+  [
+    "DS08",
+    "a replica with bootstrap disabled accepts a ballot",
+    "applicant",
+    "return this.#parts.settings.mayBootstrap && this.#witness === null;",
+    "return this.#witness === null;",
+  ],
+  [
+    "DS09",
+    "a replica of another cluster is a candidate",
+    "member",
+    "&& report.cluster?.id === clusterId &&",
+    '&& report.cluster !== null && clusterId !== "" &&',
+  ],
+  [
+    "DS10",
+    "replicas with the same name get the same member name",
+    "replica-file",
+    ".slice(0, 8)}`, incarnation };",
+    ".slice(0, 0)}`, incarnation };",
+    "liveness",
+  ],
+  [
+    "DS11",
+    "a replica that lost its log keeps its identity",
+    "replica-file",
+    "if (stored.hasNode && identity === null)",
+    "if (stored.hasNode && identity === null && stored.cluster === null)",
+  ],
+  [
+    "DS12",
+    "a standby is promoted without a stabilization period",
+    "policy",
+    "healthyMs ?? 0) >= stabilizationMs;",
+    "healthyMs ?? 0) >= 0 * stabilizationMs;",
+  ],
+  [
+    "DS13",
+    "a responsive standby counts as caught up",
+    "autopilot",
+    'isSelf || (progress?.state === "replicate" && progress.matchIndex >= requiredIndex);',
+    "isSelf || requiredIndex >= 0;",
+  ],
+  [
+    "DS14",
+    "a failed voter is demoted without a substitute",
+    "policy",
+    "[...failed, ...leaving].slice(0, promote.length);",
+    "[...failed, ...leaving].slice(0, Math.max(failed.length, promote.length));",
+  ],
+  [
+    "DS15",
+    "departures shrink the voter set below minVoters",
+    "policy",
+    "leaving.slice(0, Math.max(0, voters.length - minVoters))",
+    "leaving",
+  ],
+  [
+    "DS16",
+    "a departing voter exits before it is relieved of its vote",
+    "member",
+    "if (verdict?.mustStay === false && knewOfDeparture &&",
+    "if (knewOfDeparture &&",
+    "liveness",
+  ],
+  [
+    "DS17",
+    "a standby is ready although its vote is needed",
+    "policy",
+    "return isComplete && isStable(view, policy, id);",
+    "return isComplete || isStable(view, policy, id);",
+  ],
+  ["DS18", "a voter is ready before it has caught up", "member", 'if (votes && this.#catchUp === "done")', "if (votes)"],
+  [
+    "DS19",
+    "a removed standby cannot return with its data",
+    "../group/group",
+    "number !== GROUP || hostProcess.options.discovered !== undefined;",
+    "number !== GROUP;",
+    "liveness",
+  ],
+];
+
+export const DISCOVERY: readonly Mutant[] = BUGS.map(([id, title, file, find, replace, kind = "safety"]) => ({
+  id,
+  title,
+  file: file.startsWith("../") ? `runtime/${file.slice(3)}.ts` : `runtime/discovery/${file}.ts`,
+  find,
+  replace,
+  difficulty: "medium",
+  kind,
+  fromRuleAlone: false,
+}));
