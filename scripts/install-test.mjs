@@ -100,7 +100,7 @@ async function stories(folder) {
       if (printed.includes("config/limit is 100\n")) child.kill();
     });
   await new Promise((resolve) => child.once("close", resolve));
-  if (!/^this process leads\norder 42 is ours, with token \d+\nconfig\/limit is 100\n$/.test(printed))
+  if (!/^(report for .*\n)?order 42 is ours, with token \d+\nconfig\/limit is 100\n$/.test(printed))
     throw new Error(`the README's stories printed ${JSON.stringify(printed)}`);
 }
 

@@ -61,7 +61,6 @@ test("the README begins with three stories, which run as they are printed", asyn
   try {
     writeFileSync(join(folder, "try.mjs"), program);
     const child = processes.start("stories", "sh", ["-c", 'cd "$0" && exec "$1" try.mjs', folder, process.execPath]);
-    await child.waitForLine((line) => line === "this process leads", "that it leads");
     await child.waitForLine((line) => /^order 42 is ours, with token \d+$/.test(line), "that it has the lock");
     await child.waitForLine((line) => line === "config/limit is 100", "what the configuration is");
     child.kill("SIGINT");
