@@ -38,6 +38,7 @@ export interface Verdict {
 }
 
 export const TIERS: readonly Tier[] = [
+  vitest("machine", "tests of defineMachine", ["machine"], { deadlineMs: 120_000 }),
   // Without the golden scripts: those are rewritten with `--update`, so a rule must not rest on them alone.
   vitest("core", "tests of the core, without its golden scripts", ["core"], {
     except: ["random-cluster.test.ts", "golden.test.ts"],

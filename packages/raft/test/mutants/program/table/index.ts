@@ -8,12 +8,14 @@ import { FLOW } from "./flow.js";
 import { GROUPS } from "./groups.js";
 import { LEADERSHIP } from "./leadership.js";
 import { LOG } from "./log.js";
+import { MACHINE } from "./machine.js";
 import { MEMBERS } from "./members.js";
 import { NODE } from "./node.js";
 import { OFFLINE } from "./offline.js";
 import { READS } from "./reads.js";
 import { REPAIR } from "./repair.js";
 import { REPLICATION } from "./replication.js";
+import { SECRET } from "./secret.js";
 import { SESSIONS } from "./sessions.js";
 import { SNAPSHOT } from "./snapshot.js";
 
@@ -34,4 +36,6 @@ export const MUTANTS: readonly Mutant[] = [
   ...REPAIR,
   ...GROUPS,
   ...DISCOVERY,
+  ...MACHINE,
+  ...SECRET,
 ];
