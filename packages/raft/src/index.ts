@@ -41,7 +41,7 @@ export {
   type StateRewrite,
   writeBackupFile,
 } from "./offline.js";
-export { openReplica, type Replica, type ReplicaExtras } from "./replica.js";
+export { openReplica, type Replica, type ReplicaExtras, validateReplicaOptions } from "./replica.js";
 export {
   type AbortSignalLike,
   type Alarm,

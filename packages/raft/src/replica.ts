@@ -47,6 +47,13 @@ export interface ReplicaExtras {
   readonly wrapPorts?: (ports: Ports) => Ports;
 }
 
+/** Throws the RaftError that `openReplica` would reject with because of its options. It opens nothing. */
+export function validateReplicaOptions(options: ReplicaOptions): void {
+  checkReplicaOptions(options);
+  createLookup(options.discover);
+  peerSecurityOf(options);
+}
+
 /**
  * Opens a replica that finds its peers by discovery. Every replica runs the same code with the same options, and the cluster adds,
  * promotes and replaces members by itself. Resolves once the data directory is locked, and rejects like `openRaftNode`.
@@ -61,9 +68,9 @@ export async function openReplica<Machine extends StateMachine>(
   options: ReplicaOptions<Machine>,
   { log = warnOfProblems, wrapPorts }: ReplicaExtras = {},
 ): Promise<Replica<Machine>> {
+  // The transport may be created much later, so its credentials are checked now too.
+  validateReplicaOptions(options);
   const settings = checkReplicaOptions(options, defaultReplicaName());
-  // The transport may be created much later, so check its credentials now.
-  peerSecurityOf(options);
   const ports: ReplicaPorts = {
     clock: createClock(),
     random: createRandom(),

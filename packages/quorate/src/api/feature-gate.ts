@@ -96,7 +96,13 @@ export class FeatureGate {
     for await (const event of this.#node.events()) {
       if (event.type === "peerConnected") this.#boots.set(event.name, event.boot);
       else if (event.type === "dropped") this.#boots.clear();
+      else if (event.type === "configurationCommitted") this.#forgetFormerPeers();
     }
+  }
+
+  #forgetFormerPeers(): void {
+    const { peers } = this.#node.status();
+    for (const name of this.#boots.keys()) if (!peers.some((peer) => peer.name === name)) this.#boots.delete(name);
   }
 
   async #keepAnnounced(): Promise<void> {

@@ -127,7 +127,7 @@ function discoveredMembers({ name, cluster, join }: ServeArgs): Members {
 function staticMembers({ name, cluster: given, join, peerAddress }: ServeArgs): Members {
   if (name === undefined || given === undefined)
     throw usage(
-      `required option '${name === undefined ? "--name <name>" : "--cluster <members>"}' not specified; see quorate serve --help`,
+      `required option '${name === undefined ? "--name <name>" : "--cluster <members>"}' not specified, unless you pass --discover; see quorate serve --help`,
     );
   const cluster = parseCluster("--cluster", given);
   if (cluster.some((founder) => founder.name === name)) return { name, cluster };

@@ -6,6 +6,7 @@ import { encodeAttributes, encodeCommand, type KvMachine } from "../store/index.
 import type { LeaderWatch } from "./leader-watch.js";
 
 const PUBLISH_RETRY_MS = 500;
+const PUBLISH_CHECK_MS = 10_000;
 const REPLAY_CHECK_MS = 500;
 
 /**
@@ -38,16 +39,24 @@ export function follow(backend: Backend, leaders: LeaderWatch): Promise<string> 
   });
 }
 
-/** Publishes this member's client URLs to the cluster. Retries in the background until it succeeds. */
-export async function publish(backend: Backend, name: string, clientUrls: readonly string[], signal: AbortSignal): Promise<void> {
-  const { node, memberId } = backend;
+/**
+ * Keeps this member's client URLs published until the signal is aborted. The table of records evicts its oldest entry, so members
+ * that come and go eventually displace the record of one that stays.
+ */
+export async function publish(
+  { node, memberId }: Pick<Backend, "node" | "memberId">,
+  name: string,
+  clientUrls: readonly string[],
+  signal: AbortSignal,
+  checkEveryMs = PUBLISH_CHECK_MS,
+): Promise<void> {
   const command = encodeCommand("attributes", encodeAttributes({ memberId, name, clientUrls }));
+  const isPublished = (machine: KvMachine): boolean => machine.members.get(memberId)?.clientUrls.join() === clientUrls.join();
   while (!signal.aborted) {
     try {
-      const known = await node.read((machine) => machine.members.get(memberId)?.clientUrls.join() ?? null, { signal });
-      if (known === clientUrls.join()) return;
-      await node.propose(command, { signal });
-      return;
+      if (!(await node.read(isPublished, { signal }))) await node.propose(command, { signal });
+      do await setTimeout(checkEveryMs, undefined, { signal, ref: false });
+      while (await node.read(isPublished, { consistency: "stale", signal }));
     } catch {
       // Rejects when the signal is aborted, which ends the loop.
       await setTimeout(PUBLISH_RETRY_MS, undefined, { signal }).catch(() => {});

@@ -2,14 +2,17 @@
  * The server's options. This file validates those that the Raft node lacks or names differently, and the node validates the rest.
  */
 import { inspect } from "node:util";
-import type { DiscoveryOptions, Founder, PeerTlsOptions } from "@quorate/raft";
+import { type Discover, type DiscoveryOptions, type Founder, type PeerTlsOptions, validateReplicaOptions } from "@quorate/raft";
+import { KvMachine } from "../store/index.js";
 import { checkAddress, checkName, checkOptionNames, invalid, isEveryAddress } from "@quorate/raft/runtime";
 import { type AutoCompaction, schemeMismatch, splitPeerUrl } from "../api/index.js";
 import { type ConsoleOptions, checkConsoleOptions } from "./console/options.js";
 import { type ClientTlsOptions, checkTlsOptions, schemeOf } from "./tls/options.js";
 
 /** Options of `openServer`. */
-export interface ServerOptions extends Partial<DiscoveryOptions> {
+export interface ServerOptions extends Omit<DiscoveryOptions, "discover"> {
+  /** Where to find the other replicas of a self-managing cluster, as an alternative to `cluster`. See `DiscoveryOptions`. */
+  readonly discover?: Discover | undefined;
   /**
    * This member's name: one of the initial members in `cluster`, or a member that joins later. With `discover`, it defaults to the
    * host name, and a random suffix makes it unique to the data directory.
@@ -176,6 +179,7 @@ export function checkServerOptions(options: ServerOptions): ListenAddress {
   const { peerAddress, listenPeer } = withoutPeerSchemes(options);
   if (peerAddress !== undefined) checkAddress("peerAddress", peerAddress);
   if (listenPeer !== undefined) checkAddress("listenPeer", listenPeer);
+  checkDiscovery(withoutPeerSchemes(options));
   if (typeof listenClient !== "string") throw invalid("listenClient must be a string, such as 127.0.0.1:2379");
   const [, host = "", digits] = /^(\[[0-9a-fA-F:.]+\]|[^:[\]\s]+):(\d{1,5})$/.exec(listenClient) ?? [];
   const port = Number(digits ?? Number.NaN);
@@ -194,6 +198,14 @@ export function clientUrlOf(options: ServerOptions, clientAddress: string, peerA
   const hostOf = (address: string): string => address.slice(0, address.lastIndexOf(":"));
   const host = hostOf(isEveryAddress(clientAddress) ? peerAddress : clientAddress);
   return options.advertiseClient ?? `${schemeOf(options)}${host}${clientAddress.slice(clientAddress.lastIndexOf(":"))}`;
+}
+
+/** Reports invalid discovery options before a directory is created, even if the member only starts later or in another process. */
+function checkDiscovery(options: ServerOptions): void {
+  const { discover, peerAddress, peerTls, listenPeer: _listenPeer, ...rest } = options;
+  if (discover === undefined) return;
+  const peer = { ...(peerAddress !== undefined && { address: peerAddress }), ...(peerTls !== undefined && { tls: peerTls }) };
+  validateReplicaOptions({ ...rest, ...peer, discover, stateMachine: () => new KvMachine() });
 }
 
 function checkRange(field: string, value: number | undefined, min: number, max: number): void {

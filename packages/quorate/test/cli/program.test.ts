@@ -403,7 +403,7 @@ describe("bad input: one sentence, exit code 2, nothing done", () => {
     [["dev", "--node", "3"], "unknown option '--node' (did you mean --nodes?); see quorate dev --help"],
     [["--nonsense"], "unknown option '--nonsense'; see quorate --help"],
     [["dev", "here"], "too many arguments for 'dev', expected 0 arguments but got 1; see quorate dev --help"],
-    [without("--name"), "required option '--name <name>' not specified; see quorate serve --help"],
+    [without("--name"), "required option '--name <name>' not specified, unless you pass --discover; see quorate serve --help"],
     [without("--data"), "required option '--data <directory>' not specified; see quorate serve --help"],
     [[...SERVE, "--cluster"], "option '--cluster <members>' argument missing; see quorate serve --help"],
     [

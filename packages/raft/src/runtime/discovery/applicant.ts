@@ -12,7 +12,7 @@ import { areNamesakes, type ClusterSeed, idOf, type Report } from "./probe.js";
 import type { ReplicaState } from "./replica-file.js";
 
 export const RECOVERY_ADVICE =
-  "If a majority of the voters has lost its disks for good, stop all replicas and run `quorate recover` on the one with the latest data (docs/guides/disaster.md)";
+  "If a majority of the voters has lost its disks for good, copy the data directory with the latest data before you stop its replica, and run `quorate recover` on the copy (docs/guides/disaster.md)";
 
 /** The replica with the lowest name proposes at once. The others wait this many election timeouts or more, to avoid duels. */
 const DEFERENCE_TIMEOUTS = 2;
@@ -124,7 +124,9 @@ export class Applicant {
     if (lookupFailure !== null) return `discovery failed: ${lookupFailure}`;
     const silent = discovered.filter((address) => !reports.has(address));
     if (silent.length > 0) {
-      const details = silent.slice(0, 5).map((address) => `${address}: ${neighbors.failureAt(address)}`);
+      const shown = silent.slice(0, 5);
+      const failures = new Set(shown.map((address) => neighbors.failureAt(address)));
+      const details = [...failures].map((failure) => `${shown.filter((address) => neighbors.failureAt(address) === failure).join(", ")}: ${failure}`);
       return `waiting for ${silent.length} of the ${discovered.length} discovered addresses, which may hold data (${details.join("; ")})`;
     }
     if (!settings.mayBootstrap) return "no discovered replica belongs to a cluster, and bootstrap is disabled";

@@ -138,6 +138,7 @@ export class Peers {
     const names = new Set(this.dialled.map(({ name }) => name));
     const gone = [...this.#links.values()].filter(({ name }) => !names.has(name));
     for (const { name } of gone) this.#links.delete(name);
+    for (const name of this.#boots.keys()) if (!this.#isListed(name)) this.#boots.delete(name);
     this.#index();
     this.#transport.setPeers(this.dialled.filter(({ name }) => name !== this.#options.id));
     // Messages in flight to these members are lost.
@@ -287,8 +288,7 @@ export class Peers {
     const member = memberOf(hello);
     // Forget peers that no group lists. This is also needed for correctness, because a peer that rejoins a group may be its
     // leader when it is next seen.
-    const listed = [...this.#wanted.values()].map((wanted) => wanted.member);
-    if (![...this.dialled, ...listed].some((peer) => peer.name === name)) {
+    if (!this.#isListed(name)) {
       this.#boots.delete(name);
       return false;
     }
@@ -296,6 +296,11 @@ export class Peers {
     if (known?.member === member && boot <= known.boot) return false;
     this.#boots.set(name, { member, boot });
     return known?.member === member;
+  }
+
+  #isListed(name: string): boolean {
+    const listed = [...this.#wanted.values()].map((wanted) => wanted.member);
+    return [...this.dialled, ...listed].some((peer) => peer.name === name);
   }
 
   /**
