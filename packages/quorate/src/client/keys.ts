@@ -1,4 +1,5 @@
 /** Converts keys between strings and bytes, and key selectors to ranges. */
+import { compareBytes, isOpenEnd } from "../protocol/keys.js";
 import { invalid } from "./errors.js";
 
 /**
@@ -27,6 +28,11 @@ export function keyBytes(key: string): Uint8Array {
 /** Invalid UTF-8 in keys of other clients becomes U+FFFD. */
 export function keyText(key: Uint8Array): string {
   return decoder.decode(key);
+}
+
+export function contains({ key: start, rangeEnd }: KeyRange, key: Uint8Array): boolean {
+  if (rangeEnd.length === 0) return compareBytes(key, start) === 0;
+  return compareBytes(key, start) >= 0 && (isOpenEnd(rangeEnd) || compareBytes(key, rangeEnd) < 0);
 }
 
 export function rangeOf(keys: Keys): KeyRange {

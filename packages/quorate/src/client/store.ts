@@ -16,7 +16,7 @@ import {
 } from "./entries.js";
 import { describeValue, invalid } from "./errors.js";
 import { ExpiringKeys, type LifetimeOptions, ttlSecondsOf } from "./expiring-keys.js";
-import { type Keys, keyBytes, rangeOf } from "./keys.js";
+import { contains, type Keys, keyBytes, rangeOf } from "./keys.js";
 import { currentHeader, deleteRange, put, range, txn } from "./kv.js";
 import type { Lease, LeaseOptions } from "./lease.js";
 import { createLockContext, type LockContext } from "./recipes/context.js";
@@ -195,7 +195,10 @@ export class Store<Value = string> implements AsyncDisposable {
    */
   async deleteAll(keys: Keys, options?: RequestOptions): Promise<number> {
     warnAboutOptions("deleteAll", options);
-    return (await deleteRange(this.#shared.calls, rangeOf(keys), options)).response.deleted;
+    const selected = rangeOf(keys);
+    const deletion = deleteRange(this.#shared.calls, selected, options);
+    for (const claim of this.#shared.held) if (contains(selected, claim.key)) claim.expectDeletion(deletion);
+    return (await deletion).response.deleted;
   }
 
   /**

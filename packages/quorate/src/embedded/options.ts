@@ -59,7 +59,13 @@ export function checkStoreOptions(options: StoreOptions<unknown>): void {
     throw invalid(
       'console is set, but listenClient is not: the console needs a client port, such as listenClient: "127.0.0.1:2379"',
     );
-  if ("discover" in options && options.discover === undefined && options.cluster === undefined && options.singleNode !== true && options.expect !== undefined)
+  if (
+    "discover" in options &&
+    options.discover === undefined &&
+    options.cluster === undefined &&
+    options.singleNode !== true &&
+    options.expect !== undefined
+  )
     throw invalid(
       "discover is undefined (is an environment variable unset?), so this process would share no locks with other replicas: set it, or pass singleNode: true",
     );
@@ -75,7 +81,17 @@ export function memberOptionsOf(options: StoreOptions<unknown>): MemberOptions {
 }
 
 /** These options only make sense in a cluster of several processes. */
-const PEER_OPTIONS = ["name", "join", "peerAddress", "listenPeer", "peerTls", "clusterToken", "expect", "voters", "minVoters"] as const;
+const PEER_OPTIONS = [
+  "name",
+  "join",
+  "peerAddress",
+  "listenPeer",
+  "peerTls",
+  "clusterToken",
+  "expect",
+  "voters",
+  "minVoters",
+] as const;
 
 /**
  * The usual cause is an unset environment variable. This is only a warning, because existing programs may run this way on

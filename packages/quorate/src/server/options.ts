@@ -3,9 +3,9 @@
  */
 import { inspect } from "node:util";
 import { type Discover, type DiscoveryOptions, type Founder, type PeerTlsOptions, validateReplicaOptions } from "@quorate/raft";
-import { KvMachine } from "../store/index.js";
 import { checkAddress, checkName, checkOptionNames, invalid, isEveryAddress } from "@quorate/raft/runtime";
 import { type AutoCompaction, schemeMismatch, splitPeerUrl } from "../api/index.js";
+import { KvMachine } from "../store/index.js";
 import { type ConsoleOptions, checkConsoleOptions } from "./console/options.js";
 import { type ClientTlsOptions, checkTlsOptions, schemeOf } from "./tls/options.js";
 

@@ -50,6 +50,17 @@ describe.concurrent.each(WAYS)("%s", (_, reach) => {
     expect(outer.token).toBeGreaterThan(inner.token);
   });
 
+  test("a function may end by deleting everything below its lock's name", async () => {
+    const { store } = reached;
+    await store.put("cleared/item", "1");
+    expect(await store.lock("cleared", () => store.deleteAll("cleared/"))).toBe(2);
+    expect(await store.lead("cleared", () => store.deleteAll("cleared/"))).toBe(1);
+    // A holder that goes on afterward is still told.
+    await using lock = await store.lock("cleared");
+    await store.deleteAll("cleared/");
+    await expect.poll(() => lock.signal.aborted, { timeout: 30_000 }).toBe(true);
+  });
+
   test("a function runs under a lock, and hears when it was not alone", async () => {
     const { store } = reached;
     expect(await store.lock("short", ({ token }) => token)).toBeGreaterThan(0);

@@ -51,7 +51,9 @@ function sourceOf(discover: Discover): () => PromiseLike<readonly string[]> | re
     throw invalid(`discover is ${shown(discover)}: give ${FORMS}`);
   const addresses = checkAddresses(listed, "discover");
   if (typeof discover === "string" && addresses.length === 1 && isIP(parseAddress(discover)?.host ?? "") === 0)
-    throw invalid(`discover is ${shown(discover)}, which is one address: to use all addresses of that name, write "dns:${discover}"`);
+    throw invalid(
+      `discover is ${shown(discover)}, which is one address: to use all addresses of that name, write "dns:${discover}"`,
+    );
   return () => addresses;
 }
 

@@ -4,6 +4,7 @@
  * The lease returns to the pool only with proof that the key is gone and cannot come back. In every other case it is no longer
  * renewed and is revoked, so a failed request never leaves a lock held by a lease that lives on.
  */
+import { setImmediate as nextTurn, setTimeout as sleep } from "node:timers/promises";
 import { candidateKey, type ResponseHeader, rangeOp, withdrawalOfUntouched } from "../../protocol/index.js";
 import { StoreError } from "../errors.js";
 import { checkClockOnRead } from "../expiry.js";
@@ -16,6 +17,8 @@ import { followOwnKey } from "./own-key.js";
 export const WATCH_AFTER_MS = 20;
 /** After this long, the release falls back to revoking the lease. */
 const WITHDRAW_MS = 2000;
+/** How long this store's own deletion of the key may postpone the loss. */
+const OWN_DELETION_MS = 100;
 
 export class Claim {
   readonly lease: Lease;
@@ -31,6 +34,8 @@ export class Claim {
   /** Created on first use, because most short locks never read their signal, and a controller is costly. */
   #controller: AbortController | null = null;
   #watchTimer: NodeJS.Timeout | null = null;
+  /** Set once this store has asked to delete the key. Resolves when the caller has had the chance to release the lock. */
+  #ownDeletion: Promise<unknown> | null = null;
   #isReleased = false;
   #reason: unknown = null;
   #released: Promise<void> | null = null;
@@ -74,15 +79,29 @@ export class Claim {
 
   /** From now on, the deletion of the key ends the claim. `confirmed` is the header of the response that proved ownership. */
   hold(confirmed: ResponseHeader): void {
+    if (!this.#isReleased) this.#context.held.add(this);
     this.#watchTimer = setTimeout(() => {
       this.#watchTimer = null;
       void followOwnKey(this.#context, this, confirmed);
     }, WATCH_AFTER_MS).unref();
   }
 
+  /**
+   * Notes a `deleteAll` of this store that covers the key. A function may end by deleting everything below its lock's name, and
+   * must not fail because the event of that deletion overtakes the response.
+   */
+  expectDeletion(deletion: Promise<unknown>): void {
+    const settled = deletion.catch(() => undefined).then(() => nextTurn());
+    this.#ownDeletion = Promise.race([settled, sleep(OWN_DELETION_MS, undefined, { ref: false })]);
+  }
+
   /** Has no effect after the release, because the lease may serve another claim by then. */
   lose(reason: string): void {
-    if (!this.#isReleased) this.lease.lose("lost", reason);
+    const lose = (): void => {
+      if (!this.#isReleased) this.lease.lose("lost", reason);
+    };
+    if (this.#ownDeletion === null) lose();
+    else void this.#ownDeletion.then(lose);
   }
 
   /** Never rejects. */
@@ -90,6 +109,7 @@ export class Claim {
     if (!this.#isReleased) {
       if (this.lease.ended.aborted) this.#reason = this.lease.ended.reason;
       this.#isReleased = true;
+      this.#context.held.delete(this);
       if (this.#watchTimer !== null) clearTimeout(this.#watchTimer);
       if (this.#controller !== null) this.lease.ended.removeEventListener("abort", this.#abort);
       this.#abort();
@@ -114,7 +134,8 @@ export class Claim {
     try {
       const { succeeded, responses, isRepeated } = await this.#context.withdrawals.submit(part, { timeoutMs: WITHDRAW_MS });
       const found = responses[0]?.kind === "range" ? responses[0].response.kvs[0] : undefined;
-      this.wasDeletedUnnoticed = !succeeded && !isRepeated && this.#watchTimer !== null && found?.createRevision !== token;
+      const wasUnwatched = this.#watchTimer !== null && this.#ownDeletion === null;
+      this.wasDeletedUnnoticed = !succeeded && !isRepeated && wasUnwatched && found?.createRevision !== token;
       return succeeded;
     } catch {
       return false;

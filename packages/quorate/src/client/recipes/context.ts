@@ -3,6 +3,7 @@ import type { Calls } from "../calls.js";
 import { Leases } from "../lease.js";
 import { Watches } from "../watch/watches.js";
 import { Batcher } from "./batcher.js";
+import type { Claim } from "./claim.js";
 import { LeasePool } from "./lease-pool.js";
 import { QueueViews } from "./queue-views.js";
 
@@ -13,6 +14,8 @@ export interface LockContext {
   /** For held locks and mirrors, which must not keep the process alive. */
   readonly backgroundWatches: Watches;
   readonly pool: LeasePool;
+  /** The claims that hold a lock or a permit, until they are released. */
+  readonly held: Set<Claim>;
   readonly entries: Batcher;
   readonly withdrawals: Batcher;
   readonly queueViews: QueueViews;
@@ -27,6 +30,7 @@ export function createLockContext(calls: Calls): LockContext {
     watches,
     backgroundWatches: new Watches(calls, true),
     pool: new LeasePool(leases),
+    held: new Set(),
     entries: new Batcher(calls),
     withdrawals: new Batcher(calls),
     queueViews: new QueueViews(calls, watches),

@@ -126,7 +126,9 @@ export class Applicant {
     if (silent.length > 0) {
       const shown = silent.slice(0, 5);
       const failures = new Set(shown.map((address) => neighbors.failureAt(address)));
-      const details = [...failures].map((failure) => `${shown.filter((address) => neighbors.failureAt(address) === failure).join(", ")}: ${failure}`);
+      const details = [...failures].map(
+        (failure) => `${shown.filter((address) => neighbors.failureAt(address) === failure).join(", ")}: ${failure}`,
+      );
       return `waiting for ${silent.length} of the ${discovered.length} discovered addresses, which may hold data (${details.join("; ")})`;
     }
     if (!settings.mayBootstrap) return "no discovered replica belongs to a cluster, and bootstrap is disabled";
