@@ -2,7 +2,9 @@
 import { setTimeout } from "node:timers/promises";
 import { openStore } from "quorate";
 
-const { id, hasLoad, options } = JSON.parse(process.argv[2] ?? "{}");
+/** @type {unknown} */
+const given = JSON.parse(process.argv[2] ?? "{}");
+const { id, hasLoad, options } = /** @type {{ id: number, hasLoad: boolean, options: import("quorate").StoreOptions }} */ (given);
 /** @param {string} type @param {object} [fields] */
 const say = (type, fields) => console.log(JSON.stringify({ type, at: Number(process.hrtime.bigint()) / 1e6, ...fields }));
 /** @param {object} _fields @param {string} message */

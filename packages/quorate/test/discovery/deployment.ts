@@ -1,10 +1,10 @@
 /** A deployment of real application processes, each on a loopback address of its own, with a DNS server that lists them. */
+import { deepStrictEqual } from "node:assert";
 import { randomBytes } from "node:crypto";
 import { rmSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { type Child, type DnsServer, freePorts, Processes, startDnsServer, until } from "@quorate/test-support";
-import { expect } from "vitest";
 import { connect, type Store, type StoreOptions } from "../../src/index.js";
 
 const APP = fileURLToPath(new URL("./app.mjs", import.meta.url));
@@ -135,7 +135,7 @@ export class Deployment implements AsyncDisposable {
     for (const { child } of pods) child.kill(signal);
     for (const { child, placement } of pods) {
       const end = await child.ended;
-      if (signal === "SIGTERM") expect(end, child.errors).toEqual({ code: 0, signal: null });
+      if (signal === "SIGTERM") deepStrictEqual(end, { code: 0, signal: null }, `${JSON.stringify(end)} ${child.errors}`);
       if (disk === "delete") rmSync(placement.directory, { recursive: true, force: true });
       this.#listed.delete(placement.host);
     }
@@ -190,13 +190,13 @@ export class Deployment implements AsyncDisposable {
     const acknowledged = this.#all.flatMap(({ id, written }) => Array.from({ length: written }, (_, n) => `load/${id}/${n + 1}`));
     await using client = this.connect();
     const stored = new Set((await client.list("load/")).map(({ key }) => key));
-    expect(acknowledged.filter((key) => !stored.has(key))).toEqual([]);
-    expect(this.#all.flatMap(({ violations }) => violations)).toEqual([]);
+    const lost = acknowledged.filter((key) => !stored.has(key));
+    const violations = this.#all.flatMap((pod) => pod.violations);
     const holds = this.#all.flatMap((pod) => pod.holds).sort((one, other) => one.from - other.from);
     const conflicts = holds.filter(
       ({ from, token }, place) => from < (holds[place - 1]?.until ?? 0) || token <= (holds[place - 1]?.token ?? 0),
     );
-    expect(conflicts).toEqual([]);
+    deepStrictEqual({ lost, violations, conflicts }, { lost: [], violations: [], conflicts: [] });
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
