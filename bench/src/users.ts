@@ -21,7 +21,7 @@ const OTHER_ETCD = "3.7.5";
 
 const HELP = `Usage: npm run bench -- users [options]
 
-Measures Quorate, etcd and Redlock on default settings. All rows take about six minutes. A peer that is missing is skipped.
+Measures Quorate, etcd and Redlock on default settings. All rows take about ten minutes. A peer that is missing is skipped.
 
   --rows <list>            rows to measure, separated by commas (default: all)
   --peers <list>           any of ${Object.keys(PEERS).join(", ")}, or none (default: all)
