@@ -138,7 +138,7 @@ export const CLIENT_LEASES: readonly StoreMutant[] = [
       id: "CE22",
       title: "after a pause, callbacks run before the signal fires",
       find: "hook.enable();",
-      replace: "",
+      replace: "hook.disable();",
       caughtBy: { file: "client/pause.test.ts", test: "time in which the machine slept" },
     },
   ]),
