@@ -23,7 +23,7 @@ export interface RequestOptions {
 }
 
 export interface InternalOptions extends RequestOptions {
-  /** Called before each attempt that may execute anew. A retry in a session may return the result of an earlier attempt. */
+  /** Called before each attempt that may execute again. A retry in a session may return the result of an earlier attempt. */
   readonly onSend?: () => void;
   /** Marks a cleanup call, which is still allowed while the store is closing. */
   readonly whileClosing?: boolean;

@@ -1,6 +1,6 @@
 /**
  * Decides which of the processes that share a directory runs its member. The owner holds a lock on the socket folder, which the
- * kernel releases when it exits. This only saves the others from starting a server in vain: the lock on the data directory itself
+ * kernel releases when it exits. This only saves the others from a failed server start: the lock on the data directory itself
  * is what keeps two nodes from writing to it.
  *
  * Each of the other processes keeps an idle connection to the owner, and tries to take the lock when that connection closes. No
