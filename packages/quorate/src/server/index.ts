@@ -7,6 +7,7 @@ export type { Reply } from "../transport/grpc/frame.js";
 export type { Method, Routes, StreamCall, StreamListener } from "../transport/grpc/router.js";
 export { type GrpcLimits, GrpcServer } from "../transport/grpc/server.js";
 export { GrpcCode, GrpcError } from "../transport/grpc/status.js";
+export type { AuthOptions, JwtOptions } from "./auth-options.js";
 export type { ConsoleOptions } from "./console/options.js";
 export { describeEvent, type EventLine } from "./log/event-lines.js";
 export { RepeatedWarnings } from "./log/repeated-warnings.js";

@@ -6,6 +6,7 @@ import { type Discover, type DiscoveryOptions, type Founder, type PeerTlsOptions
 import { checkAddress, checkName, checkOptionNames, invalid, isEveryAddress } from "@quorate/raft/runtime";
 import { type AutoCompaction, schemeMismatch, splitPeerUrl } from "../api/index.js";
 import { KvMachine } from "../store/index.js";
+import type { AuthOptions } from "./auth-options.js";
 import { type ConsoleOptions, checkConsoleOptions } from "./console/options.js";
 import { type ClientTlsOptions, checkTlsOptions, schemeOf } from "./tls/options.js";
 
@@ -105,6 +106,8 @@ export interface ServerOptions extends Omit<DiscoveryOptions, "discover"> {
   readonly watchProgressNotifyIntervalMs?: number;
   /** Serves the web console at /console on the client port. It is read-only unless you pass `{ actions: true }`. Default false. */
   readonly console?: boolean | ConsoleOptions;
+  /** Settings for tokens and password hashes. */
+  readonly auth?: AuthOptions;
 }
 
 /** Lists every option, so that the compiler reports one that is missing here. */
@@ -143,6 +146,7 @@ const NAMES: { readonly [Name in keyof ServerOptions]-?: true } = {
   maxConnections: true,
   watchProgressNotifyIntervalMs: true,
   console: true,
+  auth: true,
 };
 export const SERVER_OPTION_NAMES: readonly string[] = Object.keys(NAMES);
 const NEEDED = '{ name: "a", cluster: [{ name: "a", address: "127.0.0.1:2380" }], directory: "data/a" }';
