@@ -59,7 +59,7 @@ export {
   type WriteOptions,
 } from "./client/index.js";
 export type { EmbeddedStore, Logger, StoreOptions } from "./embedded/index.js";
-export type { AuthOptions, ClientTlsOptions, ConsoleOptions, JwtOptions, Readiness, ServerOptions } from "./server/index.js";
+export type { AuthOptions, ClientTlsOptions, ConsoleOptions, GatewayOptions, JwtOptions, Readiness, ServerOptions } from "./server/index.js";
 
 /** A running server. */
 export interface QuorateServer extends AsyncDisposable {

@@ -13,6 +13,7 @@ import { addConsoleOptions } from "./console-options.js";
 import { type DevArgs, type DevPlan, devPlan } from "./dev-plan.js";
 import { addDiscoveryOptions } from "./discovery-options.js";
 import { describeFailure, type ExitCode } from "./failure.js";
+import { addGatewayOptions } from "./gateway-options.js";
 import { addHelpCommands } from "./help-command.js";
 import { notes } from "./help-notes.js";
 import { addHold } from "./hold/commands.js";
@@ -240,6 +241,7 @@ function addServe(program: Command, actions: Actions, ended: (code: ExitCode) =>
     .addHelpText("after", notes(SERVE_HELP))
     .action(async (args: ServeArgs) => ended(await actions.serve(serveSettings(args), args.jsonStatus === true)));
   addDiscoveryOptions(serve);
+  addGatewayOptions(serve);
   addConsoleOptions(serve);
   addSpaceOptions(serve);
   addServeTls(serve);

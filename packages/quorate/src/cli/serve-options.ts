@@ -2,16 +2,18 @@
 import type { DiscoveryOptions } from "@quorate/raft";
 import { PEER_TLS_FLAGS, schemeMismatch, splitPeerUrl } from "../api/cluster/peer-url.js";
 import type { ConsoleOptions } from "../server/console/options.js";
+import type { GatewayOptions } from "../server/gateway/options.js";
 import { type ConsoleArgs, consoleSettings } from "./console-options.js";
 import { type DiscoveryArgs, discoverySettings } from "./discovery-options.js";
 import { parseDuration } from "./duration.js";
 import { usage } from "./failure.js";
+import { type GatewayArgs, gatewaySettings } from "./gateway-options.js";
 import { type TlsArgs, type TlsSettings, tlsSettings } from "./serve-tls.js";
 import { type SpaceArgs, type SpaceSettings, spaceSettings } from "./space-options.js";
 import { checkAddress, checkUrl, isEveryHost, type Member, parseCluster, parseWhole, shown, splitAddress } from "./values.js";
 
 /** The options as given on the command line, in variables or in the config file. */
-export interface ServeArgs extends SpaceArgs, TlsArgs, DiscoveryArgs, ConsoleArgs {
+export interface ServeArgs extends SpaceArgs, TlsArgs, DiscoveryArgs, GatewayArgs, ConsoleArgs {
   readonly name?: string;
   readonly cluster?: string;
   readonly data: string;
@@ -62,6 +64,7 @@ export interface ServeSettings extends SpaceSettings, TlsSettings, Partial<Disco
   readonly memoryBytes?: number;
   readonly maxConnections?: number;
   readonly watchProgressNotifyIntervalMs?: number;
+  readonly gateway?: false | GatewayOptions;
   readonly console?: ConsoleOptions;
 }
 
@@ -100,6 +103,7 @@ export function serveSettings(args: ServeArgs): ServeSettings {
     ...number("maxConnections", "--max-connections", args.maxConnections),
     ...progressInterval(args.watchProgressNotifyInterval),
     ...spaceSettings(args),
+    ...gatewaySettings(args),
     ...consoleSettings(args),
   };
 }

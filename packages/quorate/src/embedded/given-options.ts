@@ -5,13 +5,13 @@
 import { inspect } from "node:util";
 import { checkOptionNames } from "@quorate/raft/runtime";
 import { fromRaftError, invalid } from "../client/index.js";
-import { SERVER_OPTION_NAMES } from "../server/index.js";
+import { checkGatewayOptions, type GatewayOptions, SERVER_OPTION_NAMES } from "../server/index.js";
 import type { StoreOptions } from "./options.js";
 
 const SWITCHES = ["shared", "thread", "waitUntilReady", "metrics"];
 const DISCOVERY = ["discover", "expect", "bootstrap", "voters", "minVoters", "replaceAfterMs", "insecure"];
 /** The options that earlier releases ignored. */
-const NEWER = [...SWITCHES, ...DISCOVERY, "singleNode", "logger", "secret", "console"];
+const NEWER = [...SWITCHES, ...DISCOVERY, "singleNode", "logger", "secret", "gateway", "console"];
 const OLDER = [...SERVER_OPTION_NAMES.filter((name) => !NEWER.includes(name)), "codec", "signal"];
 const NEEDED = '{ directory: "data" }';
 
@@ -31,7 +31,7 @@ export function readOptions(given: StoreOptions<unknown>): GivenOptions {
   const warnings: string[] = [];
   for (const [name, value] of Object.entries(given) as [string, unknown][]) {
     const isKnown = OLDER.includes(name) || NEWER.includes(name);
-    const warning = isKnown ? wrongSwitch(name, value) : misspelling(name, value, given);
+    const warning = isKnown ? (wrongSwitch(name, value) ?? wrongGateway(name, value)) : misspelling(name, value, given);
     if (warning !== null) warnings.push(warning);
     else if (isKnown || given.thread !== true || canClone(value)) kept.push([name, value]);
   }
@@ -44,6 +44,17 @@ function wrongSwitch(name: string, value: unknown): string | null {
   // Such a value comes from an environment variable and is meant for us, unless it switches the application's own metrics.
   if (name !== "metrics" && (value === "true" || value === "false")) throw invalid(problem);
   return `${problem}, so it is ignored`;
+}
+
+/** An application may well have a gateway of its own, such as for payments. */
+function wrongGateway(name: string, value: unknown): string | null {
+  try {
+    if (name === "gateway") checkGatewayOptions(value as GatewayOptions);
+    return null;
+  } catch {
+    // The value is not shown, because it may contain the application's credentials.
+    return "gateway is ignored: it must be true, false, or an object with the arrays allowedOrigins and allowedHosts";
+  }
 }
 
 function misspelling(name: string, value: unknown, given: object): string | null {

@@ -9,6 +9,7 @@ export { type GrpcLimits, GrpcServer } from "../transport/grpc/server.js";
 export { GrpcCode, GrpcError } from "../transport/grpc/status.js";
 export type { AuthOptions, JwtOptions } from "./auth-options.js";
 export type { ConsoleOptions } from "./console/options.js";
+export { checkGatewayOptions, type GatewayOptions } from "./gateway/options.js";
 export { describeEvent, type EventLine } from "./log/event-lines.js";
 export { RepeatedWarnings } from "./log/repeated-warnings.js";
 export { untilReplayed } from "./member-tasks.js";

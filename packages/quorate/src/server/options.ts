@@ -8,6 +8,7 @@ import { type AutoCompaction, schemeMismatch, splitPeerUrl } from "../api/index.
 import { KvMachine } from "../store/index.js";
 import type { AuthOptions } from "./auth-options.js";
 import { type ConsoleOptions, checkConsoleOptions } from "./console/options.js";
+import { checkGatewayOptions, type GatewayOptions } from "./gateway/options.js";
 import { type ClientTlsOptions, checkTlsOptions, schemeOf } from "./tls/options.js";
 
 /** Options of `openServer`. */
@@ -104,6 +105,8 @@ export interface ServerOptions extends Omit<DiscoveryOptions, "discover"> {
    * The interval between progress notifications for an idle watch that requested them. At least 100. Default 600,000, as in etcd.
    */
   readonly watchProgressNotifyIntervalMs?: number;
+  /** Serves etcd's JSON gateway at /v3 on the client port. Web pages cannot call it unless you allow their origin. Default true. */
+  readonly gateway?: boolean | GatewayOptions;
   /** Serves the web console at /console on the client port. It is read-only unless you pass `{ actions: true }`. Default false. */
   readonly console?: boolean | ConsoleOptions;
   /** Settings for tokens and password hashes. */
@@ -145,6 +148,7 @@ const NAMES: { readonly [Name in keyof ServerOptions]-?: true } = {
   memoryBytes: true,
   maxConnections: true,
   watchProgressNotifyIntervalMs: true,
+  gateway: true,
   console: true,
   auth: true,
 };
@@ -172,6 +176,7 @@ export function checkServerOptions(options: ServerOptions): ListenAddress {
   if (typeof options.directory !== "string")
     throw invalid('directory is missing: set it to the data directory of this node, such as "data/a"');
   checkTlsOptions(options);
+  checkGatewayOptions(options.gateway);
   checkConsoleOptions(options.console);
   checkRange("maxConnections", options.maxConnections, 1, 2 ** 31 - 1);
   checkRange(
