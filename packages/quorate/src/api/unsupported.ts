@@ -17,8 +17,6 @@ const AUTH_METHODS = [
   ...["RoleAdd", "RoleGet", "RoleList", "RoleDelete", "RoleGrantPermission", "RoleRevokePermission"],
 ];
 
-/** etcd serves its API as JSON below these paths, by version. */
-const GATEWAY = /^\/v3(alpha|beta)?\//;
 const VERSION_2 = /^\/v2\//;
 
 export class UnsupportedApi {
@@ -41,9 +39,8 @@ export class UnsupportedApi {
 
   /** The response for an HTTP path of an unimplemented part, or null for any other path. */
   page(path: string): HttpResponse | null {
-    const part = GATEWAY.test(path) ? "the JSON gateway" : VERSION_2.test(path) ? "version 2 of the API" : null;
-    if (part === null) return null;
-    const message = this.#refusal(part, path.slice(0, 100));
+    if (!VERSION_2.test(path)) return null;
+    const message = this.#refusal("version 2 of the API", path.slice(0, 100));
     // The error format of etcd's gateway.
     return jsonResponse(501, { error: message, code: GrpcCode.UNIMPLEMENTED, message });
   }

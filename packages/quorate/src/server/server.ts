@@ -21,6 +21,8 @@ import { httpRouter } from "../transport/http/router.js";
 import { ClientPort } from "../transport/port/client-port.js";
 import { ConnectionLimit, chooseConnectionLimit, descriptorLimit } from "../transport/port/connection-limit.js";
 import type { ProcessControl } from "./console/options.js";
+import { Gateway } from "./gateway/gateway.js";
+import { withHostCheck } from "./gateway/guard.js";
 import { httpRoutes } from "./http/routes.js";
 import { LeaderWatch } from "./leader-watch.js";
 import { listen } from "./listen.js";
@@ -144,9 +146,14 @@ export async function openServer(options: ServerOptions, extras: ServerExtras = 
   const ready = new Promise<void>((resolve) => {
     setReady = resolve;
   });
+  const gateway = new Gateway(hasClientPort && (options.gateway ?? true), grpc.host, ready);
+  pipeline.register(gateway.routes(pipeline.endpoints));
   const port = new ClientPort({
     grpc,
-    http: httpRouter(pipeline.httpRoutes, (path) => unsupported.page(path)),
+    http: withHostCheck(
+      httpRouter(pipeline.httpRoutes, (path) => gateway.page(path) ?? unsupported.page(path)),
+      options.gateway,
+    ),
     guard,
     ready,
     connections,
@@ -203,6 +210,7 @@ export async function openServer(options: ServerOptions, extras: ServerExtras = 
       leaders.stop();
       webConsole?.stop();
       guard.stop();
+      await gateway.stop(GRACE_MS);
       await port.stop(GRACE_MS);
       await opened.close(leave);
       await published;

@@ -20,15 +20,15 @@ test("a client that gives a password is told that there are no users, each time,
   expect(log.splice(0)).toEqual([`a client asked for /etcdserverpb.Auth/Authenticate, and ${text}`]);
 });
 
-test("a client of the JSON gateway gets an error that it can read", async () => {
+test("a client of the v2 API gets an error that it can read", async () => {
   const ask = (path: string) => fetch(`http://127.0.0.1:${single.port}${path}`, { method: "POST", body: "{}" });
-  const text = "quorate does not have this part of etcd's API: the JSON gateway";
-  for (const path of ["/v3/kv/range", "/v3alpha/kv/put", "/v3beta/watch"]) {
+  const text = "quorate does not have this part of etcd's API: version 2 of the API";
+  for (const path of ["/v2/keys/a", "/v2/members"]) {
     const answer = await ask(path);
     expect(answer.status).toBe(501);
     expect(await answer.json()).toEqual({ error: text, code: GrpcCode.UNIMPLEMENTED, message: text });
   }
-  expect(log.splice(0)).toEqual([`a client asked for /v3/kv/range, and ${text}`]);
+  expect(log.splice(0)).toEqual([`a client asked for /v2/keys/a, and ${text}`]);
   expect((await ask("/v4/kv/range")).status).toBe(404);
   expect(log).toEqual([]);
 });

@@ -13,6 +13,8 @@ import type { HttpRoute } from "../../transport/http/route.js";
 interface Traits {
   /** The endpoint responds before the member has opened its node, as health checks must. */
   readonly servesWhileStarting?: true;
+  /** The route only translates requests for the gRPC method with this path, whose interceptors then decide on them. */
+  readonly forwardsTo?: string;
 }
 
 export type RpcEndpoint = Method &

@@ -101,6 +101,11 @@ export class GrpcServer {
     };
   }
 
+  /** The limits and budgets, which the JSON gateway shares. */
+  get host(): CallHost {
+    return this.#host;
+  }
+
   /** Open calls, and cancelled ones that the server still works on. */
   get calls(): number {
     return this.#host.calls;

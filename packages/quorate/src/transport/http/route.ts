@@ -1,6 +1,8 @@
 /** The interface between HTTP/1.1 handlers and the router. */
+import type { IncomingMessage, ServerResponse } from "node:http";
 import type { Readable } from "node:stream";
 import type { CallContext, ErrorMapper } from "../context.js";
+import { GrpcCode, type GrpcError } from "../grpc/status.js";
 
 export interface HttpRequest {
   readonly query: URLSearchParams;
@@ -24,15 +26,42 @@ export interface HttpResponse {
 /** A thrown GrpcError becomes a text response with the corresponding HTTP status. Any other error closes the connection. */
 export type HttpHandler = (request: HttpRequest, context: CallContext) => HttpResponse | Promise<HttpResponse>;
 
+/** Takes the place of a response, for a route that streams in both directions. */
+export interface HttpTakeover {
+  /** Resolves with null once it has written the response itself, or with a response for the router to send. */
+  takeOver(request: IncomingMessage, response: ServerResponse): Promise<HttpResponse | null>;
+}
+
 export interface HttpRoute {
   readonly kind: "http";
-  readonly method: "GET" | "POST";
+  readonly method: "GET" | "POST" | "OPTIONS";
   /** Matched exactly. */
   readonly path: string;
-  readonly handle: HttpHandler;
+  readonly handle: (request: HttpRequest, context: CallContext) => ReturnType<HttpHandler> | HttpTakeover;
   readonly mapError?: ErrorMapper;
   /** The body of the 405 response to another method. Default: "Method Not Allowed". */
   readonly wrongMethodText?: (method: string) => string;
+}
+
+/** HTTP statuses by gRPC code, as in google.rpc.Code. All other codes are 500. */
+const HTTP_STATUSES: ReadonlyMap<number, number> = new Map([
+  [GrpcCode.CANCELLED, 499],
+  [GrpcCode.INVALID_ARGUMENT, 400],
+  [GrpcCode.DEADLINE_EXCEEDED, 504],
+  [GrpcCode.NOT_FOUND, 404],
+  [GrpcCode.ALREADY_EXISTS, 409],
+  [GrpcCode.PERMISSION_DENIED, 403],
+  [GrpcCode.RESOURCE_EXHAUSTED, 429],
+  [GrpcCode.FAILED_PRECONDITION, 400],
+  [GrpcCode.ABORTED, 409],
+  [GrpcCode.OUT_OF_RANGE, 400],
+  [GrpcCode.UNIMPLEMENTED, 501],
+  [GrpcCode.UNAVAILABLE, 503],
+  [GrpcCode.UNAUTHENTICATED, 401],
+]);
+
+export function httpStatusOf({ code }: GrpcError): number {
+  return HTTP_STATUSES.get(code) ?? 500;
 }
 
 export function textResponse(status: number, line: string): HttpResponse {

@@ -5,26 +5,9 @@ import { pipeline } from "node:stream/promises";
 import { callerOf } from "../caller.js";
 import { type CallContext, mappedError } from "../context.js";
 import { GrpcCode, GrpcError } from "../grpc/status.js";
-import { type HttpResponse, type HttpRoute, textResponse } from "./route.js";
+import { type HttpResponse, type HttpRoute, httpStatusOf, textResponse } from "./route.js";
 
 const NOT_FOUND = textResponse(404, "404 page not found");
-
-/** HTTP statuses by gRPC code, as in google.rpc.Code. All other codes are 500. */
-const HTTP_STATUSES: ReadonlyMap<number, number> = new Map([
-  [GrpcCode.CANCELLED, 499],
-  [GrpcCode.INVALID_ARGUMENT, 400],
-  [GrpcCode.DEADLINE_EXCEEDED, 504],
-  [GrpcCode.NOT_FOUND, 404],
-  [GrpcCode.ALREADY_EXISTS, 409],
-  [GrpcCode.PERMISSION_DENIED, 403],
-  [GrpcCode.RESOURCE_EXHAUSTED, 429],
-  [GrpcCode.FAILED_PRECONDITION, 400],
-  [GrpcCode.ABORTED, 409],
-  [GrpcCode.OUT_OF_RANGE, 400],
-  [GrpcCode.UNIMPLEMENTED, 501],
-  [GrpcCode.UNAVAILABLE, 503],
-  [GrpcCode.UNAUTHENTICATED, 401],
-]);
 
 /** `fallback` may replace the 404 response for a path that has no route. */
 export function httpRouter(routes: readonly HttpRoute[], fallback: (path: string) => HttpResponse | null): RequestListener {
@@ -57,11 +40,13 @@ async function serve(
   const caller = callerOf("http", request.socket);
   const context: CallContext = { path: route.path, caller, metadata: request.headers, timeoutMs: null };
   try {
-    await send(response, await route.handle({ query, readBody: (maxBytes) => readBody(request, maxBytes) }, context));
+    const handled = await route.handle({ query, readBody: (maxBytes) => readBody(request, maxBytes) }, context);
+    const result = "takeOver" in handled ? await handled.takeOver(request, response) : handled;
+    if (result !== null) await send(response, result);
   } catch (thrown) {
     const error = mappedError(route, thrown, context);
     if (!(error instanceof GrpcError) || response.headersSent) throw error;
-    await send(response, textResponse(HTTP_STATUSES.get(error.code) ?? 500, error.message));
+    await send(response, textResponse(httpStatusOf(error), error.message));
   } finally {
     request.resume();
   }

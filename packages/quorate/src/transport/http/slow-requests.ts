@@ -2,13 +2,26 @@
  * Closes HTTP/1.1 connections whose request does not complete in time. Node's server does this only for sockets that it accepted
  * itself, but the client port hands it sockets that are already accepted.
  */
-import type { Server } from "node:http";
+import type { IncomingMessage, Server } from "node:http";
 import type { Duplex } from "node:stream";
 
 const TIMEOUT_RESPONSE = "HTTP/1.1 408 Request Timeout\r\nConnection: close\r\n\r\n";
 
+/**
+ * An idle connection is closed after this part of the timeout. Node's default of five seconds is a common polling interval, and a
+ * request that is sent while its connection closes fails.
+ */
+const KEEP_ALIVE_PART = 0.8;
+
+const timers = new WeakMap<Duplex, NodeJS.Timeout>();
+
+/** Exempts a request whose body is a stream of messages, which may stay open indefinitely. */
+export function allowOpenBody({ socket }: IncomingMessage): void {
+  clearTimeout(timers.get(socket));
+}
+
 export function limitRequestTime(server: Server, timeoutMs: number): void {
-  const timers = new Map<Duplex, NodeJS.Timeout>();
+  server.keepAliveTimeout = Math.floor(KEEP_ALIVE_PART * timeoutMs);
   const begin = (socket: Duplex): void => {
     clearTimeout(timers.get(socket));
     if (socket.destroyed) return;

@@ -1,0 +1,68 @@
+/**
+ * Keeps web pages from using the server through a visitor's browser.
+ *
+ * A page can send a POST to any address without a CORS preflight, and the content type proves nothing, because curl sends that of
+ * a form. But browsers add an Origin header to every POST, and a page cannot remove it. The gateway therefore rejects all origins
+ * that are not listed. That includes the server's own, which is what a page has after DNS rebinding, so programs can use any host
+ * name. A WebSocket handshake is a GET, which no gateway route accepts.
+ */
+import type { RequestListener } from "node:http";
+import { isIP } from "node:net";
+import { type Metadata, metadataValue } from "../../transport/context.js";
+import { GrpcCode, GrpcError } from "../../transport/grpc/status.js";
+import type { GatewayOptions } from "./options.js";
+
+const MAX_QUOTED = 100;
+
+/** The CORS headers of a response, or the reason to reject the request. */
+export type OriginCheck = (headers: Metadata) => Readonly<Record<string, string>> | GrpcError;
+
+export function originCheck({ allowedOrigins = [] }: GatewayOptions): OriginCheck {
+  const allowed = new Set(allowedOrigins.map((origin) => (origin === "*" ? origin : canonicalOrigin(origin))));
+  return (headers) => {
+    const origin = metadataValue(headers, "origin");
+    // Sec-Fetch-Site also identifies a browser, in case an extension has removed the origin.
+    if (origin === undefined && headers["sec-fetch-site"] === undefined) return {};
+    if (allowed.has("*")) return { "access-control-allow-origin": "*" };
+    if (origin !== undefined && allowed.has(origin)) return { "access-control-allow-origin": origin, vary: "origin" };
+    return new GrpcError(
+      GrpcCode.PERMISSION_DENIED,
+      `web pages of the origin ${quoted(origin ?? "null")} may not call this server: allow it with --gateway-origins (--cors with quorate etcd, gateway.allowedOrigins in a program)`,
+    );
+  };
+}
+
+/** As browsers write it: in lower case, and without a default port. */
+function canonicalOrigin(origin: string): string {
+  const { protocol, host } = new URL(origin);
+  return `${protocol}//${host}`;
+}
+
+/**
+ * Implements `allowedHosts` for all HTTP routes. A page that has rebound its name sends no Origin with a GET, so only the Host
+ * header can keep it from reading the metrics and the member list. With TLS, the certificate already prevents that.
+ */
+export function withHostCheck(serve: RequestListener, options: boolean | GatewayOptions | undefined): RequestListener {
+  const names = typeof options === "object" ? (options.allowedHosts ?? []) : [];
+  if (names.length === 0 || names.includes("*")) return serve;
+  const allowed = new Set(["localhost", ...names].map(canonicalHost));
+  return (request, response) => {
+    const header = request.headers.host ?? "";
+    const [, bracketed, plain] = /^(?:\[([\da-f:.]+)\]|([\w.-]+))(?::\d{1,5})?$/i.exec(header) ?? [];
+    const host = canonicalHost(bracketed ?? plain ?? "");
+    if ("encrypted" in request.socket || isIP(host) !== 0 || allowed.has(host)) return serve(request, response);
+    request.resume();
+    response.writeHead(421, { "content-type": "text/plain; charset=utf-8", "x-content-type-options": "nosniff" });
+    response.end(
+      `this server does not accept the host name ${quoted(header)}: allow it with --gateway-hosts (--host-whitelist with quorate etcd, gateway.allowedHosts in a program)\n`,
+    );
+  };
+}
+
+function canonicalHost(host: string): string {
+  return host.toLowerCase().replace(/\.$/, "");
+}
+
+function quoted(text: string): string {
+  return JSON.stringify(text.slice(0, MAX_QUOTED));
+}
