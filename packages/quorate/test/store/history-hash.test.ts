@@ -59,6 +59,39 @@ describe("the hash of a history", () => {
     expect(hashOf(store, 9)).toBe("etcdserver: mvcc: required revision has been compacted");
   });
 
+  it("is etcd 3.7's at the revision of a compaction, and includes what the compaction deleted", () => {
+    const store = written();
+    store.delete({ key: "a", rangeEnd: "z" });
+    const revisions = [4, 5, 7, 8, 9, 10];
+    for (const revision of revisions) store.compact(revision);
+    expect(revisions.map((revision) => inOneGo(store.machine.hashingHistory(revision)))).toMatchObject([
+      { hash: 2069675932, compactedRevision: -1 },
+      { hash: 1468967122, compactedRevision: 4 },
+      { hash: 2311731818, compactedRevision: 5 },
+      { hash: 1329134275, compactedRevision: 7 },
+      { hash: 1091848331, compactedRevision: 8 },
+      { hash: 424488534, compactedRevision: 9 },
+    ]);
+    expect(hashOf(store, 6)).toBe("etcdserver: mvcc: required revision has been compacted");
+  });
+
+  it("stays the same at the revision of a compaction while memory is freed, for ten compactions", () => {
+    const store = new TestStore();
+    for (let count = 0; count < 100; count += 1) store.put({ key: `k${count % 3}`, value: "v".repeat(50_000) });
+    const before = hashOf(store, 90);
+    store.compact(90);
+    expect(hashOf(store, 90)).toBe(before);
+    for (let revision = 91; revision < 100; revision += 1) store.compact(revision);
+    while (store.machine.tidying) store.machine.tidy();
+    expect(hashOf(store, 90)).toBe(before);
+    for (let count = 0; count < 10; count += 1) {
+      store.put({ key: "k", value: "v" });
+      store.compact(store.machine.currentRevision);
+      while (store.machine.tidying) store.machine.tidy();
+    }
+    expect(hashOf(store, 90)).toBe("etcdserver: mvcc: required revision has been compacted");
+  });
+
   it("is that of the first step, however many follow", () => {
     const store = new TestStore();
     for (let key = 0; key < 2 * STEP_KEYS; key += 1) store.put({ key: `k${key}`, value: "v" });

@@ -21,6 +21,7 @@ import { decodeKeyValue } from "../../protocol/kv/response-codec.js";
 import { exactVarintSize, putExactVarint, putVarint, varintSize } from "../../protocol/wire-format.js";
 import { LeaseTable } from "../leases/table.js";
 import { entryReference, findAt, indexEntry, isTombstoneEntry, linkAfter } from "./history.js";
+import { CompactionHashes } from "./history-hash.js";
 import { KeyIndex, NO_SLOT } from "./key-index.js";
 import { keyFieldLength, keyOf, leaseOf } from "./record-fields.js";
 import { NO_RECORD, RecordCursor, type RecordHead, RecordLog } from "./records.js";
@@ -30,6 +31,7 @@ export class MvccStore {
   readonly records = new RecordLog();
   readonly index = new KeyIndex(this.records);
   readonly leases = new LeaseTable();
+  readonly compactionHashes = new CompactionHashes();
   readonly tidying: Tidying;
   /** The revision of the last command that wrote. */
   currentRevision = 1;
@@ -54,7 +56,7 @@ export class MvccStore {
   private readonly probe = new RecordCursor();
 
   constructor() {
-    this.tidying = new Tidying(this.records, this.index, () => {
+    this.tidying = new Tidying(this.records, this.index, this.compactionHashes, () => {
       this.tombstones -= 1;
     });
   }
@@ -161,6 +163,7 @@ export class MvccStore {
    * future.
    */
   compact(revision: number): void {
+    this.compactionHashes.start(this.records, this.compactedRevision, revision);
     this.compactedRevision = revision;
     this.tidying.start(revision);
   }

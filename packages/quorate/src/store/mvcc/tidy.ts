@@ -12,6 +12,7 @@
 
 import type { Steps } from "../steps.js";
 import { indexEntry } from "./history.js";
+import type { CompactionHashes } from "./history-hash.js";
 import { type KeyIndex, NO_SLOT } from "./key-index.js";
 import { keyOf } from "./record-fields.js";
 import { gather, RecordCursor, type RecordLog, recordBytes, SLAB_BYTES, type Slab, walkSlab } from "./records.js";
@@ -25,6 +26,7 @@ const SLABS_A_STEP = 16;
 export class Tidying {
   private readonly records: RecordLog;
   private readonly index: KeyIndex;
+  private readonly hashes: CompactionHashes;
   /** Called when a tombstone was deleted from the index. */
   private readonly forgotten: () => void;
   private readonly cursor = new RecordCursor();
@@ -38,15 +40,16 @@ export class Tidying {
   /** How many slabs had been created at the last call of `keepingUp`. */
   private seen = 0;
 
-  constructor(records: RecordLog, index: KeyIndex, forgotten: () => void) {
+  constructor(records: RecordLog, index: KeyIndex, hashes: CompactionHashes, forgotten: () => void) {
     this.records = records;
     this.index = index;
+    this.hashes = hashes;
     this.forgotten = forgotten;
   }
 
   /** Whether steps are left to take. */
   get busy(): boolean {
-    return this.round < this.wanted || this.position < this.records.slabCount;
+    return this.round < this.wanted || this.position < this.records.slabCount || this.hashes.busy;
   }
 
   /** Requests a round, which starts after the current one. Restarting at every compaction might never reach the newer slabs. */
@@ -75,8 +78,9 @@ export class Tidying {
     }
   }
 
-  /** Visits one slab, at most 1 MiB or one record, in a few tenths of a millisecond. */
+  /** Visits one slab, at most 1 MiB or one record, and advances the compaction's hash by as much. */
   step(): void {
+    this.hashes.step();
     if (this.position >= this.records.slabCount) {
       if (this.round >= this.wanted) return;
       this.round = this.wanted;
