@@ -134,6 +134,11 @@ export class KvMachine implements StateMachine {
     return this.store.leases;
   }
 
+  /** @internal For conversions to and from etcd's snapshot format. Only an offline machine may be modified through it. */
+  get mvcc(): MvccStore {
+    return this.store;
+  }
+
   /** The revision to compact to in order to keep the newest `bytes` of history. */
   revisionBefore(bytes: number): number {
     return this.store.revisionBefore(bytes);
