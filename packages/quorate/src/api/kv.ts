@@ -25,7 +25,7 @@ import {
 import type { CommandKind } from "../store/index.js";
 import type { CallContext } from "../transport/context.js";
 import type { Reply } from "../transport/grpc/frame.js";
-import type { Method, UnaryHandler } from "../transport/grpc/router.js";
+import type { Method, Routes, UnaryHandler } from "../transport/grpc/router.js";
 import { GrpcCode, GrpcError } from "../transport/grpc/status.js";
 import type { Backend } from "./backend.js";
 import { faultError } from "./errors.js";
@@ -33,6 +33,7 @@ import { begin } from "./long-reads.js";
 import { decodeWith } from "./pipeline/decode-request.js";
 import type { RpcEndpoint } from "./pipeline/pipeline.js";
 import { implement } from "./pipeline/service.js";
+import { RangeStream } from "./range-stream.js";
 import { freeCompacted } from "./space/free-compacted.js";
 import { deadlineOf, propose, read, timeoutOf } from "./store-access.js";
 
@@ -40,7 +41,7 @@ import { deadlineOf, propose, read, timeoutOf } from "./store-access.js";
 const MAX_REQUEST_BYTES = 1.5 * 1024 * 1024;
 
 /** These are the hot paths, so they work on bytes with the hand-written codecs. */
-export function kvRoutes(backendNow: () => Backend): RpcEndpoint[] {
+export function kvRoutes(backendNow: () => Backend, methods: Routes): RpcEndpoint[] {
   const unary = (handle: UnaryHandler): Method => ({ kind: "unary", handle });
   return implement(KV, {
     range: unary((request, context) => range(backendNow(), request, context)),
@@ -48,8 +49,7 @@ export function kvRoutes(backendNow: () => Backend): RpcEndpoint[] {
     deleteRange: unary((request, context) => write(backendNow(), "deleteRange", request, context, checkDelete, false)),
     txn: unary((request, context) => txn(backendNow(), request, context)),
     compact: unary((request, context) => compact(backendNow(), request, context)),
-    // See unsupported.ts.
-    rangeStream: null,
+    rangeStream: { kind: "stream", open: (call) => new RangeStream(call, backendNow(), methods) },
   });
 }
 

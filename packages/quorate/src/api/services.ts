@@ -51,7 +51,7 @@ export function createServices({ backend, leader, electionTimeoutMs, watch, inte
   const watches = new WatchService(backendNow, watch);
   const unsupported = new UnsupportedApi(warn);
   pipeline.register([
-    ...kvRoutes(backendNow),
+    ...kvRoutes(backendNow, pipeline.methods),
     ...watches.routes(),
     ...leaseRoutes(backendNow, Math.ceil((MIN_LEASE_TIMEOUTS * electionTimeoutMs) / 1000)),
     ...clusterRoutes(backendNow, warn),

@@ -4,7 +4,6 @@
  */
 
 import type { DescMethod } from "@bufbuild/protobuf";
-import { KV } from "../protocol/gen/kv_pb.js";
 import { Maintenance } from "../protocol/gen/maintenance_pb.js";
 import { pathOf } from "../protocol/rpc.js";
 import { GrpcCode, GrpcError } from "../transport/grpc/status.js";
@@ -32,7 +31,6 @@ export class UnsupportedApi {
     const described = (part: string, method: DescMethod): RpcEndpoint => this.#stub(part, pathOf(method), method);
     return [
       ...AUTH_METHODS.map((name) => this.#stub("users, roles and passwords", `/etcdserverpb.Auth/${name}`, null)),
-      described("ranges as streams", KV.method.rangeStream),
       described("downgrades", Maintenance.method.downgrade),
     ];
   }

@@ -36,6 +36,7 @@ import { type HistoryHash, hashingHistory } from "./mvcc/history-hash.js";
 import { MvccStore } from "./mvcc/mvcc.js";
 import { type Outcome, writingOutcome } from "./mvcc/outcome.js";
 import { estimateBytes, selectingRange, toRangeResponse, writingSelection } from "./mvcc/range.js";
+import { type RangeChunk, readChunk } from "./mvcc/range-chunk.js";
 import { checkPut, createBudget, deletingRange, executePut, executingTxn, type LeaseExists } from "./mvcc/txn.js";
 import { beginDone, encodeFault, headerOf, type ResponseOrigin } from "./results.js";
 import { SnapshotReader } from "./snapshot/reader.js";
@@ -260,6 +261,11 @@ export class KvMachine implements StateMachine {
       if (response !== COMPACTED || request.revision > 0) return response;
     }
     return inOneGo(this.readingRange(request, origin));
+  }
+
+  /** One chunk of a RangeStream. */
+  rangeChunk(request: RangeRequest): RangeChunk | StoreFault {
+    return readChunk(this.store, request);
   }
 
   private *readingRange(request: RangeRequest, origin: ResponseOrigin): Steps<readonly Uint8Array[] | StoreFault> {

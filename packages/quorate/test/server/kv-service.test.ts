@@ -200,7 +200,7 @@ test("a compaction that was made is not called a fault when the node closes befo
   const closed = new RaftError("closed", "the node was closed", { outcome: "not-executed", retry: "elsewhere" });
   const node = { propose: () => Promise.resolve({ result, term: 1 }), read: () => Promise.reject(closed) };
   const backend = { node, origin: () => ({ clusterId: 1n, memberId: 1n, raftTerm: 1 }) } as unknown as Backend;
-  const compact = kvRoutes(() => backend).find(({ path }) => path === "/etcdserverpb.KV/Compact");
+  const compact = kvRoutes(() => backend, new Map()).find(({ path }) => path === "/etcdserverpb.KV/Compact");
   if (compact?.kind !== "unary") throw new Error("there is no Compact");
   const context = { path: "", caller: IN_PROCESS, metadata: {}, timeoutMs: null };
   expect(await compact.handle(command.subarray(1), context)).toBeInstanceOf(Uint8Array);

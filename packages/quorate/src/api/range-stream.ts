@@ -1,0 +1,133 @@
+/**
+ * KV.RangeStream: a range in chunks, all from one revision, at the pace of the client. The last message has the header, `count`
+ * and `more`, so merging all messages gives the response of Range.
+ *
+ * The stream begins with a Range call on behalf of the client that only counts the keys. That call checks the client's permission,
+ * makes the read linearizable and determines the revision. If that revision is compacted meanwhile, the stream fails.
+ *
+ * Source: etcd's server/etcdserver/v3_server.go and api/v3rpc/key.go (3.7), for the messages and errors.
+ */
+import { setImmediate } from "node:timers/promises";
+import {
+  checkRangeRequest,
+  decodeRangeRequest,
+  type RangeRequest,
+  type RangeResponse,
+  type ResponseHeader,
+  SortOrder,
+  SortTarget,
+  WireWriter,
+  writeHeader,
+  writeRangeBody,
+} from "../protocol/index.js";
+import type { RangeChunk } from "../store/index.js";
+import type { Routes, StreamCall, StreamListener } from "../transport/grpc/router.js";
+import { GrpcCode, GrpcError } from "../transport/grpc/status.js";
+import type { Backend } from "./backend.js";
+import { faultError } from "./errors.js";
+import { range } from "./locks/store-calls.js";
+import { decodeWith } from "./pipeline/decode-request.js";
+import { onBehalfOf } from "./pipeline/inner-call.js";
+import { read } from "./store-access.js";
+
+export class RangeStream implements StreamListener {
+  readonly #call: StreamCall;
+  readonly #backend: Backend;
+  readonly #methods: Routes;
+  #hasRequest = false;
+  #isOver = false;
+  #wake = (): void => undefined;
+
+  constructor(call: StreamCall, backend: Backend, methods: Routes) {
+    this.#call = call;
+    this.#backend = backend;
+    this.#methods = methods;
+  }
+
+  message(bytes: Uint8Array): void {
+    if (this.#hasRequest) return;
+    this.#hasRequest = true;
+    // Copied, because the request refers to its bytes for as long as the stream lasts.
+    this.#run(checked(decodeWith(decodeRangeRequest, Uint8Array.from(bytes)))).catch((error: unknown) => this.#call.fail(error));
+  }
+
+  halfClosed(): void {
+    if (!this.#hasRequest) this.#call.fail(new GrpcError(GrpcCode.INTERNAL, "the request has no message"));
+  }
+
+  drained(): void {
+    this.#wake();
+  }
+
+  ended(): void {
+    this.#isOver = true;
+    this.#wake();
+  }
+
+  async #run(request: RangeRequest): Promise<void> {
+    const call = this.#call;
+    const { header, response } = await range(onBehalfOf(call.context, this.#methods), { ...request, countOnly: true });
+    const { count } = response;
+    const wanted = request.countOnly ? 0 : request.limit > 0 ? Math.min(request.limit, count) : count;
+    const summary = { more: !request.countOnly && wanted < count, count };
+    const pinned = {
+      ...request,
+      revision: request.revision > 0 ? request.revision : header.revision,
+      rangeEnd: request.rangeEnd.length > 0 ? request.rangeEnd : Buffer.concat([request.key, Buffer.of(0)]),
+    };
+    let { key } = request;
+    for (let limit = wanted; limit > 0 && !this.#isOver; ) {
+      const { kvs, next } = await this.#chunk({ ...pinned, key, limit });
+      limit -= kvs.length;
+      if (limit === 0) return this.#finish({ kvs, ...summary }, header);
+      if (next === null) throw new Error(`the range has ${limit} keys fewer than were counted`);
+      key = next;
+      await this.#send(kvs);
+    }
+    this.#finish({ kvs: [], ...summary }, header);
+  }
+
+  async #chunk(request: RangeRequest): Promise<RangeChunk> {
+    const chunk = await read(this.#backend, this.#call.context, true, (machine) => machine.rangeChunk(request));
+    if ("code" in chunk) throw faultError(chunk);
+    return chunk;
+  }
+
+  /** Resolves when the next chunk may be read. */
+  async #send(kvs: RangeChunk["kvs"]): Promise<void> {
+    const hasRoom = kvs.length === 0 || this.#call.send(encodeChunk({ kvs, more: false, count: 0 }, null));
+    if (!hasRoom && !this.#isOver) {
+      await new Promise<void>((resolve) => {
+        this.#wake = resolve;
+      });
+    }
+    await setImmediate();
+  }
+
+  #finish(response: RangeResponse, header: ResponseHeader): void {
+    this.#call.send(encodeChunk(response, header));
+    this.#call.end();
+  }
+}
+
+function checked(request: RangeRequest): RangeRequest {
+  const fault = checkRangeRequest(request);
+  if (fault !== null) throw faultError(fault);
+  if (request.sortTarget !== SortTarget.KEY || request.sortOrder === SortOrder.DESCEND)
+    throw new GrpcError(GrpcCode.UNIMPLEMENTED, "RangeStream does not support custom sort orders");
+  const { minModRevision, maxModRevision, minCreateRevision, maxCreateRevision } = request;
+  if ([minModRevision, maxModRevision, minCreateRevision, maxCreateRevision].some((bound) => bound !== 0))
+    throw new GrpcError(GrpcCode.UNIMPLEMENTED, "RangeStream does not support revision filters");
+  return request;
+}
+
+/** A RangeStreamResponse, whose only field is a RangeResponse. */
+function encodeChunk(response: RangeResponse, header: ResponseHeader | null): Uint8Array {
+  const expected = response.kvs.reduce((sum, { key, value }) => sum + key.length + value.length, 0);
+  const writer = new WireWriter(64 + expected + 32 * response.kvs.length);
+  const start = writer.beginMessage(1, expected);
+  if (header !== null) writeHeader(writer, header);
+  writeRangeBody(writer, response);
+  writer.endMessage(start, expected);
+  return writer.finish();
+}
