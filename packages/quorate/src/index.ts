@@ -22,6 +22,7 @@ export {
   type CallTrace,
   type Change,
   type Codec,
+  type ConnectAuthOptions,
   type ConnectOptions,
   type ConnectTlsOptions,
   connect,
@@ -48,6 +49,7 @@ export {
   type ScanOptions,
   type ScheduledJob,
   type ScheduleOptions,
+  type Secret,
   type Store,
   StoreError,
   type StoreErrorCode,
@@ -59,7 +61,15 @@ export {
   type WriteOptions,
 } from "./client/index.js";
 export type { EmbeddedStore, Logger, StoreOptions } from "./embedded/index.js";
-export type { AuthOptions, ClientTlsOptions, ConsoleOptions, GatewayOptions, JwtOptions, Readiness, ServerOptions } from "./server/index.js";
+export type {
+  AuthOptions,
+  ClientTlsOptions,
+  ConsoleOptions,
+  GatewayOptions,
+  JwtOptions,
+  Readiness,
+  ServerOptions,
+} from "./server/index.js";
 
 /** A running server. */
 export interface QuorateServer extends AsyncDisposable {

@@ -1,10 +1,10 @@
 /** Describes failed calls to a member, phrased to follow "host:port: ". */
-import { CallError, RefusedCall } from "../client/index.js";
+import { authAdvice, CallError, RefusedCall } from "../client/index.js";
 import { ProtobufError } from "../protocol/index.js";
 
 /** Rethrows any other error, which is a bug. */
 export function describeCallFailure(error: unknown): string {
-  if (error instanceof RefusedCall) return `rejected the request: ${error.message} (gRPC code ${error.code})`;
+  if (error instanceof RefusedCall) return `rejected the request: ${error.message} (gRPC code ${error.code})${authAdvice(error)}`;
   if (error instanceof CallError) return error.message;
   if (error instanceof ProtobufError) return `sent a malformed response: ${error.message}`;
   throw error;

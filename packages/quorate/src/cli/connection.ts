@@ -1,6 +1,7 @@
 /** How a command reaches the cluster: the options that all client commands share, named as in etcdctl. */
 import type { Command } from "commander";
-import type { ConnectTlsOptions } from "../client/index.js";
+import type { ConnectAuthOptions, ConnectTlsOptions } from "../client/index.js";
+import { addLoginOptions } from "./auth/login-options.js";
 import { parseEndpoints } from "./values.js";
 
 export interface ConnectionArgs {
@@ -8,6 +9,8 @@ export interface ConnectionArgs {
   readonly cacert?: string;
   readonly cert?: string;
   readonly key?: string;
+  /** Derived from the options of `addLoginOptions` before the command runs. */
+  readonly auth?: ConnectAuthOptions;
 }
 
 export interface Connection {
@@ -15,13 +18,15 @@ export interface Connection {
   readonly endpoints: readonly string[];
   /** Absent if no TLS option was given. */
   readonly tls?: ConnectTlsOptions;
+  /** Absent if no user was given. */
+  readonly auth?: ConnectAuthOptions;
 }
 
 const ENDPOINTS =
   "the client addresses of the nodes: host:port,host:port,…; use https://host:port for TLS; or set QUORATE_ENDPOINTS";
 
 export function addConnection(command: Command): Command {
-  return addTlsOptions(command.option("--endpoints <list>", ENDPOINTS, "127.0.0.1:2379"));
+  return addLoginOptions(addTlsOptions(command.option("--endpoints <list>", ENDPOINTS, "127.0.0.1:2379")));
 }
 
 export function addTlsOptions(command: Command): Command {
@@ -33,7 +38,11 @@ export function addTlsOptions(command: Command): Command {
 
 export function connectionOf(args: ConnectionArgs): Connection {
   const tls = tlsOf(args);
-  return { endpoints: parseEndpoints("--endpoints", args.endpoints, tls !== undefined), ...(tls !== undefined && { tls }) };
+  return {
+    endpoints: parseEndpoints("--endpoints", args.endpoints, tls !== undefined),
+    ...(tls !== undefined && { tls }),
+    ...(args.auth !== undefined && { auth: args.auth }),
+  };
 }
 
 export function tlsOf({ cacert, cert, key }: Omit<ConnectionArgs, "endpoints">): ConnectTlsOptions | undefined {

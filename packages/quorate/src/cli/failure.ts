@@ -3,6 +3,7 @@
  * option or argument is invalid (nothing was changed), 3 if `serve`'s node was removed from its cluster, and 4 if the output
  * could not be written, regardless of any other result.
  */
+import { HOW_TO_LOG_IN } from "../client/errors.js";
 
 /** `lock` and `lead` also pass on the exit codes of their command (hold/run.ts). */
 export type ExitCode = number;
@@ -88,6 +89,10 @@ export function inOptionWords(message: string): string {
     .replace(/^directory is\b/, "--data is");
 }
 
+export function inLoginWords(message: string): string {
+  return message.replaceAll(HOW_TO_LOG_IN, "log in with --user, or set QUORATE_USER and QUORATE_PASSWORD");
+}
+
 /** Rewrites a server's certificate warning for the command line. The Raft node calls its peer TLS options `tls`. */
 export function tlsInOptionWords(warning: string): string {
   const named = warning.replaceAll(/\btls\.(?=[a-z])/g, "peerTls.");
@@ -120,10 +125,10 @@ const SYSTEM_SENTENCES: Readonly<Record<string, (where: string) => string>> = {
 
 /** The message and the exit code for any error. Null for an unexpected one, which is a bug and must be shown with its stack. */
 export function describeFailure(error: unknown): { readonly message: string; readonly exitCode: ExitCode } | null {
-  if (error instanceof CommandFailure) return { message: error.message, exitCode: error.exitCode };
+  if (error instanceof CommandFailure) return { message: inLoginWords(error.message), exitCode: error.exitCode };
   // Checks the fields and not the class, because the error may come from another copy of the library.
   if (error instanceof Error && "outcome" in error && "code" in error) {
-    return { message: inOptionWords(oneLine(error.message)), exitCode: error.code === "invalidArgument" ? 2 : 1 };
+    return { message: inLoginWords(inOptionWords(oneLine(error.message))), exitCode: error.code === "invalidArgument" ? 2 : 1 };
   }
   if (isSystemError(error)) {
     const where = error.path ?? (error.port === undefined ? (error.address ?? "it") : `${error.address ?? "*"}:${error.port}`);

@@ -6,6 +6,7 @@
  */
 import { setTimeout } from "node:timers/promises";
 import { isatty } from "node:tty";
+import { passwordPrompt } from "./auth/prompt.js";
 import { showClientWarnings } from "./client-warnings.js";
 import { OUTPUT_LOST } from "./failure.js";
 import { type Actions, type Output, run } from "./program.js";
@@ -134,6 +135,12 @@ const actions: Actions = {
     await Promise.race([output.write(await locks(settings)), readerGone]);
     return 0;
   },
+  auth: async (settings) => {
+    const { authCommand } = await import("./auth/run.js");
+    const text = await authCommand(settings, { askPassword: passwordPrompt(), standardInput: process.stdin });
+    await Promise.race([output.write(text), readerGone]);
+    return 0;
+  },
   simulate: async (settings) => {
     const stopRequested = Promise.race([stopSignal(), readerGone]);
     const { simulateCommand } = await import("./simulate/simulate.js");
@@ -165,7 +172,11 @@ const actions: Actions = {
 };
 
 showClientWarnings((text) => void errors.write(text));
-const streams: Output = { out: (text) => void output.write(text), error: (text) => void errors.write(text) };
+const streams: Output = {
+  out: (text) => void output.write(text),
+  error: (text) => void errors.write(text),
+  askPassword: passwordPrompt(),
+};
 const exitCode = await run(process.argv.slice(2), actions, streams, process.env);
 if (servedUntilNow) await Promise.race([Promise.all([output.finish(), errors.finish()]), setTimeout(LAST_WORDS_MS)]);
 else {

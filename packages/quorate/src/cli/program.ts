@@ -7,6 +7,9 @@ import { availableParallelism } from "node:os";
 import { getHeapStatistics } from "node:v8";
 import { HISTORY_FORMATS, MODEL_NAMES } from "@quorate/raft/check";
 import { Command, CommanderError } from "commander";
+import { addAuth } from "./auth/commands.js";
+import { type AskPassword, attachLogin } from "./auth/login-options.js";
+import type { AuthSettings } from "./auth/settings.js";
 import { type CheckArgs, type CheckSettings, checkSettings } from "./check/settings.js";
 import { addConnection, type ConnectionArgs, connectionOf } from "./connection.js";
 import { addConsoleOptions } from "./console-options.js";
@@ -53,6 +56,8 @@ export interface Actions {
   /** Runs a command under a lock, or as the leader. */
   readonly hold: (settings: HoldSettings) => Promise<ExitCode>;
   readonly locks: (settings: LocksSettings) => Promise<ExitCode>;
+  /** Commands for users, roles and authentication. */
+  readonly auth: (settings: AuthSettings) => Promise<ExitCode>;
   readonly simulate: (settings: SimulateSettings) => Promise<ExitCode>;
   readonly playground: (settings: PlaygroundSettings) => Promise<ExitCode>;
   readonly check: (settings: CheckSettings) => Promise<ExitCode>;
@@ -63,6 +68,8 @@ export interface Actions {
 export interface Output {
   readonly out: (text: string) => void;
   readonly error: (text: string) => void;
+  /** Absent if there is no terminal. */
+  readonly askPassword?: AskPassword | undefined;
 }
 
 const EXAMPLES = `
@@ -111,6 +118,7 @@ export async function run(
   const program = build(actions, output, sources, (code) => {
     exitCode = code;
   });
+  attachLogin(program, environment, output.askPassword);
   try {
     await program.parseAsync(args, { from: "user" });
     return exitCode;
@@ -140,6 +148,7 @@ function build(actions: Actions, output: Output, sources: OptionSources, ended: 
   addHold(program, async (settings) => ended(await actions.hold(settings)));
   addLocks(program, async (settings) => ended(await actions.locks(settings)));
   addMember(program, actions, ended);
+  addAuth(program, async (settings) => ended(await actions.auth(settings)));
   addSimulate(program, actions, ended);
   addPlayground(program, async (settings) => ended(await actions.playground(settings)));
   addCheck(program, actions, ended);

@@ -5,7 +5,7 @@ import { Cluster } from "../protocol/gen/cluster_pb.js";
 import { Maintenance } from "../protocol/gen/maintenance_pb.js";
 import { describeCallFailure } from "./call-failure.js";
 import type { Connection } from "./connection.js";
-import type { ExitCode } from "./failure.js";
+import { type ExitCode, inLoginWords } from "./failure.js";
 import { type Answer, isUnreachable, renderStatus, statusJson } from "./status-view.js";
 
 export interface StatusSettings extends Connection {
@@ -15,11 +15,11 @@ export interface StatusSettings extends Connection {
 }
 
 export async function status(
-  { endpoints, tls, timeoutMs, json }: StatusSettings,
+  { endpoints, tls, auth, timeoutMs, json }: StatusSettings,
   print: (line: string) => void,
 ): Promise<ExitCode> {
   const credentials = clientCredentials(tls);
-  const answers = await Promise.all(endpoints.map((endpoint) => ask(endpoint, { timeoutMs, credentials })));
+  const answers = await Promise.all(endpoints.map((endpoint) => ask(endpoint, { timeoutMs, credentials, auth })));
   for (const line of json ? [statusJson(answers)] : renderStatus(answers)) print(line);
   return answers.some(isUnreachable) ? 1 : 0;
 }
@@ -47,6 +47,6 @@ async function ask(endpoint: string, settings: MemberSettings): Promise<Answer> 
       errors: reported.errors,
     };
   } catch (error) {
-    return { endpoint, why: describeCallFailure(error) };
+    return { endpoint, why: inLoginWords(describeCallFailure(error)) };
   }
 }

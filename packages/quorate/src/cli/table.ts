@@ -33,3 +33,8 @@ export function foldLine(line: string, columns: number, indent: number): string[
   }
   return [...lines, rest];
 }
+
+/** Escapes control characters. Text from other clients must not break the layout or control the terminal. */
+export function printable(text: string): string {
+  return text.replace(/[\p{Cc}\p{Bidi_Control}]/gu, (control) => `\\u${control.charCodeAt(0).toString(16).padStart(4, "0")}`);
+}

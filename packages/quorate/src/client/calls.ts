@@ -7,6 +7,8 @@ import type { DescMessage, DescMethodUnary, MessageInitShape, MessageShape } fro
 import type { Outcome } from "@quorate/raft/runtime";
 import { decode, encode, pathOf } from "../protocol/rpc.js";
 import { SESSION_METHODS } from "../protocol/session.js";
+import { MAX_TOKENS } from "./auth/login-channel.js";
+import { needsNewToken } from "./auth/rejections.js";
 import { CallCode, CallError, type Channel, RecordedRefusal } from "./channel.js";
 import { fromCallError, StoreError } from "./errors.js";
 import { isSessionEnded, isUnimplemented, verdictOf } from "./outcomes.js";
@@ -82,11 +84,14 @@ export class Calls {
     let known: CallError | null = null;
     // The outcome covers all attempts, because a later rejection proves nothing about an earlier attempt.
     let outcome: Outcome = "not-executed";
+    let rejectedTokens = 0;
     let backoff: Generator<number, never> | null = null;
     try {
       for (; ; now = performance.now()) {
         if (!whileClosing) this.check(signal, outcome);
         let isSent = false;
+        const { login } = this.channel;
+        const grant = login?.current ?? null;
         try {
           const isNew = ticket === null;
           if (isNew && method >= 0) {
@@ -110,6 +115,9 @@ export class Calls {
           else if (isSent && kind !== "read" && verdict.outcome !== "not-executed") outcome = verdict.outcome;
           const isUnsupported = ticket !== null && isUnimplemented(error);
           const isEnded = ticket !== null && isSessionEnded(error);
+          // The channel renews a token if a whole request is rejected. It cannot see the result of one call in a session's batch.
+          const isRenewed = login?.isRenewable === true && needsNewToken(error) && ++rejectedTokens <= MAX_TOKENS;
+          if (needsNewToken(error)) login?.expire(grant);
           if (isUnsupported) this.#sessions.usePlainMethods();
           else if (ticket !== null && isEnded) this.#sessions.ended(ticket);
           else if (verdict.isTransient) this.waitWarning.failed(error.message);
@@ -122,7 +130,7 @@ export class Calls {
           }
           if (!whileClosing) this.check(signal, outcome);
           const isSafe = kind !== "write" || outcome === "not-executed" || (ticket !== null && !isEnded);
-          const mayRepeat = isSafe && (verdict.isTransient || isUnsupported || alsoRetry?.(error) === true);
+          const mayRepeat = isSafe && (verdict.isTransient || isUnsupported || isRenewed || alsoRetry?.(error) === true);
           // If the last attempt timed out before it reached a server, the previous error is more informative.
           const isVague = isUnsupported || (!error.reachedServer && error.code === CallCode.DEADLINE_EXCEEDED);
           const reason: CallError = isVague ? (known ?? error) : error;

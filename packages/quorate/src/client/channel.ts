@@ -1,4 +1,5 @@
 /** The transport interface of the client. The code above it works the same for remote and in-process clusters. */
+import type { Grant, Login } from "./auth/login.js";
 
 /** The gRPC status codes that a client distinguishes. */
 export const CallCode = {
@@ -54,12 +55,16 @@ export interface CallOptions {
   readonly isStale?: boolean | undefined;
   /** A write goes to the leader if that is known, because any other member would have to forward it. */
   readonly isWrite?: boolean | undefined;
+  /** The token to send. Only remote channels use it. */
+  readonly token?: string | undefined;
 }
 
 export interface StreamListener {
   message(bytes: Uint8Array): void;
   /** Part of a message has arrived. On a slow link, that is the only sign of life for a long time. */
   heard?(): void;
+  /** Says which login the stream uses, before any message arrives. Only a channel with credentials calls it. */
+  authenticated?(grant: Grant): void;
   /** The last callback of a call, with null for status OK. It is called once, and never after `cancel`. */
   ended(error: CallError | null): void;
 }
@@ -77,6 +82,8 @@ export interface ClientStream {
 export interface Channel {
   /** Receives warnings about the cluster's availability. Default: `process.emitWarning`. */
   readonly warn?: ((message: string) => void) | undefined;
+  /** Present if the channel has credentials. */
+  readonly login?: Login | undefined;
   /** Rejects with a CallError. */
   unary(path: string, request: Uint8Array, options: CallOptions): Promise<Uint8Array>;
   /** `isBackground`: the call does not keep the process alive. */

@@ -1,6 +1,8 @@
 /** Connects a store to a remote Quorate or etcd cluster. */
 import { checkOptionNames } from "@quorate/raft/runtime";
 import { normalizeAddress, parseAddress } from "./address.js";
+import { withLogin } from "./auth/login-channel.js";
+import { type ConnectAuthOptions, checkAuthOptions } from "./auth/options.js";
 import { type Codec, text } from "./codec.js";
 import { fromRaftError, invalid } from "./errors.js";
 import { RemoteChannel } from "./http2/remote-channel.js";
@@ -16,6 +18,11 @@ export interface ConnectOptions<Value = string> {
   readonly endpoints: string | readonly string[];
   /** The trusted CA and the client certificate. If the files are replaced, new connections use the new ones. */
   readonly tls?: ConnectTlsOptions | undefined;
+  /**
+   * The credentials, as `{ user, password }` or `{ token }`. The client logs in on first use, and again whenever its token expires.
+   * They are not needed while authentication is disabled, but may be set in advance.
+   */
+  readonly auth?: ConnectAuthOptions | undefined;
   /** How values are encoded. Default: `text`. */
   readonly codec?: Codec<Value> | undefined;
 }
@@ -31,8 +38,9 @@ export function connect<Value>(options: ConnectOptions<Value> & { readonly codec
 export function connect(options: ConnectOptions<unknown>): Store<unknown> {
   try {
     checkOptionNames("connect", options, ["endpoints", "codec", "tls"], NEEDED);
+    const auth = options.auth === undefined || options.auth === null ? undefined : checkAuthOptions(options.auth);
     const addresses = parseEndpoints(options.endpoints, options.tls !== undefined);
-    const channel = RemoteChannel.to(addresses, clientCredentials(options.tls));
+    const channel = withLogin(RemoteChannel.to(addresses, clientCredentials(options.tls)), auth);
     return Store.over(channel, options.codec ?? (text as Codec<unknown>));
   } catch (error) {
     throw fromRaftError(error);
@@ -47,6 +55,8 @@ function parseEndpoints(endpoints: string | readonly string[], hasTls: boolean):
 
 function parseEndpoint(given: string, hasTls: boolean): string {
   const address = normalizeAddress(given, hasTls);
+  if (parseAddress(address) === null && given.includes("@"))
+    throw invalid("an endpoint contains credentials: write it as host:port, and pass auth: { user, password }");
   if (parseAddress(address) === null)
     throw invalid(`the endpoint is "${given.trim()}": write it as host:port, like 10.0.0.1:2379`);
   return address;

@@ -4,6 +4,7 @@
  */
 import { inspect } from "node:util";
 import { type Outcome, RaftError, type RaftErrorCode, type Retry } from "@quorate/raft/runtime";
+import { isPermissionDenied, isTokenMissing } from "./auth/rejections.js";
 import type { CallError } from "./channel.js";
 import { verdictOf } from "./outcomes.js";
 
@@ -31,6 +32,10 @@ export type StoreErrorCode =
   | "lost"
   /** The codec could not encode or decode a value. */
   | "badValue"
+  /** The cluster requires authentication, and the credentials are missing, wrong or expired. */
+  | "unauthenticated"
+  /** None of the user's roles allows the request. */
+  | "permissionDenied"
   /** The server rejected the request. The message gives the reason. */
   | "refused"
   /** An option or argument is invalid. The message says which one, and how to fix it. */
@@ -80,11 +85,19 @@ export function fromRaftError(error: unknown): unknown {
   return new StoreError(known ? code : "failed", message, { outcome, retry, cause: error });
 }
 
+export const HOW_TO_LOG_IN = "pass auth: { user, password } to connect";
+
+/** Returns the remedy for an error of authentication or authorization, to be appended to its message, or "" for other errors. */
+export function authAdvice(error: CallError): string {
+  if (isTokenMissing(error)) return `; the cluster requires authentication: ${HOW_TO_LOG_IN}`;
+  return isPermissionDenied(error) ? "; grant the user a role that allows this request (see quorate role --help)" : "";
+}
+
 /** `error` is the failure to report, and `outcome` is the combined outcome of all attempts. */
 export function fromCallError(error: CallError, outcome: Outcome): StoreError {
   const { code, isTransient } = verdictOf(error);
   const isUnknown = outcome === "unknown";
-  const advice = isUnknown ? "; the request may or may not have been executed, so read before you retry" : "";
+  const advice = isUnknown ? "; the request may or may not have been executed, so read before you retry" : authAdvice(error);
   return new StoreError(code === "unavailable" && isUnknown ? "timeout" : code, `${error.message}${advice}`, {
     outcome,
     retry: isTransient ? "now" : "never",
@@ -94,6 +107,18 @@ export function fromCallError(error: CallError, outcome: Outcome): StoreError {
 
 export function hasCode(error: unknown, code: StoreErrorCode): error is StoreError {
   return error instanceof StoreError && error.code === code;
+}
+
+/** Whether the server has rejected the request for a reason that a retry does not change. */
+export function isRefusal(error: unknown): error is StoreError {
+  return hasCode(error, "refused") || hasCode(error, "permissionDenied") || hasCode(error, "unauthenticated");
+}
+
+/** Names the keys that a recipe needs, which the caller cannot tell from the server's error. Other errors pass through. */
+export function withNeededPrefix(error: unknown, user: string, prefix: string): unknown {
+  if (!hasCode(error, "permissionDenied")) return error;
+  const message = `permission denied: ${user} needs read and write permission on the prefix ${JSON.stringify(prefix)}`;
+  return new StoreError(error.code, message, { outcome: error.outcome, cause: error.cause });
 }
 
 /** Copies an error with a different outcome, for an operation whose outcome differs from that of its failed step. */

@@ -7,6 +7,11 @@ import { describeConnectionError } from "./http2/connection-errors.js";
 import type { MemberSettings } from "./member-client.js";
 import { secureOptions, warnIfPlaintext } from "./tls.js";
 
+export interface HttpSettings extends Omit<MemberSettings, "auth"> {
+  /** Sent in the Authorization header. */
+  readonly token?: string | undefined;
+}
+
 export interface HttpResponse {
   readonly status: number;
   /** Iterating rejects with a CallError if the body is truncated or times out. */
@@ -21,9 +26,9 @@ export async function httpRequest(
   address: string,
   path: string,
   json: string | null,
-  settings: MemberSettings,
+  settings: HttpSettings,
 ): Promise<HttpResponse> {
-  const { timeoutMs, credentials } = settings;
+  const { timeoutMs, credentials, token } = settings;
   warnIfPlaintext(address, credentials);
   const target = parseAddress(address);
   const secure = target?.isSecure === true ? secureOptions(target.host, credentials) : null;
@@ -31,7 +36,11 @@ export async function httpRequest(
     const sent = (secure === null ? request : secureRequest)(`${urlOf(address)}${path}`, {
       ...secure,
       method: json === null ? "GET" : "POST",
-      headers: { "content-type": "application/json", "content-length": Buffer.byteLength(json ?? "") },
+      headers: {
+        "content-type": "application/json",
+        "content-length": Buffer.byteLength(json ?? ""),
+        ...(token !== undefined && { authorization: token }),
+      },
       signal: AbortSignal.timeout(Math.ceil(timeoutMs)),
       agent: false,
     });

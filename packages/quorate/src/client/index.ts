@@ -1,6 +1,9 @@
 /** The client API. It is the same whether the cluster member is in this process or across a network. */
 
 export { normalizeAddress, parseAddress, urlOf } from "./address.js";
+export { Login } from "./auth/login.js";
+export { withLogin } from "./auth/login-channel.js";
+export type { ConnectAuthOptions, Secret } from "./auth/options.js";
 export { MAX_TIMER_MS, type RequestOptions } from "./calls.js";
 export {
   CallCode,
@@ -14,7 +17,7 @@ export {
 export { bytes, type Codec, json, text } from "./codec.js";
 export { type ConnectOptions, connect } from "./connect.js";
 export type { Entry, LimitOptions, ListOptions, ReadOptions, ScanOptions } from "./entries.js";
-export { fromRaftError, invalid, StoreError, type StoreErrorCode } from "./errors.js";
+export { authAdvice, fromRaftError, invalid, StoreError, type StoreErrorCode } from "./errors.js";
 export type { LifetimeOptions } from "./expiring-keys.js";
 export { msUntilFirstDeadline, setPauseChecks } from "./expiry.js";
 export { httpRequest } from "./http-request.js";

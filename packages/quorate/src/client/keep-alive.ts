@@ -3,9 +3,10 @@
 import { Lease } from "../protocol/gen/lease_pb.js";
 import { LeaseRequest, type Validity } from "../protocol/index.js";
 import { decode, encode, pathOf } from "../protocol/rpc.js";
+import { isPermissionDenied } from "./auth/rejections.js";
 import type { Calls } from "./calls.js";
 import { pauses } from "./calls.js";
-import type { ClientStream } from "./channel.js";
+import type { CallError, ClientStream } from "./channel.js";
 import { type Moment, now } from "./expiry.js";
 
 const KEEP_ALIVE = Lease.method.leaseKeepAlive;
@@ -17,6 +18,8 @@ export interface RenewedLease {
   renewed(validity: Validity<Moment>, ttlMs: number): void;
   /** The server does not know the lease. */
   gone(): void;
+  /** The user may not write all keys of the lease, and so may not renew it. */
+  denied(): void;
 }
 
 interface Renewal {
@@ -31,6 +34,13 @@ export class KeepAlive {
   #stream: ClientStream | null = null;
   #again: NodeJS.Timeout | null = null;
   #pauses = pauses();
+  /** The leases whose renewals have been sent on the current stream and are still unanswered. */
+  readonly #unanswered = new Set<bigint>();
+  /**
+   * A denied renewal ends the stream without naming its lease. To find that lease, renewals are then sent one at a time, and the
+   * others wait here. Null at all other times.
+   */
+  #queued: Set<bigint> | null = null;
 
   constructor(calls: Calls) {
     this.#calls = calls;
@@ -50,6 +60,8 @@ export class KeepAlive {
     this.#again = null;
     this.#stream?.cancel();
     this.#stream = null;
+    this.#unanswered.clear();
+    this.#queued = null;
   }
 
   /** Schedules a renewal after a third of the TTL. That leaves one third to wait for the response, and one third for a retry. */
@@ -68,8 +80,31 @@ export class KeepAlive {
     renewal.request.sent();
     // If the stream is being reopened, this renewal is sent with the others once it is open.
     if (this.#again !== null) return;
+    if (this.#queued !== null && this.#unanswered.size > 0) this.#queued.add(renewal.lease.id);
+    else this.#write(renewal.lease.id);
+  }
+
+  #write(id: bigint): void {
+    this.#unanswered.add(id);
     this.#stream ??= this.#open();
-    this.#stream.send(encode(KEEP_ALIVE.input, { ID: renewal.lease.id }));
+    this.#stream.send(encode(KEEP_ALIVE.input, { ID: id }));
+  }
+
+  #sendQueued(queued: Set<bigint>): void {
+    for (const id of queued) {
+      queued.delete(id);
+      if (this.#renewals.has(id)) return this.#write(id);
+    }
+    this.#queued = null;
+  }
+
+  #ended(error: CallError | null): void {
+    const isDenied = error !== null && isPermissionDenied(error);
+    const [only] = this.#unanswered;
+    const denied = isDenied && this.#queued !== null ? this.#renewals.get(only ?? 0n) : undefined;
+    if (isDenied) this.#queued = new Set();
+    this.#restart();
+    denied?.lease.denied();
   }
 
   #open(): ClientStream {
@@ -77,8 +112,8 @@ export class KeepAlive {
       pathOf(KEEP_ALIVE),
       {
         message: (bytes) => this.#answered(bytes),
-        ended: () => {
-          if (this.#stream === stream) this.#restart();
+        ended: (error) => {
+          if (this.#stream === stream) this.#ended(error);
         },
       },
       true,
@@ -89,6 +124,7 @@ export class KeepAlive {
   #answered(bytes: Uint8Array): void {
     const { ID: id, TTL } = decode(KEEP_ALIVE.output, bytes);
     const ttl = Number(TTL);
+    if (this.#unanswered.delete(id) && this.#queued !== null) this.#sendQueued(this.#queued);
     const renewal = this.#renewals.get(id);
     if (renewal === undefined || !renewal.request.isUnderWay) return;
     this.#pauses = pauses();
@@ -106,6 +142,8 @@ export class KeepAlive {
   #restart(reason?: "silent"): void {
     this.#stream?.cancel(reason);
     this.#stream = null;
+    this.#unanswered.clear();
+    this.#queued?.clear();
     if (this.#again !== null || this.#calls.closing.aborted) return;
     this.#again = setTimeout(() => {
       this.#again = null;

@@ -29,6 +29,7 @@ import {
 import { pathOf } from "../protocol/rpc.js";
 import type { CallKind, Calls, InternalOptions, RequestOptions } from "./calls.js";
 import type { CallError } from "./channel.js";
+import { hasCode } from "./errors.js";
 
 const RANGE = pathOf(KV.method.range);
 const PUT = pathOf(KV.method.put);
@@ -44,9 +45,20 @@ export function range(calls: Calls, request: Asking<RangeRequest>, options?: Req
   return calls.request(RANGE, bytes, "read", decodeRangeResponse, all);
 }
 
+/** The clients whose user may not read the key that `currentHeader` asks for. */
+const restricted = new WeakSet<Calls>();
+/** It needs no permission. etcd would serve an empty transaction from local state, but puts a nested one through its log. */
+const NO_OPERATION: Partial<TxnRequest> = { success: [{ kind: "txn", request: txnRequest({}) }] };
+
 /** The header of a linearizable read, which has the cluster's current revision. */
 export async function currentHeader(calls: Calls, options?: RequestOptions): Promise<ResponseHeader> {
-  return (await range(calls, { key: new Uint8Array(1), countOnly: true }, options)).header;
+  try {
+    if (!restricted.has(calls)) return (await range(calls, { key: new Uint8Array(1), countOnly: true }, options)).header;
+  } catch (error) {
+    if (!hasCode(error, "permissionDenied")) throw error;
+    restricted.add(calls);
+  }
+  return (await txn(calls, NO_OPERATION, "read", options)).header;
 }
 
 export function put(calls: Calls, request: Asking<PutRequest>, options?: RequestOptions): Promise<Decoded<PutResponse>> {

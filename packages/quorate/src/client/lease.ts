@@ -169,4 +169,10 @@ export class Lease implements AsyncDisposable, RenewedLease {
     this.#forget();
     this.lose("lost", "the lease has expired or was revoked");
   }
+
+  /** @internal */
+  denied(): void {
+    this.#forget();
+    this.lose("lost", "the lease cannot be renewed: permission denied, because the user may not write all of its keys");
+  }
 }

@@ -7,7 +7,7 @@ import type { KeyValue } from "../protocol/index.js";
 import { isNamedAfterItsLease, leaseInName, MAX_TXN_OPS, rangeOp, SortTarget } from "../protocol/index.js";
 import type { Calls } from "./calls.js";
 import { HttpError } from "./channel.js";
-import { hasCode } from "./errors.js";
+import { hasCode, isRefusal } from "./errors.js";
 import { type KeyRange, keyText } from "./keys.js";
 import { txn } from "./kv.js";
 import { warnOnce } from "./warnings.js";
@@ -102,7 +102,7 @@ export class LockKeyFilter {
           if (each.kind === "range") for (const found of each.response.kvs) this.admits(found);
       } catch (error) {
         // If the lookup is impossible, let the events through: reporting a lock key's deletion is safer than hiding a data key's.
-        if (!hasCode(error, "compacted") && !hasCode(error, "refused")) throw error;
+        if (!hasCode(error, "compacted") && !isRefusal(error)) throw error;
       }
     }
   }

@@ -5,6 +5,8 @@
 import type { DescMessage, DescMethodServerStreaming, DescMethodUnary, MessageInitShape, MessageShape } from "@bufbuild/protobuf";
 import type { TlsCredentials } from "@quorate/raft/tls";
 import { decode, encode, pathOf } from "../protocol/rpc.js";
+import { type LoginChannel, withLogin } from "./auth/login-channel.js";
+import type { ConnectAuthOptions } from "./auth/options.js";
 import { CallCode, CallError } from "./channel.js";
 import { Endpoint } from "./http2/endpoint.js";
 import { RemoteChannel } from "./http2/remote-channel.js";
@@ -13,22 +15,25 @@ export interface MemberSettings {
   /** Applies to connecting, to each call, and to silence on a stream. */
   readonly timeoutMs: number;
   readonly credentials: TlsCredentials | null;
+  /** The client logs in at this member before its first call. */
+  readonly auth?: ConnectAuthOptions | undefined;
 }
 
 export class MemberClient implements Disposable {
-  readonly #channel: RemoteChannel;
+  readonly #channel: RemoteChannel | LoginChannel;
   readonly #timeoutMs: number;
 
-  private constructor(endpoint: Endpoint, timeoutMs: number) {
-    this.#channel = new RemoteChannel([endpoint]);
+  private constructor(endpoint: Endpoint, { timeoutMs, auth }: MemberSettings) {
+    this.#channel = withLogin(new RemoteChannel([endpoint]), auth);
     this.#timeoutMs = timeoutMs;
   }
 
   /** The member responds even if it knows no leader. */
-  static async open(address: string, { timeoutMs, credentials }: MemberSettings): Promise<MemberClient> {
+  static async open(address: string, settings: MemberSettings): Promise<MemberClient> {
+    const { timeoutMs, credentials } = settings;
     const endpoint = new Endpoint(address, { connectTimeoutMs: timeoutMs, needsLeader: false, credentials });
     await endpoint.connect();
-    return new MemberClient(endpoint, timeoutMs);
+    return new MemberClient(endpoint, settings);
   }
 
   /** For the methods that have hand-written codecs. */

@@ -6,6 +6,7 @@
  */
 import type { Outcome } from "@quorate/raft/runtime";
 import { RESULT_NOT_KEPT, SESSION_ENDED } from "../protocol/session.js";
+import { isPermissionDenied, isTokenOutdated, LoginError, needsNewToken } from "./auth/rejections.js";
 import { CallCode, type CallError, HttpError, RefusedCall } from "./channel.js";
 import type { StoreErrorCode } from "./errors.js";
 
@@ -57,6 +58,8 @@ const REJECTED = [
 
 /** The first matching row decides. */
 const TABLE: readonly (readonly [Match, StoreErrorCode, Outcome, "transient" | "final"])[] = [
+  [(error) => error instanceof LoginError && error.isTransient, "unauthenticated", "not-executed", "transient"],
+  [(error) => error instanceof LoginError, "unauthenticated", "not-executed", "final"],
   [closedBeforeSending, "closed", "not-executed", "final"],
   [neverSent, "unavailable", "not-executed", "transient"],
 
@@ -71,6 +74,10 @@ const TABLE: readonly (readonly [Match, StoreErrorCode, Outcome, "transient" | "
   [says(/^rpc not supported for learner$/i), "unavailable", "not-executed", "transient"],
   [says(/^too many requests$|^the server holds \d+ bytes of unfinished requests/), "overloaded", "not-executed", "transient"],
   [says(/^request is too large$|^grpc: received message .*larger than max/), "tooLarge", "not-executed", "final"],
+
+  [isTokenOutdated, "unauthenticated", "not-executed", "transient"],
+  [needsNewToken, "unauthenticated", "not-executed", "final"],
+  [isPermissionDenied, "permissionDenied", "not-executed", "final"],
 
   [isSessionEnded, "unavailable", "not-executed", "transient"],
   // The lost result may have been a rejection or a failed comparison.

@@ -12,6 +12,7 @@ export const NO_ACTIONS: Actions = {
   watch: other,
   hold: other,
   locks: other,
+  auth: other,
   simulate: other,
   playground: other,
   check: other,

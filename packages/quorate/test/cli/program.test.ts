@@ -149,7 +149,7 @@ describe("the commands", () => {
       seen.push(path.join(" "));
       expect(out.split("\n").filter((line) => line.length > 80)).toEqual([]);
       const [, commands = ""] = /\nCommands:\n(.*?)(\n\n|$)/s.exec(out) ?? [];
-      for (const [, name = ""] of commands.matchAll(/^ {2}([a-z]+)/gm)) if (name !== "help") await look([...path, name]);
+      for (const [, name = ""] of commands.matchAll(/^ {2}([a-z-]+)/gm)) if (name !== "help") await look([...path, name]);
     };
     await look([]);
     expect(seen).toEqual(expect.arrayContaining(["", "serve", "get", "member add", "log verify"]));
@@ -503,7 +503,7 @@ describe("bad input: one sentence, exit code 2, nothing done", () => {
     [["member", "lst"], "unknown command 'lst' (did you mean list?); see quorate member --help"],
     [
       ["help", "srve"],
-      "unknown command 'srve': the commands are dev, serve, status, get, put, del, txn, compact, alarm, watch, lock, lead, locks, member, simulate, playground, check, log, backup, restore, recover, help; see quorate --help",
+      "unknown command 'srve': the commands are dev, serve, status, get, put, del, txn, compact, alarm, watch, lock, lead, locks, member, user, role, auth, simulate, playground, check, log, backup, restore, recover, help; see quorate --help",
     ],
     [
       ["help", "member", "lst"],

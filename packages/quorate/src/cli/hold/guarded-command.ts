@@ -1,11 +1,13 @@
 /**
  * Runs a command under a guard process (guard.ts). Each of the two processes stops the command's descendants if the other dies.
  */
+
 import { type ChildProcess, fork } from "node:child_process";
 import { randomBytes } from "node:crypto";
 import { constants } from "node:os";
 import { fileURLToPath } from "node:url";
 import { msUntilFirstDeadline } from "../../client/index.js";
+import { withoutPassword } from "../auth/login-options.js";
 import { CommandFailure } from "../failure.js";
 import { Descendants } from "./descendants.js";
 import { type FromGuard, type Job, systemTimeMs, TERMINATING, type ToGuard } from "./guard-messages.js";
@@ -51,9 +53,10 @@ export class GuardedCommand {
   constructor({ command, ttlMs, waitsForChildren }: HoldSettings, held: Held, warn: (text: string) => void) {
     // The name is unique, so that the markers of nested locks do not overwrite each other.
     const marker = `QUORATE_JOB_${randomBytes(12).toString("hex").toUpperCase()}`;
+    const environment = withoutPassword(process.env);
     this.#job = {
       command,
-      environment: { ...process.env, QUORATE_TOKEN: String(held.token), [marker]: "1" },
+      environment: { ...environment, QUORATE_TOKEN: String(held.token), [marker]: "1" },
       marker,
       graceMs: ttlMs * GRACE_FRACTION,
       waitsForChildren,
@@ -65,7 +68,7 @@ export class GuardedCommand {
       detached: true,
       stdio: ["ignore", "ignore", "ignore", "ipc", 0, 1, 2],
       execArgv: [],
-      env: { ...process.env, NODE_OPTIONS: "" },
+      env: { ...environment, NODE_OPTIONS: "" },
     });
     const heartbeats = setInterval(() => this.resume(), ttlMs * HEARTBEAT_FRACTION);
     this.ended = this.#follow().finally(() => clearInterval(heartbeats));

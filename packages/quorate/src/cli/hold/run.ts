@@ -30,8 +30,8 @@ export interface HoldHost {
 }
 
 export async function hold(settings: HoldSettings, { warn, isTerminal, hasTerminal }: HoldHost): Promise<ExitCode> {
-  const { kind, name, endpoints, tls, ttlMs, timeoutMs } = settings;
-  const store = connect({ endpoints, tls });
+  const { kind, name, endpoints, tls, auth, ttlMs, timeoutMs } = settings;
+  const store = connect({ endpoints, tls, auth });
   const command = new HeldCommand(settings, warn, meaningOfHangup(hasTerminal));
   const options = { ttlMs, signal: command.stopped, value: `${hostname()} ${process.pid}` };
   const waitingTimer = isTerminal ? setTimeout(() => command.tellWaiting(), SILENT_MS) : undefined;

@@ -1,5 +1,5 @@
 /** Sends a command's call to the first endpoint that can handle it. Unlike a store, a command does not wait for the cluster. */
-import { CallError, clientCredentials, MemberClient, verdictOf } from "../../client/index.js";
+import { CallError, clientCredentials, MemberClient, RefusedCall, verdictOf } from "../../client/index.js";
 import { describeCallFailure } from "../call-failure.js";
 import type { Connection } from "../connection.js";
 import { CommandFailure } from "../failure.js";
@@ -7,13 +7,13 @@ import { CommandFailure } from "../failure.js";
 /** A write moves on to the next endpoint only if it was certainly not executed. */
 export type Send = <Result>(kind: "read" | "write", call: (member: MemberClient) => Promise<Result>) => Promise<Result>;
 
-export function withFailover({ endpoints, tls }: Connection, timeoutMs: number): Send {
+export function withFailover({ endpoints, tls, auth }: Connection, timeoutMs: number): Send {
   const credentials = clientCredentials(tls);
   return async (kind, call) => {
     const reasons: string[] = [];
     for (const endpoint of endpoints) {
       try {
-        using member = await MemberClient.open(endpoint, { timeoutMs, credentials });
+        using member = await MemberClient.open(endpoint, { timeoutMs, credentials, auth });
         return await call(member);
       } catch (error) {
         if (!(error instanceof CallError)) throw error;
@@ -23,7 +23,7 @@ export function withFailover({ endpoints, tls }: Connection, timeoutMs: number):
           throw new CommandFailure(
             `${endpoint}: ${reason}; the request may or may not have been executed, so read before you retry; check the node with quorate status`,
           );
-        if (!isTransient) throw new CommandFailure(`${endpoint} ${reason}`);
+        if (!isTransient) throw new CommandFailure(`${endpoint}${error instanceof RefusedCall ? "" : ":"} ${reason}`);
         reasons.push(`${endpoint}: ${reason}`);
       }
     }

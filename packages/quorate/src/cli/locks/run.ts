@@ -1,17 +1,17 @@
 /** `quorate locks`: prints who holds and who waits for each lock. */
 import { Calls } from "../../client/calls.js";
-import { clientCredentials, listLocks, RemoteChannel, StoreError } from "../../client/index.js";
+import { clientCredentials, listLocks, RemoteChannel, StoreError, withLogin } from "../../client/index.js";
 import type { LockStatus } from "../../protocol/index.js";
 import { CommandFailure } from "../failure.js";
-import { alignColumns } from "../table.js";
+import { alignColumns, printable } from "../table.js";
 import type { LocksSettings } from "./commands.js";
 
 const TIMEOUT_MS = 5000;
 const MAX_VALUE_LENGTH = 80;
 
 /** Resolves with the text to print. */
-export async function locks({ endpoints, tls, prefix, json }: LocksSettings): Promise<string> {
-  const calls = new Calls(RemoteChannel.to(endpoints, clientCredentials(tls)));
+export async function locks({ endpoints, tls, auth, prefix, json }: LocksSettings): Promise<string> {
+  const calls = new Calls(withLogin(RemoteChannel.to(endpoints, clientCredentials(tls)), auth));
   try {
     const found = await listLocks(calls, prefix, { timeoutMs: TIMEOUT_MS });
     return `${json ? JSON.stringify({ locks: found }) : locksText(found)}\n`;
@@ -35,9 +35,4 @@ function locksText(found: readonly LockStatus[]): string {
     ]),
   );
   return alignColumns(["NAME", "KIND", "STATE", "TOKEN", "LEASE", "VALUE"], rows, new Set(["TOKEN"])).join("\n");
-}
-
-/** Names and values come from other clients, and must not break the table or control the terminal. */
-function printable(text: string): string {
-  return text.replace(/[\p{Cc}\p{Bidi_Control}]/gu, (control) => `\\u${control.charCodeAt(0).toString(16).padStart(4, "0")}`);
 }

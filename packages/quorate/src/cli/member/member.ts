@@ -4,10 +4,9 @@
  * A change runs to completion even across leader changes and reconnects. After an interruption, the command reads the membership
  * again, and either waits for the change in progress or resubmits it. Transient rejections are retried until the timeout.
  */
-import type { TlsCredentials } from "@quorate/raft/tls";
-import { clientCredentials } from "../../client/index.js";
 import type { ChangeProgress, MembersView, WantedMemberChange } from "../../server/http/members/protocol.js";
 import { CommandFailure, type ExitCode } from "../failure.js";
+import { MemberAccess } from "./access.js";
 import { addressesIn, askForChange, type ChangeEnd, type Found, findMembers } from "./requests.js";
 import type { MemberSettings } from "./settings.js";
 import { isDone, renderDone, renderMembers, renderProgress, stageOf } from "./view.js";
@@ -26,8 +25,9 @@ const TRANSIENT: ReadonlySet<string> = new Set(["termNotCommitted", "changePendi
 
 export async function memberCommand(settings: MemberSettings, host: MemberHost): Promise<ExitCode> {
   const { change, json = false } = settings;
-  if (change !== null) return new ChangeRun(settings, change, host).run();
-  const found = await findMembers(settings.endpoints, settings.timeoutMs, clientCredentials(settings.tls));
+  const access = new MemberAccess(settings);
+  if (change !== null) return new ChangeRun(settings, change, host, access).run();
+  const found = await findMembers(settings.endpoints, settings.timeoutMs, access);
   if ("why" in found) throw unanswered(found.why);
   for (const line of json ? [JSON.stringify(found.view)] : renderMembers(found.view)) host.print(line);
   return 0;
@@ -45,7 +45,7 @@ class ChangeRun {
    * The endpoints from the command line, plus those learned from the cluster, because the change may remove the original ones.
    */
   readonly #endpoints: Set<string>;
-  readonly #credentials: TlsCredentials | null;
+  readonly #access: MemberAccess;
   /** True once a node may have received the request. */
   #asked = false;
   #reached = false;
@@ -56,21 +56,21 @@ class ChangeRun {
   /** The members that the current change will make voters. */
   #staged: ReadonlySet<string> = new Set();
 
-  constructor(settings: MemberSettings, wanted: WantedMemberChange, host: MemberHost) {
+  constructor(settings: MemberSettings, wanted: WantedMemberChange, host: MemberHost, access: MemberAccess) {
     this.#settings = settings;
     this.#wanted = wanted;
     this.#host = settings.json === true ? { ...host, print: () => {}, redraw: null } : host;
     this.#printEnd = host.print;
     this.#ends = host.nowMs() + settings.timeoutMs;
     this.#endpoints = new Set(settings.endpoints);
-    this.#credentials = clientCredentials(settings.tls);
+    this.#access = access;
   }
 
   async run(): Promise<ExitCode> {
     for (;;) {
       const left = this.#ends - this.#host.nowMs();
       if (left <= 0) throw this.#tooLate();
-      const found = await findMembers([...this.#endpoints], Math.min(left, LOOK_TIMEOUT_MS), this.#credentials);
+      const found = await findMembers([...this.#endpoints], Math.min(left, LOOK_TIMEOUT_MS), this.#access);
       if ("why" in found) {
         if (!this.#reached) throw unanswered(found.why);
         await this.#pause(`no node is reachable (${found.why})`);
@@ -87,12 +87,8 @@ class ChangeRun {
     // If the earlier request is in progress, wait for it. A second request would be rejected.
     const follow = this.#asked && (view.configuration.staged !== null || view.configuration.joint);
     const change: WantedMemberChange = follow ? { kind: "wait" } : this.#wanted;
-    const end = await askForChange(
-      endpoint,
-      this.#credentials,
-      change,
-      Math.max(1, this.#ends - this.#host.nowMs()),
-      (progress) => this.#show(progress),
+    const end = await askForChange(endpoint, this.#access, change, Math.max(1, this.#ends - this.#host.nowMs()), (progress) =>
+      this.#show(progress),
     );
     if ("done" in end) return !follow || this.#wanted.kind === "wait";
     await this.#continueSending(end, view);
@@ -146,7 +142,7 @@ class ChangeRun {
   }
 
   async #done(found: Found): Promise<ExitCode> {
-    const newest = await findMembers([...this.#endpoints], LOOK_TIMEOUT_MS, this.#credentials);
+    const newest = await findMembers([...this.#endpoints], LOOK_TIMEOUT_MS, this.#access);
     const view = "why" in newest ? found.view : newest.view;
     if (this.#wanted.kind === "cancel") {
       const neverCame = view.members.filter(({ name, started }) => !started && this.#staged.has(name)).map(({ name }) => name);
@@ -160,7 +156,12 @@ class ChangeRun {
   /** Removes the members of a canceled change that never started. */
   #takeOff(names: readonly string[]): Promise<ExitCode> {
     const settings = { ...this.#settings, endpoints: [...this.#endpoints] };
-    return new ChangeRun(settings, { kind: "remove", names: [...names] }, { ...this.#host, print: this.#printEnd }).run();
+    return new ChangeRun(
+      settings,
+      { kind: "remove", names: [...names] },
+      { ...this.#host, print: this.#printEnd },
+      this.#access,
+    ).run();
   }
 
   #failure(sentence: string): CommandFailure {

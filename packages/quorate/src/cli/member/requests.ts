@@ -3,8 +3,7 @@
  * leader, submits a change, and reads the progress line by line.
  */
 import { text } from "node:stream/consumers";
-import type { TlsCredentials } from "@quorate/raft/tls";
-import { CallError, httpRequest, normalizeAddress, parseAddress, withPortHint } from "../../client/index.js";
+import { CallError, normalizeAddress, parseAddress, withPortHint } from "../../client/index.js";
 import { CHANGE_PATH, MEMBERS_PATH } from "../../server/http/members/paths.js";
 import {
   type ChangeLine,
@@ -13,6 +12,7 @@ import {
   parseMembersView,
   type WantedMemberChange,
 } from "../../server/http/members/protocol.js";
+import type { MemberAccess } from "./access.js";
 
 export interface Found {
   /** The host:port of the node that responded. */
@@ -31,28 +31,24 @@ const LEADER_TIMEOUT_MS = 1000;
 export async function findMembers(
   endpoints: readonly string[],
   timeoutMs: number,
-  credentials: TlsCredentials | null,
+  access: MemberAccess,
 ): Promise<Found | Unanswered> {
   const reasons: string[] = [];
   for (const endpoint of endpoints) {
-    const view = await look(endpoint, timeoutMs, credentials);
+    const view = await look(endpoint, timeoutMs, access);
     if (typeof view === "string") {
       reasons.push(`${endpoint}: ${view}`);
       continue;
     }
     if (view.leader === null || view.leader.name === view.answeredBy) return { endpoint, view };
-    return (await leadersView(view.leader.clientUrls, timeoutMs, credentials)) ?? { endpoint, view };
+    return (await leadersView(view.leader.clientUrls, timeoutMs, access)) ?? { endpoint, view };
   }
   return { why: reasons.join("; ") };
 }
 
-async function leadersView(
-  clientUrls: readonly string[],
-  timeoutMs: number,
-  credentials: TlsCredentials | null,
-): Promise<Found | null> {
+async function leadersView(clientUrls: readonly string[], timeoutMs: number, access: MemberAccess): Promise<Found | null> {
   for (const endpoint of addressesIn(clientUrls)) {
-    const view = await look(endpoint, Math.min(timeoutMs, LEADER_TIMEOUT_MS), credentials);
+    const view = await look(endpoint, Math.min(timeoutMs, LEADER_TIMEOUT_MS), access);
     // The address may now belong to a different node, so check that the leader itself responded.
     if (typeof view !== "string" && view.leader?.name === view.answeredBy) return { endpoint, view };
   }
@@ -65,9 +61,9 @@ export function addressesIn(clientUrls: readonly string[]): readonly string[] {
 }
 
 /** Returns the endpoint's view of the members, or a description of the failure. */
-async function look(endpoint: string, timeoutMs: number, credentials: TlsCredentials | null): Promise<MembersView | string> {
+async function look(endpoint: string, timeoutMs: number, access: MemberAccess): Promise<MembersView | string> {
   try {
-    const { status, body } = await httpRequest(endpoint, MEMBERS_PATH, null, { timeoutMs, credentials });
+    const { status, body } = await access.request(endpoint, MEMBERS_PATH, null, timeoutMs);
     const content = await text(body);
     if (status === 404) return "is not a Quorate node that supports this command; for etcd, use etcdctl";
     if (status !== 200) return content.trim();
@@ -88,15 +84,15 @@ export type ChangeEnd =
 
 export async function askForChange(
   endpoint: string,
-  credentials: TlsCredentials | null,
+  access: MemberAccess,
   change: WantedMemberChange,
   timeoutMs: number,
   onProgress: (line: Extract<ChangeLine, { readonly progress: unknown }>["progress"]) => void,
 ): Promise<ChangeEnd> {
   try {
     // The node enforces the timeout. The longer local timeout only guards against an unresponsive connection.
-    const settings = { timeoutMs: timeoutMs + LEADER_TIMEOUT_MS, credentials };
-    const { status, body } = await httpRequest(endpoint, CHANGE_PATH, JSON.stringify({ change, timeoutMs }), settings);
+    const limitMs = timeoutMs + LEADER_TIMEOUT_MS;
+    const { status, body } = await access.request(endpoint, CHANGE_PATH, JSON.stringify({ change, timeoutMs }), limitMs);
     if (status !== 200) return { refused: (await text(body)).trim() };
     for await (const line of lines(body)) {
       const said = parseChangeLine(line);

@@ -1,8 +1,9 @@
 /** Defines the offline commands, which work on backups and on the data directories of stopped nodes. */
 import type { Command } from "commander";
 import { normalizeAddress, parseAddress } from "../../client/address.js";
-import type { ConnectTlsOptions } from "../../client/index.js";
+import type { ConnectAuthOptions, ConnectTlsOptions } from "../../client/index.js";
 import { MAX_BUMPED_REVISION } from "../../store/index.js";
+import { addLoginOptions } from "../auth/login-options.js";
 import { addTlsOptions, type ConnectionArgs, tlsOf } from "../connection.js";
 import { usage } from "../failure.js";
 import { notes } from "../help-notes.js";
@@ -34,6 +35,7 @@ export type OfflineCommand = { readonly json?: boolean } & (
       readonly uncommitted: boolean;
       /** Only for a server. */
       readonly tls?: ConnectTlsOptions;
+      readonly auth?: ConnectAuthOptions;
     }
   | { readonly kind: "check"; readonly file: string }
   | {
@@ -154,6 +156,7 @@ function addBackup(program: Command, take: Take): void {
         kind: "backup",
         uncommitted: args.uncommitted === true,
         ...(tls !== undefined && { tls }),
+        ...(args.auth !== undefined && { auth: args.auth }),
         ...asJson(args),
       } as const;
       if (file !== undefined) {
@@ -167,7 +170,10 @@ function addBackup(program: Command, take: Take): void {
       const endpoints = parseEndpoints("--endpoints", args.endpoints, tls !== undefined);
       return take({ ...common, source: endpoints[0] ?? "", endpoints, file: source });
     });
-  addTlsOptions(backup);
+  addLoginOptions(addTlsOptions(backup), () => {
+    const [source = "", file] = backup.args;
+    return backup.getOptionValue("check") !== true && (file === undefined || isEndpoint(source));
+  });
 }
 
 function addRestore(program: Command, take: Take): void {

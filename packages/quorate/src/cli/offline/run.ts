@@ -15,7 +15,6 @@ import {
   writeBackupFile,
 } from "@quorate/raft";
 import { checkName, hexadecimal, incarnationText } from "@quorate/raft/runtime";
-import type { TlsCredentials } from "@quorate/raft/tls";
 import { CallError, clientCredentials, MemberClient, normalizeAddress } from "../../client/index.js";
 import { Maintenance } from "../../protocol/gen/maintenance_pb.js";
 import { describeCallFailure } from "../call-failure.js";
@@ -112,8 +111,8 @@ function summaryLine(file: string, { head, last, snapshotBytes, entries, bytes }
 }
 
 /** Streams the chunks of a backup from a running server. */
-async function* backupFrom(endpoint: string, credentials: TlsCredentials | null): AsyncGenerator<Uint8Array> {
-  using member = await MemberClient.open(endpoint, { timeoutMs: SILENCE_MS, credentials });
+async function* backupFrom(endpoint: string, { tls, auth }: Command<"backup">): AsyncGenerator<Uint8Array> {
+  using member = await MemberClient.open(endpoint, { timeoutMs: SILENCE_MS, credentials: clientCredentials(tls), auth });
   for await (const { blob } of member.stream(Maintenance.method.snapshot, {})) if (blob.length > 0) yield Uint8Array.from(blob);
 }
 
@@ -122,7 +121,7 @@ async function backUpServer(command: Command<"backup">, host: OfflineHost): Prom
   const failures: string[] = [];
   for (const endpoint of command.endpoints ?? [normalizeAddress(source, tls !== undefined)]) {
     try {
-      const backup = await writeBackupFile(file, backupFrom(endpoint, clientCredentials(tls)));
+      const backup = await writeBackupFile(file, backupFrom(endpoint, command));
       tell(host, command, [summaryLine(file, backup)], backupFacts(file, backup));
       return 0;
     } catch (error) {

@@ -5,7 +5,7 @@ export type Environment = Readonly<Record<string, string | undefined>>;
 
 const PREFIX = "QUORATE_";
 /** Variables of the client commands, and those that `quorate lock` passes to its command. */
-const OF_OTHER_COMMANDS = /^QUORATE_(ENDPOINTS|TOKEN|JOB_.*)$/;
+const OF_OTHER_COMMANDS = /^QUORATE_(ENDPOINTS|USER|PASSWORD|PASSWORD_FILE|TOKEN|JOB_.*)$/;
 /** Kubernetes injects variables such as QUORATE_SERVICE_HOST and QUORATE_PEERS_PORT for services named quorate or quorate-…. */
 const SERVICE_LINK = /_(SERVICE_HOST|SERVICE_PORT(_.+)?|PORT_\d+_(TCP|UDP|SCTP)(_.+)?)$/;
 const SERVICE_URL = /^(tcp|udp|sctp):\/\//;

@@ -1,4 +1,5 @@
 /** `quorate watch`: prints changes as raw bytes or JSON until it is interrupted. */
+import { withLogin } from "../../client/auth/login-channel.js";
 import { Calls } from "../../client/calls.js";
 import { RemoteChannel } from "../../client/http2/remote-channel.js";
 import { range } from "../../client/kv.js";
@@ -11,7 +12,7 @@ import type { WatchSettings } from "./commands.js";
 
 /** `write` applies backpressure: it resolves when the output can accept more. */
 export async function watch(settings: WatchSettings, write: (bytes: Buffer) => Promise<void>): Promise<ExitCode> {
-  const calls = new Calls(RemoteChannel.to(settings.endpoints, clientCredentials(settings.tls)));
+  const calls = new Calls(withLogin(RemoteChannel.to(settings.endpoints, clientCredentials(settings.tls)), settings.auth));
   const shown = settings.json ? eventJson : eventText;
   const start =
     settings.startRevision > 0

@@ -29,8 +29,9 @@ const CODE_OF_HTTP_STATUS: Readonly<Record<number, number>> = {
   504: CallCode.UNAVAILABLE,
 };
 
-export function requestHeaders(path: string, needsLeader: boolean): Readonly<Record<string, string>> {
-  return { ...(needsLeader ? NEEDS_LEADER : HEADERS), ":path": path };
+export function requestHeaders(path: string, needsLeader: boolean, token?: string): Readonly<Record<string, string>> {
+  const common = needsLeader ? NEEDS_LEADER : HEADERS;
+  return token === undefined ? { ...common, ":path": path } : { ...common, ":path": path, token };
 }
 
 export interface Http2Call extends ClientStream {

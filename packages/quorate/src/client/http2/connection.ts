@@ -35,6 +35,7 @@ export interface CallSettings {
   readonly needsLeader: boolean;
   /** The call does not keep the process alive. */
   readonly isBackground: boolean;
+  readonly token?: string | undefined;
 }
 
 export class Connection implements CallHost {
@@ -103,8 +104,8 @@ export class Connection implements CallHost {
     return !this.#isDraining && !this.#session.closed && !this.#session.destroyed;
   }
 
-  open({ path, needsLeader, isBackground }: CallSettings, listener: StreamListener): Http2Call {
-    const stream = this.#session.request(requestHeaders(path, needsLeader));
+  open({ path, needsLeader, isBackground, token }: CallSettings, listener: StreamListener): Http2Call {
+    const stream = this.#session.request(requestHeaders(path, needsLeader, token));
     const forget = (): void => {
       if (!this.#calls.delete(call)) return;
       if (!isBackground) this.#foregroundCalls -= 1;

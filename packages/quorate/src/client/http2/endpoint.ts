@@ -39,6 +39,7 @@ export interface CallTarget {
   readonly isStale: boolean;
   /** The call does not keep the process alive. */
   readonly isBackground: boolean;
+  readonly token?: string | undefined;
 }
 
 export class Endpoint {
@@ -101,12 +102,12 @@ export class Endpoint {
     return this.#isClosed || performance.now() < this.#backoffUntil ? null : this.#redial();
   }
 
-  open({ path, isStale, isBackground }: CallTarget, listener: StreamListener): Http2Call {
+  open({ path, isStale, isBackground, token }: CallTarget, listener: StreamListener): Http2Call {
     const connection = this.#current;
     if (connection?.acceptsCalls !== true)
       throw new CallError(CallCode.UNAVAILABLE, `${this.address}: the connection was lost`, false);
     const call = connection.open(
-      { path, needsLeader: this.#needsLeader && !isStale, isBackground },
+      { path, needsLeader: this.#needsLeader && !isStale, isBackground, token },
       {
         message: (bytes) => listener.message(bytes),
         heard: () => listener.heard?.(),

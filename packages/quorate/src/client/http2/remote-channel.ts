@@ -21,7 +21,8 @@ export class RemoteChannel implements Channel {
     return new RemoteChannel(addresses.map((address) => new Endpoint(address, { credentials })));
   }
 
-  unary(path: string, request: Uint8Array, { timeoutMs, signal, isStale = false, isWrite }: CallOptions): Promise<Uint8Array> {
+  unary(path: string, request: Uint8Array, options: CallOptions): Promise<Uint8Array> {
+    const { timeoutMs, signal, isStale = false, isWrite, token } = options;
     return new Promise((resolve, reject) => {
       let answer: Uint8Array | null = null;
       const settle = (action: () => void): void => {
@@ -54,13 +55,13 @@ export class RemoteChannel implements Channel {
       call.send(request);
       call.halfClose();
       signal?.addEventListener("abort", aborted, { once: true });
-      this.#route(call, { path, isStale, isBackground: false }, isWrite);
+      this.#route(call, { path, isStale, isBackground: false, token }, isWrite);
     });
   }
 
-  stream(path: string, listener: StreamListener, isBackground = false): Http2Call {
+  stream(path: string, listener: StreamListener, isBackground = false, token?: string): Http2Call {
     const call = new RoutedCall(listener);
-    this.#route(call, { path, isStale: false, isBackground });
+    this.#route(call, { path, isStale: false, isBackground, token });
     return call;
   }
 
@@ -104,8 +105,8 @@ export class RemoteChannel implements Channel {
 const isHealthy = (endpoint: Endpoint): boolean => endpoint.isHealthy;
 const isResponsive = (endpoint: Endpoint): boolean => endpoint.isResponsive;
 
-/** A call that may still be waiting for a connection. Its operations are queued until it has one. */
-class RoutedCall implements Http2Call {
+/** A call that may still be waiting for a connection or a token. Its operations are queued until it begins. */
+export class RoutedCall implements Http2Call {
   readonly #listener: StreamListener;
   #call: Http2Call | null = null;
   #waiting: ((call: Http2Call) => void)[] = [];

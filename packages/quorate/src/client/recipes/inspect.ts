@@ -16,6 +16,7 @@ import {
 } from "../../protocol/index.js";
 import type { Calls, RequestOptions } from "../calls.js";
 import { readPages } from "../entries.js";
+import { hasCode } from "../errors.js";
 import { keyText, rangeOf } from "../keys.js";
 import { txn } from "../kv.js";
 
@@ -26,9 +27,15 @@ import { txn } from "../kv.js";
 export async function listLocks(calls: Calls, prefix = "", options: RequestOptions = {}): Promise<LockStatus[]> {
   const prefixes = prefix === "" ? [""] : [prefix, JOBS_PREFIX + prefix, ONCE_PREFIX + prefix, semaphorePrefix(prefix)];
   const found = new Map<string, KeyValue>();
-  for (const each of prefixes)
-    for await (const { keyValues } of readPages(calls, rangeOf({ prefix: each }), { ...options, keysOnly: true }))
-      for (const keyValue of await readLockKeys(calls, keyValues, options)) found.set(keyText(keyValue.key), keyValue);
+  for (const each of prefixes) {
+    try {
+      for await (const { keyValues } of readPages(calls, rangeOf({ prefix: each }), { ...options, keysOnly: true }))
+        for (const keyValue of await readLockKeys(calls, keyValues, options)) found.set(keyText(keyValue.key), keyValue);
+    } catch (error) {
+      // A user who only takes locks needs no permission for the keys of the other recipes.
+      if (each === prefix || !hasCode(error, "permissionDenied")) throw error;
+    }
+  }
   return groupLocks([...found.values()], keyText).filter(({ name }) => name.startsWith(prefix));
 }
 

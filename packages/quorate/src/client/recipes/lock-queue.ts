@@ -14,6 +14,7 @@ import {
   type SearchedTurn,
   searchingTurn,
 } from "../../protocol/index.js";
+import type { RequestOptions } from "../calls.js";
 import { hasCode } from "../errors.js";
 import { keyText } from "../keys.js";
 import { txn } from "../kv.js";
@@ -93,16 +94,33 @@ class LockQueue extends Queue {
   async #withLiveLease(keys: readonly DetachedKey[], token: number, signal: AbortSignal): Promise<DetachedKey | undefined> {
     if (keys.length === 0) return undefined;
     const { calls } = this.context;
+    const { leaseLeases, leaseTimeToLive } = LeaseService.method;
+    try {
+      const { leases } = await this.#fromCaughtUp(token, signal, (options) => calls.rpc(leaseLeases, {}, "read", options));
+      const live = new Set(leases.map(({ ID }) => ID));
+      return keys.find(({ lease }) => live.has(lease));
+    } catch (error) {
+      if (!hasCode(error, "permissionDenied")) throw error;
+    }
+    // Listing needs permission for the keys of all leases. Any user may ask about a single lease.
+    for (const key of keys) {
+      const { grantedTTL } = await this.#fromCaughtUp(token, signal, (options) =>
+        calls.rpc(leaseTimeToLive, { ID: key.lease }, "read", options),
+      );
+      if (grantedTTL > 0) return key;
+    }
+    return undefined;
+  }
+
+  async #fromCaughtUp<
+    Response extends { readonly header?: { readonly memberId: bigint; readonly revision: bigint } | undefined },
+  >(token: number, signal: AbortSignal, ask: (options: RequestOptions) => Promise<Response>): Promise<Response> {
+    const { calls } = this.context;
     const caughtUp = new Set<bigint>();
     for (;;) {
-      const { header, leases } = await this.request(signal, (options) =>
-        calls.rpc(LeaseService.method.leaseLeases, {}, "read", options),
-      );
-      const { memberId = 0n, revision = 0n } = header ?? {};
-      if (caughtUp.has(memberId)) {
-        const live = new Set(leases.map(({ ID }) => ID));
-        return keys.find(({ lease }) => live.has(lease));
-      }
+      const response = await this.request(signal, ask);
+      const { memberId = 0n, revision = 0n } = response.header ?? {};
+      if (caughtUp.has(memberId)) return response;
       if (revision >= token) caughtUp.add(memberId);
       else if (this.remainingMs() < -MIN_REQUEST_MS) throw this.outage("its members are lagging");
       else await calls.pause(100, signal);

@@ -1,8 +1,8 @@
 /** Runs a function to completion once per cluster. A lock picks the process, and a key records the completion. */
 import { ONCE_PREFIX, putOp, wasCreatedAt } from "../../protocol/index.js";
 import type { Calls, RequestOptions } from "../calls.js";
-import { hasCode, StoreError, withOutcome } from "../errors.js";
-import { keyBytes } from "../keys.js";
+import { hasCode, StoreError, withNeededPrefix, withOutcome } from "../errors.js";
+import { keyBytes, keyText } from "../keys.js";
 import { range, txn } from "../kv.js";
 import type { LockContext } from "./context.js";
 import type { Lock, LockOptions } from "./lock.js";
@@ -36,7 +36,10 @@ export async function once(
 }
 
 async function exists(calls: Calls, key: Uint8Array, options: RequestOptions): Promise<boolean> {
-  return (await range(calls, { key, countOnly: true }, options)).response.count > 0;
+  const { response } = await range(calls, { key, countOnly: true }, options).catch((error: unknown) => {
+    throw withNeededPrefix(error, "once", keyText(key));
+  });
+  return response.count > 0;
 }
 
 /** A function that lost its lock may have returned early, so its completion counts only while the lock is held. */

@@ -1,7 +1,7 @@
 /** What locks and semaphores have in common: taking a lease, joining the queue, retrying through outages, and giving up. */
 import { type Candidate, type Entered, enteredOf, entry, type RequestOp, type ResponseHeader } from "../../protocol/index.js";
 import { DEFAULT_TIMEOUT_MS, type RequestOptions } from "../calls.js";
-import { hasCode, StoreError, withOutcome } from "../errors.js";
+import { hasCode, StoreError, withNeededPrefix, withOutcome } from "../errors.js";
 import { keyBytes, keyText } from "../keys.js";
 import { link } from "../signals.js";
 import type { PartResult } from "./batcher.js";
@@ -82,7 +82,7 @@ export abstract class Queue {
         const released = claim.release();
         if (hasCode(error, "timeout") && claim.token !== 0)
           await Promise.race([released, calls.pause(WITHDRAW_MS, signal, true)]);
-        throw error;
+        throw withNeededPrefix(error, this.label, `${keyText(this.nameBytes)}/`);
       }
     }
     void claim.release();
@@ -125,7 +125,9 @@ export abstract class Queue {
       } catch (error) {
         if (!(error instanceof StoreError && error.retry === "now")) throw error;
         if (this.remainingMs() <= 0)
-          throw error.code === "overloaded" ? error : this.outage((error.cause as Error).message, error);
+          throw error.code === "overloaded" || error.code === "unauthenticated"
+            ? error
+            : this.outage((error.cause as Error).message, error);
         await this.context.calls.pause(100, signal);
       }
     }

@@ -1,5 +1,7 @@
 /** The timer of a scheduled job. Every process runs one, and job-run.ts decides which of them runs each tick. */
-import { describeValue, hasCode, invalid, messageOf, StoreError } from "../errors.js";
+
+import { JOBS_PREFIX } from "../../protocol/index.js";
+import { describeValue, hasCode, invalid, messageOf, StoreError, withNeededPrefix } from "../errors.js";
 import { checkTtl, DEFAULT_TTL_MS } from "../lease.js";
 import { link } from "../signals.js";
 import { warnOnce } from "../warnings.js";
@@ -86,7 +88,8 @@ async function runTimer(context: LockContext, job: Job, start: number, catchUp: 
     } catch (error) {
       // Calls warns about a long outage.
       const isExpected = signal.aborted || hasCode(error, "lost") || (error instanceof StoreError && error.retry === "now");
-      if (!isExpected) warnOnce(`job "${name}" cannot start, still retrying: ${messageOf(error)}`);
+      const reason = withNeededPrefix(error, "it", JOBS_PREFIX + name);
+      if (!isExpected) warnOnce(`job "${name}" cannot start, still retrying: ${messageOf(reason)}`);
       await calls.pause(RETRY_MS, signal);
     }
   }

@@ -150,5 +150,7 @@ export class Sessions {
 
 /** Whether a plain write would have failed too. An HTTP error may come from a proxy that routes only etcd's paths. */
 function isOutage(error: unknown): boolean {
-  return error instanceof CallError && !(error instanceof HttpError) && verdictOf(error).isTransient;
+  if (!(error instanceof CallError) || error instanceof HttpError) return false;
+  const { code, isTransient } = verdictOf(error);
+  return isTransient || code === "unauthenticated";
 }

@@ -2,7 +2,7 @@
 import type { KeyValue } from "../../protocol/index.js";
 import type { Calls } from "../calls.js";
 import { type PageOptions, readPages } from "../entries.js";
-import { hasCode, messageOf } from "../errors.js";
+import { hasCode, isRefusal, messageOf } from "../errors.js";
 import { type KeyRange, keyText } from "../keys.js";
 import { warnOnce } from "../warnings.js";
 import type { WatchEvent } from "./messages.js";
@@ -61,7 +61,7 @@ export async function replicate(
       for await (const events of watches.follow(range, position ?? (await load()), signal)) replica.apply(events);
     } catch (error) {
       if (hasCode(error, "compacted")) continue;
-      if (hasCode(error, "refused"))
+      if (isRefusal(error))
         warnOnce(`cannot follow the keys at "${keyText(range.key)}", retrying every second: ${messageOf(error)}`);
       await calls.pause(RETRY_MS, signal, watches.isBackground);
     }

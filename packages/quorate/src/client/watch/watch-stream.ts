@@ -1,6 +1,8 @@
 /** An etcdserverpb.Watch stream, shared by any number of watchers. If it fails, its WatchLane opens a new stream. */
 import { Watch } from "../../protocol/gen/watch_pb.js";
 import { pathOf } from "../../protocol/rpc.js";
+import type { Grant } from "../auth/login.js";
+import { isPermissionDenied, needsNewToken } from "../auth/rejections.js";
 import type { Calls } from "../calls.js";
 import { CallCode, CallError, type ClientStream, RefusedCall } from "../channel.js";
 import {
@@ -42,6 +44,8 @@ export interface StreamSettings {
 export interface StreamOwner {
   /** Called when the server confirms the watcher. `revision` is the current revision of that server. */
   created(watcher: Watcher, revision: number): void;
+  /** The server has canceled the watcher because of the stream's token or the user's permissions. */
+  rejected(watcher: Watcher, error: CallError, stream: WatchStream): void;
   /** Called once. Not called after `close`. */
   failed(error: CallError): void;
 }
@@ -54,6 +58,8 @@ interface Registration {
 }
 
 export class WatchStream {
+  /** The login whose token the stream carries, if the client has credentials. */
+  grant: Grant | null = null;
   readonly #calls: Calls;
   readonly #owner: StreamOwner;
   readonly #stream: ClientStream;
@@ -87,6 +93,9 @@ export class WatchStream {
         message: (bytes) => this.#received(decodeWatchResponse(new Uint8Array(bytes))),
         heard: () => {
           this.#silentTicks = 0;
+        },
+        authenticated: (grant) => {
+          this.grant = grant;
         },
         ended: (error) => this.#fail(error ?? new CallError(CallCode.UNAVAILABLE, "the server ended the watch stream")),
       },
@@ -162,6 +171,14 @@ export class WatchStream {
   #deliver(registration: Registration | undefined, response: WatchResponse): void {
     if (registration === undefined) return;
     const { watcher } = registration;
+    const rejection = response.canceled ? authRejectionIn(response) : null;
+    if (rejection !== null) {
+      // The server has already dropped the watcher, so there is nothing to cancel.
+      registration.created = null;
+      this.detach(watcher);
+      this.#owner.rejected(watcher, rejection, this);
+      return;
+    }
     if (response.canceled) watcher.canceled(response);
     else watcher.receive(response);
     if (watcher.isOver || (watcher.isFull && !this.#isDedicated)) this.detach(watcher);
@@ -220,4 +237,9 @@ export class WatchStream {
     this.#progressRequests += 1;
     this.#stream.send(PROGRESS_REQUEST);
   }
+}
+
+function authRejectionIn({ cancelReason }: WatchResponse): CallError | null {
+  const error = new RefusedCall(CallCode.PERMISSION_DENIED, cancelReason.replace(/^rpc error: code = \w+ desc = /, ""));
+  return needsNewToken(error) || isPermissionDenied(error) ? error : null;
 }

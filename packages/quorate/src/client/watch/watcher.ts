@@ -23,6 +23,8 @@ export class Watcher {
   clusterRevision: number;
   /** The buffer has been full at least once. */
   hasOverflowed = false;
+  /** How often a server has rejected the watcher for its token or permissions since it was last created. */
+  rejections = 0;
   /** 0 until the first response. */
   #clusterId: bigint;
   /** Events of `nextRevision` whose remaining fragments have not arrived. */
@@ -50,6 +52,7 @@ export class Watcher {
 
   /** The server has created the watcher, and starts with the first event of `nextRevision`. */
   created(header: ResponseHeader): void {
+    this.rejections = 0;
     this.#partial = [];
     this.#observe(header);
   }

@@ -38,8 +38,8 @@ export class Watches {
 
   /**
    * Yields every event after `start` exactly once and in order, in batches of whole revisions. Returns when the store is closed.
-   * Rejects with code `compacted` if the history is gone, `aborted` if the signal is aborted, or `refused` if the server rejects
-   * the watch.
+   * Rejects with code `compacted` if the history is gone, `aborted` if the signal is aborted, or `refused`, `unauthenticated` or
+   * `permissionDenied` if the server rejects the watch.
    */
   async *follow(range: KeyRange, start: WatchStart, signal?: AbortSignal): AsyncGenerator<readonly WatchEvent[], void> {
     if (this.#calls.closing.aborted) return;

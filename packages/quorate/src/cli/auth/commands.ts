@@ -1,0 +1,132 @@
+/** `quorate user`, `role` and `auth`, with the names and options of etcdctl. */
+import type { Command } from "commander";
+import { addConnection, type ConnectionArgs, connectionOf } from "../connection.js";
+import { notes } from "../help-notes.js";
+import { parseWhole } from "../values.js";
+import {
+  type AuthCommand,
+  type AuthSettings,
+  accessTypeOf,
+  type NewPasswordArgs,
+  nameOf,
+  type PermissionArgs,
+  rangesOf,
+  userAdd,
+  userPasswd,
+} from "./settings.js";
+
+interface SharedArgs extends ConnectionArgs {
+  readonly timeoutMs: string;
+  readonly json?: true;
+}
+
+type Ask = (command: AuthCommand, args: SharedArgs) => Promise<void>;
+
+const AUTH_HELP = `
+Create the root user, and then require authentication:
+  quorate user add root
+  quorate auth enable
+`;
+
+const ROLE_HELP = `
+Let a user read and write the keys that start with app/:
+  quorate role add app --user root
+  quorate role grant-permission app readwrite app/ --prefix --user root
+  quorate user grant-role worker app --user root
+`;
+
+export function addAuth(program: Command, take: (settings: AuthSettings) => Promise<void>): void {
+  const ask: Ask = (command, args) =>
+    take({
+      ...connectionOf(args),
+      timeoutMs: parseWhole("--timeout-ms", args.timeoutMs, 1, 3_600_000),
+      json: args.json === true,
+      command,
+    });
+  const group = (name: string, description: string): Command => program.command(name).description(description).helpCommand(false);
+  const user = group("user", "List or change the users.");
+  const role = group("role", "List or change the roles and their permissions.").addHelpText("after", notes(ROLE_HELP));
+  const auth = group("auth", "Enable or disable authentication.").addHelpText("after", notes(AUTH_HELP));
+  addUserCommands(user, ask);
+  addRoleCommands(role, ask);
+  addAuthCommands(auth, ask);
+  for (const command of [user, role, auth].flatMap(({ commands }) => commands))
+    addConnection(command)
+      .option("--timeout-ms <n>", "how long to wait for a response", "5000")
+      .option("--json", "print one line of JSON");
+}
+
+function withNewPassword(command: Command): Command {
+  return command
+    .option("--new-password-file <file>", "a file with the new password (default: prompt for it)")
+    .option("--new-user-password <text>", "the new password; other users of this machine can read a command line")
+    .option("--interactive <true|false>", "if false, read the new password from standard input", "true");
+}
+
+function addUserCommands(parent: Command, ask: Ask): void {
+  const sub = (usage: string, description: string): Command => parent.command(usage).description(description);
+  withNewPassword(sub("add <name[:password]>", "Create a user."))
+    .option("--no-password", "create a user who can only authenticate with a client certificate")
+    .action((user: string, args: NewPasswordArgs & SharedArgs) => ask(userAdd(user, args), args));
+  sub("delete <name>", "Delete a user.").action((user: string, args: SharedArgs) =>
+    ask({ kind: "userDelete", user: nameOf("user", user) }, args),
+  );
+  sub("get <name>", "Show a user's roles.")
+    .option("--detail", "also show the permissions of each role")
+    .action((user: string, args: SharedArgs & { readonly detail?: true }) =>
+      ask({ kind: "userGet", user: nameOf("user", user), detail: args.detail === true }, args),
+    );
+  sub("list", "List the users.").action((args: SharedArgs) => ask({ kind: "userList" }, args));
+  withNewPassword(sub("passwd <name>", "Change a user's password.")).action((user: string, args: NewPasswordArgs & SharedArgs) =>
+    ask(userPasswd(user, args), args),
+  );
+  const withRole = (kind: "grantRole" | "revokeRole") => (user: string, role: string, args: SharedArgs) =>
+    ask({ kind, user: nameOf("user", user), role: nameOf("role", role) }, args);
+  sub("grant-role <user> <role>", "Grant a role to a user.").action(withRole("grantRole"));
+  sub("revoke-role <user> <role>", "Revoke a role from a user.").action(withRole("revokeRole"));
+}
+
+function withRange(command: Command): Command {
+  return command
+    .argument("<key>", "the key, or the start of a range")
+    .argument("[end]", "the end of the range (exclusive)")
+    .option("--prefix", "all keys that start with <key>")
+    .option("--from-key", "all keys greater than or equal to <key>")
+    .option("--recipes", "with --prefix: also the keys under _quorate/ of the semaphores, once calls and jobs with that prefix");
+}
+
+function addRoleCommands(parent: Command, ask: Ask): void {
+  const sub = (usage: string, description: string): Command => parent.command(usage).description(description);
+  const named = (kind: "roleAdd" | "roleDelete" | "roleGet") => (role: string, args: SharedArgs) =>
+    ask({ kind, role: nameOf("role", role) }, args);
+  sub("add <name>", "Create a role.").action(named("roleAdd"));
+  sub("delete <name>", "Delete a role, and revoke it from all users.").action(named("roleDelete"));
+  sub("get <name>", "Show a role's permissions.").action(named("roleGet"));
+  sub("list", "List the roles.").action((args: SharedArgs) => ask({ kind: "roleList" }, args));
+  withRange(
+    sub("grant-permission", "Let a role read or write a key or a range of keys.")
+      .argument("<role>")
+      .argument("<type>", "read, write or readwrite"),
+  ).action((role: string, type: string, key: string, end: string | undefined, args: PermissionArgs & SharedArgs) =>
+    ask(
+      { kind: "grantPermission", role: nameOf("role", role), type: accessTypeOf(type), ranges: rangesOf(key, end, args) },
+      args,
+    ),
+  );
+  withRange(
+    sub("revoke-permission", "Revoke a permission. The range must be the same as when it was granted.").argument("<role>"),
+  ).action((role: string, key: string, end: string | undefined, args: PermissionArgs & SharedArgs) =>
+    ask({ kind: "revokePermission", role: nameOf("role", role), ranges: rangesOf(key, end, args) }, args),
+  );
+}
+
+function addAuthCommands(parent: Command, ask: Ask): void {
+  const sub = (kind: "enable" | "disable" | "status", description: string): Command =>
+    parent
+      .command(kind)
+      .description(description)
+      .action((args: SharedArgs) => ask({ kind }, args));
+  sub("enable", "Require authentication. The user root must exist, and is granted the root role if necessary.");
+  sub("disable", "Stop requiring authentication. Users and roles are kept.");
+  sub("status", "Show whether authentication is enabled.");
+}

@@ -1,0 +1,61 @@
+/** Sends the HTTP requests of `quorate member` with a token, and logs in again if a node rejects it. */
+import { text } from "node:stream/consumers";
+import type { TlsCredentials } from "@quorate/raft/tls";
+import { MAX_TOKENS } from "../../client/auth/login-channel.js";
+import { HOW_TO_LOG_IN } from "../../client/errors.js";
+import type { HttpResponse } from "../../client/http-request.js";
+import { CallError, clientCredentials, Endpoint, httpRequest, Login, RemoteChannel, verdictOf } from "../../client/index.js";
+import type { Connection } from "../connection.js";
+import { CommandFailure } from "../failure.js";
+
+export class MemberAccess {
+  readonly #credentials: TlsCredentials | null;
+  readonly #login: Login | null;
+  /** The node of the current request. A login goes there, because the change may have removed the original endpoints. */
+  #target = { endpoint: "", timeoutMs: 0 };
+
+  constructor({ tls, auth }: Connection) {
+    this.#credentials = clientCredentials(tls);
+    this.#login = auth === undefined ? null : new Login({ unary: (path, request) => this.#call(path, request) }, auth);
+  }
+
+  /** Rejects with a CallError if another node or a later attempt may succeed, and otherwise with a CommandFailure. */
+  async request(endpoint: string, path: string, json: string | null, timeoutMs: number): Promise<HttpResponse> {
+    this.#target = { endpoint, timeoutMs };
+    for (let tokens = 1; ; tokens += 1) {
+      const grant = (await this.#login?.grant().catch(rethrowLoginFailure)) ?? null;
+      const response = await httpRequest(endpoint, path, json, {
+        timeoutMs,
+        credentials: this.#credentials,
+        token: grant?.token,
+      });
+      if (![400, 401, 403].includes(response.status)) return response;
+      const body = await text(response.body);
+      if (body.includes("etcdserver: permission denied"))
+        throw new CommandFailure("permission denied: log in as a user who has the root role");
+      if (!/etcdserver: (user name is empty|invalid auth token|revision of auth store is old)/.test(body))
+        return { status: response.status, body: replay(body) };
+      if (this.#login === null) throw new CommandFailure(`the cluster requires authentication: ${HOW_TO_LOG_IN}`);
+      if (tokens === MAX_TOKENS) throw new CommandFailure(`${endpoint} rejected ${MAX_TOKENS} tokens in a row: ${body.trim()}`);
+      this.#login.expire(grant);
+    }
+  }
+
+  async #call(path: string, request: Uint8Array): Promise<Uint8Array> {
+    const { endpoint, timeoutMs } = this.#target;
+    const channel = new RemoteChannel([new Endpoint(endpoint, { connectTimeoutMs: timeoutMs, credentials: this.#credentials })]);
+    try {
+      return await channel.unary(path, request, { timeoutMs });
+    } finally {
+      channel.close();
+    }
+  }
+}
+
+function rethrowLoginFailure(error: unknown): never {
+  throw error instanceof CallError && !verdictOf(error).isTransient ? new CommandFailure(error.message) : error;
+}
+
+async function* replay(body: string): AsyncGenerator<Uint8Array> {
+  yield Buffer.from(body);
+}
