@@ -41,6 +41,7 @@ export {
   type StateRewrite,
   writeBackupFile,
 } from "./offline.js";
+export { askClusterId } from "./platform/index.js";
 export { openReplica, type Replica, type ReplicaExtras, validateReplicaOptions } from "./replica.js";
 export {
   type AbortSignalLike,
@@ -86,12 +87,18 @@ export {
   type SessionPosition,
   type SessionStatus,
   type StateMachine,
+  type TlsPolicy,
 } from "./runtime/index.js";
 
 /** Hooks for tests and tools. Applications do not need them. */
 export interface OpenExtras {
   /** Wraps the node's I/O ports (clock, disk, transport and random), for example to record metrics or inject faults. */
   readonly wrapPorts?: (ports: Ports) => Ports;
+  /**
+   * For `openRaftNode`: the cluster ID from `inspectDirectory` or `askClusterId`, if the initial members or the token are no longer
+   * known. `cluster` then only needs to list some current members for a node that joins.
+   */
+  readonly clusterId?: string;
 }
 
 /**
@@ -117,6 +124,7 @@ export function openRaftNode<Machine extends StateMachine>(
         if (error !== null || node === null) refused(error ?? new Error("the node could not be opened"));
         else opened(createNodeApi(node));
       },
+      extras.clusterId,
     );
   });
 }

@@ -1,3 +1,4 @@
+export { askClusterId } from "./ask-cluster-id.js";
 export * from "./clock.js";
 export { createTransport } from "./create-transport.js";
 export { createLookup, defaultReplicaName, findOwnAddress } from "./discover.js";

@@ -192,6 +192,7 @@ export class TcpListener {
   #serveProbe(connection: Connection, request: Uint8Array): void {
     const { handler } = this.#context;
     if (connection.objection !== null) return this.#refuse(connection, connection.objection);
+    if (request.length === 0) return this.#tellClusterId(connection);
     if (handler.probed === undefined) return this.#refuse(connection, USES_DISCOVERY);
     // The handshake timer stays set, and closes the connection if the caller does not.
     connection.state = "probed";
@@ -199,6 +200,14 @@ export class TcpListener {
       if (response === null) this.#drop(connection);
       else if (!isClosed(connection)) connection.socket.end(encodeProbe(response));
     });
+  }
+
+  #tellClusterId(connection: Connection): void {
+    const clusterId = this.#context.handler.clusterIdForJoining?.() ?? null;
+    if (clusterId === null)
+      return this.#refuse(connection, "this cluster uses leader leases or discovery, so a new member needs the same options");
+    connection.state = "probed";
+    connection.socket.end(encodeProbe(clusterId));
   }
 
   /** Returns a transport-level reason to reject a peer that the node has accepted, or null. */

@@ -183,6 +183,8 @@ export interface TransportHandler {
   received(hello: PeerHello, channel: Channel, payload: Uint8Array): void;
   /** An authenticated probe arrived. A null response closes its connection. If the method is absent, probes are refused. */
   probed?(request: Uint8Array, respond: (response: Uint8Array | null) => void): void;
+  /** Responds to an empty probe, with which a joining node asks for the cluster ID. Null refuses the probe. */
+  clusterIdForJoining?(): Uint8Array | null;
   /** If it returns false, a peer's connection is closed without a refusal, because the node is not running yet. */
   acceptsPeers?(): boolean;
   /** Reports something that an operator should know, such as invalid input, a version mismatch or a refusal by a peer. */

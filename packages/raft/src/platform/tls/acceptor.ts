@@ -84,7 +84,7 @@ export class TlsAcceptor {
     if (!this.#asksForCertificate) return null;
     const certificate = inner.getPeerX509Certificate();
     if (certificate === undefined) return NO_CERTIFICATE;
-    if (inner.authorized) return this.#judge(certificate);
+    if (inner.authorized) return this.#judge(certificate) ?? this.#credentials.objectionTo(certificate);
     // A string, although the types say Error.
     const code = String(inner.authorizationError);
     return tlsErrorText(Object.assign(new Error(code), { code })) ?? `its certificate is not accepted (${code})`;

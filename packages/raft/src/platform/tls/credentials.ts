@@ -2,6 +2,7 @@
  * Reloads a certificate, its key and the trusted CAs, whose files can be replaced at any time and in any order. New files take
  * effect only once they form a consistent set.
  */
+import type { X509Certificate } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { readFile } from "node:fs/promises";
 import { invalid, shown } from "../../runtime/api/given-options.js";
@@ -10,7 +11,7 @@ import {
   FILE_OPTIONS,
   type FileOption,
   materialOf,
-  type TlsFiles,
+  type RestrictedTlsFiles,
   type TlsMaterial,
   type TlsTexts,
 } from "./files.js";
@@ -36,7 +37,7 @@ const REPEAT_AFTER_MS = 86_400_000;
 
 /** A certificate, its key and the trusted certificate authorities (CAs), reloaded when their files change. */
 export class TlsCredentials {
-  readonly #files: TlsFiles;
+  readonly #files: RestrictedTlsFiles;
   readonly #options: CredentialsOptions & { readonly field: string; readonly isMember: boolean; readonly patienceMs: number };
   #material: TlsMaterial;
   /** The content of the files in use. */
@@ -48,7 +49,7 @@ export class TlsCredentials {
   #toldAt = 0;
 
   /** Reads the files. If one is invalid, throws a RaftError (`invalidArgument`) that names the file and the problem. */
-  constructor(files: TlsFiles, options: CredentialsOptions = {}) {
+  constructor(files: RestrictedTlsFiles, options: CredentialsOptions = {}) {
     this.#options = { field: "tls", isMember: false, patienceMs: 10_000, ...options };
     const { field, isMember, needed = [] } = this.#options;
     checkTlsFiles(field, files, needed);
@@ -70,6 +71,18 @@ export class TlsCredentials {
   /** The TLS options for the latest consistent set of files. Each reload produces a new object. */
   get options(): TlsMaterial["options"] {
     return this.#material.options;
+  }
+
+  /** The policy's reason to reject the other side's verified certificate, or null. */
+  objectionTo(certificate: X509Certificate): string | null {
+    const judge = this.#files.policy?.judge;
+    if (judge === undefined) return null;
+    const chain = [certificate];
+    for (let issuer = certificate.issuerCertificate; issuer !== undefined; issuer = issuer.issuerCertificate) {
+      if (chain.includes(issuer)) break;
+      chain.push(issuer);
+    }
+    return judge(chain.map(({ raw }) => raw));
   }
 
   /** Reloads the files if they have changed. Resolves with a warning for the operator, or null. */

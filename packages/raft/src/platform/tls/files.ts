@@ -5,6 +5,7 @@
 import { constants, type KeyObject, type X509Certificate } from "node:crypto";
 import { createSecureContext, type SecureContextOptions } from "node:tls";
 import { invalid, shown } from "../../runtime/api/given-options.js";
+import type { TlsPolicy } from "../../runtime/api/node-options.js";
 import { certificatesIn, privateKeyIn } from "./pem.js";
 
 /** The paths of the PEM files for TLS. */
@@ -16,6 +17,9 @@ export interface TlsFiles {
   /** A PEM file with the CA certificates that are trusted to sign the other side's certificate. */
   readonly trustedCaFile?: string;
 }
+
+/** The files, with the restrictions for the connections that use them. */
+export type RestrictedTlsFiles = TlsFiles & { readonly policy?: TlsPolicy };
 
 export const FILE_OPTIONS = ["certFile", "keyFile", "trustedCaFile"] as const;
 /** The options that name a file. */
@@ -56,7 +60,7 @@ const WANTED: Readonly<Record<FileOption, string>> = {
 };
 
 /** Parses and validates the files' contents. Throws a RaftError that names the file and the problem. */
-export function materialOf(field: string, files: TlsFiles, texts: TlsTexts, isMember: boolean): TlsMaterial {
+export function materialOf(field: string, files: RestrictedTlsFiles, texts: TlsTexts, isMember: boolean): TlsMaterial {
   const wrong = (option: FileOption, clause: string): Error =>
     invalid(`${field}.${option} is ${shown(files[option])}, ${clause}`);
   const read = <Content>(option: FileOption, parse: (text: string) => Content): Content | null => {
@@ -84,8 +88,11 @@ export function materialOf(field: string, files: TlsFiles, texts: TlsTexts, isMe
         `whose certificate is not signed by a CA in ${shown(files.trustedCaFile)}, so the other members would refuse it: put the issuing CA in that file, and add any intermediate certificates to ${shown(files.certFile)}`,
       );
   }
+  const { minVersion, maxVersion, ciphers } = files.policy ?? {};
   const options: SecureContextOptions = {
-    minVersion: "TLSv1.2",
+    minVersion: minVersion === "TLSv1.3" ? minVersion : "TLSv1.2",
+    ...(maxVersion !== undefined && { maxVersion }),
+    ...(ciphers !== undefined && { ciphers }),
     // Disable session tickets, because a resumed session skips certificate verification.
     secureOptions: constants.SSL_OP_NO_TICKET,
     // Trust every certificate in the CA file, even an intermediate one, as etcd and other Go programs do.

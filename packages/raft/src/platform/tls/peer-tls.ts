@@ -1,4 +1,5 @@
 /** Mutual TLS between members. Both sides present a certificate from a CA that all members trust. */
+import { X509Certificate } from "node:crypto";
 import type { Socket } from "node:net";
 import { connect, type TLSSocket } from "node:tls";
 import type { PeerTlsOptions } from "../../runtime/api/node-options.js";
@@ -41,8 +42,13 @@ export class PeerTls implements PeerSecurity {
       ...this.credentials.options,
       socket,
       host,
-      checkServerIdentity: (_name, peer) => checkServerName(host, peer),
+      checkServerIdentity: (_name, peer) => checkServerName(host, peer) ?? this.#policyError(peer.raw),
     });
+  }
+
+  #policyError(certificate: Uint8Array): Error | undefined {
+    const objection = this.credentials.objectionTo(new X509Certificate(certificate));
+    return objection === null ? undefined : new Error(objection);
   }
 
   errorText(error: Error): string | null {

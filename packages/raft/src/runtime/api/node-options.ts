@@ -25,6 +25,23 @@ export interface PeerTlsOptions {
    * cluster to TLS. Default false.
    */
   readonly optional?: boolean;
+  /** Further restrictions on peer connections. */
+  readonly policy?: TlsPolicy;
+}
+
+/** Restricts TLS connections beyond the check against the trusted CA. */
+export interface TlsPolicy {
+  /** The oldest accepted protocol version. Default "TLSv1.2". */
+  readonly minVersion?: "TLSv1.2" | "TLSv1.3";
+  /** The newest accepted protocol version. Default "TLSv1.3". */
+  readonly maxVersion?: "TLSv1.2" | "TLSv1.3";
+  /** The cipher suites, as in the `ciphers` option of `node:tls`. Defaults to those of Node.js. */
+  readonly ciphers?: string;
+  /**
+   * Judges the other side's verified certificate, followed by its issuers, each in DER encoding. Returns null to accept it, or a
+   * reason such as "its certificate is revoked".
+   */
+  readonly judge?: (chain: readonly Uint8Array[]) => string | null;
 }
 
 /** Options for `openRaftNode`. */

@@ -49,6 +49,8 @@ export interface NodeOptions extends NumberOptions {
   readonly join: boolean;
   /** Set if discovery, and not `cluster`, has determined the cluster (../discovery). */
   readonly discovered?: DiscoveredCluster;
+  /** Replaces the cluster ID that is derived from `cluster` and `clusterToken`. 32 hexadecimal digits. */
+  readonly clusterId?: string | undefined;
 }
 
 /** The identity that discovery gives a node. */
@@ -75,7 +77,7 @@ const OTHERS: { readonly [Name in Exclude<keyof RaftNodeOptions, keyof typeof NU
   secret: true,
 };
 
-const TLS_OPTION_NAMES = Object.keys({ certFile: true, keyFile: true, trustedCaFile: true, optional: true } satisfies {
+const TLS_OPTION_NAMES = Object.keys({ certFile: true, keyFile: true, trustedCaFile: true, optional: true, policy: true } satisfies {
   readonly [Name in keyof PeerTlsOptions]-?: true;
 });
 

@@ -62,10 +62,9 @@ export class HostProcess implements TransportHandler {
     this.#many = many;
     const { cluster, clusterToken, leases, electionTimeoutMs, discovered } = options;
     const names = cluster.map(({ name }) => name);
+    const known = discovered?.clusterId ?? options.clusterId;
     this.clusterId =
-      discovered === undefined
-        ? clusterIdOf(names, clusterToken, leases ? electionTimeoutMs : 0)
-        : fromHexadecimal(discovered.clusterId);
+      known === undefined ? clusterIdOf(names, clusterToken, leases ? electionTimeoutMs : 0) : fromHexadecimal(known);
     this.places = cluster;
     this.peers = new Peers(options, ports.clock, ports.transport, (member) => this.lost(member));
     this.#watch = many === null ? null : new SilenceWatch(this);
@@ -272,6 +271,11 @@ export class HostProcess implements TransportHandler {
       boot: storage?.boot ?? 0,
       founders: this.#founding?.records ?? [],
     };
+  }
+
+  /** With leases, a node must derive the ID itself, which proves that it has the same election timeout (cluster-id.ts). */
+  clusterIdForJoining(): Uint8Array | null {
+    return this.options.leases ? null : this.clusterId;
   }
 
   greet(hello: Hello): string | null {

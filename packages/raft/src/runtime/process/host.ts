@@ -4,6 +4,7 @@
  */
 import type { Raft } from "../../core/raft.js";
 import type { RaftStart } from "../../core/start.js";
+import { invalid, shown } from "../api/given-options.js";
 import type { RaftNodeOptions } from "../api/node-options.js";
 import { checkNodeOptions, type NodeOptions } from "../api/options.js";
 import type { StateMachine } from "../api/state-machine.js";
@@ -20,15 +21,18 @@ export class NodeHost<Machine extends StateMachine> extends Group<Machine> {
   }
 }
 
-/** Opens a node. `opened` is called once, with the node or an error. */
+/** Opens a node. `opened` is called once, with the node or an error. For `clusterId`, see `NodeOptions`. */
 export function openHost<Machine extends StateMachine>(
   given: RaftNodeOptions<Machine>,
   makePorts: (options: NodeOptions) => Ports,
   opened: (error: Error | null, node: NodeHost<Machine> | null) => void,
+  clusterId?: string,
 ): void {
   let node: NodeHost<Machine>;
   try {
-    const options = checkNodeOptions(given);
+    const options = { ...checkNodeOptions(given), clusterId };
+    if (clusterId !== undefined && (options.leases || !/^[0-9a-f]{32}$/.test(clusterId)))
+      throw invalid(`clusterId is ${shown(clusterId)}: it must be 32 hexadecimal digits, and cannot be combined with leases`);
     node = new NodeHost(options, makePorts(options), given.stateMachine);
   } catch (error) {
     return opened(asError(error), null);
