@@ -20,9 +20,9 @@ export class Backend {
   readonly features: FeatureGate;
   readonly leases: LeaseHost;
   /** Determines the scheme of peer URLs. */
-  readonly peerTls: PeerTlsOptions | undefined;
+  readonly peerTls: Pick<PeerTlsOptions, "optional"> | undefined;
 
-  constructor(node: RaftNode<KvMachine>, space: SpaceOptions, peerTls?: PeerTlsOptions) {
+  constructor(node: RaftNode<KvMachine>, space: SpaceOptions, peerTls?: Backend["peerTls"]) {
     this.peerTls = peerTls;
     this.node = node;
     const { clusterId, incarnation, currentTerm } = node.status();

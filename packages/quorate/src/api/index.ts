@@ -1,7 +1,7 @@
 /** etcd's v3 services on top of a Raft node, and the pipeline that every request passes through. */
 export { Backend } from "./backend.js";
 export { idOf, isUnheard } from "./cluster/ids.js";
-export { knownClientUrls } from "./cluster/members.js";
+export { knownAttributes } from "./cluster/members.js";
 export { PEER_TLS_FLAGS, peerSchemeOf, schemeMismatch, splitPeerUrl } from "./cluster/peer-url.js";
 export { shortageAfter } from "./cluster/safety.js";
 export { nodeError, SERVER_STOPPED, TOO_MANY_REQUESTS } from "./errors.js";

@@ -89,6 +89,12 @@ const actions: Actions = {
       stopRequested,
     });
   },
+  etcd: async (command) => {
+    servedUntilNow = true;
+    const stopRequested = stopSignal();
+    const { etcdCommand } = await import("./etcd/command.js");
+    return await etcdCommand(command, { out: (line) => output.log(line), error: (line) => errors.log(line), stopRequested });
+  },
   dev: async (plan) => {
     const stopRequested = Promise.race([stopSignal(), readerGone]);
     const { dev } = await import("./dev.js");

@@ -15,6 +15,7 @@ import { addConnection, type ConnectionArgs, connectionOf } from "./connection.j
 import { addConsoleOptions } from "./console-options.js";
 import { type DevArgs, type DevPlan, devPlan } from "./dev-plan.js";
 import { addDiscoveryOptions } from "./discovery-options.js";
+import type { EtcdCommand } from "./etcd/command.js";
 import { describeFailure, type ExitCode } from "./failure.js";
 import { addGatewayOptions } from "./gateway-options.js";
 import { addHelpCommands } from "./help-command.js";
@@ -47,6 +48,7 @@ import { addWatch, type WatchSettings } from "./watch/commands.js";
 
 export interface Actions {
   readonly serve: (settings: ServeSettings, jsonStatus: boolean) => Promise<ExitCode>;
+  readonly etcd: (command: EtcdCommand) => Promise<ExitCode>;
   readonly dev: (plan: DevPlan) => Promise<ExitCode>;
   readonly status: (settings: StatusSettings) => Promise<ExitCode>;
   readonly member: (settings: MemberSettings) => Promise<ExitCode>;
@@ -120,6 +122,9 @@ export async function run(
   });
   attachLogin(program, environment, output.askPassword);
   try {
+    // etcd's flags have Go's syntax, so commander must not see them.
+    const etcdArgs = args[0] === "etcd" ? args.slice(1) : args.join(" ") === "help etcd" ? ["--help"] : null;
+    if (etcdArgs !== null) return await actions.etcd({ args: etcdArgs, environment, version: version() });
     await program.parseAsync(args, { from: "user" });
     return exitCode;
   } catch (error) {
@@ -142,6 +147,7 @@ function build(actions: Actions, output: Output, sources: OptionSources, ended: 
     .exitOverride();
   addDev(program, actions, ended);
   sources.attachToServe(addServe(program, actions, ended));
+  program.command("etcd").description("Run one node with etcd's flags, variables or config file.");
   addStatus(program, actions, ended);
   addKv(program, async (settings) => ended(await actions.kv(settings)));
   addWatch(program, async (settings) => ended(await actions.watch(settings)));

@@ -6,6 +6,7 @@ import { hostname } from "node:os";
 import type { NodeEvent, NodeStatus, ReplicaExtras } from "@quorate/raft";
 import { describeEvent, type EventLine, formatEventLine, roleWord } from "../server/log/event-lines.js";
 import { RepeatedWarnings } from "../server/log/repeated-warnings.js";
+import { refuseEtcdDirectory } from "./etcd/etcd-directory.js";
 import { CommandFailure, type ExitCode, inOptionWords, tlsInOptionWords } from "./failure.js";
 import type { Report, StatusReport } from "./report.js";
 import type { ServeSettings } from "./serve-options.js";
@@ -33,6 +34,8 @@ export type OpenServer = (
 export interface ServeHost {
   /** Prints a line of the log. */
   readonly print: (line: string) => void;
+  /** If set, it receives the lines of the log unformatted, in place of `print`. */
+  readonly log?: (line: EventLine) => void;
   /** Sends a report to the supervisor. */
   readonly report: (report: Report) => void;
   /** False if nobody receives the reports, so that an idle node need not prepare them. */
@@ -68,12 +71,13 @@ export async function serve(
   stopLimitMs = STOP_LIMIT_MS,
 ): Promise<ExitCode> {
   let name = settings.name ?? hostname();
-  const print = (line: EventLine): void => host.print(formatEventLine(name, line, new Date()));
+  const print = host.log ?? ((line: EventLine): void => host.print(formatEventLine(name, line, new Date())));
   const tell = ({ text, ...rest }: EventLine): void => {
     const line = { ...rest, text: tlsInOptionWords(text) };
     print(line);
     host.report({ type: "event", level: line.level, text: line.text });
   };
+  refuseEtcdDirectory(settings.directory);
   const server = await open(settings, {
     warn: (text) => tell({ level: "warning", text }),
     discoveryLog: (level, text) => tell({ level: level === "warn" ? "warning" : level, text: inOptionWords(text) }),

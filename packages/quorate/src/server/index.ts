@@ -10,6 +10,8 @@ export { GrpcCode, GrpcError } from "../transport/grpc/status.js";
 export type { AuthOptions, JwtOptions } from "./auth-options.js";
 export type { ConsoleOptions } from "./console/options.js";
 export { checkGatewayOptions, type GatewayOptions } from "./gateway/options.js";
+export { type EtcdExtras, PEER_AUTO_TLS_KEY } from "./etcd-extras.js";
+export type { Listener } from "./listen.js";
 export { describeEvent, type EventLine } from "./log/event-lines.js";
 export { RepeatedWarnings } from "./log/repeated-warnings.js";
 export { untilReplayed } from "./member-tasks.js";

@@ -40,7 +40,7 @@ export function follow(backend: Backend, leaders: LeaderWatch): Promise<string> 
 }
 
 /**
- * Keeps this member's client URLs published until the signal is aborted. The table of records evicts its oldest entry, so members
+ * Keeps this member's name and client URLs published until the signal is aborted. The table of records evicts its oldest entry, so members
  * that come and go eventually displace the record of one that stays.
  */
 export async function publish(
@@ -51,7 +51,10 @@ export async function publish(
   checkEveryMs = PUBLISH_CHECK_MS,
 ): Promise<void> {
   const command = encodeCommand("attributes", encodeAttributes({ memberId, name, clientUrls }));
-  const isPublished = (machine: KvMachine): boolean => machine.members.get(memberId)?.clientUrls.join() === clientUrls.join();
+  const isPublished = (machine: KvMachine): boolean => {
+    const published = machine.members.get(memberId);
+    return published?.name === name && published.clientUrls.join() === clientUrls.join();
+  };
   while (!signal.aborted) {
     try {
       if (!(await node.read(isPublished, { signal }))) await node.propose(command, { signal });

@@ -23,9 +23,10 @@ import { ConnectionLimit, chooseConnectionLimit, descriptorLimit } from "../tran
 import type { ProcessControl } from "./console/options.js";
 import { Gateway } from "./gateway/gateway.js";
 import { withHostCheck } from "./gateway/guard.js";
+import { type EtcdExtras, PEER_AUTO_TLS_KEY } from "./etcd-extras.js";
 import { httpRoutes } from "./http/routes.js";
 import { LeaderWatch } from "./leader-watch.js";
-import { listen } from "./listen.js";
+import { listen, listenOnAll } from "./listen.js";
 import { openDiscoveredMember, openStaticMember, type ServerMember } from "./member.js";
 import { follow, publish, untilReplayed } from "./member-tasks.js";
 import { checkFits } from "./memory/check.js";
@@ -79,7 +80,7 @@ const DEFAULT_ELECTION_MS = 1000;
 
 const DEFAULT_COMPACTION: AutoCompaction = { mode: "periodic", periodMs: 3_600_000 };
 
-export interface ServerExtras extends OpenExtras {
+export interface ServerExtras extends OpenExtras, EtcdExtras {
   /** If false, /metrics is not served, and the server starts faster. */
   readonly metrics?: boolean;
   /** If false, no client port is opened, and only in-process callers can reach the services. */
@@ -121,7 +122,11 @@ export async function openServer(options: ServerOptions, extras: ServerExtras = 
     stopError: SERVER_STOPPED,
     overloadError: TOO_MANY_REQUESTS,
     isLeader: () => leaders.isLeader,
-    limits: { maxUnfinishedBytes: memory.maxUnfinishedBytes, maxUnreadBytes: memory.maxUnreadBytes },
+    limits: {
+      maxUnfinishedBytes: memory.maxUnfinishedBytes,
+      maxUnreadBytes: memory.maxUnreadBytes,
+      ...(extras.maxConcurrentStreams !== undefined && { maxConcurrentStreams: extras.maxConcurrentStreams }),
+    },
   });
   const metrics = extras.metrics === false ? null : await openMetrics(() => backend, leaders, grpc.methods, watches, connections);
   const obstacle = (): string | null => (member === null ? "the member is starting" : member.obstacle());
@@ -141,7 +146,8 @@ export async function openServer(options: ServerOptions, extras: ServerExtras = 
       })
     : null;
   pipeline.register(webConsole?.routes ?? []);
-  const guard = guardOf(options.clientTls, routes, warn, hasClientPort ? clientHostOf(options, listenClient) : {});
+  const hasOneAddress = hasClientPort && extras.listeners === undefined;
+  const guard = guardOf(options.clientTls, routes, warn, hasOneAddress ? clientHostOf(options, listenClient) : {});
   let setReady = (): void => undefined;
   const ready = new Promise<void>((resolve) => {
     setReady = resolve;
@@ -158,8 +164,13 @@ export async function openServer(options: ServerOptions, extras: ServerExtras = 
     ready,
     connections,
   });
-  const clientAddress = hasClientPort ? await listen(port, listenClient) : "";
-  const common = nodeOptions(withoutPeerSchemes(options), memory, watches.hub);
+  const clientAddress = hasOneAddress
+    ? await listen(port, listenClient)
+    : await listenOnAll(port, extras.listeners ?? [], guard, pipeline.httpRoutes);
+  const common = {
+    ...nodeOptions(withoutPeerSchemes(options), memory, watches.hub),
+    ...(extras.peerAutoTls === true && { secret: PEER_AUTO_TLS_KEY }),
+  };
   const wrapPorts: OpenExtras["wrapPorts"] = (ports) => {
     const wrapped = extras.wrapPorts?.(ports) ?? ports;
     const metered = metrics?.meter(wrapped) ?? wrapped;
@@ -168,7 +179,7 @@ export async function openServer(options: ServerOptions, extras: ServerExtras = 
   const log = extras.discoveryLog ?? ((level, message) => void (level !== "info" && warn(message)));
   try {
     member = await (discover === undefined
-      ? openStaticMember({ ...common, id: options.name } as RaftNodeOptions<KvMachine>, { wrapPorts })
+      ? openStaticMember({ ...common, id: options.name } as RaftNodeOptions<KvMachine>, { ...extras, wrapPorts })
       : openDiscoveredMember({ ...common, discover }, { wrapPorts, log }));
   } catch (error) {
     guard.stop();
@@ -183,16 +194,16 @@ export async function openServer(options: ServerOptions, extras: ServerExtras = 
   let published = Promise.resolve();
   let nodeFailed: Promise<string> = opened.failed;
   const started = opened.started.then((node) => {
-    backend = new Backend(node, spaceOptions(options, memory, warn), options.peerTls);
+    backend = new Backend(node, spaceOptions(options, memory, warn), extras.peerAutoTls === true ? {} : options.peerTls);
     backend.space.start();
     backend.features.start();
     backend.leases.start();
     leaders.begin(node.status());
     void untilReplayed(node).then(setReady);
     nodeFailed = follow(backend, leaders);
-    const clientUrls = hasClientPort ? [clientUrlOf(options, clientAddress, opened.peerAddress())] : [];
+    const clientUrls = extras.clientUrls ?? (hasClientPort ? [clientUrlOf(options, clientAddress, opened.peerAddress())] : []);
     webConsole?.start(clientUrls);
-    published = publish(backend, node.status().id, clientUrls, publishing.signal);
+    published = publish(backend, extras.publishedName ?? node.status().id, clientUrls, publishing.signal);
   });
   if (discover === undefined) await started;
 

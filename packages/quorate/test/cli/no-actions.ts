@@ -5,6 +5,7 @@ const other = (): Promise<never> => Promise.reject(new Error("another command wa
 
 export const NO_ACTIONS: Actions = {
   serve: other,
+  etcd: other,
   dev: other,
   status: other,
   member: other,

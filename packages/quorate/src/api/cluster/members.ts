@@ -10,17 +10,17 @@ import { peerSchemeOf } from "./peer-url.js";
 
 type Member = MessageInitShape<typeof MemberSchema>;
 
-/** The client URLs that each member has published, by member ID. */
-export type ClientUrls = ReadonlyMap<bigint, readonly string[]>;
+/** The name and the client URLs that each member has published, by member ID. */
+export type Published = KvMachine["members"];
 
-export function clientUrlsIn({ members }: KvMachine): ClientUrls {
-  return new Map([...members].map(([id, { clientUrls }]) => [id, clientUrls]));
+export function publishedIn({ members }: KvMachine): Published {
+  return new Map(members);
 }
 
 /** Reads this member's own store. The result is empty if there is none: before bootstrap, or after the member was removed. */
-export async function knownClientUrls({ node }: Backend): Promise<ClientUrls> {
+export async function knownAttributes({ node }: Backend): Promise<Published> {
   try {
-    return await node.read(clientUrlsIn, { consistency: "stale" });
+    return await node.read(publishedIn, { consistency: "stale" });
   } catch {
     return new Map();
   }
@@ -32,21 +32,21 @@ export interface MemberList {
   readonly members: Member[];
 }
 
-export function memberList(backend: Backend, node: NodeStatus, urls: ClientUrls): MemberList {
+export function memberList(backend: Backend, node: NodeStatus, published: Published): MemberList {
   return {
     header: headerAt(backend, 0, node.currentTerm),
-    members: node.members.map((member) => describeMember(backend, node, member, urls)),
+    members: node.members.map((member) => describeMember(backend, node, member, published)),
   };
 }
 
-/** As in etcd, a member that has not started has no name. */
-export function describeMember({ peerTls }: Backend, node: NodeStatus, member: MemberStatus, urls: ClientUrls): Member {
+/** As in etcd, a member that has not started has no name. The published name may be longer than the node's. */
+export function describeMember({ peerTls }: Backend, node: NodeStatus, member: MemberStatus, published: Published): Member {
   const id = idOf(member);
   return {
     ID: id,
-    name: isUnheard(member) ? "" : member.name,
+    name: isUnheard(member) ? "" : (published.get(id)?.name ?? member.name),
     peerURLs: [`${peerSchemeOf(peerTls)}://${member.address}`],
-    clientURLs: [...(urls.get(id) ?? [])],
+    clientURLs: [...(published.get(id)?.clientUrls ?? [])],
     isLearner: isPermanentLearner(node, member),
   };
 }

@@ -7,7 +7,7 @@ import { type RpcEndpoint, withErrorMapper } from "../pipeline/pipeline.js";
 import { implement } from "../pipeline/service.js";
 import { timeoutOf } from "../store-access.js";
 import { add, Call, changeError, promote, remove, update } from "./changes.js";
-import { clientUrlsIn, describeMember, knownClientUrls, type MemberList, memberList } from "./members.js";
+import { publishedIn, describeMember, knownAttributes, type MemberList, memberList } from "./members.js";
 
 export function clusterRoutes(backendNow: () => Backend, warn: (message: string) => void): RpcEndpoint[] {
   const limiter = new WarningLimiter(() => performance.now());
@@ -19,26 +19,26 @@ export function clusterRoutes(backendNow: () => Backend, warn: (message: string)
     async (request: Request, context: CallContext): Promise<MemberList> => {
       const backend = backendNow();
       await change(new Call(backend, context, warnOnce), request);
-      return memberList(backend, backend.status(), await knownClientUrls(backend));
+      return memberList(backend, backend.status(), await knownAttributes(backend));
     };
   return implement(Cluster, {
     async memberAdd(request, context) {
       const backend = backendNow();
       const added = await add(new Call(backend, context, warnOnce), request);
       const node = backend.status();
-      const urls = await knownClientUrls(backend);
-      return { ...memberList(backend, node, urls), member: describeMember(backend, node, added, urls) };
+      const published = await knownAttributes(backend);
+      return { ...memberList(backend, node, published), member: describeMember(backend, node, added, published) };
     },
     memberRemove: changing(remove),
     memberUpdate: changing(update),
     memberPromote: changing(promote),
     async memberList({ linearizable }, context) {
       const backend = backendNow();
-      const urls = await backend.node.read(
-        clientUrlsIn,
+      const published = await backend.node.read(
+        publishedIn,
         linearizable ? { timeoutMs: timeoutOf(context) } : { consistency: "stale" },
       );
-      return memberList(backend, backend.status(), urls);
+      return memberList(backend, backend.status(), published);
     },
   }).map((endpoint) => withErrorMapper(endpoint, (error) => changeError(error, backendNow)));
 }

@@ -31,6 +31,8 @@ export interface MemoryPlan {
   /** If the data exceeds this size, the node stops with an error. */
   readonly maxDataBytes: number;
   readonly quotaBytes: number;
+  /** The largest quota that fits. */
+  readonly maxQuotaBytes: number;
   readonly snapshotLogBytes: number;
   readonly maxTrailingBytes: number;
   readonly segmentBytes: number;
@@ -71,6 +73,7 @@ export function planMemory(available: number, heapLimit = getHeapStatistics().he
     maxDataBytes: share(4 / 3, Number.POSITIVE_INFINITY),
     // With small keys, about half of the data is the index and the leases, which are in the JavaScript heap.
     quotaBytes: share(4, Math.min(MAX_QUOTA_BYTES, heapLimit / 2)),
+    maxQuotaBytes: share(4, heapLimit / 2),
     // Up to four times as much of the log may be kept for a follower that needs it. So maxLogBytes must be well above that, or
     // writes would stop.
     snapshotLogBytes: share(32, 64 * MEBIBYTE),

@@ -89,6 +89,7 @@ function meterHandler(handler: TransportHandler, peers: Map<string, PeerTraffic>
   const metered: Required<Omit<TransportHandler, "probed" | "acceptsPeers">> = {
     listening: () => handler.listening(),
     hello: () => handler.hello(),
+    clusterIdForJoining: () => handler.clusterIdForJoining?.() ?? null,
     greet: (hello, direction) => handler.greet(hello, direction),
     opened: (peer, channel, hello) => {
       if (channel === "main") trafficOf(peers, peer).isConnected = true;

@@ -3,6 +3,7 @@
  * settings.
  */
 import type { Socket } from "node:net";
+import { invalid } from "@quorate/raft/runtime";
 import { NO_CERTIFICATE, TLS_FIRST_BYTE, TlsAcceptor, type TlsCredentials, WarningLimiter } from "@quorate/raft/tls";
 import type { Routes } from "../../transport/grpc/router.js";
 import { GrpcCode, GrpcError } from "../../transport/grpc/status.js";
@@ -10,7 +11,14 @@ import type { PortGuard, ProtocolServers } from "../../transport/port/client-por
 import { type ClientTlsOptions, readCredentials } from "./options.js";
 import { refusalOf } from "./refusal.js";
 
+export interface Accepts {
+  readonly tls: boolean;
+  readonly plaintext: boolean;
+}
+
 export interface Guard extends PortGuard {
+  /** The guard for one of several addresses, which accepts TLS, plaintext or both. */
+  forAddress(accepts: Accepts): PortGuard;
   stop(): void;
 }
 
@@ -63,6 +71,10 @@ type Say = (socket: Socket, what: string) => void;
 
 function withoutTls(say: Say): Guard {
   return {
+    forAddress({ tls }) {
+      if (tls) throw invalid("clientTls.certFile is missing: an https:// or unixs:// address needs a certificate");
+      return this;
+    },
     accept: (socket, speak) => speak(socket, null),
     refuses(socket, first) {
       if (first[0] !== TLS_FIRST_BYTE) return false;
@@ -102,7 +114,7 @@ function withTls({ credentials, tls, routes, say, warn, refusedForMs }: Parts): 
     refusals.set(objection, made);
     return made;
   };
-  return {
+  const guardFor = (acceptsPlaintext: boolean): PortGuard => ({
     accept(socket, speak) {
       acceptor.accept(socket, {
         secured(inner, objection) {
@@ -112,7 +124,7 @@ function withTls({ credentials, tls, routes, say, warn, refusedForMs }: Parts): 
           speak(inner, refusalFor(objection));
         },
         plain() {
-          if (tls.optional === true) return speak(socket, null);
+          if (acceptsPlaintext) return speak(socket, null);
           say(socket, "is refused: it does not use TLS");
           endAfter(refusedForMs, socket);
           speak(socket, plain);
@@ -121,6 +133,10 @@ function withTls({ credentials, tls, routes, say, warn, refusedForMs }: Parts): 
       });
     },
     refuses: () => false,
+  });
+  return {
+    ...guardFor(tls.optional === true),
+    forAddress: (accepts) => (accepts.tls ? guardFor(accepts.plaintext) : withoutTls(say)),
     stop: credentials.watch(warn),
   };
 }

@@ -1,4 +1,5 @@
 /** The TLS options of a server. Options and files are checked before anything is opened. */
+import type { TlsPolicy } from "@quorate/raft";
 import { checkOptionNames, checkSecret, invalid } from "@quorate/raft/runtime";
 import { TlsCredentials } from "@quorate/raft/tls";
 import type { ListenAddress, ServerOptions } from "../options.js";
@@ -19,9 +20,11 @@ export interface ClientTlsOptions {
   readonly trustedCaFile?: string;
   /** Also accepts plaintext clients and clients without a certificate, for use while migrating to TLS. Default false. */
   readonly optional?: boolean;
+  /** Further restrictions on client connections. */
+  readonly policy?: TlsPolicy;
 }
 
-const NAMES = ["certFile", "keyFile", "trustedCaFile", "optional"];
+const NAMES = ["certFile", "keyFile", "trustedCaFile", "optional", "policy"];
 const NEEDED = '{ certFile: "a.crt", keyFile: "a.key" }';
 
 export function schemeOf({ clientTls }: Pick<ServerOptions, "clientTls">): "https://" | "http://" {

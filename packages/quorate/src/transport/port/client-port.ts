@@ -3,7 +3,7 @@
  * protocol a connection speaks: the HTTP/2 preface begins with "PRI", which is not a method of HTTP/1.1.
  */
 import { createServer as createHttpServer, type Server as HttpServer, type RequestListener } from "node:http";
-import { createServer, type Server, type Socket } from "node:net";
+import { createServer, type ListenOptions, type Server, type Socket } from "node:net";
 import { recordCertificate } from "../caller.js";
 import type { GrpcServer } from "../grpc/server.js";
 import { limitRequestTime } from "../http/slow-requests.js";
@@ -48,6 +48,21 @@ export interface ClientPortOptions {
   readonly guard?: PortGuard;
 }
 
+/** How one address differs from the port's own options. All addresses share the connection limit. */
+export interface AddressOptions {
+  readonly guard?: PortGuard;
+  readonly http?: RequestListener;
+  /** If false, gRPC connections are closed. Default true. */
+  readonly servesGrpc?: boolean;
+}
+
+/** What serves the connections to an address. */
+interface Entrance {
+  readonly guard: PortGuard;
+  readonly http: HttpServer;
+  readonly servesGrpc: boolean;
+}
+
 const NO_GUARD: PortGuard = { accept: (socket, speak) => speak(socket, null), refuses: () => false };
 
 const PREFACE_START = "PRI";
@@ -63,8 +78,8 @@ const LISTEN_BACKLOG = 4096;
 
 export class ClientPort {
   readonly #grpc: GrpcServer;
-  readonly #http: HttpServer;
-  readonly #guard: PortGuard;
+  readonly #options: ClientPortOptions;
+  readonly #httpServers: HttpServer[] = [];
   readonly #servers: Server[] = [];
   readonly #connections: ConnectionLimit;
   /** HTTP/1.1 connections beyond the limit. Each is closed after one response. */
@@ -74,91 +89,103 @@ export class ClientPort {
 
   constructor(options: ClientPortOptions) {
     this.#grpc = options.grpc;
-    this.#guard = options.guard ?? NO_GUARD;
+    this.#options = options;
     this.#firstBytesTimeoutMs = options.firstBytesTimeoutMs ?? 10_000;
-    this.#http = createHttpServer({ maxHeaderSize: 16 * 1024 }, (request, response) => {
-      if (this.#probes.has(request.socket)) response.setHeader("connection", "close");
-      options.http(request, response);
-    });
-    limitRequestTime(this.#http, options.requestTimeoutMs ?? 30_000);
-    this.#http.on("clientError", (_error, socket) => socket.destroy());
     this.#connections = options.connections ?? new ConnectionLimit(1000);
     this.#ready = options.ready ?? Promise.resolve();
   }
 
+  #entranceOf({ guard = this.#options.guard, http: serve = this.#options.http, servesGrpc = true }: AddressOptions): Entrance {
+    const http = createHttpServer({ maxHeaderSize: 16 * 1024 }, (request, response) => {
+      if (this.#probes.has(request.socket)) response.setHeader("connection", "close");
+      serve(request, response);
+    });
+    limitRequestTime(http, this.#options.requestTimeoutMs ?? 30_000);
+    http.on("clientError", (_error, socket) => socket.destroy());
+    this.#httpServers.push(http);
+    return { guard: guard ?? NO_GUARD, http, servesGrpc };
+  }
+
   /**
    * Listens, and resolves with the port. "localhost" means both of its addresses. Rejects with the system's error (EADDRINUSE,
-   * EADDRNOTAVAIL, EACCES) if the address can't be used.
+   * EADDRNOTAVAIL, EACCES) if the address can't be used. Call it again to listen on further addresses.
    */
-  async listen(host: string, port: number): Promise<number> {
-    if (host !== "localhost") return this.#listenAt(host, port);
+  async listen(host: string, port: number, options: AddressOptions = {}): Promise<number> {
+    const entrance = this.#entranceOf(options);
+    if (host !== "localhost") return this.#listenAt({ host, port }, entrance);
+    const before = this.#servers.length;
     for (let attempt = 1; ; attempt += 1) {
       try {
-        return await this.#listenAtLocalhost(port);
+        return await this.#listenAtLocalhost(port, entrance);
       } catch (error) {
-        await this.#stopListening();
+        await this.#stopListening(before);
         if (port !== 0 || attempt === PORT_ATTEMPTS || codeOf(error) !== "EADDRINUSE") throw error;
       }
     }
   }
 
-  async #listenAtLocalhost(wanted: number): Promise<number> {
+  /** Listens on a Unix socket. */
+  async listenAtPath(path: string, options: AddressOptions = {}): Promise<void> {
+    await this.#listenAt({ path }, this.#entranceOf(options));
+  }
+
+  async #listenAtLocalhost(wanted: number, entrance: Entrance): Promise<number> {
+    const before = this.#servers.length;
     let port = wanted;
     let missing: unknown = null;
     for (const address of LOCALHOST) {
       try {
-        port = await this.#listenAt(address, port);
+        port = await this.#listenAt({ host: address, port }, entrance);
       } catch (error) {
         if (!NO_SUCH_ADDRESS.has(codeOf(error))) throw error;
         missing = error;
       }
     }
-    if (this.#servers.length === 0) throw missing;
+    if (this.#servers.length === before) throw missing;
     return port;
   }
 
-  #listenAt(host: string, port: number): Promise<number> {
+  #listenAt(place: ListenOptions, entrance: Entrance): Promise<number> {
     const server = createServer({ noDelay: true, keepAlive: true, keepAliveInitialDelay: 30_000 }, (socket) =>
-      this.#accept(socket),
+      this.#accept(socket, entrance),
     );
     return new Promise((resolve, reject) => {
       server.once("error", reject);
-      server.listen({ host, port, backlog: LISTEN_BACKLOG }, () => {
+      server.listen({ ...place, backlog: LISTEN_BACKLOG }, () => {
         server.off("error", reject);
         server.on("error", () => undefined);
         this.#servers.push(server);
         const address = server.address();
-        if (address === null || typeof address === "string") reject(new Error("the client port has no address"));
-        else resolve(address.port);
+        if (address === null) reject(new Error("the client port has no address"));
+        else resolve(typeof address === "string" ? 0 : address.port);
       });
     });
   }
 
-  async #stopListening(): Promise<void> {
-    const closed = this.#servers.splice(0).map((server) => new Promise<void>((resolve) => server.close(() => resolve())));
+  async #stopListening(kept = 0): Promise<void> {
+    const closed = this.#servers.splice(kept).map((server) => new Promise<void>((resolve) => server.close(() => resolve())));
     await Promise.all(closed);
   }
 
   /** Accepts no more connections, gives running calls `graceMs` to finish, and then closes all connections. */
   async stop(graceMs: number): Promise<void> {
     const closed = this.#stopListening();
-    this.#http.closeIdleConnections();
+    for (const http of this.#httpServers) http.closeIdleConnections();
     await this.#grpc.stop(graceMs);
     this.#connections.destroyAll();
     await closed;
   }
 
-  #accept(socket: Socket): void {
+  #accept(socket: Socket, entrance: Entrance): void {
     const isAdmitted = this.#connections.admit(socket);
     // Until a protocol takes over, an error only means that the connection is gone. Later each protocol has its own listener.
     socket.on("error", () => socket.destroy());
     socket.setTimeout(this.#firstBytesTimeoutMs, () => socket.destroy());
-    this.#guard.accept(socket, (inner, refusal) =>
-      this.#recognize(socket, inner, refusal ?? { grpc: this.#grpc, http: this.#http }, isAdmitted),
-    );
+    entrance.guard.accept(socket, (inner, refusal) => this.#recognize(socket, inner, entrance, refusal, isAdmitted));
   }
 
-  #recognize(connection: Socket, socket: Socket, { grpc, http }: ProtocolServers, isAdmitted: boolean): void {
+  #recognize(connection: Socket, socket: Socket, entrance: Entrance, refusal: ProtocolServers | null, isAdmitted: boolean): void {
+    const { grpc, http } = refusal ?? { grpc: this.#grpc, http: entrance.http };
     recordCertificate(socket);
     let first: Buffer = Buffer.alloc(0);
     const peek = () => {
@@ -171,7 +198,7 @@ export class ClientPort {
       if (start.length < PREFACE_START.length && PREFACE_START.startsWith(start)) {
         return;
       }
-      if (this.#guard.refuses(socket, first)) {
+      if (entrance.guard.refuses(socket, first)) {
         socket.off("readable", peek);
         return;
       }
@@ -181,7 +208,8 @@ export class ClientPort {
       connection.removeAllListeners("timeout");
       if (start === PREFACE_START) {
         // A gRPC client that is disconnected before the HTTP/2 handshake backs off and uses another member.
-        if (isAdmitted) holdUntil(this.#ready, socket, first, () => grpc.adopt(socket));
+        if (!entrance.servesGrpc) socket.destroy();
+        else if (isAdmitted) holdUntil(this.#ready, socket, first, () => grpc.adopt(socket));
         else this.#connections.reject(connection);
       } else {
         if (!isAdmitted) {

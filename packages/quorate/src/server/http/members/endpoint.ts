@@ -5,7 +5,7 @@ import {
   type Backend,
   idOf,
   isUnheard,
-  knownClientUrls,
+  knownAttributes,
   PEER_TLS_FLAGS,
   peerSchemeOf,
   schemeMismatch,
@@ -57,8 +57,8 @@ function isFromWebPage(headers: Metadata): boolean {
 // ---- Members ----
 
 async function viewOf(backend: Backend): Promise<MembersView> {
-  const known = await knownClientUrls(backend);
-  const urls = (id: bigint): string[] => [...(known.get(id) ?? [])];
+  const known = await knownAttributes(backend);
+  const urls = (id: bigint): string[] => [...(known.get(id)?.clientUrls ?? [])];
   const node = backend.status();
   const led = node.members.find(({ name }) => name === node.leader?.name);
   return {

@@ -1,0 +1,116 @@
+/**
+ * Decides which cluster a member belongs to. As in etcd, the --initial-* flags count only while the data directory is empty. A
+ * Raft node normally derives its cluster ID from the initial members, but here it may come from a peer or from the directory.
+ */
+import { readFileSync, renameSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { askClusterId, inspectDirectory, type ScannedDirectory } from "@quorate/raft";
+import { clusterIdOf, hexadecimal } from "@quorate/raft/runtime";
+import { z } from "zod";
+import { PEER_AUTO_TLS_KEY } from "../../server/index.js";
+import type { Member } from "../values.js";
+import { hasIdentity } from "./etcd-directory.js";
+import { type GivenFlags, misconfigured } from "./given.js";
+import { initialCluster } from "./peers.js";
+import type { EtcdSettings } from "./settings.js";
+
+export interface Membership {
+  /** The name of the Raft node. */
+  readonly name: string;
+  readonly peerAddress: string;
+  readonly cluster: readonly Member[];
+  readonly join: boolean;
+  readonly clusterId: string;
+}
+
+/** The log does not record the initial members' addresses, so this file does. */
+const RECORD_FILE = "initial-cluster.json";
+const recordSchema = z.object({
+  clusterId: z.string(),
+  cluster: z.array(z.object({ name: z.string(), address: z.string() })),
+  /** --initial-advertise-peer-urls when it was last given. */
+  advertised: z.string().nullable(),
+});
+type StartRecord = z.infer<typeof recordSchema>;
+
+export async function findMembership(given: GivenFlags, settings: EtcdSettings): Promise<Membership> {
+  const { directory } = settings.options;
+  if (hasIdentity(directory)) return restarted(given, settings, await inspectDirectory(directory));
+  const { own, members } = initialCluster(given, settings.name, settings.peer);
+  const isJoining = given.text("initial-cluster-state") === "existing";
+  const others = members.filter((member) => member !== own);
+  const clusterId = isJoining ? await askPeers(others, settings) : derivedId(given, members);
+  return { name: own.name, peerAddress: own.address, cluster: members, join: isJoining, clusterId };
+}
+
+function derivedId(given: GivenFlags, members: readonly Member[]): string {
+  const names = members.map(({ name }) => name);
+  return hexadecimal(clusterIdOf(names, given.text("initial-cluster-token") ?? "etcd-cluster"));
+}
+
+/** Like etcd, fails if no member responds. Knowing the ID does not make this node a member: a leader must have added it. */
+async function askPeers(peers: readonly Member[], { options: { peerTls }, extras }: EtcdSettings): Promise<string> {
+  if (peers.length === 0)
+    throw misconfigured(
+      "--initial-cluster-state is existing, but --initial-cluster lists no other member: use the value that etcdctl member add printed",
+    );
+  const security = extras.peerAutoTls === true ? { secret: PEER_AUTO_TLS_KEY } : peerTls === undefined ? {} : { tls: peerTls };
+  const results = await Promise.allSettled(peers.map(({ address }) => askClusterId(address, security)));
+  const [id, other] = new Set(results.flatMap((result) => (result.status === "fulfilled" ? [result.value] : [])));
+  if (id !== undefined && other === undefined) return id;
+  const details = results.map(
+    (result, place) =>
+      `${peers[place]?.address}: ${result.status === "fulfilled" ? `cluster ${result.value}` : (result.reason as Error).message}`,
+  );
+  const problem = id === undefined ? "no member in --initial-cluster responds" : "--initial-cluster lists members of several clusters";
+  throw misconfigured(`cannot join, because ${problem} (${details.join("; ")})`);
+}
+
+function restarted(given: GivenFlags, { name, peer, options: { directory } }: EtcdSettings, found: ScannedDirectory): Membership {
+  const { identity } = found;
+  if (identity === null) throw misconfigured(`${directory} is damaged: run quorate log verify ${directory}`);
+  const clusterId = hexadecimal(identity.clusterId);
+  const configuration = found.configurations.at(-1)?.configuration;
+  if (configuration?.leases === true)
+    throw misconfigured(`${directory} belongs to a cluster with leader leases: start it with quorate serve --leases`);
+  const record = readRecord(directory, clusterId);
+  const logged = configuration?.members.map(({ name, address }) => ({ name, address }));
+  const addressIn = (members: readonly Member[] = []): string | undefined =>
+    members.find((member) => member.name === identity.name)?.address;
+  // An unchanged flag must not undo an `etcdctl member update`, and a changed flag moves the member.
+  const moved = peer.advertised === record?.advertised ? null : peer.advertised;
+  const peerAddress = moved ?? addressIn(logged) ?? peer.advertised ?? addressIn(record?.cluster) ?? peer.fallback;
+  const common = { name: identity.name, peerAddress, clusterId, join: identity.joined !== null };
+  if (record !== null) return { ...common, cluster: record.cluster };
+
+  // Another command wrote the directory: import, restore, recover or serve.
+  const hasStarted = found.hardState.currentTerm > 0;
+  if (hasStarted && identity.joined === null && identity.founders.length === 0)
+    return { ...common, cluster: [{ name: identity.name, address: peerAddress }] };
+  if (logged !== undefined) return { ...common, cluster: logged, join: true };
+  const { members } = initialCluster(given, name, peer);
+  if (identity.joined === null && derivedId(given, members) !== clusterId)
+    throw misconfigured(`${directory} does not record its initial members: pass the original --initial-cluster and --initial-cluster-token`);
+  return { ...common, cluster: members };
+}
+
+function readRecord(directory: string, clusterId: string): StartRecord | null {
+  try {
+    const record = recordSchema.parse(JSON.parse(readFileSync(join(directory, RECORD_FILE), "utf8")));
+    return record.clusterId === clusterId ? record : null;
+  } catch {
+    // The caller falls back on the log and the flags.
+    return null;
+  }
+}
+
+/** Call this while the node holds the directory's lock. */
+export function recordMembership({ options: { directory }, peer }: EtcdSettings, { clusterId, cluster }: Membership): void {
+  const before = readRecord(directory, clusterId);
+  const advertised = peer.advertised ?? before?.advertised ?? null;
+  if (before?.advertised === advertised) return;
+  const path = join(directory, RECORD_FILE);
+  const record: StartRecord = { clusterId, cluster: [...cluster], advertised };
+  writeFileSync(`${path}.tmp`, `${JSON.stringify(record)}\n`, { flush: true });
+  renameSync(`${path}.tmp`, path);
+}

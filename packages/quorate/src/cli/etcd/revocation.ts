@@ -1,0 +1,58 @@
+/**
+ * Certificate revocation lists, checked as etcd does: by serial number only, with the file as it is at each handshake. OpenSSL's
+ * own check would instead reject every certificate once the list is past its next update.
+ */
+import { readFileSync, statSync } from "node:fs";
+import { decodeAll, type Element, Tag } from "./der.js";
+
+export class RevocationList {
+  readonly #path: string;
+  #version = "";
+  #serials: ReadonlySet<string> = new Set();
+
+  /** Throws if the file is unreadable or not a revocation list. */
+  constructor(path: string) {
+    this.#path = path;
+    this.#refresh();
+  }
+
+  /** Rejects everybody while the file is unusable, because it may list anybody. */
+  objectionTo(serialNumbers: readonly string[]): string | null {
+    try {
+      this.#refresh();
+    } catch {
+      return "its certificate cannot be checked, because the revocation list is unreadable";
+    }
+    return serialNumbers.some((serial) => this.#serials.has(normalized(serial))) ? "its certificate is revoked" : null;
+  }
+
+  #refresh(): void {
+    const { ino, size, ctimeNs } = statSync(this.#path, { bigint: true });
+    const version = `${ino} ${size} ${ctimeNs}`;
+    if (version === this.#version) return;
+    const bytes = readFileSync(this.#path);
+    const blocks = [...bytes.toString("latin1").matchAll(/-----BEGIN X509 CRL-----([^-]*)-----END X509 CRL-----/g)];
+    const lists = blocks.length === 0 ? [bytes] : blocks.map(([, body = ""]) => Buffer.from(body, "base64"));
+    this.#serials = new Set(lists.flatMap(serialsIn));
+    this.#version = version;
+  }
+}
+
+function normalized(hex: string): string {
+  return hex.toLowerCase().replace(/^0+/, "");
+}
+
+function fieldsOf(sequence: Element | undefined): readonly Element[] {
+  if (sequence?.tag !== Tag.sequence) throw new RangeError("a sequence is missing");
+  return decodeAll(sequence.content);
+}
+
+/** In a TBSCertList (RFC 5280, section 5.1), the revoked certificates are the only sequence after the time of the update. */
+function serialsIn(der: Buffer): readonly string[] {
+  const fields = fieldsOf(fieldsOf(decodeAll(der)[0])[0]);
+  const update = fields.findIndex(({ tag }) => tag === Tag.utcTime || tag === Tag.generalizedTime);
+  if (update === -1) throw new RangeError("the time of the update is missing");
+  const revoked = fields.slice(update).find(({ tag }) => tag === Tag.sequence);
+  if (revoked === undefined) return [];
+  return fieldsOf(revoked).map((entry) => normalized(fieldsOf(entry)[0]?.content.toString("hex") ?? ""));
+}

@@ -1,0 +1,78 @@
+/** Parses the URLs in etcd's flags, and turns the client URLs into listeners. */
+import type { Listener } from "../../server/index.js";
+import { shown, splitAddress } from "../values.js";
+import { type GivenFlags, misconfigured } from "./given.js";
+
+export interface EtcdUrl {
+  readonly text: string;
+  readonly isSecure: boolean;
+  readonly isUnix: boolean;
+  /** host:port, or the path of a Unix socket. */
+  readonly address: string;
+}
+
+export function parseUrl(origin: string, text: string): EtcdUrl {
+  const [, unixScheme, path] = /^(unixs?):(?:\/\/)?(.+)$/.exec(text) ?? [];
+  if (path !== undefined) return { text, isSecure: unixScheme === "unixs", isUnix: true, address: path };
+  const [, scheme, address = ""] = /^(https?):\/\/([^/]*)\/?$/i.exec(text) ?? [];
+  if (scheme === undefined || (splitAddress(address) === null && !/^[^:]+:0$/.test(address)))
+    throw misconfigured(`${origin} contains ${shown(text)}: write each URL with a port and no path, like http://10.0.0.1:2379`);
+  return { text: text.replace(/\/$/, ""), isSecure: scheme.toLowerCase() === "https", isUnix: false, address };
+}
+
+export function urlsOf(given: GivenFlags, flag: string, standard?: string): readonly EtcdUrl[] {
+  const texts = given.list(flag);
+  return (texts.length === 0 && standard !== undefined ? [standard] : texts).map((text) => parseUrl(given.origin(flag), text));
+}
+
+/** IPv6 hosts keep their brackets. */
+export function hostOf({ address }: EtcdUrl): string {
+  return address.slice(0, address.lastIndexOf(":"));
+}
+
+export function portOf({ address }: EtcdUrl): number {
+  return Number(address.slice(address.lastIndexOf(":") + 1));
+}
+
+const DEFAULT_CLIENT_URL = "http://localhost:2379";
+
+/** An address that is listed with both schemes accepts both TLS and plaintext, as in etcd. */
+export function listenersOf(given: GivenFlags): readonly Listener[] {
+  const hasHttpUrls = given.list("listen-client-http-urls").length > 0;
+  const groups = [
+    ["listen-client-urls", hasHttpUrls ? "grpc" : "everything", DEFAULT_CLIENT_URL],
+    ["listen-client-http-urls", "http", undefined],
+    ["listen-metrics-urls", "monitoring", undefined],
+  ] as const;
+  const listeners = new Map<string, Listener>();
+  for (const [flag, serves, standard] of groups) {
+    const option = given.origin(flag);
+    for (const url of urlsOf(given, flag, standard)) {
+      const same = listeners.get(url.address);
+      if (same !== undefined && same.option !== option)
+        throw misconfigured(`${same.option} and ${option} both contain ${url.address}: give them different ports`);
+      listeners.set(url.address, {
+        address: url.isUnix ? url.address : { host: hostOf(url).replace(/^\[|\]$/g, ""), port: portOf(url) },
+        accepts: { tls: url.isSecure || same?.accepts.tls === true, plaintext: !url.isSecure || same?.accepts.plaintext === true },
+        serves,
+        option,
+      });
+    }
+  }
+  return [...listeners.values()];
+}
+
+/** The limits of the log command that publishes them. */
+const MAX_CLIENT_URLS = 32;
+const MAX_CLIENT_URL_BYTES = 1024;
+
+export function advertisedClientUrls(given: GivenFlags): readonly string[] {
+  const flag = "advertise-client-urls";
+  // etcd applies this rule to flags and variables, but not to the config file.
+  if (given.text(flag) === undefined && given.has("listen-client-urls") && !given.origin("listen-client-urls").includes(" in "))
+    throw misconfigured("--advertise-client-urls is required when --listen-client-urls is set explicitly");
+  const urls = urlsOf(given, flag, DEFAULT_CLIENT_URL).map(({ text }) => text);
+  if (urls.length > MAX_CLIENT_URLS || urls.some((url) => Buffer.byteLength(url) > MAX_CLIENT_URL_BYTES))
+    throw given.invalid(flag, `it may list at most ${MAX_CLIENT_URLS} URLs of at most ${MAX_CLIENT_URL_BYTES} bytes each`);
+  return urls.sort();
+}
