@@ -8,6 +8,7 @@ import { CountReporter } from "./scripts/count-reporter.ts";
 const LONG = [
   "examples/test/{bank,feature-flags,many-groups,nightly-job,on-disk,payment,simulate}.test.ts",
   "packages/quorate/test/cli/{check,hold,offline,processes,simulate,standard-output,supervisor}.test.ts",
+  "packages/quorate/test/cli/etcd/processes.test.ts",
   "packages/quorate/test/client/{docs,failover,failures,held,watch}.test.ts",
   "packages/console/test/console/{cluster,page}.test.ts",
   "packages/console/test/playground/**",

@@ -4,12 +4,15 @@ import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { parseArgs } from "node:util";
+import { z } from "zod";
 import { buildTests, ETCD_VERSION, HOME, installPrograms, TESTS_VERSION } from "./etcd-common/build.mjs";
 import { DIFFERENCES } from "./etcd-common/differences.mjs";
 import { listTests, RETRIES, runTest } from "./etcd-common/run.mjs";
 
 /** @typedef {import("./etcd-common/run.mjs").TestResult} TestResult */
 /** @typedef {"quorate" | "etcd"} Server */
+
+const savedResult = z.object({ cases: z.record(z.string(), z.enum(["pass", "fail", "skip"])), retries: z.number() });
 
 function readOptions() {
   try {
@@ -43,7 +46,7 @@ const differenceOf = (name) => DIFFERENCES.find(({ cases }) => cases.test(name))
 /** etcd's results are saved and reused, unless `--only etcd` asks for new ones. @param {string} test @returns {TestResult | null} */
 function etcdResult(test) {
   const saved = join(HOME, "etcd", `${test}.json`);
-  if (only !== "etcd" && existsSync(saved)) return JSON.parse(readFileSync(saved, "utf8"));
+  if (only !== "etcd" && existsSync(saved)) return savedResult.parse(JSON.parse(readFileSync(saved, "utf8")));
   if (only === "quorate") return null;
   const result = runTest(test, join(programs, "etcd"), join(HOME, "etcd", `${test}.log`), () => false);
   writeFileSync(saved, JSON.stringify(result));

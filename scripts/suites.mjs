@@ -123,6 +123,11 @@ export const SUITES = {
     env: { MANIFESTS_APISERVER: "kube-apiserver", MANIFESTS_COMPOSE: "docker-compose" },
   },
   etcdctl: { about: "etcdctl 3.5 and 3.6, and etcd's Go client", program: "scripts/etcdctl.mjs", synopsis: "" },
+  "etcd-common": {
+    about: "etcd's own tests/common, against quorate etcd and against etcd",
+    program: "scripts/etcd-common.mjs",
+    synopsis: "[--run <regular expression>] [--only quorate|etcd]",
+  },
   grpc: {
     about: "gRPC clients in several languages, curl and h2load",
     program: "scripts/grpc-clients.mjs",

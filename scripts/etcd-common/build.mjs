@@ -1,8 +1,9 @@
 // Builds etcd's tests/common, and the programs that it drives, in the user's cache directory.
 import { spawnSync } from "node:child_process";
-import { chmodSync, cpSync, existsSync, mkdirSync, readdirSync, renameSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
+import { chmodSync, cpSync, existsSync, mkdirSync, readdirSync, readFileSync, renameSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { homedir } from "node:os";
 import { join, resolve } from "node:path";
+import { z } from "zod";
 import { buildGoProgramOrSkip } from "../go-program.mjs";
 
 export const ETCD_VERSION = "3.7.5";
@@ -37,14 +38,12 @@ export function buildTests() {
   const source = join(HOME, "source");
   rmSync(source, { recursive: true, force: true });
   mkdirSync(HOME, { recursive: true });
-  const downloaded = JSON.parse(go(HOME, "mod", "download", "-json", `go.etcd.io/etcd/tests/v3@v${TESTS_VERSION}`));
-  cpSync(downloaded.Dir, source, { recursive: true });
+  const downloaded = go(HOME, "mod", "download", "-json", `go.etcd.io/etcd/tests/v3@v${TESTS_VERSION}`);
+  cpSync(z.object({ Dir: z.string() }).parse(JSON.parse(downloaded)).Dir, source, { recursive: true });
   // Go's module cache is read-only.
   for (const path of ["", ...readdirSync(source, { recursive: true, encoding: "utf8" })]) chmodSync(join(source, path), 0o755);
-  /** @type {string[]} */
-  const neighbors = JSON.parse(go(source, "mod", "edit", "-json")).Replace.map(
-    (/** @type {{ Old: { Path: string } }} */ { Old }) => Old.Path,
-  );
+  const manifest = readFileSync(join(source, "go.mod"), "utf8");
+  const neighbors = Array.from(manifest.matchAll(/(\S+) => /g), ([, path = ""]) => path);
   const edits = neighbors.flatMap((path) => [
     `-dropreplace=${path}`,
     // tests/common does not use the cache module.

@@ -41,7 +41,7 @@ export {
   type StateRewrite,
   writeBackupFile,
 } from "./offline.js";
-export { askClusterId } from "./platform/index.js";
+export { askClusterId } from "./platform/ask-cluster-id.js";
 export { openReplica, type Replica, type ReplicaExtras, validateReplicaOptions } from "./replica.js";
 export {
   type AbortSignalLike,

@@ -89,11 +89,11 @@ const actions: Actions = {
       stopRequested,
     });
   },
-  etcd: async (command) => {
+  etcd: async (given) => {
     servedUntilNow = true;
     const stopRequested = stopSignal();
-    const { etcdCommand } = await import("./etcd/command.js");
-    return await etcdCommand(command, { out: (line) => output.log(line), error: (line) => errors.log(line), stopRequested });
+    const { runEtcd } = await import("./etcd/run.js");
+    return await runEtcd(given, process.env, { out: (line) => output.log(line), error: (line) => errors.log(line), stopRequested });
   },
   dev: async (plan) => {
     const stopRequested = Promise.race([stopSignal(), readerGone]);

@@ -15,7 +15,8 @@ import { addConnection, type ConnectionArgs, connectionOf } from "./connection.j
 import { addConsoleOptions } from "./console-options.js";
 import { type DevArgs, type DevPlan, devPlan } from "./dev-plan.js";
 import { addDiscoveryOptions } from "./discovery-options.js";
-import type { EtcdCommand } from "./etcd/command.js";
+import { etcdCommand } from "./etcd/command.js";
+import type { GivenFlags } from "./etcd/given.js";
 import { describeFailure, type ExitCode } from "./failure.js";
 import { addGatewayOptions } from "./gateway-options.js";
 import { addHelpCommands } from "./help-command.js";
@@ -48,7 +49,7 @@ import { addWatch, type WatchSettings } from "./watch/commands.js";
 
 export interface Actions {
   readonly serve: (settings: ServeSettings, jsonStatus: boolean) => Promise<ExitCode>;
-  readonly etcd: (command: EtcdCommand) => Promise<ExitCode>;
+  readonly etcd: (given: GivenFlags) => Promise<ExitCode>;
   readonly dev: (plan: DevPlan) => Promise<ExitCode>;
   readonly status: (settings: StatusSettings) => Promise<ExitCode>;
   readonly member: (settings: MemberSettings) => Promise<ExitCode>;
@@ -124,7 +125,7 @@ export async function run(
   try {
     // etcd's flags have Go's syntax, so commander must not see them.
     const etcdArgs = args[0] === "etcd" ? args.slice(1) : args.join(" ") === "help etcd" ? ["--help"] : null;
-    if (etcdArgs !== null) return await actions.etcd({ args: etcdArgs, environment, version: version() });
+    if (etcdArgs !== null) return await etcdCommand({ args: etcdArgs, environment, version: version(), out: output.out, start: actions.etcd });
     await program.parseAsync(args, { from: "user" });
     return exitCode;
   } catch (error) {

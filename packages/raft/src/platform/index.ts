@@ -1,4 +1,3 @@
-export { askClusterId } from "./ask-cluster-id.js";
 export * from "./clock.js";
 export { createTransport } from "./create-transport.js";
 export { createLookup, defaultReplicaName, findOwnAddress } from "./discover.js";

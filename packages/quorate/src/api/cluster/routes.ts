@@ -7,7 +7,7 @@ import { type RpcEndpoint, withErrorMapper } from "../pipeline/pipeline.js";
 import { implement } from "../pipeline/service.js";
 import { timeoutOf } from "../store-access.js";
 import { add, Call, changeError, promote, remove, update } from "./changes.js";
-import { publishedIn, describeMember, knownAttributes, type MemberList, memberList } from "./members.js";
+import { describeMember, knownAttributes, type MemberList, memberList, publishedIn } from "./members.js";
 
 export function clusterRoutes(backendNow: () => Backend, warn: (message: string) => void): RpcEndpoint[] {
   const limiter = new WarningLimiter(() => performance.now());

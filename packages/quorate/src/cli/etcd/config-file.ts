@@ -2,11 +2,18 @@
 import { LineCounter, parseDocument } from "yaml";
 import { readTextFile } from "../sources/text-file.js";
 import { shown } from "../values.js";
-import { type Flag, flagNamed } from "./flags.js";
+import { type Flag, flagNamed, suggestion } from "./flags.js";
 import { GivenFlags, misconfigured } from "./given.js";
-import { suggestion } from "./sources.js";
 
-const TLS_KEYS = ["cert-file", "key-file", "client-cert-file", "client-key-file", "client-cert-auth", "trusted-ca-file", "auto-tls"];
+const TLS_KEYS = [
+  "cert-file",
+  "key-file",
+  "client-cert-file",
+  "client-key-file",
+  "client-cert-auth",
+  "trusted-ca-file",
+  "auto-tls",
+];
 
 /** The flag for each key of a section. Null marks a key that etcd has, but that has no flag. */
 const SECTIONS: ReadonlyMap<string, ReadonlyMap<string, string | null>> = new Map([

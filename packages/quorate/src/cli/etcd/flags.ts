@@ -2,6 +2,7 @@
  * Every flag of etcd 3.4 to 3.7, with its type and what `quorate etcd` does with it. A flag that protects something is never
  * ignored: it is either supported or refused.
  */
+import { closest } from "../sources/layer.js";
 
 export type FlagType = "string" | "boolean" | "integer" | "duration";
 
@@ -136,7 +137,8 @@ export const FLAGS: readonly Flag[] = [
   ...grouped("refused", REFUSED),
 ];
 
-export const FLAG_NAMES: readonly string[] = FLAGS.map(({ name }) => name);
+const FLAG_NAMES: readonly string[] = FLAGS.map(({ name }) => name);
+export const HELP = "see quorate etcd --help";
 
 /** Flags that were renamed, other than by dropping `experimental-`. */
 const OLD_NAMES: ReadonlyMap<string, string> = new Map([["log-output", "log-outputs"]]);
@@ -145,4 +147,10 @@ const OLD_NAMES: ReadonlyMap<string, string> = new Map([["log-output", "log-outp
 export function flagNamed(spelling: string): Flag | undefined {
   const name = OLD_NAMES.get(spelling) ?? spelling.replace(/^experimental-/, "");
   return FLAGS.find((flag) => flag.name === name);
+}
+
+/** The remedy for an unknown name. */
+export function suggestion(name: string, spell: (flag: string) => string): string {
+  const meant = closest(name.replace(/^experimental-/, ""), FLAG_NAMES);
+  return meant === undefined ? HELP : `did you mean ${spell(meant)}?`;
 }

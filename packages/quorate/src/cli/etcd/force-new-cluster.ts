@@ -24,7 +24,10 @@ export async function forceNewCluster({ name, peer, options: { directory } }: Et
   if (!hasIdentity(directory)) return null;
   const { identity, configurations, blocked } = await inspectDirectory(directory);
   const members = configurations.at(-1)?.configuration.members;
-  const isAlone = members === undefined ? identity?.founders.length === 0 && identity.joined === null : members.length === 1 && members[0]?.name === identity?.name;
+  const isAlone =
+    members === undefined
+      ? identity?.founders.length === 0 && identity.joined === null
+      : members.length === 1 && members[0]?.name === identity?.name;
   if (isAlone && blocked === null) return null;
   const address = peer.advertised ?? members?.find((member) => member.name === identity?.name)?.address ?? peer.fallback;
   const request = { name: shortened(name), address, token: `forced-${randomBytes(8).toString("hex")}`, dropAfter: null };

@@ -1,6 +1,9 @@
 /** The output of `quorate etcd --help` and `--version`. */
+import { Help } from "commander";
 import { API_VERSION } from "../../api/version.js";
 import { FLAGS } from "./flags.js";
+
+const HELP_COLUMNS = 80;
 
 /** Scripts read the version from the first line. */
 export function versionText(quorateVersion: string): string {
@@ -13,16 +16,21 @@ export function versionText(quorateVersion: string): string {
   ].join("\n");
 }
 
+function wrapped(text: string, indent = ""): readonly string[] {
+  const lines = new Help().boxWrap(text, HELP_COLUMNS - indent.length).split("\n");
+  return lines.map((line) => indent + line);
+}
+
 export function helpText(): string {
   const section = (treatment: string): readonly string[] =>
     FLAGS.filter((flag) => flag.treatment === treatment).flatMap((flag) => [
       `  --${flag.name}${flag.type === "boolean" ? "" : ` <${flag.type}>`}`,
-      `      ${flag.treatment === "supported" ? flag.about : flag.reason}`,
+      ...wrapped(flag.treatment === "supported" ? flag.about : flag.reason, "      "),
     ]);
   return [
     "Usage: quorate etcd [flags]",
     "",
-    "Run one member with etcd's flags, ETCD_* variables or config file, until SIGINT or SIGTERM.",
+    "Run one member with etcd's flags, ETCD_* variables or config file.",
     "",
     "Flags:",
     ...section("supported"),
@@ -30,7 +38,7 @@ export function helpText(): string {
     "Not supported:",
     ...section("refused"),
     "",
-    "The other flags of etcd 3.4 to 3.7 tune parts that Quorate does not have. They are accepted, and logged as ignored.",
+    ...wrapped("The other flags of etcd 3.4 to 3.7 tune parts that Quorate does not have. They are logged as ignored."),
     "",
   ].join("\n");
 }

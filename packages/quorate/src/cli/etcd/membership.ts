@@ -62,7 +62,8 @@ async function askPeers(peers: readonly Member[], { options: { peerTls }, extras
     (result, place) =>
       `${peers[place]?.address}: ${result.status === "fulfilled" ? `cluster ${result.value}` : (result.reason as Error).message}`,
   );
-  const problem = id === undefined ? "no member in --initial-cluster responds" : "--initial-cluster lists members of several clusters";
+  const problem =
+    id === undefined ? "no member in --initial-cluster responds" : "--initial-cluster lists members of several clusters";
   throw misconfigured(`cannot join, because ${problem} (${details.join("; ")})`);
 }
 
@@ -90,7 +91,9 @@ function restarted(given: GivenFlags, { name, peer, options: { directory } }: Et
   if (logged !== undefined) return { ...common, cluster: logged, join: true };
   const { members } = initialCluster(given, name, peer);
   if (identity.joined === null && derivedId(given, members) !== clusterId)
-    throw misconfigured(`${directory} does not record its initial members: pass the original --initial-cluster and --initial-cluster-token`);
+    throw misconfigured(
+      `${directory} does not record its initial members: pass the original --initial-cluster and --initial-cluster-token`,
+    );
   return { ...common, cluster: members };
 }
 

@@ -88,7 +88,10 @@ export function initialCluster(
   const members = [...addresses].map(([member, [address = ""]]) => ({ name: shortened(member), address }));
   const own = members.find((member) => [shortened(name), shortened(unescaped(name))].includes(member.name));
   if (own === undefined)
-    throw given.invalid("initial-cluster", `it must list this member, whose name is ${shown(name)}; check ${given.origin("name")}`);
+    throw given.invalid(
+      "initial-cluster",
+      `it must list this member, whose name is ${shown(name)}; check ${given.origin("name")}`,
+    );
   // Hosts are not compared, because one flag may have a name and the other its IP address.
   if (peer.advertised !== null && peer.advertised.split(":").at(-1) !== own.address.split(":").at(-1))
     throw misconfigured(

@@ -88,7 +88,17 @@ async function runMember(
     return server;
   };
   allowV8Flags();
-  return await serve({ ...options, listenClient: "", advertiseClient: clientUrls.join(", ") }, open, {
+  // `serve` uses its settings only to describe the member in the log.
+  const { directory, peerTls } = options;
+  const described = {
+    ...members,
+    directory,
+    listenClient: "",
+    advertiseClient: clientUrls.join(", "),
+    listenPeer: settings.peer.listen.address,
+    ...(peerTls !== undefined && { peerTls }),
+  };
+  return await serve(described, open, {
     log: ({ level, text }) => log.event({ level, text: inEtcdWords(text) }),
     print: () => {},
     report: () => {},
@@ -98,7 +108,12 @@ async function runMember(
 }
 
 /** Scripts wait for etcd's words in the log, and systemd for a notification. */
-async function announce(server: QuorateServer, listeners: readonly Listener[], log: EtcdLog, environment: Environment): Promise<void> {
+async function announce(
+  server: QuorateServer,
+  listeners: readonly Listener[],
+  log: EtcdLog,
+  environment: Environment,
+): Promise<void> {
   await server.ready;
   log.write("info", "ready to serve client requests");
   for (const { address, accepts, serves } of listeners) {

@@ -9,7 +9,10 @@ const objectId = (hex: string): Buffer => encode(Tag.objectId, Buffer.from(hex, 
 const ECDSA_WITH_SHA256 = encode(Tag.sequence, objectId("2a8648ce3d040302"));
 const ORGANIZATION = objectId("55040a");
 const SUBJECT_ALT_NAME = objectId("551d11");
-const NAME = encode(Tag.sequence, encode(Tag.set, encode(Tag.sequence, ORGANIZATION, encode(Tag.utf8String, Buffer.from("etcd")))));
+const NAME = encode(
+  Tag.sequence,
+  encode(Tag.set, encode(Tag.sequence, ORGANIZATION, encode(Tag.utf8String, Buffer.from("etcd")))),
+);
 const VERSION_3 = encode(0xa0, encode(Tag.integer, Uint8Array.of(2)));
 const EXTENSIONS = 0xa3;
 const DNS_NAME = 0x82;

@@ -16,9 +16,7 @@ export interface EtcdSettings {
   readonly name: string;
   readonly peer: PeerFlags;
   /** Everything except the membership, which depends on the data directory (membership.ts). */
-  readonly options: Omit<ServerOptions, "name" | "cluster" | "console" | "gateway" | "leases"> & {
-    readonly gateway: ReturnType<typeof gatewayOf>;
-  };
+  readonly options: Omit<ServerOptions, "name" | "cluster">;
   readonly extras: EtcdExtras & { readonly listeners: readonly Listener[]; readonly clientUrls: readonly string[] };
 }
 

@@ -4,13 +4,11 @@
  */
 import { usage } from "../failure.js";
 import type { Environment } from "../sources/environment.js";
-import { closest } from "../sources/layer.js";
 import { shown } from "../values.js";
-import { FLAG_NAMES, flagNamed } from "./flags.js";
+import { flagNamed, HELP, suggestion } from "./flags.js";
 import { GivenFlags, misconfigured } from "./given.js";
 
 const PREFIX = "ETCD_";
-const HELP = "see quorate etcd --help";
 
 export async function readFlags(args: readonly string[], environment: Environment): Promise<GivenFlags | "help" | "version"> {
   const given = fromArguments(args);
@@ -27,11 +25,6 @@ export async function readFlags(args: readonly string[], environment: Environmen
   const unused = others.filter((origin) => !/config.file$/i.test(origin));
   if (unused.length > 0) fromFile.warnings.push(`${unused.join(", ")}: ignored, because the options come from ${path}`);
   return fromFile;
-}
-
-export function suggestion(name: string, spell: (flag: string) => string): string {
-  const meant = closest(name.replace(/^experimental-/, ""), FLAG_NAMES);
-  return meant === undefined ? HELP : `did you mean ${spell(meant)}?`;
 }
 
 /** Go's syntax: one or two dashes, and a value after `=` or, except for a boolean, in the next argument. */
@@ -74,6 +67,8 @@ function addVariable(given: GivenFlags, variable: string, text: string): void {
     return;
   }
   if (given.origin(flag.name).startsWith("--") && given.has(flag.name))
-    throw misconfigured(`conflicting environment variable ${variable} is shadowed by ${given.origin(flag.name)}: remove one of them`);
+    throw misconfigured(
+      `conflicting environment variable ${variable} is shadowed by ${given.origin(flag.name)}: remove one of them`,
+    );
   given.set(flag, text, variable);
 }

@@ -83,6 +83,7 @@ function commonNameOf(certificate: X509Certificate): string {
 }
 
 function covers(certificate: X509Certificate, host: string): boolean {
-  const match = isIP(host) === 0 ? certificate.checkHost(host, { subject: "never", partialWildcards: false }) : certificate.checkIP(host);
+  const match =
+    isIP(host) === 0 ? certificate.checkHost(host, { subject: "never", partialWildcards: false }) : certificate.checkIP(host);
   return match !== undefined;
 }

@@ -53,7 +53,10 @@ export function listenersOf(given: GivenFlags): readonly Listener[] {
         throw misconfigured(`${same.option} and ${option} both contain ${url.address}: give them different ports`);
       listeners.set(url.address, {
         address: url.isUnix ? url.address : { host: hostOf(url).replace(/^\[|\]$/g, ""), port: portOf(url) },
-        accepts: { tls: url.isSecure || same?.accepts.tls === true, plaintext: !url.isSecure || same?.accepts.plaintext === true },
+        accepts: {
+          tls: url.isSecure || same?.accepts.tls === true,
+          plaintext: !url.isSecure || same?.accepts.plaintext === true,
+        },
         serves,
         option,
       });

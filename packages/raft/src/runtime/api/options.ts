@@ -77,7 +77,13 @@ const OTHERS: { readonly [Name in Exclude<keyof RaftNodeOptions, keyof typeof NU
   secret: true,
 };
 
-const TLS_OPTION_NAMES = Object.keys({ certFile: true, keyFile: true, trustedCaFile: true, optional: true, policy: true } satisfies {
+const TLS_OPTION_NAMES = Object.keys({
+  certFile: true,
+  keyFile: true,
+  trustedCaFile: true,
+  optional: true,
+  policy: true,
+} satisfies {
   readonly [Name in keyof PeerTlsOptions]-?: true;
 });
 
