@@ -93,7 +93,11 @@ const actions: Actions = {
     servedUntilNow = true;
     const stopRequested = stopSignal();
     const { runEtcd } = await import("./etcd/run.js");
-    return await runEtcd(given, process.env, { out: (line) => output.log(line), error: (line) => errors.log(line), stopRequested });
+    return await runEtcd(given, process.env, {
+      out: (line) => output.log(line),
+      error: (line) => errors.log(line),
+      stopRequested,
+    });
   },
   dev: async (plan) => {
     const stopRequested = Promise.race([stopSignal(), readerGone]);

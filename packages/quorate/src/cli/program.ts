@@ -125,7 +125,8 @@ export async function run(
   try {
     // etcd's flags have Go's syntax, so commander must not see them.
     const etcdArgs = args[0] === "etcd" ? args.slice(1) : args.join(" ") === "help etcd" ? ["--help"] : null;
-    if (etcdArgs !== null) return await etcdCommand({ args: etcdArgs, environment, version: version(), out: output.out, start: actions.etcd });
+    if (etcdArgs !== null)
+      return await etcdCommand({ args: etcdArgs, environment, version: version(), out: output.out, start: actions.etcd });
     await program.parseAsync(args, { from: "user" });
     return exitCode;
   } catch (error) {

@@ -130,7 +130,7 @@ describe("quorate etcd", () => {
     const lines: unknown[] = source.errors
       .trim()
       .split("\n")
-      .map((line) => JSON.parse(line));
+      .map((line): unknown => JSON.parse(line));
     expect(lines[0]).toEqual({
       level: "warn",
       ts: expect.any(String),
