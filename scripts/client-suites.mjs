@@ -1,13 +1,15 @@
 // The tests that clients of etcd bring along, against three servers of this build and against etcd where it is installed:
-// `npm run suite -- clients [--only python,rust]`.
-// Fetches the clients from PyPI and crates.io into the user's cache folder. They expect port 2379 and stop servers by their names, so each
+// `npm run suite -- clients [--only node,python,rust]`.
+// Fetches the clients from GitHub, PyPI and crates.io into the user's cache folder. They expect port 2379 and stop servers by their names, so each
 // run has namespaces of its own for network and processes, and everything in them ends with it.
 import { spawnSync } from "node:child_process";
-import { existsSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { copyFileSync, existsSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { homedir, tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { parseArgs } from "node:util";
 
+const NODE_CLIENT = "1.1.2";
+const NODE_COMMIT = "a974833ddcc5648cc0a24fcf6854657fdf7a4d5b";
 const PYTHON_CLIENT = "0.12.0";
 const RUST_CLIENT = "0.19.0";
 // Older ones than today's: the client's messages and its tests need them.
@@ -25,8 +27,33 @@ function run(command, words, cwd = cache) {
   return ran.stdout;
 }
 
-/** Each prepares its client, and returns how many servers its tests expect and the shell command that runs them. */
+/**
+ * @typedef {object} Suite
+ * @property {number} size how many servers the tests expect
+ * @property {string} tests the shell command that runs them
+ * @property {{ cert: string, key: string }} [tls] the servers' self-signed certificate
+ */
+
+/** Each function prepares its client. @type {Record<string, () => Suite>} */
 const SUITES = {
+  node() {
+    // The package on npm has no tests.
+    const folder = join(cache, `node-etcd3-${NODE_CLIENT}`);
+    if (!existsSync(join(folder, "lib/test"))) {
+      rmSync(folder, { recursive: true, force: true });
+      run("git", ["clone", "--quiet", "--no-checkout", "https://github.com/microsoft/etcd3", folder]);
+      run("git", ["checkout", "--quiet", NODE_COMMIT], folder);
+      run("npm", ["ci", "--ignore-scripts", "--no-audit", "--no-fund"], folder);
+      run("npm", ["run", "build:ts"], folder);
+    }
+    // The certificates in the repository expire in 2027, so they are replaced.
+    const certs = join(folder, "src/test/certs");
+    const tls = { cert: join(certs, "certs/etcd0.localhost.crt"), key: join(certs, "private/etcd0.localhost.key") };
+    const subject = ["-subj", "/CN=etcd0.localhost", "-addext", "subjectAltName=IP:127.0.0.1,DNS:etcd0.localhost"];
+    run("openssl", ["req", "-x509", "-newkey", "rsa:2048", "-nodes", ...subject, "-out", tls.cert, "-keyout", tls.key]);
+    copyFileSync(tls.cert, join(certs, "certs/ca.crt"));
+    return { size: 1, tls, tests: `cd ${folder} && node_modules/.bin/mocha --reporter tap` };
+  },
   python() {
     const folder = join(cache, `etcd3-${PYTHON_CLIENT}`);
     const python = join(folder, "venv/bin/python");
@@ -50,52 +77,64 @@ const SUITES = {
     const manifest = packages.find(({ name }) => name === "etcd-client")?.manifest_path ?? "";
     const tests = `cargo test --tests --no-fail-fast --manifest-path ${manifest} --target-dir ${join(folder, "target")}`;
     run("sh", ["-c", `${tests} --no-run`], folder);
-    return { size: 1, tests: `${tests} --offline -- --test-threads=1` };
+    // Two tests are off by default. test_auth needs this user. test_cluster adds members that never start, which etcd does not survive.
+    const root = "etcdctl user add root:rootpwd && etcdctl role add root && etcdctl user grant-role root root";
+    return { size: 1, tests: `${root}\n${tests} --offline -- --test-threads=1 --include-ignored --skip test_cluster` };
   },
 };
 
 const cli = resolve(import.meta.dirname, "../packages/quorate/dist/cli/main.js");
-/** The names are those of the cluster that the Python tests expect. @type {Record<string, (place: number, port: number, ports: number[]) => string>} */
-const SERVERS = {
-  etcd: (place, port, ports) =>
-    `etcd --name pifpaf${place} --data-dir ${place} --listen-client-urls http://localhost:${port} --advertise-client-urls http://localhost:${port} \
---listen-peer-urls http://localhost:${port + 1} --initial-advertise-peer-urls http://localhost:${port + 1} \
---initial-cluster ${ports.map((each, at) => `pifpaf${at}=http://localhost:${each + 1}`).join()}`,
-  quorate: (place, port, ports) =>
-    `${process.execPath} ${cli} serve --name pifpaf${place} --data ${place} --client-listen localhost:${port} \
---cluster ${ports.map((each, at) => `pifpaf${at}=127.0.0.1:${each + 1}`).join()}`,
-};
+/** Both take the same flags. */
+const SERVERS = { etcd: "etcd", quorate: `${process.execPath} ${cli} etcd` };
 
-/** @param {string} kind @param {{ size: number, tests: string }} suite */
-function count(kind, { size, tests }) {
-  const folder = mkdtempSync(join(tmpdir(), "quorate-clients-"));
+/** The shell commands that start the servers. The names are those that the Python tests expect. @param {string} command @param {Suite} suite */
+function startServers(command, { size, tls }) {
   const ports = [2379, 2381, 2383].slice(0, size);
-  const servers = ports.map((port, place) => `${SERVERS[kind]?.(place, port, ports)} >${place}.log 2>&1 &`).join("\n");
-  const script = `trap 'exit 1' INT TERM\nip link set lo up\n${servers}\nuntil etcdctl endpoint health; do sleep 0.2; done\n${tests}`;
+  const cluster = ports.map((port, place) => `pifpaf${place}=http://127.0.0.1:${port + 1}`).join();
+  const members = ports.map((port, place) => {
+    const client = tls === undefined ? `http://localhost:${port}` : `https://127.0.0.1:${port}`;
+    const peer = `http://127.0.0.1:${port + 1}`;
+    return `${command} --name pifpaf${place} --data-dir ${place} --listen-client-urls ${client} --advertise-client-urls ${client} \
+--listen-peer-urls ${peer} --initial-advertise-peer-urls ${peer} --initial-cluster ${cluster} \
+${tls === undefined ? "" : `--cert-file ${tls.cert} --key-file ${tls.key}`} >${place}.log 2>&1 &`;
+  });
+  const health = `etcdctl ${tls === undefined ? "" : `--endpoints https://127.0.0.1:2379 --cacert ${tls.cert}`} endpoint health`;
+  return `${members.join("\n")}\nfor attempt in $(seq 20); do ${health} && break; sleep 0.2; done`;
+}
+
+/** @param {string} command @param {Suite} suite */
+function count(command, suite) {
+  const folder = mkdtempSync(join(tmpdir(), "quorate-clients-"));
+  const script = `trap 'exit 1' INT TERM\nip link set lo up\n${startServers(command, suite)}\n${suite.tests}`;
   const env = { ...process.env, ETCDCTL_API: "3", TMPDIR: folder };
   const options = /** @type {const} */ ({ cwd: folder, encoding: "utf8", maxBuffer: 2 ** 28 });
   const { stdout } = spawnSync("unshare", [...SPACES, "sh", "-c", script], { ...options, env });
   rmSync(folder, { recursive: true, force: true, maxRetries: 10 });
-  /** @param {RegExp} words */
-  const sum = (words) => [...stdout.matchAll(words)].reduce((total, [, each]) => total + Number(each), 0);
-  const failed = [...stdout.matchAll(/^(?:FAILED|ERROR) \S+::(\S+)|^test (\S+) \.\.\. FAILED/gm)].map(
-    ([, one, other]) => one ?? other,
+  // The formats of pytest, cargo and TAP.
+  const passed = [...stdout.matchAll(/(\d+) passed|^# pass (\d+)/gm)].reduce(
+    (sum, [, one, other]) => sum + Number(one ?? other),
+    0,
   );
-  return { passed: sum(/(\d+) passed/g), failed };
+  const failures = stdout.matchAll(/^(?:FAILED|ERROR) \S+::(\S+)|^test (\S+) \.\.\. FAILED|^not ok \d+ (.+)/gm);
+  return { passed, failed: [...failures].map(([, python, rust, node]) => python ?? rust ?? node), output: stdout };
 }
 
 const { only = Object.keys(SUITES).join() } = parseArgs({ options: { only: { type: "string" } } }).values;
-const kinds = Object.keys(SERVERS).filter((kind) => kind !== "etcd" || spawnSync("etcd", ["--version"]).status === 0);
+const servers = Object.entries(SERVERS).filter(([kind]) => kind !== "etcd" || spawnSync("etcd", ["--version"]).status === 0);
 mkdirSync(cache, { recursive: true });
 for (const [name, prepare] of Object.entries(SUITES)) {
   if (!only.split(",").includes(name)) continue;
   try {
     const suite = prepare();
-    for (const kind of kinds) {
-      const { passed, failed } = count(kind, suite);
-      console.log(
-        `${name} with ${kind}: ${passed} of ${passed + failed.length} passed${failed.map((each) => `\n  failed: ${each}`).join("")}`,
-      );
+    let toReach = 1;
+    for (const [kind, command] of servers) {
+      const { passed, failed, output } = count(command, suite);
+      const log = join(cache, `${name}-${kind}.log`);
+      writeFileSync(log, output);
+      console.log(`${name} with ${kind}: ${passed} of ${passed + failed.length} passed (output in ${log})`);
+      for (const test of failed) console.log(`  failed: ${test}`);
+      if (kind === "etcd") toReach = Math.max(passed, 1);
+      else if (passed < toReach) process.exitCode = 1;
     }
   } catch (error) {
     console.log(`${name} skipped: ${error instanceof Error ? error.message : String(error)}`);

@@ -134,9 +134,14 @@ export const SUITES = {
     synopsis: "[--only python,java]",
   },
   clients: {
-    about: "the test suites of etcd's Python and Rust clients",
+    about: "the test suites of etcd's clients for Node.js, Python and Rust",
     program: "scripts/client-suites.mjs",
-    synopsis: "[--only python,rust]",
+    synopsis: "[--only node,python,rust]",
+  },
+  patroni: {
+    about: "Patroni fails over between two PostgreSQL servers, on Quorate and on etcd",
+    program: "scripts/patroni.mjs",
+    synopsis: "[--only quorate,etcd] [--etcd <program>] [--postgres <directory>]",
   },
   h2spec: { about: "HTTP/2 conformance", program: "scripts/h2spec.mjs", synopsis: "" },
   install: {
