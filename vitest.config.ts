@@ -20,7 +20,7 @@ const LONG = [
   "packages/quorate/test/server/clients-{etcd3,etcdctl,etcdctl-holding,tls}.test.ts",
   "packages/quorate/test/server/{beside-etcd,connection-limit,fuzz,grpc-busy-connection,overwriting}.test.ts",
   "packages/quorate/test/server/{peer-urls,space,tls-port,waiting}.test.ts",
-  "packages/quorate/test/server/watch/beside-etcd.test.ts",
+  "packages/quorate/test/server/{gateway,watch}/beside-etcd.test.ts",
   "packages/quorate/test/sim/**",
   "packages/quorate/test/testing/{cluster,leftovers}.test.ts",
   "packages/quorate/test/transport/floods.test.ts",

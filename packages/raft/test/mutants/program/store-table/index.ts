@@ -7,6 +7,7 @@ import { CLIENT_SESSIONS } from "./client-sessions.js";
 import { CLIENT_WATCHES } from "./client-watches.js";
 import { CONSOLE } from "./console.js";
 import { EMBEDDED } from "./embedded.js";
+import { GATEWAY } from "./gateway.js";
 import { SERVER_LEASES } from "./server-leases.js";
 import { SERVER_LOCKS } from "./server-locks.js";
 import { SERVER_WATCHES } from "./server-watches.js";
@@ -22,4 +23,5 @@ export const STORE_MUTANTS: readonly StoreMutant[] = [
   ...EMBEDDED,
   ...SERVER_LEASES,
   ...CONSOLE,
+  ...GATEWAY,
 ];
