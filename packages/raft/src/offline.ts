@@ -8,6 +8,13 @@ import {
   backUpDirectory as backUpOnDisk,
   call,
   type DirectoryBackup,
+  type Disk,
+  type InitialMember,
+  importState,
+  loadBackup as loadFromBackup,
+  loadDirectory as loadFromDirectory,
+  type OfflineProgress,
+  withProgress,
   lookForRecovery,
   lookingAt,
   type NewCluster,
@@ -31,6 +38,8 @@ export {
   type BackupSummary,
   type DirectoryBackup,
   type Finding,
+  type InitialMember,
+  type OfflineProgress,
   type RecoveryMade,
   type RecoveryPlan,
   Refusal,
@@ -40,6 +49,26 @@ export {
 
 /** The result of `restoreDirectory`. */
 export type RestoreMade = NewClusterMade & { readonly backup: BackupSummary };
+
+/** Options of the functions that copy a node's data. */
+export interface ProgressOptions {
+  /** Called for each chunk that is read or written. If it throws, the function removes its output and rejects with that error. */
+  readonly onProgress?: (progress: OfflineProgress) => void;
+}
+
+function observed(disk: Disk, { onProgress }: ProgressOptions): Disk {
+  return onProgress === undefined ? disk : withProgress(disk, createClock(), onProgress);
+}
+
+/** Adapts a promise to a task. */
+function awaited<T>(start: () => Promise<T>): Task<T> {
+  return call<T>((done) => {
+    start().then(
+      (result) => done(null, result),
+      (error: unknown) => done(error instanceof Error ? error : new Error(String(error)), null),
+    );
+  });
+}
 
 function promised<T>(body: () => Task<T>): Promise<T> {
   return new Promise((done, failed) => {
@@ -67,27 +96,21 @@ export function inspectDirectory(
 export function backUpDirectory(
   directory: string,
   file: string,
-  { uncommitted = false }: { readonly uncommitted?: boolean } = {},
+  { uncommitted = false, ...options }: { readonly uncommitted?: boolean } & ProgressOptions = {},
 ): Promise<DirectoryBackup> {
   const { disk, name } = locateFile(file);
   const takenAt = new Date().toISOString();
-  return promised(() => backUpOnDisk(createDisk(directory), disk, name, { uncommitted, takenAt }));
+  return promised(() => backUpOnDisk(observed(createDisk(directory), options), observed(disk, options), name, { uncommitted, takenAt }));
 }
 
 /** Writes a backup stream, such as the one from `node.backup()`, to a new file and verifies it. */
-export function writeBackupFile(file: string, parts: AsyncIterable<Uint8Array>): Promise<BackupSummary> {
+export function writeBackupFile(file: string, parts: AsyncIterable<Uint8Array>, options: ProgressOptions = {}): Promise<BackupSummary> {
   const { disk, name } = locateFile(file);
   const iterator = parts[Symbol.asyncIterator]();
-  const next = (done: (error: Error | null, part: IteratorResult<Uint8Array> | null) => void): void => {
-    iterator.next().then(
-      (part) => done(null, part),
-      (error: unknown) => done(error instanceof Error ? error : new Error(String(error)), null),
-    );
-  };
   return promised(() =>
-    writeBackup(disk, name, function* (put) {
+    writeBackup(observed(disk, options), name, function* (put) {
       for (;;) {
-        const part = yield* call<IteratorResult<Uint8Array>>(next);
+        const part = yield* awaited(() => iterator.next());
         if (part.done === true) return;
         yield* put(part.value);
       }
@@ -96,9 +119,9 @@ export function writeBackupFile(file: string, parts: AsyncIterable<Uint8Array>):
 }
 
 /** Reads and verifies a backup. Rejects with a `Refusal` if the file is not a backup, or is damaged or incomplete. */
-export function checkBackup(file: string): Promise<BackupSummary> {
+export function checkBackup(file: string, options: ProgressOptions = {}): Promise<BackupSummary> {
   const { disk, name } = locateFile(file);
-  return promised(() => readBackup(disk, name));
+  return promised(() => readBackup(observed(disk, options), name));
 }
 
 /**
@@ -110,10 +133,46 @@ export function restoreDirectory<Machine extends StateMachine>(
   directory: string,
   cluster: NewCluster,
   rewrite?: StateRewrite<Machine>,
+  options: ProgressOptions = {},
 ): Promise<RestoreMade> {
   const { disk, name } = locateFile(file);
   const ports = { clock: createClock(), random: createRandom() };
-  return promised(() => restoreBackup(disk, name, createDisk(directory), ports, cluster, rewrite));
+  const target = observed(createDisk(directory), options);
+  return promised(() => restoreBackup(observed(disk, options), name, target, ports, cluster, rewrite));
+}
+
+/**
+ * Creates the data directory of one member of a new cluster, whose initial state is that of the in-memory state machine that
+ * `load` returns. Call it once for each member, with equal states. Members whose states differ do not count each other as members.
+ */
+export function importDirectory(
+  directory: string,
+  member: InitialMember,
+  load: () => Promise<StateMachine>,
+  options: ProgressOptions = {},
+): Promise<NewClusterMade> {
+  const ports = { clock: createClock(), random: createRandom() };
+  const target = observed(createDisk(directory), options);
+  return promised(() => importState(target, ports, member, () => awaited(load), options.onProgress));
+}
+
+/** Replays a backup into a new in-memory state machine. */
+export function loadBackup<Machine extends StateMachine>(
+  file: string,
+  stateMachine: () => Machine,
+  options: ProgressOptions = {},
+): Promise<Machine> {
+  const { disk, name } = locateFile(file);
+  return promised(() => loadFromBackup(observed(disk, options), name, stateMachine));
+}
+
+/** Replays what `backUpDirectory` would save into a new in-memory state machine. */
+export function loadDirectory<Machine extends StateMachine>(
+  directory: string,
+  stateMachine: () => Machine,
+  { uncommitted = false, ...options }: { readonly uncommitted?: boolean } & ProgressOptions = {},
+): Promise<{ readonly machine: Machine } & Pick<DirectoryBackup, "leftOut">> {
+  return promised(() => loadFromDirectory(observed(createDisk(directory), options), stateMachine, { uncommitted }));
 }
 
 /** Reports what `recoverDirectory` would keep and lose, without modifying anything. */

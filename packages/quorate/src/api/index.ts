@@ -5,6 +5,8 @@ export { knownAttributes } from "./cluster/members.js";
 export { PEER_TLS_FLAGS, peerSchemeOf, schemeMismatch, splitPeerUrl } from "./cluster/peer-url.js";
 export { shortageAfter } from "./cluster/safety.js";
 export { nodeError, SERVER_STOPPED, TOO_MANY_REQUESTS } from "./errors.js";
+export { type EtcdChunk, etcdSnapshotChunks, SHA256_BYTES } from "./maintenance/etcd-snapshot.js";
+export { isSnapshotFormat, type SnapshotFormat } from "./maintenance/snapshot.js";
 export type { LeaderState } from "./pipeline/interceptors.js";
 export { type Endpoint, type HttpEndpoint, type Interceptor, withCheck, withErrorMapper } from "./pipeline/pipeline.js";
 export { createServices } from "./services.js";

@@ -7,6 +7,7 @@ import { kvRoutes } from "./kv.js";
 import { leaseRoutes } from "./leases/routes.js";
 import { electionRoutes, lockRoutes } from "./locks/routes.js";
 import { maintenanceRoutes } from "./maintenance/routes.js";
+import type { SnapshotFormat } from "./maintenance/snapshot.js";
 import { type LeaderState, logUnexpectedErrors, mapNodeErrors, requireLeader, requireStarted } from "./pipeline/interceptors.js";
 import { type Interceptor, Pipeline } from "./pipeline/pipeline.js";
 import { sessionRoutes } from "./sessions.js";
@@ -22,6 +23,7 @@ export interface ServicesOptions {
   readonly leader: LeaderState;
   readonly electionTimeoutMs: number;
   readonly watch: WatchOptions;
+  readonly snapshotFormat?: SnapshotFormat | undefined;
   /** Additional interceptors. They see every request, before the built-in checks. */
   readonly interceptors: readonly Interceptor[];
   readonly warn: (message: string) => void;
@@ -35,7 +37,7 @@ export interface Services {
   readonly backendNow: () => Backend;
 }
 
-export function createServices({ backend, leader, electionTimeoutMs, watch, interceptors, warn }: ServicesOptions): Services {
+export function createServices({ backend, leader, electionTimeoutMs, watch, snapshotFormat, interceptors, warn }: ServicesOptions): Services {
   const backendNow = (): Backend => {
     const current = backend();
     if (current === null) throw MEMBER_STARTING;
@@ -55,7 +57,7 @@ export function createServices({ backend, leader, electionTimeoutMs, watch, inte
     ...watches.routes(),
     ...leaseRoutes(backendNow, Math.ceil((MIN_LEASE_TIMEOUTS * electionTimeoutMs) / 1000)),
     ...clusterRoutes(backendNow, warn),
-    ...maintenanceRoutes(backendNow),
+    ...maintenanceRoutes(backendNow, snapshotFormat),
     ...lockRoutes(pipeline.methods, watches.hub),
     ...electionRoutes(pipeline.methods, watches.hub),
     ...sessionRoutes(backendNow, pipeline.methods),

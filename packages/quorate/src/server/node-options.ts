@@ -9,7 +9,7 @@ type CommonNodeOptions = Omit<RaftNodeOptions<KvMachine>, "id" | "cluster">;
 /** The options that a static node and a discovered replica have in common. The library reports any that are missing. */
 export function nodeOptions(options: ServerOptions, memory: MemoryPlan, observer: HistoryObserver): CommonNodeOptions {
   const { listenPeer, peerAddress, peerTls, console: _console, auth: _auth, ...own } = options;
-  const { listenClient: _client, clientTls: _tls, advertiseClient: _advertised, ...others } = own;
+  const { listenClient: _client, clientTls: _tls, advertiseClient: _advertised, snapshotFormat: _format, ...others } = own;
   const { maxConnections: _connections, watchProgressNotifyIntervalMs: _progress, ...rest } = others;
   const { quotaBytes: _quota, autoCompaction: _compaction, memoryBytes: _memory, ...shared } = rest;
   const { snapshotLogBytes, maxTrailingBytes, maxPendingBytes, segmentBytes } = memory;

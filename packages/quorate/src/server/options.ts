@@ -4,7 +4,7 @@
 import { inspect } from "node:util";
 import { type Discover, type DiscoveryOptions, type Founder, type PeerTlsOptions, validateReplicaOptions } from "@quorate/raft";
 import { checkAddress, checkName, checkOptionNames, invalid, isEveryAddress } from "@quorate/raft/runtime";
-import { type AutoCompaction, schemeMismatch, splitPeerUrl } from "../api/index.js";
+import { type AutoCompaction, isSnapshotFormat, schemeMismatch, splitPeerUrl } from "../api/index.js";
 import { KvMachine } from "../store/index.js";
 import type { AuthOptions } from "./auth-options.js";
 import { type ConsoleOptions, checkConsoleOptions } from "./console/options.js";
@@ -105,6 +105,8 @@ export interface ServerOptions extends Omit<DiscoveryOptions, "discover"> {
    * The interval between progress notifications for an idle watch that requested them. At least 100. Default 600,000, as in etcd.
    */
   readonly watchProgressNotifyIntervalMs?: number;
+  /** What `etcdctl snapshot save` gets: a backup for `quorate restore`, or a database that etcd can restore. Default "quorate". */
+  readonly snapshotFormat?: "quorate" | "etcd";
   /** Serves etcd's JSON gateway at /v3 on the client port. Web pages cannot call it unless you allow their origin. Default true. */
   readonly gateway?: boolean | GatewayOptions;
   /** Serves the web console at /console on the client port. It is read-only unless you pass `{ actions: true }`. Default false. */
@@ -148,6 +150,7 @@ const NAMES: { readonly [Name in keyof ServerOptions]-?: true } = {
   memoryBytes: true,
   maxConnections: true,
   watchProgressNotifyIntervalMs: true,
+  snapshotFormat: true,
   gateway: true,
   console: true,
   auth: true,
@@ -176,6 +179,8 @@ export function checkServerOptions(options: ServerOptions): ListenAddress {
   if (typeof options.directory !== "string")
     throw invalid('directory is missing: set it to the data directory of this node, such as "data/a"');
   checkTlsOptions(options);
+  if (options.snapshotFormat !== undefined && !isSnapshotFormat(options.snapshotFormat))
+    throw invalid(`snapshotFormat is ${JSON.stringify(options.snapshotFormat)}: it must be "quorate" or "etcd"`);
   checkGatewayOptions(options.gateway);
   checkConsoleOptions(options.console);
   checkRange("maxConnections", options.maxConnections, 1, 2 ** 31 - 1);

@@ -113,6 +113,7 @@ export async function openServer(options: ServerOptions, extras: ServerExtras = 
     leader: leaders,
     electionTimeoutMs,
     watch: { memoryBytes: memory.maxUnreadBytes, progressIntervalMs: options.watchProgressNotifyIntervalMs },
+    snapshotFormat: options.snapshotFormat,
     interceptors: extras.interceptors ?? [],
     warn,
   });

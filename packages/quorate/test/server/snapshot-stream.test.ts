@@ -2,7 +2,7 @@
 
 import { expect, test } from "vitest";
 import type { Backend } from "../../src/api/backend.js";
-import { snapshotStream } from "../../src/api/maintenance/snapshot.js";
+import { SnapshotService } from "../../src/api/maintenance/snapshot.js";
 import { IN_PROCESS } from "../../src/transport/context.js";
 import type { GrpcError } from "../../src/transport/grpc/status.js";
 
@@ -37,7 +37,7 @@ test("the snapshot is not kept on disk for ever for a client that has stopped re
     pause: () => {},
     resume: () => {},
   };
-  snapshotStream(call, backend, 50);
+  new SnapshotService("quorate", 50).open(call, backend).message(new Uint8Array(0));
   await letGo;
   expect(pieces).toBe(1);
   expect(failures.map(({ message }) => message)).toEqual(["quorate: the backup was not read for 0.05 seconds; take it again"]);

@@ -10,10 +10,11 @@ import { freeCompacted } from "../space/free-compacted.js";
 import { timeoutOf } from "../store-access.js";
 import { alarm } from "./alarms.js";
 import { hash, hashKv } from "./hash.js";
-import { snapshotStream } from "./snapshot.js";
+import { type SnapshotFormat, SnapshotService } from "./snapshot.js";
 import { status } from "./status.js";
 
-export function maintenanceRoutes(backendNow: () => Backend): RpcEndpoint[] {
+export function maintenanceRoutes(backendNow: () => Backend, snapshotFormat: SnapshotFormat = "quorate"): RpcEndpoint[] {
+  const snapshots = new SnapshotService(snapshotFormat);
   return implement(Maintenance, {
     alarm: (request, context) => alarm(backendNow(), request, context),
     status: () => status(backendNow()),
@@ -24,7 +25,7 @@ export function maintenanceRoutes(backendNow: () => Backend): RpcEndpoint[] {
     },
     hash: (_request, context) => hash(backendNow(), context),
     hashKV: (request, context) => hashKv(backendNow(), request, context),
-    snapshot: { kind: "stream", open: (call) => snapshotStream(call, backendNow()) },
+    snapshot: { kind: "stream", open: (call) => snapshots.open(call, backendNow()) },
     moveLeader: { kind: "unary", handle: (request, context) => moveLeader(backendNow(), request, context) },
     // See unsupported.ts.
     downgrade: null,

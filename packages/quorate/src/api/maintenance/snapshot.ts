@@ -1,20 +1,79 @@
-/**
- * etcdserverpb.Maintenance/Snapshot: a backup of this cluster as a stream. The file has Quorate's format (for `quorate restore`),
- * not that of an etcd database.
- */
-import { SnapshotResponseSchema } from "../../protocol/gen/maintenance_pb.js";
+/** etcdserverpb.Maintenance/Snapshot: streams a backup for `quorate restore`, or a database that etcd can restore. */
+import type { MessageInitShape } from "@bufbuild/protobuf";
+import { SnapshotRequestSchema, SnapshotResponseSchema } from "../../protocol/gen/maintenance_pb.js";
 import { encode } from "../../protocol/rpc.js";
+import { exportingToEtcd } from "../../store/etcd-snapshot/index.js";
 import type { StreamCall, StreamListener } from "../../transport/grpc/router.js";
 import { GrpcCode, GrpcError } from "../../transport/grpc/status.js";
 import type { Backend } from "../backend.js";
 import { describedError } from "../errors.js";
 import { headerAt } from "../header.js";
+import { decodeRequest } from "../pipeline/decode-request.js";
+import { API_VERSION } from "../version.js";
+import { etcdSnapshotChunks } from "./etcd-snapshot.js";
 
-/** A client that reads nothing for this long is disconnected, because its backup keeps an old snapshot file on disk. */
+export type SnapshotFormat = "quorate" | "etcd";
+
+export function isSnapshotFormat(value: unknown): value is SnapshotFormat {
+  return value === "quorate" || value === "etcd";
+}
+
+/** A client that reads nothing for this long is disconnected, because its stream keeps old data on disk or in memory. */
 const STALL_LIMIT_MS = 300_000;
+/** Each stream in etcd's format keeps the records of its state in memory, even after they are compacted. */
+export const MAX_ETCD_STREAMS = 4;
 
-export function snapshotStream(call: StreamCall, backend: Backend, stallLimitMs = STALL_LIMIT_MS): StreamListener {
+type Responses = AsyncGenerator<MessageInitShape<typeof SnapshotResponseSchema>>;
+
+export class SnapshotService {
+  readonly #defaultFormat: SnapshotFormat;
+  readonly #stallLimitMs: number;
+  #etcdStreams = 0;
+
+  constructor(defaultFormat: SnapshotFormat, stallLimitMs = STALL_LIMIT_MS) {
+    this.#defaultFormat = defaultFormat;
+    this.#stallLimitMs = stallLimitMs;
+  }
+
+  open(call: StreamCall, backend: Backend): StreamListener {
+    return sending(call, (request) => this.#responses(backend, request), this.#stallLimitMs);
+  }
+
+  async *#responses(backend: Backend, request: Uint8Array): Responses {
+    const { quorateFormat } = decodeRequest(SnapshotRequestSchema, request);
+    const format = quorateFormat === "" ? this.#defaultFormat : quorateFormat;
+    if (!isSnapshotFormat(format))
+      throw new GrpcError(GrpcCode.INVALID_ARGUMENT, 'quorate: the snapshot format must be "quorate" or "etcd"');
+    if (format === "etcd") return yield* this.#etcdResponses(backend, quorateFormat === "");
+    for await (const blob of backend.node.backup(new Date().toISOString())) yield { header: headerAt(backend, 0), blob };
+  }
+
+  /** etcd's clients expect a snapshot even from a member without a leader, which is how they rescue its data. */
+  async *#etcdResponses(backend: Backend, mayBeStale: boolean): Responses {
+    if (this.#etcdStreams === MAX_ETCD_STREAMS)
+      throw new GrpcError(
+        GrpcCode.RESOURCE_EXHAUSTED,
+        `quorate: this member is already sending ${MAX_ETCD_STREAMS} snapshots: wait for one to finish, or use another member`,
+      );
+    this.#etcdStreams += 1;
+    try {
+      const consistency = mayBeStale && backend.status().leader === null ? "stale" : "linearizable";
+      const { planning, revision } = await backend.node.read(
+        (machine) => ({ planning: exportingToEtcd(machine), revision: machine.currentRevision }),
+        { consistency },
+      );
+      for await (const { blob, remainingBytes } of etcdSnapshotChunks(planning))
+        yield { header: headerAt(backend, revision), blob, remainingBytes: BigInt(remainingBytes), version: API_VERSION };
+    } finally {
+      this.#etcdStreams -= 1;
+    }
+  }
+}
+
+/** Sends the responses to the call's request as fast as the client reads them. */
+function sending(call: StreamCall, respond: (request: Uint8Array) => Responses, stallLimitMs: number): StreamListener {
   let continueSending: (() => void) | null = null;
+  let started = false;
   let ended = false;
   const release = (): void => {
     continueSending?.();
@@ -27,10 +86,10 @@ export function snapshotStream(call: StreamCall, backend: Backend, stallLimitMs 
     ended = true;
     release();
   };
-  const pump = async (): Promise<void> => {
-    for await (const blob of backend.node.backup(new Date().toISOString())) {
+  const pump = async (request: Uint8Array): Promise<void> => {
+    for await (const response of respond(request)) {
       if (ended) return;
-      if (call.send(encode(SnapshotResponseSchema, { header: headerAt(backend, 0), blob }))) continue;
+      if (call.send(encode(SnapshotResponseSchema, response))) continue;
       const stalled = setTimeout(giveUp, stallLimitMs);
       await new Promise<void>((resolve) => {
         continueSending = resolve;
@@ -41,10 +100,13 @@ export function snapshotStream(call: StreamCall, backend: Backend, stallLimitMs 
     }
     call.end();
   };
-  pump().catch((error: unknown) => call.fail(describedError(error)));
+  const start = (request: Uint8Array): void => {
+    if (!started) pump(request).catch((error: unknown) => call.fail(describedError(error)));
+    started = true;
+  };
   return {
-    message: () => {},
-    halfClosed: () => {},
+    message: start,
+    halfClosed: () => start(new Uint8Array(0)),
     drained: release,
     ended: () => {
       ended = true;

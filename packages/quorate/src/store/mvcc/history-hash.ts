@@ -15,14 +15,12 @@ import { encodeUtf8Lossy } from "@quorate/raft/core";
 import { crc32c } from "@quorate/raft/runtime";
 import { COMPACTED, FUTURE_REVISION, type StoreFault } from "../../protocol/faults.js";
 import { STEP_KEYS, type Steps } from "../steps.js";
-import { RecordCursor, type RecordLog, type RecordView, recordBytes } from "./records.js";
+import { type RecordCursor, type RecordLog, type RecordView, walking } from "./records.js";
 
 const BUCKET = encodeUtf8Lossy("key");
 const UNDERSCORE = 0x5f;
 const TOMBSTONE_MARK = 0x74;
 const TWO_TO_32 = 4_294_967_296;
-/** Takes a few milliseconds. */
-const STEP_BYTES = 1 << 20;
 /** As in etcd. */
 const MAX_COMPACTION_HASHES = 10;
 
@@ -127,31 +125,4 @@ function* finding(records: RecordView, revision: number, isWanted: (cursor: Reco
     else if (isWanted(cursor)) return true;
   }
   return false;
-}
-
-/** Yields a cursor on each record up to a revision, in order, and null when it is time for a pause. */
-export function* walking(
-  { slabs, lastUsed }: RecordView,
-  revision: number,
-  stepRecords = STEP_KEYS,
-): Generator<RecordCursor | null, void, undefined> {
-  const cursor = new RecordCursor();
-  let count = 0;
-  let bytes = 0;
-  for (const [position, slab] of slabs.entries()) {
-    const end = position === slabs.length - 1 ? lastUsed : slab.used;
-    for (let offset = 0; offset < end; ) {
-      cursor.stand(slab, offset / 8);
-      if (cursor.modRevision > revision) return;
-      const size = recordBytes(cursor.bodyLength);
-      offset += size;
-      bytes += size;
-      count += 1;
-      yield cursor;
-      if (bytes < STEP_BYTES && count < stepRecords) continue;
-      bytes = 0;
-      count = 0;
-      yield null;
-    }
-  }
 }

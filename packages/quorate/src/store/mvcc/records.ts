@@ -25,6 +25,8 @@
  * missing there belongs to a removed record.
  */
 
+import { STEP_KEYS } from "../steps.js";
+
 export const NO_RECORD = -1;
 export const HEAD_BYTES = 64;
 /** The number of 8-byte positions in a slab, which limits the offset in a reference to 1 MiB. */
@@ -296,6 +298,33 @@ export function walkSlab(slab: Slab, end: number, cursor: RecordCursor, visit: (
     const size = recordBytes(cursor.bodyLength);
     visit(slab.references?.[count] ?? slab.firstId * UNITS + offset / 8);
     offset += size;
+  }
+}
+
+/** Yields a cursor on each record up to a revision, in order, and null when it is time for a pause. */
+export function* walking(
+  { slabs, lastUsed }: RecordView,
+  revision: number,
+  stepRecords = STEP_KEYS,
+): Generator<RecordCursor | null, void, undefined> {
+  const cursor = new RecordCursor();
+  let count = 0;
+  let bytes = 0;
+  for (const [position, slab] of slabs.entries()) {
+    const end = position === slabs.length - 1 ? lastUsed : slab.used;
+    for (let offset = 0; offset < end; ) {
+      cursor.stand(slab, offset / 8);
+      if (cursor.modRevision > revision) return;
+      const size = recordBytes(cursor.bodyLength);
+      offset += size;
+      bytes += size;
+      count += 1;
+      yield cursor;
+      if (bytes < SLAB_BYTES && count < stepRecords) continue;
+      bytes = 0;
+      count = 0;
+      yield null;
+    }
   }
 }
 

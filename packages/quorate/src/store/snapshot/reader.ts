@@ -1,14 +1,14 @@
 /** Verifies the chunks of a snapshot (writer.ts) and restores a store from them. */
 
 import { crc32c } from "@quorate/raft/runtime";
-import type { KeyValue } from "../../protocol/kv/messages.js";
 import { decodeKeyValue } from "../../protocol/kv/response-codec.js";
-import { ProtobufError, varintSize } from "../../protocol/wire-format.js";
+import { ProtobufError } from "../../protocol/wire-format.js";
 import { FeatureVersion, SUPPORTED_FEATURE_VERSION } from "../cluster/feature-version.js";
 import type { ClusterState } from "../cluster/state.js";
 import { decodeAttributes, type MemberAttributes } from "../commands.js";
 import { LEASE_BYTES, LEASE_RECORD, restoreLease } from "../leases/records.js";
 import type { MvccStore } from "../mvcc/mvcc.js";
+import { isValidRecord } from "../mvcc/valid-record.js";
 import {
   CHUNK_BYTES,
   CHUNK_HEAD_BYTES,
@@ -145,7 +145,7 @@ export class SnapshotReader {
     if (!later || revision > this.store.currentRevision)
       throw new SnapshotError(`the snapshot's records are out of order at revision ${revision}`);
     const body = this.buffer.subarray(bodyStart, bodyEnd);
-    if (!isConsistent(keyValue, revision, tombstone) || !beginsWithKey(body, keyValue.key))
+    if (!isValidRecord(keyValue, body, revision, tombstone))
       throw new SnapshotError(`the snapshot's record of revision ${revision} contradicts itself`);
     this.store.restore(revision, sub, keyValue, body);
     this.lastRevision = revision;
@@ -167,18 +167,6 @@ export class SnapshotReader {
     if (!Number.isSafeInteger(value)) throw new SnapshotError("the snapshot has a number that is too large");
     return value;
   }
-}
-
-function isConsistent(keyValue: KeyValue, revision: number, tombstone: boolean): boolean {
-  const { key, createRevision, modRevision, version, value, lease } = keyValue;
-  if (key.length === 0) return false;
-  if (tombstone) return createRevision === 0 && modRevision === 0 && version === 0 && value.length === 0 && lease === 0n;
-  return modRevision === revision && version >= 1 && createRevision >= 1 && createRevision <= modRevision;
-}
-
-/** Protobuf allows any order of fields, but the index reads the key from the front. `key` is a view of `body`. */
-function beginsWithKey(body: Uint8Array, key: Uint8Array): boolean {
-  return body[0] === 0x0a && key.byteOffset === body.byteOffset + 1 + varintSize(key.length);
 }
 
 function protobufOf<Message>(decode: () => Message): Message {

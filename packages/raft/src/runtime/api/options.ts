@@ -135,6 +135,8 @@ export function checkAddress(field: string, address: string): void {
     throw invalid(`${field} is "${address.slice(0, 80)}…": it must be at most ${MAX_ADDRESS_BYTES} bytes, not ${length}`);
 }
 
+export const MAX_FOUNDERS = 15;
+
 function checkFounders(cluster: unknown): void {
   const example = '{ name: "a", address: "10.0.0.1:7400" }';
   if (!Array.isArray(cluster))
@@ -151,8 +153,8 @@ export function checkNodeOptions(options: RaftNodeOptions, call = "openRaftNode"
   checkName("id", options.id);
   checkFactory(options.stateMachine);
   checkFounders(options.cluster);
-  if (options.cluster.length < 1 || options.cluster.length > 15)
-    throw invalid(`cluster lists ${options.cluster.length} members: it must list 1 to 15`);
+  if (options.cluster.length < 1 || options.cluster.length > MAX_FOUNDERS)
+    throw invalid(`cluster lists ${options.cluster.length} members: it must list 1 to ${MAX_FOUNDERS}`);
   for (const { name, address } of options.cluster) {
     checkName("cluster: name", name);
     checkAddress(`cluster: address of ${name}`, address);

@@ -3,6 +3,7 @@ import { decoding } from "../../core/bytes.js";
 import type { Entry, Index } from "../../core/types.js";
 import { hexadecimal } from "../cluster-id.js";
 import { type BackupContent, BackupReader, type BackupSummary, BackupWriter } from "../group/snapshots/backup-file.js";
+import type { Owner } from "../log/owner-block.js";
 import { ifThere, readExactly, sizeOf, withFile } from "../log/read.js";
 import { giveName, writeSynced } from "../log/replace-file.js";
 import type { Disk, Ports } from "../ports.js";
@@ -17,7 +18,7 @@ import {
   stateOf,
   unsureOf,
 } from "./brought.js";
-import { lockedFresh, makeFresh } from "./fresh-directory.js";
+import { type BroughtState, lockedFresh, makeFresh } from "./fresh-directory.js";
 import { Refusal } from "./refusal.js";
 import { rewritten, type StateRewrite } from "./rewrite.js";
 import { lookingAt, newestWhole, type ScannedDirectory, scanDirectory } from "./scan-directory.js";
@@ -40,13 +41,7 @@ export interface DirectoryBackup extends BackupSummary {
 /** Writes a backup to a new file, which gets its final name only after it has been synced and verified. */
 export function* backUpDirectory(disk: Disk, target: Disk, path: string, options: BackupOptions): Task<DirectoryBackup> {
   return yield* lookingAt(disk, function* () {
-    const found = yield* scanDirectory(disk, () => true);
-    const committed = Math.max(found.hardState.commitIndex, newestWhole(found.snapshots)?.lastIncludedIndex ?? 0);
-    checkWhole(found, committed, options);
-    const upTo = options.uncommitted ? endOf(found) : Math.min(endOf(found), committed);
-    const state = stateOf(disk, found, upTo);
-    const { owner } = found;
-    if (owner === null) throw new Refusal(`${disk.location} holds no data of a node: there is nothing to back up`);
+    const { owner, state, leftOut } = yield* stateInDirectory(disk, options);
     const summary = yield* writeBackup(target, path, function* (put) {
       const writer = new BackupWriter();
       const snapshot = state.snapshot?.position ?? { index: 0, term: 0 };
@@ -55,16 +50,31 @@ export function* backUpDirectory(disk: Disk, target: Disk, path: string, options
       for (const entry of state.entries) yield* put(writer.entry(entry));
       yield* put(writer.end(state.last));
     });
-    const leftOut = endOf(found) > state.last.index ? { first: state.last.index + 1, last: endOf(found) } : null;
     return { ...summary, leftOut };
   });
+}
+
+/** The state that a backup of a directory contains. The caller holds the lock until it has read the snapshot. */
+export function* stateInDirectory(
+  disk: Disk,
+  options: Pick<BackupOptions, "uncommitted">,
+): Task<Pick<DirectoryBackup, "leftOut"> & { readonly owner: Owner; readonly state: BroughtState }> {
+  const found = yield* scanDirectory(disk, () => true);
+  const committed = Math.max(found.hardState.commitIndex, newestWhole(found.snapshots)?.lastIncludedIndex ?? 0);
+  checkWhole(found, committed, options);
+  const upTo = options.uncommitted ? endOf(found) : Math.min(endOf(found), committed);
+  const state = stateOf(disk, found, upTo);
+  const { owner } = found;
+  if (owner === null) throw new Refusal(`${disk.location} holds no data of a node: there is nothing to back up`);
+  const leftOut = endOf(found) > state.last.index ? { first: state.last.index + 1, last: endOf(found) } : null;
+  return { owner, state, leftOut };
 }
 
 /**
  * Throws a Refusal if the backup would lack a committed or requested entry. A recovering member no longer knows what was
  * committed, so any unreadable entry counts.
  */
-function checkWhole(found: ScannedDirectory, committed: Index, { uncommitted }: BackupOptions): void {
+function checkWhole(found: ScannedDirectory, committed: Index, { uncommitted }: Pick<BackupOptions, "uncommitted">): void {
   checkSource(found);
   const unreadable = unsureOf(found)?.first ?? firstUnreadable(found);
   if (unreadable === null || !(uncommitted || found.hardState.recovering === true || unreadable <= committed)) return;
@@ -90,13 +100,13 @@ export function* writeBackup(
         at += bytes.length;
       });
     });
+    const summary = yield* readBackup(target, part);
+    yield* giveName(target, part, path);
+    return summary;
   } catch (error) {
     yield* perform((done) => target.remove(part, () => done(null)));
     throw error;
   }
-  const summary = yield* readBackup(target, part);
-  yield* giveName(target, part, path);
-  return summary;
 }
 
 /** Reads and verifies a whole backup. */
@@ -129,21 +139,27 @@ export function* restoreBackup(
   cluster: NewCluster,
   rewrite?: StateRewrite,
 ): Task<NewClusterMade & { readonly backup: BackupSummary }> {
-  const entries: Entry[] = [];
-  const backup = yield* readBackup(source, path, { entry: (entry) => entries.push(entry) });
-  const { head, last } = backup;
+  const { backup, state: saved } = yield* stateInBackup(source, path);
   const owner = newOwner(cluster, random);
-  if (hexadecimal(owner.clusterId) === hexadecimal(head.clusterId))
+  if (hexadecimal(owner.clusterId) === hexadecimal(backup.head.clusterId))
     throw new Refusal(
       `clusterToken is "${cluster.token}": with it the new cluster would have the id of the old one, and its members could come between; choose another`,
     );
+  const state = yield* rewritten(saved, rewrite);
+  const end = yield* lockedFresh(target, () => makeFresh(target, clock, { ...owner, address: cluster.address }, state));
+  return { ...owner, end, backup };
+}
+
+/** Verifies a backup, and returns the state that it contains. */
+export function* stateInBackup(source: Disk, path: string): Task<{ readonly backup: BackupSummary; readonly state: BroughtState }> {
+  const entries: Entry[] = [];
+  const backup = yield* readBackup(source, path, { entry: (entry) => entries.push(entry) });
+  const { head, last } = backup;
   const snapshot =
     head.snapshot.index === 0
       ? null
       : { position: head.snapshot, body: (each: (bytes: Uint8Array) => Task<void>) => bodyIn(source, path, each) };
-  const state = yield* rewritten({ snapshot, entries, last, term: head.term }, rewrite);
-  const end = yield* lockedFresh(target, () => makeFresh(target, clock, { ...owner, address: cluster.address }, state));
-  return { ...owner, end, backup };
+  return { backup, state: { snapshot, entries, last, term: head.term } };
 }
 
 /** Streams the snapshot body by reading an already verified backup a second time. */

@@ -1,12 +1,11 @@
 /**
- * Creates the data directory of a new single-member cluster from an imported snapshot and the entries after it. All imported
- * entries are treated as committed. They are followed by a configuration entry in a higher term that makes this node the only
- * member.
+ * Creates the data directory of a new cluster's member from a snapshot and the entries after it. All of those entries are treated
+ * as committed. They are followed by a configuration entry in a higher term that lists the new cluster's members.
  *
  * A marker file (../process/block.ts) prevents a node from starting in the directory until everything is durable, which makes the
  * operation atomic. A retry discards the partial output and starts over.
  */
-import type { Configuration } from "../../core/membership/configuration.js";
+import { type Configuration, NO_CONFIGURATION } from "../../core/membership/configuration.js";
 import { encodeConfiguration } from "../../core/membership/configuration-codec.js";
 import { type Entry, type LogPosition, NO_POSITION, type Term } from "../../core/types.js";
 import type { SnapshotPiece } from "../group/machine-host.js";
@@ -21,7 +20,8 @@ import { remove } from "../log/replace-file.js";
 import { LOG_FOLDER } from "../log/segment.js";
 import { memberId } from "../member-id.js";
 import type { Clock, Disk } from "../ports.js";
-import { blockUnfinished, readBlock, removeBlock } from "../process/block.js";
+import { BLOCK_PATH, blockUnfinished, readBlock, removeBlock } from "../process/block.js";
+import type { FounderRecord } from "../process/founding.js";
 import { writeIdentity } from "../process/identity.js";
 import { call, perform, type Task } from "../task.js";
 import type { NewCluster } from "./brought.js";
@@ -49,13 +49,18 @@ type BroughtSnapshot = NonNullable<BroughtState["snapshot"]>;
 /** A log that exceeds this size is split into several segments. */
 const SEGMENT_BYTES = 16 * 1024 * 1024;
 
+/** A failed attempt leaves the first two behind, empty. The root of a new file system has the third. */
+const HARMLESS_FOLDERS: readonly string[] = [LOG_FOLDER, SNAPSHOT_FOLDER, "lost+found"];
+
 /**
  * Throws a Refusal unless the directory is empty or holds only the output of an unfinished attempt. The caller holds the lock.
  */
 function* checkFresh(disk: Disk): Task<void> {
   const block = yield* readBlock(disk);
   if (block?.unfinished === true) return;
-  const names = (yield* listFolder(disk, "")).filter((name) => !name.startsWith("lock.") && !name.endsWith(".tmp"));
+  const names = (yield* listFolder(disk, "")).filter(
+    (name) => !name.startsWith("lock.") && !name.endsWith(".tmp") && !HARMLESS_FOLDERS.includes(name),
+  );
   for (const folder of [LOG_FOLDER, SNAPSHOT_FOLDER])
     for (const name of yield* listFolder(disk, folder)) names.push(`${folder}/${name}`);
   if (names.length === 0) return;
@@ -64,6 +69,10 @@ function* checkFresh(disk: Disk): Task<void> {
   );
 }
 
+/** The member that a directory is created for, and the other voters of its cluster, if there are any. */
+export type FirstMember = Owner &
+  Pick<NewCluster, "address"> & { readonly others?: readonly (FounderRecord & Pick<NewCluster, "address">)[] };
+
 /**
  * Writes the directory and returns the last position of its log. The caller holds the lock. `beforeItCounts` runs when all data
  * is durable, just before the marker is removed. It must be idempotent, because a retry runs it again.
@@ -71,34 +80,53 @@ function* checkFresh(disk: Disk): Task<void> {
 export function* makeFresh(
   disk: Disk,
   clock: Clock,
-  { address, ...owner }: Owner & Pick<NewCluster, "address">,
+  member: FirstMember,
   state: BroughtState,
   beforeItCounts: (() => Task<void>) | null = null,
 ): Task<LogPosition> {
-  yield* blockUnfinished(
-    disk,
-    `this directory is being made by quorate restore or quorate recover, and is not complete; run the same command again, it starts from the beginning`,
-  );
-  yield* removeLeftovers(disk);
-  const id = memberId(owner.name, owner.incarnation);
-  const alone: Configuration = {
-    voters: [id],
-    votersOutgoing: [],
-    learners: [],
-    members: [{ id, name: owner.name, address }],
-    leases: false,
-    staged: null,
-  };
-  const term = state.term + 1;
-  const end: Entry = { index: state.last.index + 1, term, type: "configuration", data: encodeConfiguration(alone) };
-  const { replacement } = state;
-  const snapshot = replacement === undefined ? state.snapshot : snapshotOf(replacement, end, alone);
-  if (snapshot !== null) yield* writeSnapshot(disk, owner, snapshot);
-  yield* writeLog(disk, clock, owner, snapshot?.position ?? null, replacement === undefined ? [...state.entries, end] : []);
-  yield* writeIdentity(disk, { ...owner, boot: 1, founders: [], joined: null });
+  let end: LogPosition;
+  try {
+    yield* blockUnfinished(
+      disk,
+      `this directory is being made by quorate restore, import or recover, and is not complete; run the same command again, it starts from the beginning`,
+    );
+    yield* removeLeftovers(disk);
+    end = yield* writeState(disk, clock, member, state);
+  } catch (error) {
+    yield* discard(disk);
+    throw error;
+  }
   if (beforeItCounts !== null) yield* beforeItCounts();
   yield* removeBlock(disk);
   return end;
+}
+
+function* writeState(disk: Disk, clock: Clock, { address, others = [], ...owner }: FirstMember, state: BroughtState): Task<LogPosition> {
+  const members = [{ ...owner, address }, ...others]
+    .map((each) => ({ id: memberId(each.name, each.incarnation), name: each.name, address: each.address }))
+    .sort((one, other) => (one.id < other.id ? -1 : 1));
+  const configuration: Configuration = { ...NO_CONFIGURATION, voters: members.map(({ id }) => id), members };
+  const term = state.term + 1;
+  const end: Entry = { index: state.last.index + 1, term, type: "configuration", data: encodeConfiguration(configuration) };
+  const { replacement } = state;
+  const snapshot = replacement === undefined ? state.snapshot : snapshotOf(replacement, end, configuration);
+  if (snapshot !== null) yield* writeSnapshot(disk, owner, snapshot);
+  yield* writeLog(disk, clock, owner, snapshot?.position ?? null, replacement === undefined ? [...state.entries, end] : []);
+  const founders = others.map(({ name, incarnation }) => ({ name, incarnation }));
+  yield* writeIdentity(disk, { ...owner, boot: 1, founders, joined: null });
+  return end;
+}
+
+/** Removes the files of a failed attempt. The marker goes last, so it still guards whatever cannot be removed. */
+function* discard(disk: Disk): Task<void> {
+  try {
+    yield* remove(disk, `${BLOCK_PATH}.tmp`);
+    if ((yield* readBlock(disk)) === null) return;
+    yield* removeLeftovers(disk);
+    yield* removeBlock(disk);
+  } catch {
+    // The caller reports the original error, and a retry discards the rest.
+  }
 }
 
 /** A snapshot that includes the configuration entry at `index`, so that no entry of the old cluster is left to replay. */

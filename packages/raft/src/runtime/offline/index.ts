@@ -6,6 +6,8 @@ export { BLOCK_PATH, readBlock } from "../process/block.js";
 export { type BackupOptions, backUpDirectory, type DirectoryBackup, readBackup, restoreBackup, writeBackup } from "./backup.js";
 export type { NewCluster, NewClusterMade } from "./brought.js";
 export type { FoundEntry } from "./found-log.js";
+export { type InitialMember, importState, loadBackup, loadDirectory } from "./migrate.js";
+export { type OfflineProgress, withProgress } from "./progress.js";
 export {
   lookForRecovery,
   type RecoveryMade,

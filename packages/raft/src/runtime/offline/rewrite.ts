@@ -27,19 +27,26 @@ const ENTRIES_PER_BATCH = 1024;
 /** Replays `state` and applies the change. Writes nothing. */
 export function* rewritten(state: BroughtState, rewrite: StateRewrite | undefined): Task<BroughtState> {
   if (rewrite === undefined) return state;
-  checkFactory(rewrite.stateMachine);
-  const machine = makeMachine(rewrite.stateMachine);
+  const { machine, host } = yield* replayed(state, rewrite.stateMachine);
+  rewrite.change(machine);
+  return { ...state, replacement: host.freeze() };
+}
+
+/** Replays `state` into a new in-memory state machine. */
+export function* replayed<Machine extends StateMachine>(
+  state: BroughtState,
+  stateMachine: () => Machine,
+): Task<{ readonly machine: Machine; readonly host: MachineHost<StateMachine> }> {
+  checkFactory(stateMachine);
+  const machine = makeMachine(stateMachine);
   if (machine.durable !== undefined)
     throw new Refusal("stateMachine returned a machine with durable storage: only an in-memory state machine can be rewritten");
-  let host: MachineHost<StateMachine>;
   try {
-    host = yield* replay(state, machine);
+    return { machine, host: yield* replay(state, machine) };
   } catch (error) {
     if (error instanceof StateMachineFailure) throw new Refusal(`the data can't be replayed: ${error.message}`);
     throw error;
   }
-  rewrite.change(machine);
-  return { ...state, replacement: host.freeze() };
 }
 
 function* replay({ snapshot, entries }: BroughtState, machine: StateMachine): Task<MachineHost<StateMachine>> {

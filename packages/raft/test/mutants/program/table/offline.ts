@@ -106,7 +106,7 @@ export const OFFLINE: readonly Mutant[] = [
     id: "OF12",
     title: "a backup is made of a directory whose beginning is lost",
     file: "runtime/offline/backup.ts",
-    find: "    checkWhole(found, committed, options);\n",
+    find: "  checkWhole(found, committed, options);\n",
     replace: "",
     difficulty: "easy",
     kind: "safety",

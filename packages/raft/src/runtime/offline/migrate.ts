@@ -1,0 +1,119 @@
+/** Moves state between a node's files and an in-memory state machine, so that it can be converted to and from other formats. */
+import { ByteReader, ByteWriter } from "../../core/bytes.js";
+import { NO_POSITION } from "../../core/types.js";
+import type { Founder } from "../api/node-options.js";
+import { checkAddress, checkName, MAX_FOUNDERS } from "../api/options.js";
+import type { StateMachine } from "../api/state-machine.js";
+import { clusterIdOf } from "../cluster-id.js";
+import { MachineHost } from "../group/machine-host.js";
+import { SessionTable } from "../group/sessions/table.js";
+import { hash128 } from "../hash128.js";
+import { newIncarnation } from "../member-id.js";
+import type { Clock, Disk, Ports } from "../ports.js";
+import { perform, type Task } from "../task.js";
+import { type BackupOptions, type DirectoryBackup, stateInBackup, stateInDirectory } from "./backup.js";
+import type { NewClusterMade } from "./brought.js";
+import { lockedFresh, makeFresh } from "./fresh-directory.js";
+import type { OfflineProgress } from "./progress.js";
+import { Refusal } from "./refusal.js";
+import { replayed } from "./rewrite.js";
+import { lookingAt } from "./scan-directory.js";
+
+/** One member of a cluster that starts from imported state. */
+export interface InitialMember {
+  readonly name: string;
+  /** All members, including this one. The nodes must be started with the same list. */
+  readonly cluster: readonly Founder[];
+  readonly token: string;
+}
+
+export function* loadBackup<Machine extends StateMachine>(disk: Disk, path: string, stateMachine: () => Machine): Task<Machine> {
+  const { state } = yield* stateInBackup(disk, path);
+  return (yield* replayed(state, stateMachine)).machine;
+}
+
+export function* loadDirectory<Machine extends StateMachine>(
+  disk: Disk,
+  stateMachine: () => Machine,
+  options: Pick<BackupOptions, "uncommitted">,
+): Task<{ readonly machine: Machine } & Pick<DirectoryBackup, "leftOut">> {
+  return yield* lookingAt(disk, function* () {
+    const { state, leftOut } = yield* stateInDirectory(disk, options);
+    return { machine: (yield* replayed(state, stateMachine)).machine, leftOut };
+  });
+}
+
+/**
+ * Creates a member's directory with the loaded state as its first snapshot.
+ *
+ * The members are imported separately, but each snapshot must list the incarnations of all of them. The incarnations are therefore
+ * derived from the state and the cluster's description. A member that was imported from different data gets an incarnation that
+ * the others do not list, so it never counts toward their quorum. Without that, two logs would match at index 1 although their
+ * states differ. The price is that importing a member again is a disk rollback (docs/internals/disk-faults.md).
+ */
+export function* importState(
+  target: Disk,
+  { clock, random }: Pick<Ports, "clock" | "random">,
+  member: InitialMember,
+  load: () => Task<StateMachine>,
+  onProgress: (progress: OfflineProgress) => void = () => undefined,
+): Task<NewClusterMade> {
+  const { name, cluster, token } = member;
+  const { address } = ownEntry(member);
+  return yield* lockedFresh(target, function* () {
+    const machine = yield* load();
+    if (machine.durable !== undefined)
+      throw new Refusal("the state machine has durable storage: only an in-memory state machine can be imported");
+    const host = new MachineHost(machine, new SessionTable());
+    const report = (bytes: number): void => onProgress({ activity: "hashing", path: target.location, bytes, totalBytes: null });
+    const seed = cluster.length === 1 ? null : yield* fingerprint(host, member, clock, report);
+    const incarnationOf = (of: string): bigint => (seed === null ? newIncarnation(random) : derivedIncarnation(seed, of));
+    const clusterId = clusterIdOf(
+      cluster.map((each) => each.name),
+      token,
+    );
+    const owner = { clusterId, name, incarnation: incarnationOf(name) };
+    const others = cluster.filter((each) => each.name !== name).map((each) => ({ ...each, incarnation: incarnationOf(each.name) }));
+    const state = { snapshot: null, entries: [], last: NO_POSITION, term: 0, replacement: host.freeze() };
+    return { ...owner, end: yield* makeFresh(target, clock, { ...owner, address, others }, state) };
+  });
+}
+
+function ownEntry({ name, cluster }: InitialMember): Founder {
+  for (const each of cluster) {
+    checkName("cluster: name", each.name);
+    checkAddress(`cluster: address of ${each.name}`, each.address);
+  }
+  const own = cluster.find((each) => each.name === name);
+  if (own === undefined) throw new Refusal(`cluster does not list the member "${name}": add it, or correct the name`);
+  if (cluster.length > MAX_FOUNDERS || new Set(cluster.map((each) => each.name)).size < cluster.length)
+    throw new Refusal(`cluster lists ${cluster.length} members: it must list 1 to ${MAX_FOUNDERS}, with different names`);
+  return own;
+}
+
+/** A hash of everything that the members' first snapshots must agree on. */
+function* fingerprint(
+  host: MachineHost<StateMachine>,
+  { cluster, token }: InitialMember,
+  clock: Clock,
+  report: (bytes: number) => void,
+): Task<Uint8Array> {
+  const hashes = new ByteWriter();
+  hashes.raw(clusterIdOf(cluster.map(({ name, address }) => `${name}=${address}`), token));
+  const pieces = host.freeze();
+  let bytes = 0;
+  for (let next = pieces.next(); next.done !== true; next = pieces.next()) {
+    hashes.raw(hash128(next.value.bytes));
+    bytes += next.value.bytes.length;
+    report(bytes);
+    yield* perform((done) => clock.setImmediate(() => done(null)));
+  }
+  return hash128(hashes.finish());
+}
+
+function derivedIncarnation(seed: Uint8Array, name: string): bigint {
+  const writer = new ByteWriter();
+  writer.raw(seed);
+  writer.text(name);
+  return new ByteReader(hash128(writer.finish())).big64();
+}
