@@ -170,13 +170,15 @@ const actions: Actions = {
     const { checkCommand } = await import("./check/check.js");
     return await checkCommand(settings, { print: printLine, standardInput: process.stdin, nowMs: () => performance.now() });
   },
-  // No signal handlers here either: an offline command either completes or has no effect.
   offline: async (command) => {
     const { offlineCommand } = await import("./offline/run.js");
     return await offlineCommand(command, {
       print: printLine,
       warn: (message) => void errors.write(`quorate: warning: ${message}\n`),
       ask: process.stdin.isTTY ? (question) => ask(question, process.stdin, process.stdout) : null,
+      showProgress: (line) => void errors.write(process.stderr.isTTY ? redrawn.replace(line, process.stderr.columns) : `${line}\n`),
+      isTerminal: process.stderr.isTTY,
+      catchSignals: stopSignal,
     });
   },
 };

@@ -1,13 +1,10 @@
 /** Defines the offline commands, which work on backups and on the data directories of stopped nodes. */
 import type { Command } from "commander";
-import { normalizeAddress, parseAddress } from "../../client/address.js";
-import type { ConnectAuthOptions, ConnectTlsOptions } from "../../client/index.js";
-import { MAX_BUMPED_REVISION } from "../../store/index.js";
-import { addLoginOptions } from "../auth/login-options.js";
-import { addTlsOptions, type ConnectionArgs, tlsOf } from "../connection.js";
 import { usage } from "../failure.js";
 import { notes } from "../help-notes.js";
-import { checkPeerAddress, parseCluster, parseEndpoints, parseWhole, shown } from "../values.js";
+import { checkPeerAddress, parseCluster, parseWhole, shown } from "../values.js";
+import { addExport, addImport, type ExportCommand, type ImportCommand } from "./migrate-commands.js";
+import { addSourceOptions, asJson, BUMP_OPTION, type BumpArgs, bumpOf, JSON_OPTION, type JsonArgs, MARK_OPTION, type Source, type SourceArgs, sourceOf } from "./shared-options.js";
 
 export interface EntryRange {
   readonly from: number;
@@ -25,18 +22,9 @@ export interface NewClusterArgs {
 export type OfflineCommand = { readonly json?: boolean } & (
   | { readonly kind: "inspect"; readonly directory: string; readonly range: EntryRange }
   | { readonly kind: "verify"; readonly directory: string }
-  | {
-      readonly kind: "backup";
-      /** A directory, or the address of a server. */
-      readonly source: string;
-      /** From `--endpoints`: servers to try in order. If set, `source` is the first of them. */
-      readonly endpoints?: readonly string[];
-      readonly file: string;
-      readonly uncommitted: boolean;
-      /** Only for a server. */
-      readonly tls?: ConnectTlsOptions;
-      readonly auth?: ConnectAuthOptions;
-    }
+  | ({ readonly kind: "backup" } & Source)
+  | ImportCommand
+  | ExportCommand
   | { readonly kind: "check"; readonly file: string }
   | {
       readonly kind: "restore";
@@ -56,37 +44,6 @@ export type OfflineCommand = { readonly json?: boolean } & (
       readonly bumpRevision?: number;
     }
 );
-
-interface JsonArgs {
-  readonly json?: true;
-}
-
-const JSON_OPTION = "print one line of JSON";
-
-function asJson({ json }: JsonArgs): { readonly json?: true } {
-  return json === true ? { json } : {};
-}
-
-interface BumpArgs {
-  readonly bumpRevision?: string;
-  readonly markCompacted?: true;
-}
-
-const BUMP_OPTION =
-  "add this to the revision, so that revisions and fencing tokens never go backwards; 1000000000 suits most clusters";
-const MARK_OPTION = "mark all earlier revisions as compacted, so that watchers reload; required with --bump-revision";
-
-/** As in etcdutl, 0 means no bump, and each flag requires the other. */
-function bumpOf(args: BumpArgs): { readonly bumpRevision?: number } {
-  const bumpRevision = parseWhole("--bump-revision", args.bumpRevision ?? "0", 0, MAX_BUMPED_REVISION);
-  if (bumpRevision > 0 && args.markCompacted !== true)
-    throw usage(
-      "--bump-revision requires --mark-compacted: without it, watchers would resume and silently miss the lost changes",
-    );
-  if (bumpRevision === 0 && args.markCompacted === true)
-    throw usage("--mark-compacted requires a --bump-revision above 0, such as --bump-revision 1000000000");
-  return bumpRevision === 0 ? {} : { bumpRevision };
-}
 
 export type Take = (command: OfflineCommand) => Promise<void>;
 
@@ -108,6 +65,8 @@ export function addOffline(program: Command, take: Take): void {
   addBackup(program, take);
   addRestore(program, take);
   addRecover(program, take);
+  addImport(program, take);
+  addExport(program, take);
 }
 
 function addInspect(log: Command, take: Take): void {
@@ -128,8 +87,7 @@ function addInspect(log: Command, take: Take): void {
     });
 }
 
-interface BackupArgs extends JsonArgs, Partial<ConnectionArgs> {
-  readonly uncommitted?: true;
+interface BackupArgs extends JsonArgs, SourceArgs {
   readonly check?: true;
 }
 
@@ -141,39 +99,14 @@ function addBackup(program: Command, take: Take): void {
       "<source>",
       "a server's client address (host:port) or a data directory; omit it with --endpoints; with --check, the backup file",
     )
-    .argument("[file]", "the backup file to create; an existing file is never overwritten")
-    .option(
-      "--endpoints <list>",
-      "back up the first of these servers that responds: host:port,host:port,…; or set QUORATE_ENDPOINTS",
-    )
-    .option("--uncommitted", "for a directory: include entries that are not known to be committed")
+    .argument("[file]", "the backup file to create; an existing file is never overwritten");
+  addSourceOptions(backup, "back up")
     .option("--check", "verify an existing backup instead of creating one")
     .option("--json", JSON_OPTION)
     .action((source: string, file: string | undefined, args: BackupArgs) => {
       if (args.check === true) return take({ kind: "check", file: source, ...asJson(args) });
-      const tls = tlsOf(args);
-      const common = {
-        kind: "backup",
-        uncommitted: args.uncommitted === true,
-        ...(tls !== undefined && { tls }),
-        ...(args.auth !== undefined && { auth: args.auth }),
-        ...asJson(args),
-      } as const;
-      if (file !== undefined) {
-        // An explicit source overrides QUORATE_ENDPOINTS, but contradicts the flag.
-        if (backup.getOptionValueSource("endpoints") === "cli")
-          throw usage(`the source ${shown(source)} and --endpoints are both given: remove one of them`);
-        return take({ ...common, source, file });
-      }
-      if (args.endpoints === undefined || isEndpoint(source))
-        throw usage("the file argument is missing: specify the path of the backup to create");
-      const endpoints = parseEndpoints("--endpoints", args.endpoints, tls !== undefined);
-      return take({ ...common, source: endpoints[0] ?? "", endpoints, file: source });
+      return take({ kind: "backup", ...sourceOf(backup, source, file, args, "backup"), ...asJson(args) });
     });
-  addLoginOptions(addTlsOptions(backup), () => {
-    const [source = "", file] = backup.args;
-    return backup.getOptionValue("check") !== true && (file === undefined || isEndpoint(source));
-  });
 }
 
 function addRestore(program: Command, take: Take): void {
@@ -257,9 +190,4 @@ function addRecover(program: Command, take: Take): void {
         });
       },
     );
-}
-
-/** Whether a source is an address and not a directory. */
-export function isEndpoint(source: string): boolean {
-  return parseAddress(normalizeAddress(source, false)) !== null;
 }

@@ -1,6 +1,5 @@
 /** Runs the commands for stopped nodes, and prints what was done and what to do next. */
 import { randomBytes } from "node:crypto";
-import { existsSync } from "node:fs";
 import {
   type BackupSummary,
   backUpDirectory,
@@ -15,33 +14,20 @@ import {
   writeBackupFile,
 } from "@quorate/raft";
 import { checkName, hexadecimal, incarnationText } from "@quorate/raft/runtime";
-import { CallError, clientCredentials, MemberClient, normalizeAddress } from "../../client/index.js";
-import { Maintenance } from "../../protocol/gen/maintenance_pb.js";
-import { describeCallFailure } from "../call-failure.js";
 import { CommandFailure, type ExitCode, withoutCodes } from "../failure.js";
-import { isEndpoint, type NewClusterArgs, type OfflineCommand } from "./commands.js";
-import { backupFacts, clusterFacts, type Facts, type MadeCluster, verifyFacts } from "./facts.js";
+import type { NewClusterArgs, OfflineCommand } from "./commands.js";
+import { blobsOf, download } from "./download.js";
+import { backupFacts, clusterFacts, type MadeCluster, verifyFacts } from "./facts.js";
+import { refuseUnlessBackup } from "./file-kind.js";
+import { type OfflineHost, tell } from "./host.js";
 import { exitCodeOf, inspectJson, inspectLines, verifyLines } from "./log-view.js";
+import { exportSnapshot, importSnapshot } from "./migrate.js";
+import { intoNewDirectory } from "./new-directory.js";
+import { withProgress } from "./progress.js";
 import { NO_BUMP_WARNING, RevisionBump } from "./revision-bump.js";
-
-/** How long to wait for the next chunk of a backup. The server may have to take a snapshot first. */
-const SILENCE_MS = 60_000;
-
-export interface OfflineHost {
-  readonly print: (line: string) => void;
-  /** Writes to standard error. */
-  readonly warn: (message: string) => void;
-  /** Prompts the user and resolves with the reply. Null if there is no terminal. */
-  readonly ask: ((question: string) => Promise<string>) | null;
-}
+import { isServer } from "./shared-options.js";
 
 type Command<Kind extends OfflineCommand["kind"]> = Extract<OfflineCommand, { readonly kind: Kind }>;
-
-/** Prints `lines`, or `facts` with `--json`. */
-function tell({ print }: OfflineHost, { json }: OfflineCommand, lines: readonly string[], facts: Facts): void {
-  if (json === true) print(JSON.stringify(facts));
-  else for (const line of lines) print(line);
-}
 
 export async function offlineCommand(command: OfflineCommand, host: OfflineHost): Promise<ExitCode> {
   const isLooking = command.kind === "inspect" || command.kind === "verify";
@@ -55,12 +41,14 @@ export async function offlineCommand(command: OfflineCommand, host: OfflineHost)
   }
 }
 
-/** The message for an expected error. Returns null for a bug, which must be shown with its stack trace. */
+/** The message for an expected error. Returns null for any other, such as a bug, which must be shown with its stack trace. */
 function sentenceOf(error: unknown): string | null {
   if (error instanceof Refusal)
-    return error.message.replace(/^clusterToken is/, "--cluster-token is").replace(/^dropAfter is/, "--drop-after is");
+    return error.message.replace(/^clusterToken is/, "--cluster-token is").replace(/^cluster lists/, "--cluster lists").replace(/^dropAfter is/, "--drop-after is");
+  // The system's own errors are described in ../failure.ts.
+  if (error instanceof Error && "syscall" in error) return null;
   // Disk errors, and problems found while reading: another node's files, an unsupported version, or a short read.
-  if (error instanceof Error && (error.name === "DiskError" || error.name === "Error")) return withoutCodes(error.message);
+  if (error instanceof Error && (error.name === "DiskError" || error.name === "Error")) return withoutCodes(error.message).replace("make some, it is tried again", "free some space, and run the command again");
   return null;
 }
 
@@ -78,6 +66,10 @@ function perform(command: OfflineCommand, host: OfflineHost): Promise<ExitCode> 
       return restore(command, host);
     case "recover":
       return recover(command, host);
+    case "import":
+      return importSnapshot(command, host);
+    case "export":
+      return exportSnapshot(command, host);
   }
 }
 
@@ -110,32 +102,23 @@ function summaryLine(file: string, { head, last, snapshotBytes, entries, bytes }
   return `${file}: whole, ${bytes} bytes: ${parts} and ${entries} entries, up to ${last.index} of term ${last.term}; of ${head.name} in cluster ${hexadecimal(head.clusterId)}, taken ${head.takenAt}`;
 }
 
-/** Streams the chunks of a backup from a running server. */
-async function* backupFrom(endpoint: string, { tls, auth }: Command<"backup">): AsyncGenerator<Uint8Array> {
-  using member = await MemberClient.open(endpoint, { timeoutMs: SILENCE_MS, credentials: clientCredentials(tls), auth });
-  for await (const { blob } of member.stream(Maintenance.method.snapshot, {})) if (blob.length > 0) yield Uint8Array.from(blob);
-}
-
 async function backUpServer(command: Command<"backup">, host: OfflineHost): Promise<ExitCode> {
-  const { source, file, tls } = command;
-  const failures: string[] = [];
-  for (const endpoint of command.endpoints ?? [normalizeAddress(source, tls !== undefined)]) {
-    try {
-      const backup = await writeBackupFile(file, backupFrom(endpoint, command));
-      tell(host, command, [summaryLine(file, backup)], backupFacts(file, backup));
-      return 0;
-    } catch (error) {
-      if (!(error instanceof CallError)) throw error;
-      failures.push(`${endpoint}: ${describeCallFailure(error)}`);
-    }
-  }
-  throw new CommandFailure(`${failures.join("; ")}; no backup was written`);
+  const { file } = command;
+  const backup = await withProgress(host, (progress) =>
+    download(command, { format: "quorate", product: "backup" }, progress, ({ endpoint, format, chunks }) => {
+      if (format === "etcd")
+        throw new CommandFailure(`${endpoint} is an etcd server: use etcdctl snapshot save, and then quorate import`);
+      return writeBackupFile(file, blobsOf(chunks), progress);
+    }),
+  );
+  tell(host, command, [summaryLine(file, backup)], backupFacts(file, backup));
+  return 0;
 }
 
 async function backUp(command: Command<"backup">, host: OfflineHost): Promise<ExitCode> {
   const { source, file, uncommitted } = command;
-  if (command.endpoints !== undefined || (isEndpoint(source) && !existsSync(source))) return backUpServer(command, host);
-  const backup = await backUpDirectory(source, file, { uncommitted });
+  if (isServer(command)) return backUpServer(command, host);
+  const backup = await withProgress(host, ({ onProgress }) => backUpDirectory(source, file, { uncommitted, onProgress }));
   const { leftOut } = backup;
   const lines = [summaryLine(file, backup)];
   if (leftOut !== null)
@@ -147,7 +130,8 @@ async function backUp(command: Command<"backup">, host: OfflineHost): Promise<Ex
 }
 
 async function check(command: Command<"check">, host: OfflineHost): Promise<ExitCode> {
-  const backup = await checkBackup(command.file);
+  refuseUnlessBackup(command.file);
+  const backup = await withProgress(host, (progress) => checkBackup(command.file, progress));
   tell(host, command, [summaryLine(command.file, backup)], backupFacts(command.file, backup));
   return 0;
 }
@@ -182,8 +166,11 @@ function bumpOf({ bumpRevision }: Command<"restore" | "recover">, host: OfflineH
 async function restore(command: Command<"restore">, host: OfflineHost): Promise<ExitCode> {
   const { file, directory } = command;
   const cluster = clusterOf(command.cluster);
+  refuseUnlessBackup(file);
   const bump = bumpOf(command, host);
-  const made = await restoreDirectory(file, directory, cluster, bump);
+  const made = await withProgress(host, (progress) =>
+    intoNewDirectory(directory, () => restoreDirectory(file, directory, cluster, bump, progress)),
+  );
   const lines = [
     summaryLine(file, made.backup),
     madeLine(directory, made),

@@ -1,0 +1,22 @@
+/** What the offline commands need from their process. */
+import type { Facts } from "./facts.js";
+
+export interface OfflineHost {
+  readonly print: (line: string) => void;
+  /** Writes to standard error. */
+  readonly warn: (message: string) => void;
+  /** Prompts the user and resolves with the reply. Null if there is no terminal. */
+  readonly ask: ((question: string) => Promise<string>) | null;
+  /** Writes a line of progress to standard error. On a terminal, it replaces the previous line, and an empty line erases it. */
+  readonly showProgress: (line: string) => void;
+  /** Whether standard error is a terminal. */
+  readonly isTerminal: boolean;
+  /** Catches termination signals from now on, and resolves with the name of the first. */
+  readonly catchSignals: () => Promise<string>;
+}
+
+/** Prints `lines`, or `facts` with `--json`. */
+export function tell({ print }: OfflineHost, { json }: { readonly json?: boolean }, lines: readonly string[], facts: Facts): void {
+  if (json === true) print(JSON.stringify(facts));
+  else for (const line of lines) print(line);
+}

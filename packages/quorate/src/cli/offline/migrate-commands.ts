@@ -1,0 +1,130 @@
+/** Defines `import` and `export`, which move data from and to etcd. */
+import { type Command, Option } from "commander";
+import { usage } from "../failure.js";
+import { notes } from "../help-notes.js";
+import { checkPeerAddress, type Member, parseCluster, parseWhole, shown } from "../values.js";
+import {
+  addSourceOptions,
+  asJson,
+  BUMP_OPTION,
+  type BumpArgs,
+  bumpOf,
+  JSON_OPTION,
+  type JsonArgs,
+  MARK_OPTION,
+  type Source,
+  type SourceArgs,
+  sourceOf,
+} from "./shared-options.js";
+
+export interface ImportCommand {
+  readonly kind: "import";
+  readonly file: string;
+  readonly directory: string;
+  readonly name: string;
+  readonly cluster: readonly Member[];
+  readonly token: string;
+  readonly skipHashCheck: boolean;
+  readonly memoryBytes?: number;
+  readonly bumpRevision?: number;
+  readonly json?: boolean;
+}
+
+export interface ExportCommand extends Source {
+  readonly kind: "export";
+  readonly json?: boolean;
+}
+
+/** The defaults of etcdutl. A generated token would differ between members that are imported separately. */
+const DEFAULT_NAME = "default";
+const DEFAULT_PEER_URL = "http://localhost:2380";
+const DEFAULT_TOKEN = "etcd-cluster";
+
+interface ImportArgs extends JsonArgs, BumpArgs {
+  readonly name: string;
+  readonly cluster?: string;
+  readonly initialCluster?: string;
+  readonly initialAdvertisePeerUrls?: string;
+  readonly data?: string;
+  readonly dataDir?: string;
+  readonly clusterToken?: string;
+  readonly initialClusterToken?: string;
+  readonly skipHashCheck?: true;
+  readonly memoryBytes?: string;
+}
+
+const IMPORT_NOTES = `
+Run it once for each member, with the same file, members and token. The flags of etcdutl snapshot restore work too, with the same
+defaults. See docs/guides/migrating.md.
+`;
+
+export function addImport(program: Command, take: (command: ImportCommand) => Promise<void>): void {
+  const sameAs = (flags: string, own: string, attribute: string): Option =>
+    new Option(flags, `etcdutl's name for ${own}`).conflicts(attribute);
+  program
+    .command("import")
+    .description("Import a snapshot of etcd 3.4 to 3.7 as one member of a new cluster, into an empty or new directory.")
+    .argument("<file>", "a file from etcdctl snapshot save")
+    .option("--name <name>", "the name of the new member", DEFAULT_NAME)
+    .option("--cluster <members>", "all members and their peer addresses: name=host:port,… (default: only this member)")
+    .option("--data <directory>", "the new member's data directory (default: NAME.etcd)")
+    .option("--cluster-token <text>", `distinguishes the new cluster from others (default: ${DEFAULT_TOKEN})`)
+    .addOption(sameAs("--initial-cluster <members>", "--cluster", "cluster"))
+    .addOption(sameAs("--data-dir <directory>", "--data", "data"))
+    .addOption(sameAs("--initial-cluster-token <text>", "--cluster-token", "clusterToken"))
+    .option("--initial-advertise-peer-urls <url>", `this member's peer URL (default: as in --cluster, or ${DEFAULT_PEER_URL})`)
+    .option("--skip-hash-check", "do not require a valid SHA-256 hash; needed for a copy of a stopped etcd's member/snap/db")
+    .option("--bump-revision <amount>", BUMP_OPTION)
+    .option("--mark-compacted", MARK_OPTION)
+    .option("--memory-bytes <n>", "the memory that the member may use (default: the limit of this process, container or machine)")
+    .option("--json", JSON_OPTION)
+    .addHelpText("after", notes(IMPORT_NOTES))
+    .action((file: string, args: ImportArgs) =>
+      take({
+        kind: "import",
+        file,
+        directory: args.data ?? args.dataDir ?? `${args.name}.etcd`,
+        name: args.name,
+        cluster: membersOf(args),
+        token: args.clusterToken ?? args.initialClusterToken ?? DEFAULT_TOKEN,
+        skipHashCheck: args.skipHashCheck === true,
+        ...(args.memoryBytes !== undefined && { memoryBytes: parseWhole("--memory-bytes", args.memoryBytes, 1) }),
+        ...bumpOf(args),
+        ...asJson(args),
+      }),
+    );
+}
+
+function membersOf({ name, cluster, initialCluster, initialAdvertisePeerUrls: urls }: ImportArgs): readonly Member[] {
+  const advertised = (urls ?? DEFAULT_PEER_URL).split(",").map((url) => checkPeerAddress("--initial-advertise-peer-urls", url.trim()));
+  const [flag, list] = cluster === undefined ? ["--initial-cluster", initialCluster] : ["--cluster", cluster];
+  if (list === undefined) return [{ name, address: advertised[0] ?? "" }];
+  // etcd repeats the name of a member that has several peer URLs. A member has one here, as in `quorate etcd`: the first.
+  const members =
+    cluster === undefined
+      ? list
+          .split(",")
+          .flatMap((part) => parseCluster(flag, part))
+          .filter((member, place, all) => all.findIndex((each) => each.name === member.name) === place)
+      : parseCluster(flag, list);
+  for (const { address } of members) checkPeerAddress(flag, address);
+  const own = members.find((member) => member.name === name);
+  if (own === undefined) throw usage(`${flag} is ${shown(list)}: it must list this member, whose --name is ${shown(name)}`);
+  if (urls !== undefined && !advertised.includes(own.address))
+    throw usage(`--initial-advertise-peer-urls is ${shown(urls)}, but ${flag} lists ${name} at ${own.address}: make them equal`);
+  return members;
+}
+
+export function addExport(program: Command, take: (command: ExportCommand) => Promise<void>): void {
+  const command = program
+    .command("export")
+    .description("Export a running server, a stopped node's data directory or a backup as a snapshot that etcd can restore.")
+    .argument("<source>", "a server's client address (host:port), a data directory or a backup file; omit it with --endpoints")
+    .argument("[file]", "the snapshot file to create; an existing file is never overwritten");
+  addSourceOptions(command, "export")
+    .option("--json", JSON_OPTION)
+    .addHelpText("after", notes("\nRestore the file with etcdutl snapshot restore. See docs/guides/migrating.md.\n"))
+    .action((source: string, file: string | undefined, args: SourceArgs & JsonArgs) =>
+      take({ kind: "export", ...sourceOf(command, source, file, args, "snapshot"), ...asJson(args) }),
+    );
+}
