@@ -13,12 +13,11 @@ import {
   importState,
   loadBackup as loadFromBackup,
   loadDirectory as loadFromDirectory,
-  type OfflineProgress,
-  withProgress,
   lookForRecovery,
   lookingAt,
   type NewCluster,
   type NewClusterMade,
+  type OfflineProgress,
   type RecoveryMade,
   type RecoveryPlan,
   type RecoveryRequest,
@@ -31,6 +30,7 @@ import {
   type StateRewrite,
   scanDirectory,
   type Task,
+  withProgress,
   writeBackup,
 } from "./runtime/index.js";
 
@@ -100,11 +100,17 @@ export function backUpDirectory(
 ): Promise<DirectoryBackup> {
   const { disk, name } = locateFile(file);
   const takenAt = new Date().toISOString();
-  return promised(() => backUpOnDisk(observed(createDisk(directory), options), observed(disk, options), name, { uncommitted, takenAt }));
+  return promised(() =>
+    backUpOnDisk(observed(createDisk(directory), options), observed(disk, options), name, { uncommitted, takenAt }),
+  );
 }
 
 /** Writes a backup stream, such as the one from `node.backup()`, to a new file and verifies it. */
-export function writeBackupFile(file: string, parts: AsyncIterable<Uint8Array>, options: ProgressOptions = {}): Promise<BackupSummary> {
+export function writeBackupFile(
+  file: string,
+  parts: AsyncIterable<Uint8Array>,
+  options: ProgressOptions = {},
+): Promise<BackupSummary> {
   const { disk, name } = locateFile(file);
   const iterator = parts[Symbol.asyncIterator]();
   return promised(() =>

@@ -37,7 +37,15 @@ export interface Services {
   readonly backendNow: () => Backend;
 }
 
-export function createServices({ backend, leader, electionTimeoutMs, watch, snapshotFormat, interceptors, warn }: ServicesOptions): Services {
+export function createServices({
+  backend,
+  leader,
+  electionTimeoutMs,
+  watch,
+  snapshotFormat,
+  interceptors,
+  warn,
+}: ServicesOptions): Services {
   const backendNow = (): Backend => {
     const current = backend();
     if (current === null) throw MEMBER_STARTING;

@@ -176,7 +176,8 @@ const actions: Actions = {
       print: printLine,
       warn: (message) => void errors.write(`quorate: warning: ${message}\n`),
       ask: process.stdin.isTTY ? (question) => ask(question, process.stdin, process.stdout) : null,
-      showProgress: (line) => void errors.write(process.stderr.isTTY ? redrawn.replace(line, process.stderr.columns) : `${line}\n`),
+      showProgress: (line) =>
+        void errors.write(process.stderr.isTTY ? redrawn.replace(line, process.stderr.columns) : `${line}\n`),
       isTerminal: process.stderr.isTTY,
       catchSignals: stopSignal,
     });

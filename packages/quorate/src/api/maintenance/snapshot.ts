@@ -23,7 +23,7 @@ const STALL_LIMIT_MS = 300_000;
 /** Each stream in etcd's format keeps the records of its state in memory, even after they are compacted. */
 export const MAX_ETCD_STREAMS = 4;
 
-type Responses = AsyncGenerator<MessageInitShape<typeof SnapshotResponseSchema>>;
+type Responses = AsyncGenerator<MessageInitShape<typeof SnapshotResponseSchema>, void, undefined>;
 
 export class SnapshotService {
   readonly #defaultFormat: SnapshotFormat;

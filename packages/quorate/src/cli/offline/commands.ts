@@ -4,7 +4,19 @@ import { usage } from "../failure.js";
 import { notes } from "../help-notes.js";
 import { checkPeerAddress, parseCluster, parseWhole, shown } from "../values.js";
 import { addExport, addImport, type ExportCommand, type ImportCommand } from "./migrate-commands.js";
-import { addSourceOptions, asJson, BUMP_OPTION, type BumpArgs, bumpOf, JSON_OPTION, type JsonArgs, MARK_OPTION, type Source, type SourceArgs, sourceOf } from "./shared-options.js";
+import {
+  addSourceOptions,
+  asJson,
+  BUMP_OPTION,
+  type BumpArgs,
+  bumpOf,
+  JSON_OPTION,
+  type JsonArgs,
+  MARK_OPTION,
+  type Source,
+  type SourceArgs,
+  sourceOf,
+} from "./shared-options.js";
 
 export interface EntryRange {
   readonly from: number;

@@ -117,7 +117,8 @@ export async function writeEtcdSnapshot(path: string, chunks: AsyncIterable<Chun
     await giveName(temporary, path);
     return bytes;
   } catch (error) {
-    if (error instanceof EtcdSnapshotError) throw new CommandFailure(`${path} was not written: the data failed verification; try again`, 1, error);
+    if (error instanceof EtcdSnapshotError)
+      throw new CommandFailure(`${path} was not written: the data failed verification; try again`, 1, error);
     // Errors of a file descriptor do not name the file.
     throw error instanceof Error && "syscall" in error ? Object.assign(error, { path }) : error;
   } finally {
@@ -135,5 +136,9 @@ async function giveName(temporary: string, path: string): Promise<void> {
   }
   if (process.platform === "win32") return;
   const folder = await open(dirname(path), "r");
-  await folder.sync().finally(() => folder.close());
+  try {
+    await folder.sync();
+  } finally {
+    await folder.close();
+  }
 }

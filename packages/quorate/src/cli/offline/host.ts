@@ -16,7 +16,12 @@ export interface OfflineHost {
 }
 
 /** Prints `lines`, or `facts` with `--json`. */
-export function tell({ print }: OfflineHost, { json }: { readonly json?: boolean }, lines: readonly string[], facts: Facts): void {
+export function tell(
+  { print }: OfflineHost,
+  { json }: { readonly json?: boolean },
+  lines: readonly string[],
+  facts: Facts,
+): void {
   if (json === true) print(JSON.stringify(facts));
   else for (const line of lines) print(line);
 }

@@ -96,7 +96,9 @@ export function addImport(program: Command, take: (command: ImportCommand) => Pr
 }
 
 function membersOf({ name, cluster, initialCluster, initialAdvertisePeerUrls: urls }: ImportArgs): readonly Member[] {
-  const advertised = (urls ?? DEFAULT_PEER_URL).split(",").map((url) => checkPeerAddress("--initial-advertise-peer-urls", url.trim()));
+  const advertised = (urls ?? DEFAULT_PEER_URL)
+    .split(",")
+    .map((url) => checkPeerAddress("--initial-advertise-peer-urls", url.trim()));
   const [flag, list] = cluster === undefined ? ["--initial-cluster", initialCluster] : ["--cluster", cluster];
   if (list === undefined) return [{ name, address: advertised[0] ?? "" }];
   // etcd repeats the name of a member that has several peer URLs. A member has one here, as in `quorate etcd`: the first.

@@ -6,6 +6,7 @@ import { etcdSnapshotChunks } from "../../api/index.js";
 import { availableMemory, type MemoryPlan, planMemory } from "../../server/memory/plan.js";
 import { contentsOf, exportingToEtcd, type StoreContents } from "../../store/etcd-snapshot/index.js";
 import { KvMachine } from "../../store/index.js";
+import { shortened } from "../etcd/peers.js";
 import { CommandFailure, type ExitCode } from "../failure.js";
 import { blobsOf, type Download, download } from "./download.js";
 import { readEtcdSnapshot, refuseExisting, refuseUnlessEtcdSnapshot, temporaryName, writeEtcdSnapshot } from "./etcd-file.js";
@@ -21,7 +22,8 @@ function memoryPlan(limit = Number.POSITIVE_INFINITY): MemoryPlan {
   return planMemory(Math.min(limit, availableMemory()));
 }
 
-export async function importSnapshot(command: ImportCommand, host: OfflineHost): Promise<ExitCode> {
+export async function importSnapshot(given: ImportCommand, host: OfflineHost): Promise<ExitCode> {
+  const command = withNodeNames(given);
   const { file, directory, name, cluster, token, skipHashCheck, bumpRevision } = command;
   checkName("--name", name);
   refuseUnlessEtcdSnapshot(file);
@@ -52,8 +54,24 @@ export async function importSnapshot(command: ImportCommand, host: OfflineHost):
     ...nextSteps(command),
   ];
   const revisionBump = bump?.revisions ?? null;
-  tell(host, command, lines, { file, ...contents, directory, name, cluster, clusterToken: token, clusterId, incarnation, revisionBump });
+  tell(host, command, lines, {
+    file,
+    ...contents,
+    directory,
+    name,
+    cluster,
+    clusterToken: token,
+    clusterId,
+    incarnation,
+    revisionBump,
+  });
   return 0;
+}
+
+/** etcd allows longer names than a Raft node does. `quorate etcd` shortens them in the same way. */
+function withNodeNames(command: ImportCommand): ImportCommand {
+  const cluster = command.cluster.map(({ name, address }) => ({ name: shortened(name), address }));
+  return { ...command, name: shortened(command.name), cluster };
 }
 
 function nextSteps({ name, cluster, token, directory }: ImportCommand): readonly string[] {
@@ -108,7 +126,8 @@ async function exportFrom(command: ExportCommand, progress: Progress): Promise<E
   if (isServer(command))
     return await download(command, { format: "etcd", product: "snapshot" }, progress, (from) => save(from, file, progress));
   const kind = kindOf(source);
-  if (kind === "etcd") throw new CommandFailure(`${source} is an etcd snapshot already: restore it with etcdutl snapshot restore`);
+  if (kind === "etcd")
+    throw new CommandFailure(`${source} is an etcd snapshot already: restore it with etcdutl snapshot restore`);
   if (kind === "directory") {
     const { machine, leftOut } = await loadDirectory(source, newMachine, { uncommitted, onProgress: progress.onProgress });
     return { ...(await convert(machine, file, progress)), leftOut };
@@ -121,10 +140,12 @@ async function exportFrom(command: ExportCommand, progress: Progress): Promise<E
 async function save({ format, chunks }: Download, file: string, progress: Progress): Promise<Exported> {
   if (format === "etcd") return { bytes: await writeEtcdSnapshot(file, chunks, progress), contents: null };
   const backup = temporaryName(file);
-  const machine = await writeBackupFile(backup, blobsOf(chunks), progress)
-    .then(() => loadBackup(backup, newMachine, progress))
-    .finally(() => rm(backup, { force: true }));
-  return await convert(machine, file, progress);
+  try {
+    await writeBackupFile(backup, blobsOf(chunks), progress);
+    return await convert(await loadBackup(backup, newMachine, progress), file, progress);
+  } finally {
+    await rm(backup, { force: true });
+  }
 }
 
 function newMachine(): KvMachine {

@@ -44,11 +44,15 @@ export async function offlineCommand(command: OfflineCommand, host: OfflineHost)
 /** The message for an expected error. Returns null for any other, such as a bug, which must be shown with its stack trace. */
 function sentenceOf(error: unknown): string | null {
   if (error instanceof Refusal)
-    return error.message.replace(/^clusterToken is/, "--cluster-token is").replace(/^cluster lists/, "--cluster lists").replace(/^dropAfter is/, "--drop-after is");
+    return error.message
+      .replace(/^clusterToken is/, "--cluster-token is")
+      .replace(/^cluster lists/, "--cluster lists")
+      .replace(/^dropAfter is/, "--drop-after is");
   // The system's own errors are described in ../failure.ts.
   if (error instanceof Error && "syscall" in error) return null;
   // Disk errors, and problems found while reading: another node's files, an unsupported version, or a short read.
-  if (error instanceof Error && (error.name === "DiskError" || error.name === "Error")) return withoutCodes(error.message).replace("make some, it is tried again", "free some space, and run the command again");
+  if (error instanceof Error && (error.name === "DiskError" || error.name === "Error"))
+    return withoutCodes(error.message).replace("make some, it is tried again", "free some space, and run the command again");
   return null;
 }
 

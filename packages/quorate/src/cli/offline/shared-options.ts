@@ -59,7 +59,10 @@ export interface SourceArgs extends Partial<ConnectionArgs> {
 
 export function addSourceOptions(command: Command, verb: string): Command {
   command
-    .option("--endpoints <list>", `${verb} the first of these servers that responds: host:port,host:port,…; or set QUORATE_ENDPOINTS`)
+    .option(
+      "--endpoints <list>",
+      `${verb} the first of these servers that responds: host:port,host:port,…; or set QUORATE_ENDPOINTS`,
+    )
     .option("--uncommitted", "for a directory: include entries that are not known to be committed");
   return addLoginOptions(addTlsOptions(command), () => {
     const [source = "", file] = command.args;

@@ -72,7 +72,8 @@ function writeUser(writer: WireWriter, { passwordHash, roles, noPassword }: User
 }
 
 function writeRole(writer: WireWriter, { permissions }: RoleData): void {
-  for (const { type, key, rangeEnd } of permissions) writeElement(writer, 2, encode(PermissionSchema, { permType: type as Permission_Type, key, rangeEnd }));
+  for (const { type, key, rangeEnd } of permissions)
+    writeElement(writer, 2, encode(PermissionSchema, { permType: type as Permission_Type, key, rangeEnd }));
 }
 
 function writeElement(writer: WireWriter, field: number, bytes: Uint8Array): void {

@@ -60,7 +60,8 @@ export function isBoltFile(start: Uint8Array): boolean {
 
 export function metaChecksum(page: Uint8Array): bigint {
   let hash = 0xcbf2_9ce4_8422_2325n;
-  for (const byte of page.subarray(Meta.magic, Meta.checksum)) hash = BigInt.asUintN(64, (hash ^ BigInt(byte)) * 0x100_0000_01b3n);
+  for (const byte of page.subarray(Meta.magic, Meta.checksum))
+    hash = BigInt.asUintN(64, (hash ^ BigInt(byte)) * 0x100_0000_01b3n);
   return hash;
 }
 

@@ -69,7 +69,9 @@ export class BoltReader {
     if (meta === null) throw withoutMeta(source);
     const bytes = meta.pages * meta.pageSize;
     if (bytes > source.size)
-      throw new EtcdSnapshotError(`is truncated (it has ${source.size} of ${bytes} bytes): copy it again, or take a new snapshot`);
+      throw new EtcdSnapshotError(
+        `is truncated (it has ${source.size} of ${bytes} bytes): copy it again, or take a new snapshot`,
+      );
     this.meta = meta;
     this.hasDamagedMeta = first === null || second === null;
     this.visited = new Uint8Array(Math.ceil(meta.pages / 8));

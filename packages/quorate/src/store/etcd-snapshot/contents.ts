@@ -16,6 +16,14 @@ export function contentsOf(machine: KvMachine): StoreContents {
   const { currentRevision: revision, compactedRevision, index, tombstones, leases } = machine.mvcc;
   const { users, roles, enabled } = NO_AUTH;
   const keys = index.size - tombstones;
-  return { revision, compactedRevision, keys, leases: leases.size, users: users.length, roles: roles.length, authEnabled: enabled };
+  return {
+    revision,
+    compactedRevision,
+    keys,
+    leases: leases.size,
+    users: users.length,
+    roles: roles.length,
+    authEnabled: enabled,
+  };
 }
 export const NO_AUTH = { users: [], roles: [], enabled: false, revision: 1 };

@@ -54,7 +54,11 @@ function* planning({ ids, numbers }: FrozenLeases, buckets: BoltBuckets): Steps<
 }
 
 /** etcd derives the current revision from the last record and the compacted revision, one of which always has it. */
-function* keyEntries(view: RecordView, revision: number, compactedRevision: number): Generator<BoltEntry | null, void, undefined> {
+function* keyEntries(
+  view: RecordView,
+  revision: number,
+  compactedRevision: number,
+): Generator<BoltEntry | null, void, undefined> {
   for (const cursor of walking(view, revision)) {
     if (cursor === null) yield null;
     else if (!cursor.isDead(compactedRevision)) {

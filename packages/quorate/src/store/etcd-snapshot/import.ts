@@ -127,7 +127,9 @@ class Load {
 
   private grant(id: bigint, ttl: number): void {
     if (this.store.leases.size === LEASES_LIMIT)
-      throw new EtcdSnapshotError(`has more than ${LEASES_LIMIT} leases, which is Quorate's limit: revoke some in etcd, and take a new snapshot`);
+      throw new EtcdSnapshotError(
+        `has more than ${LEASES_LIMIT} leases, which is Quorate's limit: revoke some in etcd, and take a new snapshot`,
+      );
     this.store.leases.grant(id, ttl, FIRST_INDEX);
   }
 
@@ -155,7 +157,9 @@ class Load {
       yield;
     }
     if (hasBumpMarker)
-      this.warnings.push("has an empty record from etcdutl's --bump-revision, which was not imported: HashKV will differ from etcd's");
+      this.warnings.push(
+        "has an empty record from etcdutl's --bump-revision, which was not imported: HashKV will differ from etcd's",
+      );
     return last.main;
   }
 
@@ -174,7 +178,9 @@ class Load {
       }
     }
     if (leases.size > before)
-      this.warnings.push(`has keys whose leases are missing: ${leases.size - before} leases were created for them, and never expire`);
+      this.warnings.push(
+        `has keys whose leases are missing: ${leases.size - before} leases were created for them, and never expire`,
+      );
   }
 
   private checkMemory(): void {

@@ -151,7 +151,10 @@ export function* restoreBackup(
 }
 
 /** Verifies a backup, and returns the state that it contains. */
-export function* stateInBackup(source: Disk, path: string): Task<{ readonly backup: BackupSummary; readonly state: BroughtState }> {
+export function* stateInBackup(
+  source: Disk,
+  path: string,
+): Task<{ readonly backup: BackupSummary; readonly state: BroughtState }> {
   const entries: Entry[] = [];
   const backup = yield* readBackup(source, path, { entry: (entry) => entries.push(entry) });
   const { head, last } = backup;

@@ -101,7 +101,12 @@ export function* makeFresh(
   return end;
 }
 
-function* writeState(disk: Disk, clock: Clock, { address, others = [], ...owner }: FirstMember, state: BroughtState): Task<LogPosition> {
+function* writeState(
+  disk: Disk,
+  clock: Clock,
+  { address, others = [], ...owner }: FirstMember,
+  state: BroughtState,
+): Task<LogPosition> {
   const members = [{ ...owner, address }, ...others]
     .map((each) => ({ id: memberId(each.name, each.incarnation), name: each.name, address: each.address }))
     .sort((one, other) => (one.id < other.id ? -1 : 1));

@@ -73,7 +73,9 @@ export function* importState(
       token,
     );
     const owner = { clusterId, name, incarnation: incarnationOf(name) };
-    const others = cluster.filter((each) => each.name !== name).map((each) => ({ ...each, incarnation: incarnationOf(each.name) }));
+    const others = cluster
+      .filter((each) => each.name !== name)
+      .map((each) => ({ ...each, incarnation: incarnationOf(each.name) }));
     const state = { snapshot: null, entries: [], last: NO_POSITION, term: 0, replacement: host.freeze() };
     return { ...owner, end: yield* makeFresh(target, clock, { ...owner, address, others }, state) };
   });
@@ -99,7 +101,12 @@ function* fingerprint(
   report: (bytes: number) => void,
 ): Task<Uint8Array> {
   const hashes = new ByteWriter();
-  hashes.raw(clusterIdOf(cluster.map(({ name, address }) => `${name}=${address}`), token));
+  hashes.raw(
+    clusterIdOf(
+      cluster.map(({ name, address }) => `${name}=${address}`),
+      token,
+    ),
+  );
   const pieces = host.freeze();
   let bytes = 0;
   for (let next = pieces.next(); next.done !== true; next = pieces.next()) {
