@@ -51,6 +51,7 @@ export function etcdSettings(given: GivenFlags): EtcdSettings {
       }),
       auth: authOf(given),
       gateway: gatewayOf(given),
+      snapshotFormat: "etcd",
     },
     extras: {
       listeners,
