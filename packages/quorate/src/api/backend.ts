@@ -1,6 +1,7 @@
 /** What the services run on: the Raft node, its background tasks, and the identity that every response header carries. */
 import type { NodeStatus, PeerTlsOptions, RaftNode } from "@quorate/raft";
 import type { KvMachine, ResponseOrigin } from "../store/index.js";
+import type { Authority } from "./auth/authority.js";
 import { FeatureGate } from "./feature-gate.js";
 import { LeaseHost } from "./leases/lease-host.js";
 import { LongReads } from "./long-reads.js";
@@ -19,12 +20,14 @@ export class Backend {
   readonly space: DataQuota;
   readonly features: FeatureGate;
   readonly leases: LeaseHost;
+  readonly authority: Authority;
   /** Determines the scheme of peer URLs. */
   readonly peerTls: Pick<PeerTlsOptions, "optional"> | undefined;
 
-  constructor(node: RaftNode<KvMachine>, space: SpaceOptions, peerTls?: Backend["peerTls"]) {
+  constructor(node: RaftNode<KvMachine>, authority: Authority, space: SpaceOptions, peerTls?: Backend["peerTls"]) {
     this.peerTls = peerTls;
     this.node = node;
+    this.authority = authority;
     const { clusterId, incarnation, currentTerm } = node.status();
     this.clusterId = BigInt(`0x${clusterId.slice(0, 16)}`);
     this.memberId = BigInt(`0x${incarnation}`);

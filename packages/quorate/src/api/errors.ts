@@ -15,6 +15,8 @@ const FAULT_CODES: Readonly<Record<StoreFault["code"], number>> = {
   NotFound: GrpcCode.NOT_FOUND,
   FailedPrecondition: GrpcCode.FAILED_PRECONDITION,
   ResourceExhausted: GrpcCode.RESOURCE_EXHAUSTED,
+  PermissionDenied: GrpcCode.PERMISSION_DENIED,
+  Unauthenticated: GrpcCode.UNAUTHENTICATED,
   Internal: GrpcCode.INTERNAL,
 };
 

@@ -28,6 +28,9 @@ export class FeatureGate {
   /** The highest cluster version seen so far. Features up to this version need no further checks. */
   #clusterVersion: number = FeatureVersion.base;
   #isStopped = false;
+  #isAnnouncing = false;
+  /** What this member has to announce may have changed since the announcement in progress began. */
+  #isOutdated = false;
   #timer: NodeJS.Timeout | undefined;
 
   constructor(node: RaftNode<KvMachine>, memberId: bigint) {
@@ -38,7 +41,7 @@ export class FeatureGate {
   start(): void {
     void this.#keepAnnounced();
     // Rejects only when the node closes.
-    this.#trackBoots().catch(() => undefined);
+    this.#followEvents().catch(() => undefined);
   }
 
   stop(): void {
@@ -57,19 +60,37 @@ export class FeatureGate {
    */
   async require(version: number, feature: string, timeoutMs: number): Promise<void> {
     const deadline = performance.now() + timeoutMs;
-    for (;;) {
-      const missing = await this.#membersBelow(version, timeoutMs);
-      if (missing.length === 0) break;
-      if (performance.now() + POLL_MS >= deadline)
-        throw new GrpcError(
-          GrpcCode.UNAVAILABLE,
-          `quorate: ${feature} requires feature version ${version} on every member; start or upgrade ${missing.join(", ")}`,
-        );
-      await sleep(POLL_MS);
-    }
+    await untilNoneMissing(
+      deadline,
+      () => this.#membersBelow(version, timeoutMs),
+      (missing) => `${feature} requires feature version ${version} on every member; start or upgrade ${missing}`,
+    );
     if (version < FeatureVersion.explicit || version <= this.#clusterVersion) return;
     const remainingMs = Math.max(1, Math.ceil(deadline - performance.now()));
     await this.#node.propose(raiseFeatureVersionCommand(version), { timeoutMs: remainingMs });
+  }
+
+  /**
+   * Resolves when every member is sealed (see `Announcement.isSealed`), so that no build without authentication can get the data.
+   * Members seal themselves as soon as the cluster has a user.
+   */
+  async requireSealed(timeoutMs: number): Promise<void> {
+    const unsealed = async (): Promise<readonly string[]> => {
+      const announcements = await this.#node.read((machine) => machine.announcements, { timeoutMs });
+      const isSealed = (member: MemberStatus): boolean =>
+        !isUnheard(member) && announcements.get(BigInt(`0x${member.incarnation}`))?.isSealed === true;
+      return this.#node
+        .status()
+        .members.filter((member) => !isSealed(member))
+        .map(({ name }) => name);
+    };
+    await untilNoneMissing(
+      performance.now() + timeoutMs,
+      unsealed,
+      (missing) =>
+        `authentication can be enabled once every member has written a snapshot that older versions refuse; ` +
+        `make sure that ${missing} is running and upgraded, and try again`,
+    );
   }
 
   /** The names of the members that keep the cluster from using this version. */
@@ -92,11 +113,12 @@ export class FeatureGate {
     return members.filter(isBelow).map(({ name }) => name);
   }
 
-  async #trackBoots(): Promise<void> {
+  async #followEvents(): Promise<void> {
     for await (const event of this.#node.events()) {
       if (event.type === "peerConnected") this.#boots.set(event.name, event.boot);
       else if (event.type === "dropped") this.#boots.clear();
       else if (event.type === "configurationCommitted") this.#forgetFormerPeers();
+      else if (event.type === "snapshotTaken" || event.type === "snapshotRestored") void this.#keepAnnounced();
     }
   }
 
@@ -106,19 +128,43 @@ export class FeatureGate {
   }
 
   async #keepAnnounced(): Promise<void> {
+    this.#isOutdated = this.#isAnnouncing;
+    if (this.#isAnnouncing || this.#isStopped) return;
+    clearTimeout(this.#timer);
+    this.#isAnnouncing = true;
     // Announcing fails while there is no leader.
     const delayMs = await this.#announce().then(
-      () => ANNOUNCEMENT_CHECK_MS,
+      () => (this.#isOutdated ? 0 : ANNOUNCEMENT_CHECK_MS),
       () => ANNOUNCEMENT_RETRY_MS,
     );
+    this.#isAnnouncing = false;
     if (!this.#isStopped) this.#timer = setTimeout(() => void this.#keepAnnounced(), delayMs).unref();
   }
 
   async #announce(): Promise<void> {
     const memberId = this.#memberId;
-    const stored = await this.#node.read(({ announcements }) => announcements.get(memberId), { consistency: "stale" });
-    const { boot } = this.#node.status();
-    if (announcedVersion(stored, boot) === SUPPORTED_FEATURE_VERSION) return;
-    await this.#node.propose(announcementCommand({ memberId, boot, version: SUPPORTED_FEATURE_VERSION }));
+    const { stored, logBarrier } = await this.#node.read(
+      (machine) => ({ stored: machine.announcements.get(memberId), logBarrier: machine.logBarrier }),
+      { consistency: "stale" },
+    );
+    const { boot, firstLogIndex } = this.#node.status();
+    const isSealed = logBarrier > 0 && firstLogIndex > logBarrier;
+    if (announcedVersion(stored, boot) === SUPPORTED_FEATURE_VERSION && isSealed === (stored?.isSealed === true)) return;
+    await this.#node.propose(announcementCommand({ memberId, boot, version: SUPPORTED_FEATURE_VERSION, isSealed }));
+  }
+}
+
+/** Polls for the names of members that are not ready. At the deadline, fails with the message that `explain` gives for them. */
+async function untilNoneMissing(
+  deadline: number,
+  findMissing: () => Promise<readonly string[]>,
+  explain: (missing: string) => string,
+): Promise<void> {
+  for (;;) {
+    const missing = await findMissing();
+    if (missing.length === 0) return;
+    if (performance.now() + POLL_MS >= deadline)
+      throw new GrpcError(GrpcCode.UNAVAILABLE, `quorate: ${explain(missing.join(", "))}`);
+    await sleep(POLL_MS);
   }
 }

@@ -1,4 +1,9 @@
 /** Assembles the pipeline: the interceptors, in order, and all gRPC services. */
+import { Authority } from "./auth/authority.js";
+import { enforcePolicies } from "./auth/enforcement.js";
+import { Passwords } from "./auth/passwords.js";
+import { authRoutes } from "./auth/service.js";
+import { type AuthSettings, DEFAULT_AUTH_SETTINGS } from "./auth/settings.js";
 import type { Backend } from "./backend.js";
 import { clusterRoutes } from "./cluster/routes.js";
 import { MEMBER_STARTING } from "./errors.js";
@@ -24,6 +29,7 @@ export interface ServicesOptions {
   readonly electionTimeoutMs: number;
   readonly watch: WatchOptions;
   readonly snapshotFormat?: SnapshotFormat | undefined;
+  readonly auth?: AuthSettings;
   /** Additional interceptors. They see every request, before the built-in checks. */
   readonly interceptors: readonly Interceptor[];
   readonly warn: (message: string) => void;
@@ -32,33 +38,32 @@ export interface ServicesOptions {
 export interface Services {
   readonly pipeline: Pipeline;
   readonly watches: WatchService;
+  readonly authority: Authority;
+  /** Has threads, which must be stopped. */
+  readonly passwords: Passwords;
   readonly unsupported: UnsupportedApi;
   /** Throws while the member is starting. */
   readonly backendNow: () => Backend;
 }
 
-export function createServices({
-  backend,
-  leader,
-  electionTimeoutMs,
-  watch,
-  snapshotFormat,
-  interceptors,
-  warn,
-}: ServicesOptions): Services {
+export function createServices(options: ServicesOptions): Services {
+  const { backend, leader, electionTimeoutMs, watch, snapshotFormat, interceptors, warn } = options;
   const backendNow = (): Backend => {
     const current = backend();
     if (current === null) throw MEMBER_STARTING;
     return current;
   };
+  const authority = new Authority(options.auth ?? DEFAULT_AUTH_SETTINGS);
+  const passwords = new Passwords(authority.settings.bcryptCost);
   const pipeline = new Pipeline([
     logUnexpectedErrors(warn),
     mapNodeErrors,
     ...interceptors,
     requireLeader(leader),
     requireStarted(() => backend() !== null),
+    enforcePolicies({ authority, backend, hasLeader: () => leader.hasLeader }),
   ]);
-  const watches = new WatchService(backendNow, watch);
+  const watches = new WatchService(backendNow, authority, watch);
   const unsupported = new UnsupportedApi(warn);
   pipeline.register([
     ...kvRoutes(backendNow, pipeline.methods),
@@ -70,7 +75,8 @@ export function createServices({
     ...electionRoutes(pipeline.methods, watches.hub),
     ...sessionRoutes(backendNow, pipeline.methods),
     ...healthRoutes(backendNow),
+    ...authRoutes(backendNow, authority, passwords),
     ...unsupported.routes(),
   ]);
-  return { pipeline, watches, unsupported, backendNow };
+  return { pipeline, watches, authority, passwords, unsupported, backendNow };
 }

@@ -1,7 +1,7 @@
 /**
  * quoratepb.Session: exactly-once writes. The client numbers its writes and retries them on any member, and the Raft library's
  * session table filters duplicates. Members keep no state of their own for this. Every released build applies session entries, so
- * the service needs no feature version.
+ * the service needs no feature version. While authentication is enabled, a session belongs to the user who opened it.
  */
 import { RaftError } from "@quorate/raft";
 import { Session } from "../protocol/gen/session_pb.js";
@@ -15,6 +15,7 @@ import {
   type SessionCall,
   type SessionWrite,
 } from "../protocol/session.js";
+import { authCommand, commandOnBehalfOf, SYSTEM } from "../store/index.js";
 import { type CallContext, type CallInSession, mappedError } from "../transport/context.js";
 import { bytesOf, type Reply } from "../transport/grpc/frame.js";
 import type { Routes, UnaryMethod } from "../transport/grpc/router.js";
@@ -40,6 +41,11 @@ export function sessionRoutes(backendNow: () => Backend, methods: Routes): RpcEn
 async function open({ node }: Backend, context: CallContext): Promise<{ session?: bigint; window?: number; ttlMs?: number }> {
   try {
     const session = await node.openSession({ expireAfterMs: SESSION_TTL_MS, keepAlive: false, timeoutMs: timeoutOf(context) });
+    const name = context.identity?.user ?? "";
+    if (name !== "") {
+      const ownership = authCommand({ kind: "sessionOwner", name, number: session.id });
+      await node.propose(commandOnBehalfOf(SYSTEM, ownership), { timeoutMs: timeoutOf(context) });
+    }
     return { session: BigInt(session.id), window: session.maxRequests, ttlMs: SESSION_TTL_MS };
   } catch (error) {
     if (error instanceof RaftError && error.code === "overloaded") return {};
@@ -56,7 +62,7 @@ async function close({ node }: Backend, id: number, context: CallContext): Promi
 
 /** Passes each call through the pipeline as a request of its own, and responds when all have finished. */
 function write({ session, lowestWaiting, calls }: SessionWrite, outer: CallContext, methods: Routes): Promise<Uint8Array> {
-  const { caller, metadata, timeoutMs } = outer;
+  const { caller, metadata, timeoutMs, identity } = outer;
   const startedAt = performance.now();
   const results = calls.map((): CallResult => PENDING);
   let pending = calls.length;
@@ -76,7 +82,7 @@ function write({ session, lowestWaiting, calls }: SessionWrite, outer: CallConte
       if (path === undefined) return finish(place, unknownMethod(number));
       const method = methods.get(path) as UnaryMethod;
       const inSession: CallInSession = { id: session, sequence, lowestWaiting, isRecorded: false };
-      const context: CallContext = { path, caller, metadata, timeoutMs, session: inSession };
+      const context: CallContext = { path, caller, metadata, timeoutMs, identity, session: inSession };
       const counts = outer.countsOf?.(path);
       counts?.begin(request.length);
       const succeeded = (reply: Reply): void => {

@@ -1,6 +1,14 @@
 /** How a request reads from the store and writes to it, within its deadline. */
-import { CommandKind, decodeResult, encodeResponseWithHeader, type KvMachine } from "../store/index.js";
+import {
+  AuthFaults,
+  CommandKind,
+  decodeResult,
+  encodeResponseWithHeader,
+  identityPrefix,
+  type KvMachine,
+} from "../store/index.js";
 import type { CallContext } from "../transport/context.js";
+import { GrpcCode, GrpcError } from "../transport/grpc/status.js";
 import type { Backend } from "./backend.js";
 import { faultError } from "./errors.js";
 
@@ -18,6 +26,7 @@ export function deadlineOf({ timeoutMs }: CallContext): number {
   return timeoutMs === null ? Number.POSITIVE_INFINITY : performance.now() + timeoutMs;
 }
 
+/** Checks the permissions again before the query, because the member may have caught up since the request arrived. */
 export function read<T>(
   backend: Backend,
   context: CallContext,
@@ -26,17 +35,34 @@ export function read<T>(
 ): Promise<T> {
   // Without a leader lease, this is an ordinary linearizable read.
   return backend.node.read(
-    query,
+    (machine) => {
+      if (context.recheck !== undefined) context.recheck();
+      else if (machine.auth.enabled && context.caller.transport !== "in-process") throw faultError(AuthFaults.USER_NAME_EMPTY);
+      return query(machine);
+    },
     serializable ? { consistency: "stale" } : { consistency: "lease", timeoutMs: timeoutOf(context) },
   );
 }
 
-/** Like `encodeCommand`, but in Node's pool of small buffers. The node copies it. */
-function commandOf(kind: CommandKind, body: Uint8Array): Uint8Array {
-  const command = Buffer.allocUnsafe(body.length + 1);
-  command[0] = CommandKind[kind];
-  command.set(body, 1);
+/** Like `encodeCommand`, but with the caller's identity, and in Node's pool of small buffers. The node copies it. */
+function commandOf(kind: CommandKind, body: Uint8Array, { identity }: CallContext): Uint8Array {
+  const prefix = identity === undefined || identity.kind === "anonymous" ? null : identityPrefix(identity);
+  const start = prefix?.length ?? 0;
+  const command = Buffer.allocUnsafe(start + 1 + body.length);
+  if (prefix !== null) command.set(prefix);
+  command[start] = CommandKind[kind];
+  command.set(body, start + 1);
   return command;
+}
+
+/**
+ * A member that was behind may have admitted a write to another user's session, and its result may be that user's. The error
+ * leaves the outcome open, as it must for the owner, whom such a member does not recognize either.
+ */
+function checkSessionOwner({ authority }: Backend, { identity, caller }: CallContext, session: number): void {
+  const owner = authority.state.sessionOwners.get(session);
+  if (owner === undefined || (owner !== "" && owner === identity?.user) || caller.transport === "in-process") return;
+  throw new GrpcError(GrpcCode.UNAVAILABLE, "etcdserver: request timed out, possibly due to connection lost");
 }
 
 /** Commits a command, and returns the encoded response: the header, followed by the result of applying it on this member. */
@@ -49,12 +75,15 @@ export async function propose(
   let applied: { readonly result: Uint8Array; readonly term: number };
   const { session } = context;
   try {
-    applied = await backend.node.propose(commandOf(kind, request), { timeoutMs: timeoutOf(context), session });
+    applied = await backend.node.propose(commandOf(kind, request, context), { timeoutMs: timeoutOf(context), session });
   } catch (error) {
     backend.failedProposals += 1;
     throw error;
   }
-  if (session !== undefined) session.isRecorded = true;
+  if (session !== undefined) {
+    checkSessionOwner(backend, context, session.id);
+    session.isRecorded = true;
+  }
   const result = decodeResult(applied.result);
   if (!result.ok) throw faultError(result.fault);
   return encodeResponseWithHeader(backend.origin(applied.term), result);

@@ -10,12 +10,6 @@ import { GrpcCode, GrpcError } from "../transport/grpc/status.js";
 import { type HttpResponse, jsonResponse } from "../transport/http/route.js";
 import type { RpcEndpoint } from "./pipeline/pipeline.js";
 
-const AUTH_METHODS = [
-  ...["AuthEnable", "AuthDisable", "AuthStatus", "Authenticate"],
-  ...["UserAdd", "UserGet", "UserList", "UserDelete", "UserChangePassword", "UserGrantRole", "UserRevokeRole"],
-  ...["RoleAdd", "RoleGet", "RoleList", "RoleDelete", "RoleGrantPermission", "RoleRevokePermission"],
-];
-
 const VERSION_2 = /^\/v2\//;
 
 export class UnsupportedApi {
@@ -28,11 +22,7 @@ export class UnsupportedApi {
   }
 
   routes(): RpcEndpoint[] {
-    const described = (part: string, method: DescMethod): RpcEndpoint => this.#stub(part, pathOf(method), method);
-    return [
-      ...AUTH_METHODS.map((name) => this.#stub("users, roles and passwords", `/etcdserverpb.Auth/${name}`, null)),
-      described("downgrades", Maintenance.method.downgrade),
-    ];
+    return [this.#stub("downgrades", Maintenance.method.downgrade)];
   }
 
   /** The response for an HTTP path of an unimplemented part, or null for any other path. */
@@ -43,7 +33,8 @@ export class UnsupportedApi {
     return jsonResponse(501, { error: message, code: GrpcCode.UNIMPLEMENTED, message });
   }
 
-  #stub(part: string, path: string, descriptor: DescMethod | null): RpcEndpoint {
+  #stub(part: string, descriptor: DescMethod): RpcEndpoint {
+    const path = pathOf(descriptor);
     const handle = (): never => {
       throw new GrpcError(GrpcCode.UNIMPLEMENTED, this.#refusal(part, path));
     };

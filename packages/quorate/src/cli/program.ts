@@ -10,6 +10,7 @@ import { Command, CommanderError } from "commander";
 import { addAuth } from "./auth/commands.js";
 import { type AskPassword, attachLogin } from "./auth/login-options.js";
 import type { AuthSettings } from "./auth/settings.js";
+import { addAuthOptions } from "./auth-options.js";
 import { type CheckArgs, type CheckSettings, checkSettings } from "./check/settings.js";
 import { addConnection, type ConnectionArgs, connectionOf } from "./connection.js";
 import { addConsoleOptions } from "./console-options.js";
@@ -260,6 +261,7 @@ function addServe(program: Command, actions: Actions, ended: (code: ExitCode) =>
   addDiscoveryOptions(serve);
   addGatewayOptions(serve);
   addConsoleOptions(serve);
+  addAuthOptions(serve);
   addSpaceOptions(serve);
   addServeTls(serve);
   return serve;

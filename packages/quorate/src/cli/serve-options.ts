@@ -1,8 +1,10 @@
 /** Turns the options of `quorate serve` into those of the server. */
 import type { DiscoveryOptions } from "@quorate/raft";
 import { PEER_TLS_FLAGS, schemeMismatch, splitPeerUrl } from "../api/cluster/peer-url.js";
+import type { AuthOptions } from "../server/auth-options.js";
 import type { ConsoleOptions } from "../server/console/options.js";
 import type { GatewayOptions } from "../server/gateway/options.js";
+import { type AuthArgs, authSettings } from "./auth-options.js";
 import { type ConsoleArgs, consoleSettings } from "./console-options.js";
 import { type DiscoveryArgs, discoverySettings } from "./discovery-options.js";
 import { parseDuration } from "./duration.js";
@@ -13,7 +15,7 @@ import { type SpaceArgs, type SpaceSettings, spaceSettings } from "./space-optio
 import { checkAddress, checkUrl, isEveryHost, type Member, parseCluster, parseWhole, shown, splitAddress } from "./values.js";
 
 /** The options as given on the command line, in variables or in the config file. */
-export interface ServeArgs extends SpaceArgs, TlsArgs, DiscoveryArgs, GatewayArgs, ConsoleArgs {
+export interface ServeArgs extends SpaceArgs, TlsArgs, DiscoveryArgs, GatewayArgs, ConsoleArgs, AuthArgs {
   readonly name?: string;
   readonly cluster?: string;
   readonly data: string;
@@ -66,6 +68,7 @@ export interface ServeSettings extends SpaceSettings, TlsSettings, Partial<Disco
   readonly watchProgressNotifyIntervalMs?: number;
   readonly gateway?: false | GatewayOptions;
   readonly console?: ConsoleOptions;
+  readonly auth?: AuthOptions;
 }
 
 export function serveSettings(args: ServeArgs): ServeSettings {
@@ -105,6 +108,7 @@ export function serveSettings(args: ServeArgs): ServeSettings {
     ...spaceSettings(args),
     ...gatewaySettings(args),
     ...consoleSettings(args),
+    ...authSettings(args),
   };
 }
 

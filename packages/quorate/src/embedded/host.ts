@@ -1,5 +1,5 @@
 /** Runs a member in the current thread, and serves it to other threads and processes through local sockets. */
-import { availableMemory, GrpcServer, planMemory, SERVER_STOPPED, TOO_MANY_REQUESTS } from "../server/index.js";
+import { availableMemory, GrpcServer, IN_PROCESS, planMemory, SERVER_STOPPED, TOO_MANY_REQUESTS } from "../server/index.js";
 import { controlRoutes } from "./control/service.js";
 import { type LocalListener, listenLocally, prepareSocketFolder } from "./local-socket.js";
 import type { Log } from "./logger.js";
@@ -34,6 +34,7 @@ export async function startHost(options: MemberOptions, log: Log): Promise<Host>
   );
   const grpc = new GrpcServer({
     routes: server.routes,
+    caller: IN_PROCESS,
     stopError: SERVER_STOPPED,
     overloadError: TOO_MANY_REQUESTS,
     limits: { maxUnfinishedBytes, maxUnreadBytes },

@@ -4,7 +4,15 @@
  */
 
 /** The names of the gRPC status codes that the store uses. The API layer maps them to numbers. */
-export type FaultCode = "InvalidArgument" | "OutOfRange" | "NotFound" | "FailedPrecondition" | "ResourceExhausted" | "Internal";
+export type FaultCode =
+  | "InvalidArgument"
+  | "OutOfRange"
+  | "NotFound"
+  | "FailedPrecondition"
+  | "ResourceExhausted"
+  | "PermissionDenied"
+  | "Unauthenticated"
+  | "Internal";
 
 /** A rejected request. Nothing was changed, unless the message says otherwise. */
 export interface StoreFault {

@@ -1,13 +1,17 @@
 /** Derives the options of the Raft node from the server's options and its memory plan. */
 import type { RaftNodeOptions } from "@quorate/raft";
-import { type HistoryObserver, KvMachine } from "../store/index.js";
+import { KvMachine, type KvMachineOptions } from "../store/index.js";
 import { type MemoryPlan, SESSION_LIMITS } from "./memory/plan.js";
 import type { ServerOptions } from "./options.js";
 
 type CommonNodeOptions = Omit<RaftNodeOptions<KvMachine>, "id" | "cluster">;
 
 /** The options that a static node and a discovered replica have in common. The library reports any that are missing. */
-export function nodeOptions(options: ServerOptions, memory: MemoryPlan, observer: HistoryObserver): CommonNodeOptions {
+export function nodeOptions(
+  options: ServerOptions,
+  memory: MemoryPlan,
+  observers: Pick<KvMachineOptions, "observer" | "onAuthState">,
+): CommonNodeOptions {
   const { listenPeer, peerAddress, peerTls, console: _console, auth: _auth, ...own } = options;
   const { listenClient: _client, clientTls: _tls, advertiseClient: _advertised, snapshotFormat: _format, ...others } = own;
   const { maxConnections: _connections, watchProgressNotifyIntervalMs: _progress, ...rest } = others;
@@ -24,7 +28,7 @@ export function nodeOptions(options: ServerOptions, memory: MemoryPlan, observer
     maxSessions: memory.maxSessions,
     ...SESSION_LIMITS,
     ...shared,
-    stateMachine: () => new KvMachine({ maxMemoryBytes: memory.maxDataBytes, observer }),
+    stateMachine: () => new KvMachine({ maxMemoryBytes: memory.maxDataBytes, ...observers }),
     ...(listenPeer !== undefined && { listenAddress: listenPeer }),
     ...(peerAddress !== undefined && { address: peerAddress }),
     ...(peerTls !== undefined && { tls: peerTls }),

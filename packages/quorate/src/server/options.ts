@@ -7,6 +7,7 @@ import { checkAddress, checkName, checkOptionNames, invalid, isEveryAddress } fr
 import { type AutoCompaction, isSnapshotFormat, schemeMismatch, splitPeerUrl } from "../api/index.js";
 import { KvMachine } from "../store/index.js";
 import type { AuthOptions } from "./auth-options.js";
+import { authSettingsOf } from "./auth-settings.js";
 import { type ConsoleOptions, checkConsoleOptions } from "./console/options.js";
 import { checkGatewayOptions, type GatewayOptions } from "./gateway/options.js";
 import { type ClientTlsOptions, checkTlsOptions, schemeOf } from "./tls/options.js";
@@ -183,6 +184,7 @@ export function checkServerOptions(options: ServerOptions): ListenAddress {
     throw invalid(`snapshotFormat is ${JSON.stringify(options.snapshotFormat)}: it must be "quorate" or "etcd"`);
   checkGatewayOptions(options.gateway);
   checkConsoleOptions(options.console);
+  authSettingsOf(options.auth);
   checkRange("maxConnections", options.maxConnections, 1, 2 ** 31 - 1);
   checkRange(
     "watchProgressNotifyIntervalMs",

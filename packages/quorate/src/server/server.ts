@@ -20,6 +20,7 @@ import { GrpcServer } from "../transport/grpc/server.js";
 import { httpRouter } from "../transport/http/router.js";
 import { ClientPort } from "../transport/port/client-port.js";
 import { ConnectionLimit, chooseConnectionLimit, descriptorLimit } from "../transport/port/connection-limit.js";
+import { authSettingsOf } from "./auth-settings.js";
 import type { ProcessControl } from "./console/options.js";
 import { type EtcdExtras, PEER_AUTO_TLS_KEY } from "./etcd-extras.js";
 import { Gateway } from "./gateway/gateway.js";
@@ -108,12 +109,13 @@ export async function openServer(options: ServerOptions, extras: ServerExtras = 
   const warn = extras.warn ?? ((message: string) => process.emitWarning(message, "QuorateWarning"));
   const maxConnections = chooseConnectionLimit(options.maxConnections, memory.maxConnections, descriptorLimit(), warn);
   const connections = new ConnectionLimit(maxConnections, warn);
-  const { pipeline, watches, unsupported, backendNow } = createServices({
+  const { pipeline, watches, authority, passwords, unsupported, backendNow } = createServices({
     backend: () => backend,
     leader: leaders,
     electionTimeoutMs,
     watch: { memoryBytes: memory.maxUnreadBytes, progressIntervalMs: options.watchProgressNotifyIntervalMs },
     snapshotFormat: options.snapshotFormat,
+    auth: authSettingsOf(options.auth),
     interceptors: extras.interceptors ?? [],
     warn,
   });
@@ -169,7 +171,7 @@ export async function openServer(options: ServerOptions, extras: ServerExtras = 
     ? await listen(port, listenClient)
     : await listenOnAll(port, extras.listeners ?? [], guard, pipeline.httpRoutes);
   const common = {
-    ...nodeOptions(withoutPeerSchemes(options), memory, watches.hub),
+    ...nodeOptions(withoutPeerSchemes(options), memory, { observer: watches.hub, onAuthState: authority.observe }),
     ...(extras.peerAutoTls === true && { secret: PEER_AUTO_TLS_KEY }),
   };
   const wrapPorts: OpenExtras["wrapPorts"] = (ports) => {
@@ -195,7 +197,12 @@ export async function openServer(options: ServerOptions, extras: ServerExtras = 
   let published = Promise.resolve();
   let nodeFailed: Promise<string> = opened.failed;
   const started = opened.started.then((node) => {
-    backend = new Backend(node, spaceOptions(options, memory, warn), extras.peerAutoTls === true ? {} : options.peerTls);
+    backend = new Backend(
+      node,
+      authority,
+      spaceOptions(options, memory, warn),
+      extras.peerAutoTls === true ? {} : options.peerTls,
+    );
     backend.space.start();
     backend.features.start();
     backend.leases.start();
@@ -224,6 +231,7 @@ export async function openServer(options: ServerOptions, extras: ServerExtras = 
       guard.stop();
       await gateway.stop(GRACE_MS);
       await port.stop(GRACE_MS);
+      passwords.stop();
       await opened.close(leave);
       await published;
     })();

@@ -14,6 +14,8 @@
  *     0x19 leaseExpire
  *     0x1a raiseFeatureVersion   cluster/feature-version.ts
  *     0x1b startRevision         cluster/start-revision.ts
+ *     0x1c onBehalfOf            a user, followed by another command: auth/identity.ts
+ *     0x1d auth                  a change to users or roles, or a login: auth/records.ts
  *
  * Numbers are never reused. A member that does not know a command returns an error and changes nothing, so its state would
  * diverge. Every new command must therefore be gated by a feature version (docs/internals/feature-versions.md).
@@ -34,6 +36,8 @@ export const CommandKind = {
   leaseExpire: 0x19,
   raiseFeatureVersion: 0x1a,
   startRevision: 0x1b,
+  onBehalfOf: 0x1c,
+  auth: 0x1d,
 } as const;
 export type CommandKind = keyof typeof CommandKind;
 

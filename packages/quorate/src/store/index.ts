@@ -2,7 +2,7 @@
  * A pure multi-version key-value store with etcd's semantics. The same code runs in the server, the simulator and a browser.
  * Start reading at machine.ts (the replicated state machine) and mvcc/mvcc.ts (the store itself).
  */
-export { type AuthData, type Permission, PermissionType, type RoleData, type UserData } from "./auth/data.js";
+export * from "./auth/index.js";
 export { type Alarm, type AlarmName, AlarmType } from "./cluster/alarms.js";
 export { alarmCommand, announcementCommand, decodeClusterRecord, leaseCheckpointCommand } from "./cluster/compat.js";
 export {

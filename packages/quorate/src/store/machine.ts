@@ -25,8 +25,14 @@ import {
 } from "../protocol/kv/request-codec.js";
 import { writeHeader } from "../protocol/kv/response-codec.js";
 import { ProtobufError, WireWriter, WriterFullError } from "../protocol/wire-format.js";
+import { admitCommand } from "./auth/admission.js";
+import { applyAuthChange } from "./auth/changes.js";
+import type { AuthData } from "./auth/data.js";
+import { decodeAuthRecord } from "./auth/records.js";
+import { isEmptyAuthData, loadAuthData } from "./auth/snapshot.js";
+import type { AuthState } from "./auth/state.js";
 import type { Alarm } from "./cluster/alarms.js";
-import { type Announcement, decodeRaisedVersion, requiredVersion } from "./cluster/feature-version.js";
+import { type Announcement, decodeRaisedVersion, FeatureVersion, requiredVersion } from "./cluster/feature-version.js";
 import { decodeStartRevision } from "./cluster/start-revision.js";
 import { ClusterState } from "./cluster/state.js";
 import { CommandKind, decodeAttributes, type MemberAttributes } from "./commands.js";
@@ -75,6 +81,8 @@ export interface KvMachineOptions {
   readonly maxResponseBytes?: number;
   /** Local to this member: notified after writes, which it then reads from the history. */
   readonly observer?: HistoryObserver;
+  /** Local to this member: called after every batch and after a restore, before `observer`. */
+  readonly onAuthState?: (auth: AuthState) => void;
 }
 
 /** The result of a read: the data and the store's revision, or an error. */
@@ -89,6 +97,7 @@ export class KvMachine implements StateMachine {
   private readonly maxTxnOps: number;
   private readonly maxResponseBytes: number;
   private readonly observer: HistoryObserver | null;
+  private readonly onAuthState: KvMachineOptions["onAuthState"];
   private readonly leaseExists: LeaseExists = (id) => this.store.leases.get(id) !== undefined;
   private used = false;
   private reader: SnapshotReader | null = null;
@@ -98,6 +107,7 @@ export class KvMachine implements StateMachine {
     this.maxTxnOps = options.maxTxnOps ?? MAX_TXN_OPS;
     this.maxResponseBytes = options.maxResponseBytes ?? 2 ** 30;
     this.observer = options.observer ?? null;
+    this.onAuthState = options.onAuthState;
   }
 
   /** The revision of the last write; 1 before the first. */
@@ -128,6 +138,15 @@ export class KvMachine implements StateMachine {
   /** The feature version that each member supports, by member id. May include former members. */
   get announcements(): ReadonlyMap<bigint, Announcement> {
     return this.cluster.view.announcements;
+  }
+
+  /** Users and roles. Callers must not modify them. */
+  get auth(): AuthState {
+    return this.cluster.auth;
+  }
+
+  get logBarrier(): number {
+    return this.cluster.logBarrier;
   }
 
   /** The lease table. Callers must not modify it. */
@@ -182,6 +201,15 @@ export class KvMachine implements StateMachine {
     this.store.compact(revision);
   }
 
+  /**
+   * Replaces all users and roles. Like `bumpRevision`, this is only for an offline copy. Throws a RangeError if the data is invalid
+   * or exceeds a limit.
+   */
+  importAuth(data: AuthData): void {
+    if (!isEmptyAuthData(data)) this.cluster.raise(FeatureVersion.auth);
+    loadAuthData(this.auth, data);
+  }
+
   /** Several members propose a start revision at about the same time, and only the first takes effect. */
   private startAt(revision: number): void {
     if (this.store.currentRevision === 1 && revision > 1) this.bumpRevision(Math.min(revision, MAX_BUMPED_REVISION) - 1);
@@ -197,7 +225,12 @@ export class KvMachine implements StateMachine {
     this.checkMemory();
     const results: Uint8Array[] = [];
     let bytes = 0;
-    for (const { data, index } of entries) {
+    for (const { data: logged, index } of entries) {
+      const data = this.cluster.auth.isAvailable ? admitCommand(this.cluster.auth, logged) : logged;
+      if (!(data instanceof Uint8Array)) {
+        results.push(encodeFault(data));
+        continue;
+      }
       if (requiredVersion(data) > this.cluster.raisedVersion) {
         // Every member rejects it, including older builds, to which the command really is unknown.
         results.push(unknownCommand(data));
@@ -215,6 +248,7 @@ export class KvMachine implements StateMachine {
       results.push(yield* this.applyingCommand(data));
     }
     yield* this.store.tidying.keepingUp();
+    this.onAuthState?.(this.cluster.auth);
     this.observer?.changed(this.store);
     return results;
   }
@@ -234,6 +268,7 @@ export class KvMachine implements StateMachine {
     this.checkMemory();
     if (!last) return;
     this.reader = null;
+    this.onAuthState?.(this.cluster.auth);
     this.observer?.changed(this.store);
   }
 
@@ -362,7 +397,7 @@ export class KvMachine implements StateMachine {
           this.cluster.put(decodeAttributes(command, 1));
           return this.done();
         case CommandKind.raiseFeatureVersion:
-          this.cluster.raise(decodeRaisedVersion(command));
+          this.cluster.raise(decodeRaisedVersion(command), index);
           return this.done();
         case CommandKind.startRevision:
           this.startAt(decodeStartRevision(command));
@@ -371,6 +406,10 @@ export class KvMachine implements StateMachine {
           return applyLeaseGrant(this.store, command, index);
         case CommandKind.leaseRenew:
           return applyLeaseRenew(this.store, command, index);
+        case CommandKind.auth: {
+          const fault = applyAuthChange(this.cluster.auth, decodeAuthRecord(command, 1));
+          return fault === null ? this.done() : encodeFault(fault);
+        }
         default:
           return unknownCommand(command);
       }

@@ -23,6 +23,8 @@ const CODES: readonly FaultCode[] = [
   "NotFound",
   "FailedPrecondition",
   "ResourceExhausted",
+  "PermissionDenied",
+  "Unauthenticated",
   "Internal",
 ];
 

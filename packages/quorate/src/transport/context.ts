@@ -13,6 +13,13 @@ export interface Caller {
   readonly certificateName: string | null;
 }
 
+/** The user that a caller has proved to be. store/auth/identity.ts describes the kinds. */
+export interface CallerIdentity {
+  readonly kind: "anonymous" | "invalid" | "system" | "token" | "jwt" | "certificate";
+  readonly user: string;
+  readonly revision: number;
+}
+
 export const IN_PROCESS: Caller = { transport: "in-process", address: null, certificateName: null };
 
 /** Calls on one connection with identical headers share one context object, so never use it as a key for per-call state. */
@@ -24,9 +31,13 @@ export interface CallContext {
   /** The deadline, counted from the arrival of the call. Null: the client waits indefinitely. */
   readonly timeoutMs: number | null;
   /** Set if a service makes this call on behalf of another request. */
-  readonly parent?: CallContext;
+  readonly parent?: CallContext | undefined;
   /** Set if the call is an exactly-once write. */
-  readonly session?: CallInSession;
+  readonly session?: CallInSession | undefined;
+  /** Set once the caller has been identified, if the cluster has users. A call that has it is not identified again. */
+  readonly identity?: CallerIdentity | undefined;
+  /** Set together with `identity`. Checks the call's permissions against the current state, and throws if they are gone. */
+  readonly recheck?: () => void;
   /** The transport's counters for a method, so that a request that carries other calls can count them. */
   countsOf?(path: string): CallCounts | undefined;
 }

@@ -2,6 +2,8 @@
 
 import { setImmediate } from "node:timers/promises";
 import { expect, vi } from "vitest";
+import { Authority } from "../../src/api/auth/authority.js";
+import { DEFAULT_AUTH_SETTINGS } from "../../src/api/auth/settings.js";
 import type { Backend } from "../../src/api/backend.js";
 import { WatchService } from "../../src/api/watch/watch-service.js";
 import { Calls } from "../../src/client/calls.js";
@@ -66,7 +68,7 @@ class FakeClockCalls extends Calls {
 }
 
 export class ScriptedCluster implements Channel {
-  readonly #watch = new WatchService(() => ({ ...ORIGIN, term: 1 }) as unknown as Backend);
+  readonly #watch = new WatchService(() => ({ ...ORIGIN, term: 1 }) as unknown as Backend, new Authority(DEFAULT_AUTH_SETTINGS));
   readonly store = new TestStore({ observer: this.#watch.hub });
   readonly calls: Calls = new FakeClockCalls(this);
   readonly context = createLockContext(this.calls);

@@ -6,6 +6,7 @@ import { until } from "@quorate/test-support";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { requireLeader } from "../../src/api/pipeline/interceptors.js";
 import { Pipeline } from "../../src/api/pipeline/pipeline.js";
+import { Watch } from "../../src/protocol/gen/watch_pb.js";
 import { encodePutRequest, type PutRequest } from "../../src/protocol/index.js";
 import { GrpcCode, GrpcError } from "../../src/server/index.js";
 import { LeaderWatch } from "../../src/server/leader-watch.js";
@@ -91,7 +92,7 @@ test("a stream that wants a leader ends when there has been none for a while, an
     {
       kind: "stream",
       path: "/test.Test/Follow",
-      descriptor: null,
+      descriptor: Watch.method.watch,
       open: ({ context }) => {
         opened.push(context.path);
         return { message: () => {}, halfClosed: () => {}, drained: () => {}, ended: () => {} };

@@ -11,13 +11,13 @@ beforeAll(async () => {
 });
 afterAll(() => single.close());
 
-test("a client that gives a password is told that there are no users, each time, and the log once", async () => {
-  const text = "quorate does not have this part of etcd's API: users, roles and passwords";
-  for (const method of ["Authenticate", "Authenticate", "RoleList"]) {
-    const answer = await call(single.port, `/etcdserverpb.Auth/${method}`, frame(Buffer.alloc(0)));
+test("a client that asks for a downgrade is told each time that there is none, and the log once", async () => {
+  const text = "quorate does not have this part of etcd's API: downgrades";
+  for (let attempt = 0; attempt < 2; attempt += 1) {
+    const answer = await call(single.port, "/etcdserverpb.Maintenance/Downgrade", frame(Buffer.alloc(0)));
     expect(answer).toMatchObject({ code: GrpcCode.UNIMPLEMENTED, text });
   }
-  expect(log.splice(0)).toEqual([`a client asked for /etcdserverpb.Auth/Authenticate, and ${text}`]);
+  expect(log.splice(0)).toEqual([`a client asked for /etcdserverpb.Maintenance/Downgrade, and ${text}`]);
 });
 
 test("a client of the v2 API gets an error that it can read", async () => {

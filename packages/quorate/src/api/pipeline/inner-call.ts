@@ -1,6 +1,7 @@
 /** Calls from one service to another. They pass through the interceptors as the caller of the outer request. */
 import type { DescMethod } from "@bufbuild/protobuf";
 import { pathOf } from "../../protocol/rpc.js";
+import { admittedIdentity } from "../../store/index.js";
 import { type CallContext, mappedError } from "../../transport/context.js";
 import type { Reply } from "../../transport/grpc/frame.js";
 import type { Routes, StreamMethod } from "../../transport/grpc/router.js";
@@ -12,13 +13,15 @@ export type InnerCall = (method: DescMethod, request: Uint8Array) => Promise<Rep
 /** Returns a function that makes calls on behalf of `parent`. All of them together may take `timeoutMs`. */
 export function onBehalfOf(parent: CallContext, methods: Routes, timeoutMs = parent.timeoutMs): InnerCall {
   const { caller, metadata } = parent;
+  // A waiter for a lock outlives its token. Its permissions are still checked for every call.
+  const identity = parent.identity && admittedIdentity(parent.identity);
   const deadline = timeoutMs === null ? null : performance.now() + timeoutMs;
   return async (descriptor, request) => {
     const path = pathOf(descriptor);
     const method = methods.get(path);
     if (method === undefined) throw new GrpcError(GrpcCode.UNIMPLEMENTED, `this server has no method ${path}`);
     const remainingMs = deadline === null ? null : Math.max(0, Math.ceil(deadline - performance.now()));
-    const context: CallContext = { path, caller, metadata, timeoutMs: remainingMs, parent };
+    const context: CallContext = { path, caller, metadata, timeoutMs: remainingMs, parent, identity };
     try {
       return await (method.kind === "unary" ? method.handle(request, context) : firstResponse(method, request, context));
     } catch (error) {

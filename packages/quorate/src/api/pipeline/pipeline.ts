@@ -20,8 +20,7 @@ interface Traits {
 export type RpcEndpoint = Method &
   Traits & {
     readonly path: string;
-    /** Null only for stubs of etcd services that proto/ does not define. */
-    readonly descriptor: DescMethod | null;
+    readonly descriptor: DescMethod;
   };
 
 export type HttpEndpoint = HttpRoute & Traits;

@@ -8,7 +8,7 @@
 import type { RaftNode } from "@quorate/raft";
 import { WarningLimiter } from "@quorate/raft/tls";
 import { encodeCompactionRequest, NO_SPACE } from "../../protocol/index.js";
-import { alarmCommand, encodeCommand, type KvMachine } from "../../store/index.js";
+import { alarmCommand, commandOnBehalfOf, encodeCommand, type KvMachine, SYSTEM } from "../../store/index.js";
 import { GrpcCode, GrpcError } from "../../transport/grpc/status.js";
 import { type AutoCompaction, type CompactionSchedule, scheduleOf } from "./auto-compaction.js";
 import { freeCompacted } from "./free-compacted.js";
@@ -170,8 +170,10 @@ export class DataQuota {
   }
 
   async #compact(revision: number): Promise<void> {
+    const command = encodeCommand("compact", encodeCompactionRequest({ revision, physical: false }));
+    const hasUsers = await this.#now(({ auth }) => auth.isAvailable);
     // It does not matter if another member was faster.
-    await this.#propose(encodeCommand("compact", encodeCompactionRequest({ revision, physical: false })));
+    await this.#propose(hasUsers ? commandOnBehalfOf(SYSTEM, command) : command);
   }
 
   #raise(): Promise<void> {

@@ -4,6 +4,7 @@
 import { type WatchCreateRequest, WireWriter } from "../../protocol/index.js";
 import type { EventBatch, Interest, Watcher, WatchListener } from "../../store/index.js";
 import type { Reply } from "../../transport/grpc/frame.js";
+import type { WatchPermit } from "./watch-permit.js";
 import type { WatchService } from "./watch-service.js";
 import type { WatchStream } from "./watch-stream.js";
 
@@ -17,6 +18,7 @@ export class StreamWatcher implements WatchListener {
   private readonly stream: WatchStream;
   private readonly service: WatchService;
   private readonly watcher: Watcher;
+  private readonly permit: WatchPermit;
   private readonly fragments: boolean;
   private readonly notifies: boolean;
   /** No events were sent since the last tick. */
@@ -26,11 +28,19 @@ export class StreamWatcher implements WatchListener {
   /** Fragments that wait for the stream to drain. While there are any, the stream is full. */
   private rest: readonly Reply[] = [];
 
-  constructor(id: bigint, interest: Interest, request: WatchCreateRequest, stream: WatchStream, service: WatchService) {
+  constructor(
+    id: bigint,
+    interest: Interest,
+    request: WatchCreateRequest,
+    permit: WatchPermit,
+    stream: WatchStream,
+    service: WatchService,
+  ) {
     this.id = id;
     const writer = new WireWriter(11);
     writer.int64ExactField(2, id);
     this.idField = writer.finish();
+    this.permit = permit;
     this.stream = stream;
     this.service = service;
     this.fragments = request.fragment;
@@ -51,7 +61,8 @@ export class StreamWatcher implements WatchListener {
 
   events({ revision, pieces }: EventBatch): boolean {
     const { stream } = this;
-    if (stream.isFull) return false;
+    // These events may follow a revocation in the log. `cancelIfRevoked` is about to be called then.
+    if (stream.isFull || this.permit.denial() !== null) return false;
     const header = this.service.header(revision);
     this.quiet = false;
     if (!this.fragments || pieces.length === 1) {
@@ -80,6 +91,16 @@ export class StreamWatcher implements WatchListener {
     this.over();
     const reason = `quorate: the events of revision ${revision} do not fit into memory; watch a smaller range, or without prev_kv`;
     this.stream.respond(this.id, 0, { canceled: true, reason });
+  }
+
+  /** Called after every change to users and roles. */
+  cancelIfRevoked(): void {
+    const reason = this.permit.denial();
+    // The permission may have been gone for a moment, during which events were rejected.
+    if (reason === null) return this.resume();
+    this.service.hub.remove(this.watcher);
+    this.over();
+    this.stream.respond(this.id, this.service.hub.currentRevision, { canceled: true, reason });
   }
 
   resume(): void {

@@ -7,6 +7,7 @@
 import { Watch } from "../../protocol/gen/watch_pb.js";
 import { withHeader } from "../../protocol/index.js";
 import { WatchHub } from "../../store/index.js";
+import type { Authority } from "../auth/authority.js";
 import type { Backend } from "../backend.js";
 import type { RpcEndpoint } from "../pipeline/pipeline.js";
 import { implement } from "../pipeline/service.js";
@@ -33,6 +34,7 @@ export interface WatchOptions {
 export class WatchService {
   /** Observes the state machine. */
   readonly hub: WatchHub;
+  readonly authority: Authority;
   readonly maxWatchers: number;
   readonly progressIntervalMs: number;
   watchers = 0;
@@ -46,7 +48,8 @@ export class WatchService {
   private awake = false;
   private lastHeader: { readonly revision: number; readonly term: number; readonly bytes: Uint8Array } | null = null;
 
-  constructor(backendNow: () => Backend, options: WatchOptions = {}) {
+  constructor(backendNow: () => Backend, authority: Authority, options: WatchOptions = {}) {
+    this.authority = authority;
     this.backendNow = backendNow;
     const memoryBytes = options.memoryBytes ?? 2 ** 30;
     this.hub = new WatchHub(() => this.wake(), { revisionBytes: memoryBytes * REVISION_PART });

@@ -11,6 +11,7 @@ import type { Reply } from "../../transport/grpc/frame.js";
 import type { StreamCall, StreamListener } from "../../transport/grpc/router.js";
 import { decodeWith } from "../pipeline/decode-request.js";
 import { StreamWatcher } from "./stream-watcher.js";
+import { WatchPermit } from "./watch-permit.js";
 import type { WatchService } from "./watch-service.js";
 
 /** The watch ID of responses that concern no watcher, or all of them. */
@@ -34,10 +35,14 @@ export class WatchStream implements StreamListener {
   /** The client asked for the progress of all its watchers. */
   private asked = false;
   private timer: NodeJS.Timeout | null = null;
+  private readonly stopFollowingAuth: () => void;
 
   constructor(call: StreamCall, service: WatchService) {
     this.call = call;
     this.service = service;
+    this.stopFollowingAuth = service.authority.onChange(() => {
+      for (const each of this.watchers.values()) each.cancelIfRevoked();
+    });
   }
 
   send(message: Reply): void {
@@ -79,6 +84,7 @@ export class WatchStream implements StreamListener {
   ended(): void {
     for (const each of this.watchers.values()) each.remove();
     this.watchers.clear();
+    this.stopFollowingAuth();
     this.service.forget(this);
     this.service.waitingBytes -= this.waiting;
     this.waiting = 0;
@@ -112,7 +118,8 @@ export class WatchStream implements StreamListener {
   }
 
   private create(request: WatchCreateRequest): void {
-    const refusal = this.refusalOf(request);
+    const permit = new WatchPermit(this.service.authority, this.call.context, request);
+    const refusal = this.refusalOf(request, permit);
     const { hub } = this.service;
     if (refusal !== null) {
       this.respond(NO_WATCHER, hub.currentRevision, { created: true, canceled: true, reason: refusal });
@@ -127,13 +134,15 @@ export class WatchStream implements StreamListener {
       deletes: !request.filters.includes(WatchFilter.NODELETE),
       previous: request.prevKv,
     };
-    this.watchers.set(id, new StreamWatcher(id, interest, request, this, this.service));
+    this.watchers.set(id, new StreamWatcher(id, interest, request, permit, this, this.service));
     this.respond(id, hub.currentRevision, { created: true });
     if (request.progressNotify) this.timer ??= this.startTimer();
   }
 
-  private refusalOf(request: WatchCreateRequest): string | null {
+  private refusalOf(request: WatchCreateRequest, permit: WatchPermit): string | null {
     if (request.startRevision < 0) return "etcdserver: mvcc: required revision has been compacted";
+    const denial = permit.denial();
+    if (denial !== null) return denial;
     if (rangeOf(request.key, request.rangeEnd) === null) return "mvcc: watcher range is empty";
     if (this.watchers.has(request.watchId) && request.watchId !== 0n)
       return "mvcc: duplicate watch ID provided on the WatchStream";

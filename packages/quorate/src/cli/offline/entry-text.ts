@@ -9,12 +9,15 @@ import {
   ProtobufError,
 } from "../../protocol/index.js";
 import {
+  type AuthRecord,
   type ClusterRecord,
   CommandKind,
+  decodeAuthRecord,
   decodeClusterRecord,
   decodeLeaseExpiry,
   decodeLeaseGrant,
   decodeLeaseIds,
+  decodeOnBehalfOf,
   decodeRaisedVersion,
 } from "../../store/index.js";
 
@@ -82,9 +85,29 @@ function commandText(command: Uint8Array): string {
       const { id, renewedAt } = decodeLeaseExpiry(command, 1);
       return `lease ${hexadecimal(id)} expires, unless renewed after entry ${renewedAt}`;
     }
+    case CommandKind.onBehalfOf: {
+      const { identity, command: inner } = decodeOnBehalfOf(command);
+      return identity.user === "" ? commandText(inner) : `${commandText(inner)} as ${quotedName(identity.user)}`;
+    }
+    case CommandKind.auth:
+      return authText(decodeAuthRecord(command, 1));
     default:
       return `a command of unknown kind ${command[0] ?? "(empty)"}`;
   }
+}
+
+/** Never shows a hash. */
+function authText({ kind, name, roles, permissions }: AuthRecord): string {
+  const words = kind.replaceAll(/[A-Z]/g, (letter) => ` ${letter.toLowerCase()}`);
+  const names = [name, ...roles].filter((each) => each !== "").map(quotedName);
+  const ranges = permissions.map(
+    ({ key, rangeEnd }) => `${quoted(key)}${rangeEnd.length === 0 ? "" : ` to ${quoted(rangeEnd)}`}`,
+  );
+  return ["auth:", words, ...names, ...ranges].join(" ");
+}
+
+function quotedName(name: string): string {
+  return quoted(Buffer.from(name));
 }
 
 function recordText(record: ClusterRecord): string {

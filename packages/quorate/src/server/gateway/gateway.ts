@@ -52,7 +52,7 @@ export class Gateway {
     if (this.#options === null) return [];
     const hasPreflight = (this.#options.allowedOrigins ?? []).length > 0;
     return endpoints.flatMap((method) => {
-      if (method.kind === "http" || method.descriptor === null) return [];
+      if (method.kind === "http") return [];
       const { descriptor, path: forwardsTo } = method;
       const post: HttpEndpoint["handle"] = (_request, context) => ({
         takeOver: (request, response) => this.#serve(request, response, { method, descriptor }, forwardsTo, context),

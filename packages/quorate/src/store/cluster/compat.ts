@@ -7,7 +7,7 @@
  *
  *     record             member id                     client URLs
  *     alarm              the member's id ^ its mask    alarm:<type>:<member id in hex>; none once it is cleared
- *     announcement       the member's id ^ its mask    knows:leases:<boot>, feature-version:<version>
+ *     announcement       the member's id ^ its mask    knows:leases:<boot>, feature-version:<version>, and optionally: sealed
  *     lease checkpoint   a constant                    lease-ages:<cluster id>, then lists of <index>:<age in ms>
  *
  * Builds of feature version 2 read and write only the first URL of an announcement.
@@ -29,6 +29,7 @@ const CHECKPOINT_ID = 0x4c45_4153_4541_4745n;
 const ALARM_URL = /^alarm:(NOSPACE|CORRUPT):([0-9a-f]{1,16})$/;
 const BOOT_URL = /^knows:leases:([0-9]{1,16})$/;
 const VERSION_URL = /^feature-version:([0-9]{1,9})$/;
+const SEALED_URL = "sealed";
 
 const CHECKPOINT_PREFIX = "lease-ages:";
 const AGE = /^([0-9]{1,16}):([0-9]{1,13})$/;
@@ -42,8 +43,9 @@ export function alarmCommand({ memberId, type }: Alarm, isActive: boolean): Uint
 }
 
 /** The command by which a member announces its feature version, which must be at least 2. */
-export function announcementCommand({ memberId, boot, version }: Announcement): Uint8Array {
-  return pseudoMemberCommand(memberId ^ ANNOUNCEMENT_MASK, [`knows:leases:${boot}`, `feature-version:${version}`]);
+export function announcementCommand({ memberId, boot, version, isSealed }: Announcement): Uint8Array {
+  const urls = [`knows:leases:${boot}`, `feature-version:${version}`, ...(isSealed === true ? [SEALED_URL] : [])];
+  return pseudoMemberCommand(memberId ^ ANNOUNCEMENT_MASK, urls);
 }
 
 /** The command that stores a checkpoint. Beyond the size limit the oldest ages are left out, which only makes leases younger. */
@@ -86,7 +88,8 @@ function announcementOf({ memberId, clientUrls }: MemberAttributes): Announcemen
   const boot = BOOT_URL.exec(clientUrls[0] ?? "")?.[1];
   if (boot === undefined) return null;
   const version = VERSION_URL.exec(clientUrls[1] ?? "")?.[1] ?? FeatureVersion.leases;
-  return { memberId: memberId ^ ANNOUNCEMENT_MASK, boot: Number(boot), version: Number(version) };
+  const sealed = clientUrls[2] === SEALED_URL && { isSealed: true };
+  return { memberId: memberId ^ ANNOUNCEMENT_MASK, boot: Number(boot), version: Number(version), ...sealed };
 }
 
 function leaseCheckpointOf({ memberId, clientUrls }: MemberAttributes): LeaseCheckpoint | null {

@@ -14,6 +14,8 @@ export const FeatureVersion = {
   leases: 2,
   /** From here on, only a `raiseFeatureVersion` command raises the version, and a member that does not support it stops. */
   explicit: 3,
+  /** Users and roles. The first one that is added raises the cluster to this version. */
+  auth: 4,
 } as const;
 
 /** The highest version that this build supports. */
@@ -33,6 +35,8 @@ const REQUIRED_VERSIONS: Readonly<Record<CommandKind, number>> = {
   leaseExpire: FeatureVersion.base,
   raiseFeatureVersion: FeatureVersion.base,
   startRevision: FeatureVersion.explicit,
+  onBehalfOf: FeatureVersion.auth,
+  auth: FeatureVersion.auth,
 };
 
 /** The same table for the apply loop, indexed by a command's first byte. Exported for tests. */
@@ -51,6 +55,11 @@ export interface Announcement {
   /** The member's boot number. The statement holds for that boot only, because the next one may run an older build. */
   readonly boot: number;
   readonly version: number;
+  /**
+   * The member has replaced the start of its log with a snapshot of the `auth` version or later. An older build can then neither
+   * start in its directory nor get the state from it.
+   */
+  readonly isSealed?: boolean;
 }
 
 /** The version that a member is known to support. `boot` is its current boot number, or null if that is unknown. */

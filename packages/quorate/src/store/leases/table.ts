@@ -24,6 +24,9 @@ export interface Lease {
   readonly renewedAt: number;
   /** How many keys are attached to it. */
   readonly keyCount: number;
+  /** Bounds on the attached keys, if there are any. They do not shrink when a key is detached. */
+  readonly lowestKey: string;
+  readonly highestKey: string;
 }
 
 /**
@@ -41,6 +44,8 @@ class Held implements Lease {
   renewedAt: number;
   /** The memory of its keys, estimated. */
   keyBytes = 0;
+  lowestKey = "";
+  highestKey = "";
   private readonly sets: Set<string>[] = [];
 
   constructor(id: bigint, ttl: number, renewedAt: number) {
@@ -61,6 +66,8 @@ class Held implements Lease {
       this.sets.push(set);
     }
     set.add(key);
+    if (this.keyBytes === 0 || key < this.lowestKey) this.lowestKey = key;
+    if (this.keyBytes === 0 || key > this.highestKey) this.highestKey = key;
     this.keyBytes += KEY_BYTES + key.length;
   }
 

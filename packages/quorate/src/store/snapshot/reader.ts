@@ -3,6 +3,8 @@
 import { crc32c } from "@quorate/raft/runtime";
 import { decodeKeyValue } from "../../protocol/kv/response-codec.js";
 import { ProtobufError } from "../../protocol/wire-format.js";
+import { decodeAuthRecord } from "../auth/records.js";
+import { restoreAuthRecord } from "../auth/snapshot.js";
 import { FeatureVersion, SUPPORTED_FEATURE_VERSION } from "../cluster/feature-version.js";
 import type { ClusterState } from "../cluster/state.js";
 import { decodeAttributes, type MemberAttributes } from "../commands.js";
@@ -10,6 +12,7 @@ import { LEASE_BYTES, LEASE_RECORD, restoreLease } from "../leases/records.js";
 import type { MvccStore } from "../mvcc/mvcc.js";
 import { isValidRecord } from "../mvcc/valid-record.js";
 import {
+  AUTH_RECORD,
   CHUNK_BYTES,
   CHUNK_HEAD_BYTES,
   END,
@@ -120,6 +123,7 @@ export class SnapshotReader {
     if (left === 0) return false;
     const kind = this.buffer[start];
     if (kind === END) return this.readEnd(left);
+    if (kind === AUTH_RECORD && this.cluster.auth.isAvailable && this.count === 0) return this.readAuth(left);
     if (kind === LEASE_RECORD && this.hasLeases && this.count === 0) return this.readLease(left);
     if (kind !== VERSION_RECORD && kind !== TOMBSTONE_RECORD)
       throw new SnapshotError(`the snapshot has a record of unknown kind ${kind}`);
@@ -129,6 +133,15 @@ export class SnapshotReader {
     if (bodyEnd > this.end) return false;
     this.restoreRecord(kind === TOMBSTONE_RECORD, this.uint64(start + 1), this.view.getUint32(start + 9), bodyStart, bodyEnd);
     this.start = bodyEnd;
+    return true;
+  }
+
+  private readAuth(left: number): boolean {
+    if (left < 5) return false;
+    const end = this.start + 5 + this.view.getUint32(this.start + 1);
+    if (end > this.end) return false;
+    protobufOf(() => restoreAuthRecord(this.cluster.auth, decodeAuthRecord(this.buffer, this.start + 5, end)));
+    this.start = end;
     return true;
   }
 

@@ -7,20 +7,22 @@
  * produce the same bytes.
  *
  *     chunk     CRC-32C of the rest (4 bytes), sequence number from 0 (4), then up to 256 KiB of the stream
- *     stream    head, leases in grant order, records in revision order, end
+ *     stream    head, auth records, leases in grant order, records in revision order, end
  *     head      "quorate-kv", format (1), current revision (8), compacted revision + 1 (8), number of cluster records (4),
  *               and for each: length (4), the body of an `attributes` command
+ *     auth      4, length (4), a record of auth/records.ts
  *     lease     3, id (8), TTL in seconds (8), renewedAt (8); its keys are recovered from the records
  *     record    1 (a version) or 2 (a tombstone), revision (8), sub (4), length of the body (4), body: mvccpb.KeyValue
- *     end       255, number of records (8), not counting leases
+ *     end       255, number of records (8), not counting auth records and leases
  *
- * The format is the feature version that is needed to restore the snapshot (cluster/feature-version.ts). Format 1 has no leases.
- * Integers are unsigned and big-endian. Compacted records are omitted, and the index is rebuilt from the records.
+ * The format is the feature version that is needed to restore the snapshot (cluster/feature-version.ts). Format 1 has no leases,
+ * and auth records begin with format 4. Integers are unsigned and big-endian. Compacted records are omitted, and the index is rebuilt from the records.
  */
 
 import { encodeUtf8Lossy } from "@quorate/raft/core";
 import { crc32c } from "@quorate/raft/runtime";
 import { WireWriter } from "../../protocol/wire-format.js";
+import { type AuthRecordFields, encodeAuthRecord } from "../auth/records.js";
 import type { ClusterState, FrozenCluster } from "../cluster/state.js";
 import { encodeAttributes } from "../commands.js";
 import { type FrozenLeases, freezeLeases, leaseRecord } from "../leases/records.js";
@@ -37,6 +39,7 @@ export const CHUNK_HEAD_BYTES = 8;
 export const MAGIC = encodeUtf8Lossy("quorate-kv");
 export const VERSION_RECORD = 1;
 export const TOMBSTONE_RECORD = 2;
+export const AUTH_RECORD = 4;
 export const END = 255;
 export const HEAD_BYTES = MAGIC.length + 21;
 export const RECORD_HEAD_BYTES = 17;
@@ -61,6 +64,10 @@ export function* snapshotChunks(state: FrozenState): Generator<Uint8Array, void,
   const chunker = new Chunker();
   chunker.add(encodeHead(state));
   yield* chunker.full();
+  for (const record of state.cluster.auth) {
+    chunker.add(authRecord(record));
+    if (chunker.hasFull) yield* chunker.full();
+  }
   for (let place = 0; place < state.leases.ids.length; place += 1) {
     chunker.add(leaseRecord(state.leases, place));
     if (chunker.hasFull) yield* chunker.full();
@@ -103,6 +110,15 @@ function encodeHead(state: FrozenState): Uint8Array {
     writer.uint32(body.length);
     writer.raw(body);
   }
+  return writer.finish();
+}
+
+function authRecord(record: AuthRecordFields): Uint8Array {
+  const body = encodeAuthRecord(record);
+  const writer = new WireWriter(5 + body.length);
+  writer.byte(AUTH_RECORD);
+  writer.uint32(body.length);
+  writer.raw(body);
   return writer.finish();
 }
 

@@ -6,6 +6,7 @@
  */
 import type { Duplex } from "node:stream";
 import { callerOf } from "../caller.js";
+import type { Caller } from "../context.js";
 import { Connection } from "../index.js";
 import { type CallCounts, countsOf } from "./call-counts.js";
 import { Deadlines } from "./deadlines.js";
@@ -57,6 +58,8 @@ export interface GrpcServerOptions {
   readonly overloadError?: GrpcError;
   /** Whether responses should tell Quorate's own client to send its writes here. */
   readonly isLeader?: () => boolean;
+  /** The caller on every connection, for a socket that only trusted processes can open. */
+  readonly caller?: Caller;
 }
 
 /** The flow-control windows. The connection's window lets several requests of the maximum size be in flight. */
@@ -77,11 +80,13 @@ export class GrpcServer {
   readonly #connections = new Set<Connection<GrpcRequest>>();
   readonly #streams = new Set<OpenStream>();
   readonly #host: CallHost;
+  readonly #caller: Caller | undefined;
   #isStopping = false;
   #onLastClosed: (() => void) | null = null;
 
   constructor(options: GrpcServerOptions) {
     this.methods = new Map([...options.routes].map(([path, method]) => [path, { method, counts: countsOf(method) }]));
+    this.#caller = options.caller;
     this.#limits = { ...DEFAULT_GRPC_LIMITS, ...options.limits };
     this.#stopError = options.stopError ?? new GrpcError(GrpcCode.UNAVAILABLE, "the server is stopping");
     this.#host = {
@@ -113,7 +118,7 @@ export class GrpcServer {
 
   /** Takes over a socket that speaks HTTP/2 from its first byte (which may have been unshifted). */
   adopt(socket: Duplex): void {
-    const session = new Session(this.#host, callerOf("grpc", socket), () => {
+    const session = new Session(this.#host, this.#caller ?? callerOf("grpc", socket), () => {
       this.#connections.delete(connection);
       if (this.#connections.size === 0) this.#onLastClosed?.();
     });

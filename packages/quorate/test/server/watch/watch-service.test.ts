@@ -2,6 +2,8 @@
 
 import { until } from "@quorate/test-support";
 import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
+import { Authority } from "../../../src/api/auth/authority.js";
+import { DEFAULT_AUTH_SETTINGS } from "../../../src/api/auth/settings.js";
 import type { Backend } from "../../../src/api/backend.js";
 import { type WatchOptions, WatchService } from "../../../src/api/watch/watch-service.js";
 import { decodeWatchResponse, encodeWatchRequest, type WatchCreateRequest } from "../../../src/protocol/index.js";
@@ -44,7 +46,7 @@ function open(options: WatchOptions = {}): {
   readonly store: TestStore;
   readonly call: () => Call;
 } {
-  const service = new WatchService(() => backend, options);
+  const service = new WatchService(() => backend, new Authority(DEFAULT_AUTH_SETTINGS), options);
   const store = new TestStore({ observer: service.hub });
   store.put({ key: "before" });
   const [route] = service.routes();

@@ -67,6 +67,13 @@ export interface StateMachine {
   /** The storage of an on-disk state machine. */
   readonly durable?: DurableStorage;
   /**
+   * An index up to which the log must not be replayed by other members, for example because older versions of the program would
+   * misread it. The node promptly takes a snapshot that covers this index and compacts its log, so a member that is behind receives
+   * the snapshot instead. The barrier is in effect once `status().firstLogIndex` exceeds it. Report it after `restore` too, because
+   * the log on disk may still have those entries. Ignored for an on-disk state machine.
+   */
+  readonly logBarrier?: number;
+  /**
    * Applies committed commands in order and returns one result for each: a `Uint8Array`, or `undefined` for an empty result. The
    * caller of `propose` on this node receives the array and may modify it, so return a copy of any bytes that the state retains.
    *

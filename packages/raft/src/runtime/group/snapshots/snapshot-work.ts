@@ -81,6 +81,7 @@ export function createSnapshotWork<Machine extends StateMachine>(parts: Snapshot
   /** The estimated total bytes to write and verify, and the bytes done so far. */
   let workBytes = 0;
   let doneBytes = 0;
+  let failedAt = Number.NEGATIVE_INFINITY;
   const pace = new Pace(clock, 3, () => stopped || isAwaited || waiting.length > 0 || isBehind());
 
   const ended = (error: Error | null): void => {
@@ -201,6 +202,7 @@ export function createSnapshotWork<Machine extends StateMachine>(parts: Snapshot
     });
     taking = writing;
     const failed = (error: Error): void => {
+      failedAt = clock.now();
       writing.abort();
       ended(error);
       group.warning(`a snapshot at ${index} could not be written: ${error.message}; the log is kept and it is tried again later`);
@@ -239,15 +241,33 @@ export function createSnapshotWork<Machine extends StateMachine>(parts: Snapshot
     inTurn(step);
   }
 
+  /** See `StateMachine.logBarrier`. */
+  function barrier(): Index {
+    return host.durable === null ? (host.machine.logBarrier ?? 0) : 0;
+  }
+
+  /** After a failure, the next attempt waits for an election timeout, so that a full disk is not retried for every entry. */
+  function isDueForBarrier(): boolean {
+    const index = barrier();
+    return index > raft.snapshot.lastIncludedIndex && index <= raft.lastApplied && clock.now() - failedAt >= electionMicros;
+  }
+
+  function compactToBarrier(): void {
+    const index = barrier();
+    if (stopped || index <= raft.logStart.index || index > raft.snapshot.lastIncludedIndex) return;
+    driver.tell((core, now) => core.compact(now, index));
+  }
+
   function considerTaking(): void {
     // `take` postpones itself while the state machine is busy.
     if (host.isBusy && (postponed.length > 0 || host.durable !== null)) return;
     for (const each of postponed.splice(0)) each();
+    compactToBarrier();
     if (taking !== null && host.durable === null) {
       if (isBehind()) pace.hurry();
       return;
     }
-    if (stopped || syncing || raft.lastApplied <= raft.snapshot.lastIncludedIndex || !isDue()) return;
+    if (stopped || syncing || raft.lastApplied <= raft.snapshot.lastIncludedIndex || !(isDue() || isDueForBarrier())) return;
     if (host.durable === null) take();
     else if (!isSending()) makeDurable(host.durable);
   }
@@ -354,6 +374,9 @@ export function createSnapshotWork<Machine extends StateMachine>(parts: Snapshot
     if (taking === null) return done(nothingToTake(), null);
     waiting.push((error) => done(error, error === null ? position : null));
   }
+
+  // The log on disk may begin before the barrier of the restored state.
+  if (barrier() > raft.logStart.index && barrier() <= raft.snapshot.lastIncludedIndex) raft.compact(clock.now(), barrier());
 
   return {
     takeNow,
