@@ -1,8 +1,15 @@
-/** A backup on its way to a client that does not read it. */
+/** Maintenance/Snapshot: its formats, and clients that do not read it. */
 
-import { expect, test } from "vitest";
+import { setImmediate } from "node:timers/promises";
+import { expect, onTestFinished, test } from "vitest";
+import { MemberClient } from "../../src/client/index.js";
+import { Maintenance } from "../../src/protocol/gen/maintenance_pb.js";
+import { isBoltFile } from "../../src/store/etcd-snapshot/index.js";
+import { KvMachine } from "../../src/store/index.js";
+import type { StreamCall, StreamListener } from "../../src/transport/grpc/router.js";
+import { openSingle } from "./single.js";
 import type { Backend } from "../../src/api/backend.js";
-import { SnapshotService } from "../../src/api/maintenance/snapshot.js";
+import { MAX_ETCD_STREAMS, SnapshotService } from "../../src/api/maintenance/snapshot.js";
 import { IN_PROCESS } from "../../src/transport/context.js";
 import type { GrpcError } from "../../src/transport/grpc/status.js";
 
@@ -41,4 +48,43 @@ test("the snapshot is not kept on disk for ever for a client that has stopped re
   await letGo;
   expect(pieces).toBe(1);
   expect(failures.map(({ message }) => message)).toEqual(["quorate: the backup was not read for 0.05 seconds; take it again"]);
+});
+
+/** The file that a server sends for a request. */
+async function snapshotOf(port: number, quorateFormat: string): Promise<Buffer> {
+  using member = await MemberClient.open(`127.0.0.1:${port}`, { timeoutMs: 60_000, credentials: null });
+  const blobs: Buffer[] = [];
+  for await (const { blob } of member.stream(Maintenance.method.snapshot, { quorateFormat })) blobs.push(Buffer.from(blob));
+  return Buffer.concat(blobs);
+}
+
+test.each(["quorate", "etcd"] as const)("a server with the default format %s sends either on request", async (snapshotFormat) => {
+  const single = await openSingle(true, { snapshotFormat });
+  onTestFinished(single.close);
+  const formatOf = async (requested: string): Promise<string> => {
+    const file = await snapshotOf(single.port, requested);
+    return isBoltFile(file) ? "etcd" : file.includes("QuorateBackup") ? "quorate" : "neither";
+  };
+  expect([await formatOf(""), await formatOf("quorate"), await formatOf("etcd")]).toEqual([snapshotFormat, "quorate", "etcd"]);
+  await expect(formatOf("zip")).rejects.toThrow("the snapshot format must be");
+});
+
+test("a member sends a limited number of snapshots in etcd's format at once", async () => {
+  const service = new SnapshotService("etcd");
+  const read = async (query: (machine: KvMachine) => unknown): Promise<unknown> => query(new KvMachine());
+  const backend = { ...play().backend, node: { read }, status: () => ({ leader: null }) } as unknown as Backend;
+  const open = (): Promise<StreamListener> =>
+    new Promise((resolve, fail) => {
+      const send = (): boolean => {
+        resolve(listener);
+        return false;
+      };
+      const listener = service.open({ send, fail } as unknown as StreamCall, backend);
+      listener.message(new Uint8Array(0));
+    });
+  const streams = await Promise.all(Array.from({ length: MAX_ETCD_STREAMS }, open));
+  await expect(open()).rejects.toThrow("already sending 4 snapshots");
+  for (const stream of streams) stream.ended();
+  await setImmediate();
+  (await open()).ended();
 });

@@ -1,0 +1,22 @@
+// What the migration suites share: etcd's programs, which are built with Go, and a way to run a test file with them.
+import { spawnSync } from "node:child_process";
+import { buildGoProgramOrSkip } from "./go-program.mjs";
+
+export const NEWEST_ETCD = "3.7.5";
+
+/** @param {string} version 3.5 or newer */
+export function etcdPrograms(version) {
+  /** @param {string} name @param {string} folder */
+  const build = (name, folder) => {
+    const module = `go.etcd.io/etcd/${folder}/v3`;
+    return buildGoProgramOrSkip({ name, package: module, module, version });
+  };
+  return { etcd: build("etcd", "server"), etcdctl: build("etcdctl", "etcdctl"), etcdutl: build("etcdutl", "etcdutl") };
+}
+
+/** @param {string} name of a file in packages/quorate/test/migration @param {Readonly<Record<string, string>>} variables */
+export function runMigrationTest(name, variables) {
+  const words = ["node_modules/vitest/vitest.mjs", "run", "--reporter=verbose", `packages/quorate/test/migration/${name}.test.ts`];
+  const env = { ...process.env, TEST_TARGET: "build", ...variables };
+  process.exitCode = spawnSync(process.execPath, words, { stdio: "inherit", env }).status ?? 1;
+}
