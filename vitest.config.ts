@@ -15,6 +15,7 @@ const LONG = [
   "packages/quorate/test/embedded/{discovery,docs,node-cluster,placements,pm2,thread}.test.ts",
   "packages/quorate/test/deploy/**",
   "packages/quorate/test/discovery/{deployments,takeover}.test.ts",
+  "packages/quorate/test/migration/**",
   "packages/quorate/test/open-server.test.ts",
   "packages/quorate/test/proof/**",
   "packages/quorate/test/server/clients-{etcd3,etcdctl,etcdctl-holding,tls}.test.ts",

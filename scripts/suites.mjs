@@ -143,6 +143,16 @@ export const SUITES = {
     program: "scripts/patroni.mjs",
     synopsis: "[--only quorate,etcd] [--etcd <program>] [--postgres <directory>]",
   },
+  migration: {
+    about: "keys with history, leases and users go from etcd to Quorate and back",
+    program: "scripts/migration.mjs",
+    synopsis: "[--keys <n>]",
+  },
+  kubernetes: {
+    about: "kube-apiserver is migrated from etcd to Quorate and back, and survives a leader kill",
+    program: "scripts/kubernetes.mjs",
+    synopsis: "[--apiserver <program>]",
+  },
   h2spec: { about: "HTTP/2 conformance", program: "scripts/h2spec.mjs", synopsis: "" },
   install: {
     about: "the packages are installed from tarballs and from git, and used",

@@ -94,7 +94,12 @@ export class Cluster {
 
   /** The flags that `etcd`, `etcdutl snapshot restore` and `quorate import` have in common. */
   identityFlags({ name, directory, peerUrl }: Member): readonly string[] {
-    return [`--name=${name}`, `--data-dir=${directory}`, `--initial-cluster=${this.initialCluster}`, `--initial-advertise-peer-urls=${peerUrl}`];
+    return [
+      `--name=${name}`,
+      `--data-dir=${directory}`,
+      `--initial-cluster=${this.initialCluster}`,
+      `--initial-advertise-peer-urls=${peerUrl}`,
+    ];
   }
 
   /** Runs `etcdutl snapshot restore` or `quorate import` for every member. */
@@ -108,7 +113,11 @@ export class Cluster {
     this.children.set(member, start(this.#processes, program, ...this.identityFlags(member), ...urls, ...flags));
   }
 
-  async start(program: Program, flags: (member: Member) => readonly string[] = () => [], auth?: ConnectAuthOptions): Promise<void> {
+  async start(
+    program: Program,
+    flags: (member: Member) => readonly string[] = () => [],
+    auth?: ConnectAuthOptions,
+  ): Promise<void> {
     for (const member of this.members) this.launch(program, member, flags(member));
     await this.leader(auth);
   }

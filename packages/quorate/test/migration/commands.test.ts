@@ -53,7 +53,15 @@ test("members that were imported separately form one cluster, and a member with 
   const serve = async (member: Member): Promise<void> => {
     const { name, directory, clientUrl } = member;
     const file = input(member === stranger ? "other.db" : "good.db");
-    const out = await run(processes, QUORATE, "import", file, `--name=${name}`, `--cluster=${cluster.initialCluster}`, `--data=${directory}`);
+    const out = await run(
+      processes,
+      QUORATE,
+      "import",
+      file,
+      `--name=${name}`,
+      `--cluster=${cluster.initialCluster}`,
+      `--data=${directory}`,
+    );
     const printed = /^ {2}quorate (serve .*)$/m.exec(out)?.[1]?.split(" ") ?? [];
     cluster.children.set(member, start(processes, QUORATE, ...printed, `--client-listen=${new URL(clientUrl).host}`));
   };
@@ -62,9 +70,14 @@ test("members that were imported separately form one cluster, and a member with 
     using client = await cluster.client(member);
     return await client.rpc(KV.method.range, { key: Buffer.from(key) });
   };
-  await until(async () => (await get(first, "leased").catch(() => null))?.count === 0n, () => "the imported lease to expire");
+  await until(
+    async () => (await get(first, "leased").catch(() => null))?.count === 0n,
+    () => "the imported lease to expire",
+  );
   expect(Buffer.from((await get(second, "k0")).kvs[0]?.value ?? []).toString()).toBe("imported");
-  await cluster.children.get(first)?.waitForLine((line) => line.includes("m2 is recorded with another data directory"), "a warning");
+  await cluster.children
+    .get(first)
+    ?.waitForLine((line) => line.includes("m2 is recorded with another data directory"), "a warning");
 
   // If the stranger counted, the leader would have a quorum with it.
   await cluster.kill(second);
@@ -81,12 +94,19 @@ test("a directory and a backup export the file that was imported, and never repl
     expect(readFileSync(file).equals(readFileSync(input("good.db")))).toBe(true);
     expect(statSync(file).mode & 0o777).toBe(0o600);
   }
-  expect(await quorate("export", input("data"), input("text.db"))).toMatchObject({ code: 1, errors: expect.stringContaining("exists") });
+  expect(await quorate("export", input("data"), input("text.db"))).toMatchObject({
+    code: 1,
+    errors: expect.stringContaining("exists"),
+  });
   expect(readFileSync(input("text.db"), "utf8")).toBe("key=value\n");
 });
 
 describe("a failure leaves nothing behind", () => {
-  async function expectFailure(code: number, message: string, attempt: (output: string, folder: string) => Promise<Outcome>): Promise<void> {
+  async function expectFailure(
+    code: number,
+    message: string,
+    attempt: (output: string, folder: string) => Promise<Outcome>,
+  ): Promise<void> {
     const folder = processes.folder();
     const outcome = await attempt(join(folder, "output"), folder);
     expect(outcome).toEqual({ code, out: "", errors: expect.stringMatching(/^quorate: [^\n]*\n$/) });
@@ -102,16 +122,24 @@ describe("a failure leaves nothing behind", () => {
     ["text.db", "is not an etcd snapshot"],
     ["etcd", "is a data directory of etcd"],
     ["quorate.backup", "use quorate restore"],
-  ])("import of %s", (name, message) => expectFailure(1, message, (output) => quorate("import", input(name), `--data-dir=${output}/nested`)));
+  ])("import of %s", (name, message) =>
+    expectFailure(1, message, (output) => quorate("import", input(name), `--data-dir=${output}/nested`)),
+  );
 
   test("import of more than fits in memory", () =>
-    expectFailure(1, "--memory-bytes", (output) => quorate("import", input("large.db"), `--data=${output}`, "--memory-bytes=50000000")));
+    expectFailure(1, "--memory-bytes", (output) =>
+      quorate("import", input("large.db"), `--data=${output}`, "--memory-bytes=50000000"),
+    ));
 
   test("import for a member that the cluster does not list", () =>
-    expectFailure(2, "must list this member", (output) => quorate("import", input("good.db"), `--data=${output}`, "--initial-cluster=a=http://a:1")));
+    expectFailure(2, "must list this member", (output) =>
+      quorate("import", input("good.db"), `--data=${output}`, "--initial-cluster=a=http://a:1"),
+    ));
 
   test("restore of an etcd snapshot", () =>
-    expectFailure(1, "use quorate import", (output) => quorate("restore", input("good.db"), "--name=a", "--cluster=a=a:1", `--data=${output}`)));
+    expectFailure(1, "use quorate import", (output) =>
+      quorate("restore", input("good.db"), "--name=a", "--cluster=a=a:1", `--data=${output}`),
+    ));
 
   // A limit on the size of files fails a write halfway, as a full disk does.
   const limited = (...words: readonly string[]): Promise<Outcome> =>

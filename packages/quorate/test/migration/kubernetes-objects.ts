@@ -13,7 +13,12 @@ const WIDGET_DEFINITION = {
     scope: "Namespaced",
     names: { kind: "Widget", plural: "widgets" },
     versions: [
-      { name: "v1", served: true, storage: true, schema: { openAPIV3Schema: { type: "object", "x-kubernetes-preserve-unknown-fields": true } } },
+      {
+        name: "v1",
+        served: true,
+        storage: true,
+        schema: { openAPIV3Schema: { type: "object", "x-kubernetes-preserve-unknown-fields": true } },
+      },
     ],
   },
 };
@@ -30,15 +35,26 @@ const KINDS: readonly Kind[] = [
   { api: "/api/v1", plural: "services", fields: (name) => ({ spec: { selector: { name }, ports: [{ port: 80 }] } }) },
   { api: "/api/v1", plural: "serviceaccounts", fields: () => ({}) },
   // The API server attaches events to etcd leases.
-  { api: "/api/v1", plural: "events", fields: (name) => ({ involvedObject: { kind: "Service", namespace: NAMESPACE, name }, reason: "Created" }) },
+  {
+    api: "/api/v1",
+    plural: "events",
+    fields: (name) => ({ involvedObject: { kind: "Service", namespace: NAMESPACE, name }, reason: "Created" }),
+  },
   {
     api: "/apis/apps/v1",
     plural: "deployments",
     fields: (name) => ({
-      spec: { selector: { matchLabels: { name } }, template: { metadata: { labels: { name } }, spec: { containers: [{ name, image: "app" }] } } },
+      spec: {
+        selector: { matchLabels: { name } },
+        template: { metadata: { labels: { name } }, spec: { containers: [{ name, image: "app" }] } },
+      },
     }),
   },
-  { api: "/apis/example.com/v1", plural: "widgets", fields: (_name, size) => ({ apiVersion: "example.com/v1", kind: "Widget", spec: { size } }) },
+  {
+    api: "/apis/example.com/v1",
+    plural: "widgets",
+    fields: (_name, size) => ({ apiVersion: "example.com/v1", kind: "Widget", spec: { size } }),
+  },
 ];
 
 /** The lists that are compared. They include objects that the API server creates itself. */

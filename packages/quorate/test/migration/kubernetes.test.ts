@@ -84,22 +84,31 @@ describe.skipIf(GIVEN === undefined)("kube-apiserver", { timeout: 600_000 }, () 
       while (created.length < wanted) {
         const [name, began] = [`${label}-${created.length}`, performance.now()];
         // A write whose response was lost may have succeeded, and its retry is then a conflict.
-        const isStored = async (): Promise<boolean> => [201, 409].includes((await api.call("POST", CONFIG_MAPS, { metadata: { name } })).status);
+        const isStored = async (): Promise<boolean> =>
+          [201, 409].includes((await api.call("POST", CONFIG_MAPS, { metadata: { name } })).status);
         await until(isStored, () => `${name} to be created`, 120_000, 100);
         longestMs = Math.max(longestMs, performance.now() - began);
         created.push(name);
       }
     })();
-    await until(() => created.length >= WRITES_PER_PHASE, () => "the first writes");
+    await until(
+      () => created.length >= WRITES_PER_PHASE,
+      () => "the first writes",
+    );
     const leader = await cluster.leader();
     await cluster.kill(leader);
     wanted = created.length + WRITES_PER_PHASE;
     await writing;
     const seen = (): readonly string[] => watch.names.filter((name) => name.startsWith(label));
-    await until(() => seen().length >= created.length, () => `the watch to deliver ${created.length} objects, not ${seen().length}`);
+    await until(
+      () => seen().length >= created.length,
+      () => `the watch to deliver ${created.length} objects, not ${seen().length}`,
+    );
     expect({ names: seen(), isOpen: watch.isOpen() }).toEqual({ names: created, isOpen: true });
     watch.close();
-    console.log(`${label}: ${created.length} writes and watch events across the leader kill; the slowest took ${Math.round(longestMs)} ms`);
+    console.log(
+      `${label}: ${created.length} writes and watch events across the leader kill; the slowest took ${Math.round(longestMs)} ms`,
+    );
     cluster.launch(label === "quorate" ? QUORATE_ETCD : [etcd], leader, kubeadmFlags(leader));
     await cluster.leader();
   }

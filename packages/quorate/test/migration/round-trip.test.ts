@@ -47,7 +47,11 @@ async function fill(client: MemberClient, keys: number): Promise<void> {
   const inParallel = async (write: (batch: number, numbers: readonly number[]) => Promise<unknown>): Promise<void> => {
     const left = batches.values();
     const writer = async (): Promise<void> => {
-      for (const batch of left) await write(batch, Array.from({ length: KEYS_PER_TXN }, (_, place) => batch * KEYS_PER_TXN + place));
+      for (const batch of left)
+        await write(
+          batch,
+          Array.from({ length: KEYS_PER_TXN }, (_, place) => batch * KEYS_PER_TXN + place),
+        );
     };
     await Promise.all(Array.from({ length: WRITERS }, writer));
   };
@@ -71,7 +75,10 @@ async function addUsers(client: MemberClient): Promise<void> {
     await client.rpc(Auth.method.userGrantRole, { user: name, role: name });
   }
   await client.rpc(Auth.method.userAdd, { name: "certificate-only", options: { noPassword: true } });
-  await client.rpc(Auth.method.roleGrantPermission, { name: READER.user, perm: { key: utf8("/data/1/"), rangeEnd: utf8("/data/10") } });
+  await client.rpc(Auth.method.roleGrantPermission, {
+    name: READER.user,
+    perm: { key: utf8("/data/1/"), rangeEnd: utf8("/data/10") },
+  });
   await client.rpc(Auth.method.authEnable, {});
 }
 
@@ -106,7 +113,7 @@ async function expectPermissions(cluster: Cluster): Promise<void> {
   expect(await reader.rpc(KV.method.range, { key: keyOf(11) })).toMatchObject({ count: 1n });
   await expect(reader.rpc(KV.method.range, { key: keyOf(12) })).rejects.toThrow("permission denied");
   await expect(reader.rpc(KV.method.put, { key: keyOf(11) })).rejects.toThrow("permission denied");
-  await expect(impostor.rpc(KV.method.range, { key: keyOf(11) })).rejects.toThrow("authentication failed");
+  await expect(impostor.rpc(KV.method.range, { key: keyOf(11) })).rejects.toThrow("the password is wrong");
   await expect(anonymous.rpc(KV.method.range, { key: keyOf(11) })).rejects.toThrow("user name is empty");
 }
 
@@ -123,54 +130,60 @@ async function expectWritable(cluster: Cluster): Promise<void> {
 for (const { etcd, etcdctl, etcdutl, keys, members } of CASES) {
   const version = versionOf(etcd);
   if (version === undefined) console.log(`skipped: ${etcd} is not installed`);
-  test.skipIf(version === undefined)(`${keys} keys go from etcd ${version} to Quorate and back`, { timeout: 1_800_000 }, async () => {
-    const folder = processes.folder();
-    const [fromEtcd, exported, saved] = [join(folder, "etcd.db"), join(folder, "exported.db"), join(folder, "saved.db")];
-    const login = `--user=${ROOT.user}:${ROOT.password}`;
-    const hasAuthStatus = version?.startsWith("3.4.") === false;
-    const times: string[] = [];
-    const timed = async (step: string, work: () => Promise<unknown>, runs = 1): Promise<void> => {
-      const began = performance.now();
-      await work();
-      times.push(`${step} ${((performance.now() - began) / runs / 1000).toFixed(1)} s`);
-    };
+  test.skipIf(version === undefined)(
+    `${keys} keys go from etcd ${version} to Quorate and back`,
+    { timeout: 1_800_000 },
+    async () => {
+      const folder = processes.folder();
+      const [fromEtcd, exported, saved] = [join(folder, "etcd.db"), join(folder, "exported.db"), join(folder, "saved.db")];
+      const login = `--user=${ROOT.user}:${ROOT.password}`;
+      const hasAuthStatus = version?.startsWith("3.4.") === false;
+      const times: string[] = [];
+      const timed = async (step: string, work: () => Promise<unknown>, runs = 1): Promise<void> => {
+        const began = performance.now();
+        await work();
+        times.push(`${step} ${((performance.now() - began) / runs / 1000).toFixed(1)} s`);
+      };
 
-    const original = await Cluster.plan(processes, 1);
-    await original.start([etcd], () => ETCD_FLAGS);
-    using writer = await original.client(original.first);
-    await fill(writer, keys);
-    await addUsers(writer);
-    const expected = await stateOf(original, original.first, hasAuthStatus);
-    expect(expected).toMatchObject({ count: BigInt(Math.ceil(keys / KEYS_PER_TXN) * 99 + 1), lease: { keys: { length: 89 } } });
-    const expectSame = async (cluster: Cluster): Promise<void> => {
-      for (const member of cluster.members) expect(await stateOf(cluster, member, hasAuthStatus)).toEqual(expected);
-      await expectPermissions(cluster);
-    };
-    await run(processes, [etcdctl], `--endpoints=${original.first.clientUrl}`, login, "snapshot", "save", fromEtcd);
-    await original.stop();
+      const original = await Cluster.plan(processes, 1);
+      await original.start([etcd], () => ETCD_FLAGS);
+      using writer = await original.client(original.first);
+      await fill(writer, keys);
+      await addUsers(writer);
+      const expected = await stateOf(original, original.first, hasAuthStatus);
+      expect(expected).toMatchObject({ count: BigInt(Math.ceil(keys / KEYS_PER_TXN) * 99 + 1), lease: { keys: { length: 89 } } });
+      const expectSame = async (cluster: Cluster): Promise<void> => {
+        for (const member of cluster.members) expect(await stateOf(cluster, member, hasAuthStatus)).toEqual(expected);
+        await expectPermissions(cluster);
+      };
+      await run(processes, [etcdctl], `--endpoints=${original.first.clientUrl}`, login, "snapshot", "save", fromEtcd);
+      await original.stop();
 
-    const quorate = await Cluster.plan(processes, members);
-    await timed("import", () => quorate.restore([...QUORATE, "import"], fromEtcd), members);
-    await quorate.start([...QUORATE, "etcd"], () => [], ROOT);
-    await expectSame(quorate);
-    const { clientUrl } = quorate.first;
-    await timed("export", () => run(processes, QUORATE, "export", clientUrl, exported, login));
-    await run(processes, [etcdctl], `--endpoints=${clientUrl}`, login, "snapshot", "save", saved);
-    await expectWritable(quorate);
-    await quorate.stop();
-    // `snapshot status` runs bbolt's consistency check, and hashes every bucket.
-    const statusOf = (file: string): Promise<string> => run(processes, [etcdutl], "snapshot", "status", file);
-    expect(await statusOf(saved)).toBe(await statusOf(exported));
+      const quorate = await Cluster.plan(processes, members);
+      await timed("import", () => quorate.restore([...QUORATE, "import"], fromEtcd), members);
+      await quorate.start([...QUORATE, "etcd"], () => [], ROOT);
+      await expectSame(quorate);
+      const { clientUrl } = quorate.first;
+      await timed("export", () => run(processes, QUORATE, "export", clientUrl, exported, login));
+      await run(processes, [etcdctl], `--endpoints=${clientUrl}`, login, "snapshot", "save", saved);
+      await expectWritable(quorate);
+      await quorate.stop();
+      // `snapshot status` runs bbolt's consistency check, and hashes every bucket.
+      const statusOf = (file: string): Promise<string> => run(processes, [etcdutl], "snapshot", "status", file);
+      expect(await statusOf(saved)).toBe(await statusOf(exported));
 
-    const back = await Cluster.plan(processes, members);
-    await timed("etcd's restore", () => back.restore([etcdutl, "snapshot", "restore"], exported), members);
-    await back.start([etcd], () => ETCD_FLAGS, ROOT);
-    await expectSame(back);
-    await expectWritable(back);
-    await back.stop();
-    await statusOf(join(back.first.directory, "member/snap/db"));
+      const back = await Cluster.plan(processes, members);
+      await timed("etcd's restore", () => back.restore([etcdutl, "snapshot", "restore"], exported), members);
+      await back.start([etcd], () => ETCD_FLAGS, ROOT);
+      await expectSame(back);
+      await expectWritable(back);
+      await back.stop();
+      await statusOf(join(back.first.directory, "member/snap/db"));
 
-    const sizes = [fromEtcd, exported].map((file) => (statSync(file).size / 1e6).toFixed(0));
-    console.log(`etcd ${version}, ${keys} keys: ${times.join(", ")}; the snapshot has ${sizes[0]} MB, the export ${sizes[1]} MB`);
-  });
+      const sizes = [fromEtcd, exported].map((file) => (statSync(file).size / 1e6).toFixed(0));
+      console.log(
+        `etcd ${version}, ${keys} keys: ${times.join(", ")}; the snapshot has ${sizes[0]} MB, the export ${sizes[1]} MB`,
+      );
+    },
+  );
 }

@@ -2,16 +2,16 @@
 
 import { setImmediate } from "node:timers/promises";
 import { expect, onTestFinished, test } from "vitest";
+import type { Backend } from "../../src/api/backend.js";
+import { MAX_ETCD_STREAMS, SnapshotService } from "../../src/api/maintenance/snapshot.js";
 import { MemberClient } from "../../src/client/index.js";
 import { Maintenance } from "../../src/protocol/gen/maintenance_pb.js";
 import { isBoltFile } from "../../src/store/etcd-snapshot/index.js";
 import { KvMachine } from "../../src/store/index.js";
-import type { StreamCall, StreamListener } from "../../src/transport/grpc/router.js";
-import { openSingle } from "./single.js";
-import type { Backend } from "../../src/api/backend.js";
-import { MAX_ETCD_STREAMS, SnapshotService } from "../../src/api/maintenance/snapshot.js";
 import { IN_PROCESS } from "../../src/transport/context.js";
+import type { StreamCall, StreamListener } from "../../src/transport/grpc/router.js";
 import type { GrpcError } from "../../src/transport/grpc/status.js";
+import { openSingle } from "./single.js";
 
 /** What the stream uses of a node: a backup without end, and whether its file is still held. */
 function play(): { readonly backend: Backend; readonly letGo: Promise<void> } {
@@ -72,7 +72,7 @@ test.each(["quorate", "etcd"] as const)("a server with the default format %s sen
 test("a member sends a limited number of snapshots in etcd's format at once", async () => {
   const service = new SnapshotService("etcd");
   const read = async (query: (machine: KvMachine) => unknown): Promise<unknown> => query(new KvMachine());
-  const backend = { ...play().backend, node: { read }, status: () => ({ leader: null }) } as unknown as Backend;
+  const backend = { clusterId: 1n, memberId: 1n, term: 1, node: { read }, status: () => ({ leader: null }) } as unknown as Backend;
   const open = (): Promise<StreamListener> =>
     new Promise((resolve, fail) => {
       const send = (): boolean => {

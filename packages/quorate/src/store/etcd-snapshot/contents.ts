@@ -14,7 +14,7 @@ export interface StoreContents {
 
 export function contentsOf(machine: KvMachine): StoreContents {
   const { currentRevision: revision, compactedRevision, index, tombstones, leases } = machine.mvcc;
-  const { users, roles, enabled } = NO_AUTH;
+  const { users, roles, enabled } = machine.auth.toData();
   const keys = index.size - tombstones;
   return {
     revision,
@@ -26,4 +26,3 @@ export function contentsOf(machine: KvMachine): StoreContents {
     authEnabled: enabled,
   };
 }
-export const NO_AUTH = { users: [], roles: [], enabled: false, revision: 1 };

@@ -8,7 +8,6 @@ import { STEP_KEYS, type Steps } from "../steps.js";
 import { authBuckets } from "./auth-buckets.js";
 import { type BoltEntry, compareBytes } from "./bolt-format.js";
 import { type BoltBuckets, type BoltFile, planningBoltFile } from "./bolt-writer.js";
-import { NO_AUTH } from "./contents.js";
 import { encodeAlarm, encodeLease, encodeRevision, encodeUint64, MEMBERSHIP_BUCKETS, MetaKey } from "./schema.js";
 
 /**
@@ -24,7 +23,7 @@ export function exportingToEtcd(machine: KvMachine): Steps<BoltFile> {
   const alarms = machine.alarms.filter(({ type }) => type === "CORRUPT").map(encodeAlarm);
   return planning(freezeLeases(leases), {
     ...Object.fromEntries(MEMBERSHIP_BUCKETS.map((name) => [name, () => []])),
-    ...authBuckets(NO_AUTH),
+    ...authBuckets(machine.auth.toData()),
     alarm: () => alarms.sort(compareBytes).map((key) => ({ key, value: new Uint8Array(0) })),
     key: () => keyEntries(view, currentRevision, compactedRevision),
     meta: () => metaEntries(compactedRevision),

@@ -96,8 +96,14 @@ class Load {
 
   private loadAuth(): void {
     const auth = readAuth(this.file);
-    if (auth.enabled || auth.users.length > 0 || auth.roles.length > 0)
-      throw new EtcdSnapshotError("has users or roles, which this version cannot import");
+    try {
+      this.machine.importAuth(auth);
+    } catch (error) {
+      if (!(error instanceof RangeError)) throw error;
+      throw new EtcdSnapshotError(
+        `has users or roles that cannot be imported (${error.message}): correct that in etcd, and take a new snapshot`,
+      );
+    }
   }
 
   private loadAlarms(): void {

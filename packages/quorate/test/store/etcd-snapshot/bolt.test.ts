@@ -80,7 +80,11 @@ describe("a corrupt file", () => {
     ["an absurd value length", (file) => file.writeUInt32LE(0xffff_ffff, leaf + 28), "impossible position or length"],
     ["a zeroed page", (file) => file.fill(0, leaf, leaf + PAGE), "has the header of another page"],
     ["an absurd number of pages", (file) => changeMeta(file, 1, Meta.pages, 2n ** 60n), "is truncated"],
-    ["two bad meta checksums", (file) => [0, PAGE].map((at) => file.writeUInt8(9, at + Meta.root + 1)), "neither of its two meta"],
+    [
+      "two bad meta checksums",
+      (file) => [0, PAGE].map((at) => file.writeUInt8(9, at + Meta.root + 1)),
+      "neither of its two meta",
+    ],
     ["the other byte order", (file) => [0, PAGE].map((at) => file.subarray(at + 16, at + 20).reverse()), "big-endian"],
   ])("is refused with %s", (_name, damage, message) => {
     const file = Buffer.from(intact);

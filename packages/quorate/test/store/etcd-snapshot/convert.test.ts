@@ -28,7 +28,9 @@ function observed(machine: KvMachine): object {
   const revisions = Array.from({ length: currentRevision + 1 }, (_, revision) =>
     machine.range(rangeRequest({ key: "\0", rangeEnd: "\0", revision })),
   );
-  const leases = new Map(Array.from(machine.leases.all(), ({ id, ttl }) => [id, { ttl, keys: new Set(machine.leases.keysOf(id)) }]));
+  const leases = new Map(
+    Array.from(machine.leases.all(), ({ id, ttl }) => [id, { ttl, keys: new Set(machine.leases.keysOf(id)) }]),
+  );
   return { currentRevision, compactedRevision, revisions, hash: inOneGo(machine.hashingHistory(0)), leases };
 }
 
@@ -54,10 +56,22 @@ describe("a round trip", () => {
     const key = fc.constantFrom("a", "b", "c", "\0\xff");
     const lease = fc.constantFrom(1n, -1n, 2n ** 32n, -(2n ** 63n));
     const operation = fc.oneof(
-      fc.tuple(key, fc.string(), fc.option(lease, { nil: 0n, freq: 2 })).map(([key, value, lease]) => (store: TestStore) => store.put({ key, value, lease })),
+      fc.tuple(key, fc.string(), fc.option(lease, { nil: 0n, freq: 2 })).map(
+        ([key, value, lease]) =>
+          (store: TestStore) =>
+            store.put({ key, value, lease }),
+      ),
       key.map((key) => (store: TestStore) => store.put({ key })),
-      fc.tuple(key, fc.constantFrom("", "z")).map(([key, rangeEnd]) => (store: TestStore) => store.delete({ key, rangeEnd })),
-      fc.tuple(lease, fc.nat(99)).map(([id, ttl]) => (store: TestStore) => store.grant(id, ttl + 1)),
+      fc.tuple(key, fc.constantFrom("", "z")).map(
+        ([key, rangeEnd]) =>
+          (store: TestStore) =>
+            store.delete({ key, rangeEnd }),
+      ),
+      fc.tuple(lease, fc.nat(99)).map(
+        ([id, ttl]) =>
+          (store: TestStore) =>
+            store.grant(id, ttl + 1),
+      ),
       lease.map((id) => (store: TestStore) => store.revoke(id)),
       fc.nat(5).map((back) => (store: TestStore) => store.compact(Math.max(0, store.machine.currentRevision - back))),
     );
@@ -81,10 +95,28 @@ describe("a round trip", () => {
       { type: 0, key: bytes("a"), rangeEnd: NOTHING },
       { type: 2, key: bytes("b"), rangeEnd: bytes("\0") },
     ];
-    const user = (name: string, roles: readonly string[]) => ({ name, passwordHash: bytes(`hash ${roles.length}`), noPassword: false, roles });
+    const user = (name: string, roles: readonly string[]) => ({
+      name,
+      passwordHash: bytes(`hash ${roles.length}`),
+      noPassword: false,
+      roles,
+    });
     // UTF-8 and UTF-16 order the last two names differently.
-    const users = [{ ...user("cert", []), passwordHash: NOTHING, noPassword: true }, user("root", ["r", "root"]), user("ｚ", ["r"]), user("😀", [])];
-    const auth: AuthData = { enabled: true, revision: 77, users, roles: [{ name: "r", permissions }, { name: "root", permissions: [] }] };
+    const users = [
+      { ...user("cert", []), passwordHash: NOTHING, noPassword: true },
+      user("root", ["r", "root"]),
+      user("ｚ", ["r"]),
+      user("😀", []),
+    ];
+    const auth: AuthData = {
+      enabled: true,
+      revision: 77,
+      users,
+      roles: [
+        { name: "r", permissions },
+        { name: "root", permissions: [] },
+      ],
+    };
     const { machine } = sample();
     machine.importAuth(auth);
     const copy = imported(exported(machine)).machine.auth.toData();
@@ -128,7 +160,9 @@ describe("an import", () => {
   const meta = (name: string, value: Uint8Array) => ({ key: bytes(name), value });
 
   test("finishes a compaction that etcd had only scheduled", () => {
-    const file = changed(() => ({ meta: [meta("finishedCompactRev", encodeRevision(2)), meta("scheduledCompactRev", encodeRevision(5))] }));
+    const file = changed(() => ({
+      meta: [meta("finishedCompactRev", encodeRevision(2)), meta("scheduledCompactRev", encodeRevision(5))],
+    }));
     const store = sample();
     store.compact(5);
     expect(observed(imported(file).machine)).toEqual(observed(store.machine));
@@ -152,7 +186,9 @@ describe("an import", () => {
   });
 
   test("reports a NOSPACE alarm and an unknown bucket", () => {
-    const { machine, warnings } = imported(changed(() => ({ alarm: [{ key: Uint8Array.of(8, 1, 16, 1), value: NOTHING }], other: [] })));
+    const { machine, warnings } = imported(
+      changed(() => ({ alarm: [{ key: Uint8Array.of(8, 1, 16, 1), value: NOTHING }], other: [] })),
+    );
     expect(machine.alarms).toEqual([]);
     expect(warnings).toEqual([expect.stringContaining('["other"]'), expect.stringContaining("NOSPACE")]);
   });
@@ -160,10 +196,19 @@ describe("an import", () => {
   test.each<[string, (contents: Contents) => Contents, string]>([
     ["a newer storage version", () => ({ meta: [meta("storageVersion", bytes("3.8.0"))] }), 'storage version "3.8.0"'],
     ["a revision beyond the limit", () => ({ meta: [meta("finishedCompactRev", encodeRevision(2 ** 53))] }), "only up to"],
-    ["a record at another revision", ({ key = [] }) => ({ key: key.slice(0, 1).map(({ value }) => ({ key: encodeRevision(9), value })) }), "contradicts itself"],
+    [
+      "a record at another revision",
+      ({ key = [] }) => ({ key: key.slice(0, 1).map(({ value }) => ({ key: encodeRevision(9), value })) }),
+      "contradicts itself",
+    ],
     ["a malformed record", () => ({ key: [{ key: encodeRevision(2), value: Uint8Array.of(10, 99) }] }), "a record is malformed"],
-    ["a lease without an ID", () => ({ lease: [{ key: encodeUint64(0n), value: encodeLease({ id: 0n, ttl: 5 }) }] }), "impossible lease"],
+    [
+      "a lease without an ID",
+      () => ({ lease: [{ key: encodeUint64(0n), value: encodeLease({ id: 0n, ttl: 5 }) }] }),
+      "impossible lease",
+    ],
     ["an unreadable auth flag", () => ({ auth: [meta("authEnabled", Uint8Array.of(3))] }), "authentication settings"],
+    ["authentication without a root user", () => ({ auth: [meta("authEnabled", Uint8Array.of(1))] }), "there is no root user"],
     ["a name that is not UTF-8", () => ({ authUsers: [meta("\xff", NOTHING)] }), "not valid UTF-8"],
   ])("refuses %s", (_name, change, message) => {
     expect(() => imported(changed(change))).toThrow(message);
