@@ -1,0 +1,170 @@
+/** The listeners and the TLS restrictions of `quorate etcd`, on a server in this process. */
+import { execFileSync } from "node:child_process";
+import { X509Certificate } from "node:crypto";
+import { readFileSync, writeFileSync } from "node:fs";
+import { request as httpRequest } from "node:http";
+import { request as httpsRequest, type RequestOptions } from "node:https";
+import { join } from "node:path";
+import { askClusterId } from "@quorate/raft";
+import { type Certificate, CertificateFolder, freePorts, hasOpenssl, Processes } from "@quorate/test-support";
+import { afterAll, afterEach, beforeEach, describe, expect, it, onTestFinished } from "vitest";
+import { ensureSelfSigned, selfSignedFiles } from "../../../src/cli/etcd/self-signed.js";
+import { openServer } from "../../../src/server/index.js";
+import { flags, get, put } from "./members.js";
+import { settingsOf } from "./settings-of.js";
+
+let processes: Processes;
+let folder: string;
+let [port, otherPort, peerPort] = [0, 0, 0];
+
+beforeEach(async () => {
+  processes = new Processes();
+  folder = processes.folder();
+  [port = 0, otherPort = 0, peerPort = 0] = await freePorts(3);
+});
+afterEach(() => processes.endAll());
+
+async function open(values: Parameters<typeof flags>[0], peerScheme = "http") {
+  const address = `127.0.0.1:${peerPort}`;
+  const common = { "data-dir": folder, "advertise-client-urls": "http://a:1", "listen-peer-urls": `${peerScheme}://${address}` };
+  const { options, extras } = await settingsOf(flags({ ...common, ...values }));
+  const server = await openServer({ ...options, name: "a", cluster: [{ name: "a", address }] }, { ...extras, warn: () => {} });
+  onTestFinished(() => server.close());
+  await server.ready;
+  return server;
+}
+
+/** The status and the body of GET /health, or the code of the error. */
+function health(options: RequestOptions, send = httpRequest): Promise<string> {
+  return new Promise((resolve) => {
+    send({ host: "127.0.0.1", path: "/health", agent: false, ...options }, (response) => {
+      void response.toArray().then((chunks) => resolve(`${response.statusCode} ${chunks.join("")}`));
+    })
+      .on("error", (error: NodeJS.ErrnoException) => resolve(error.code ?? error.message))
+      .end();
+  });
+}
+
+describe("listeners", () => {
+  it("serves gRPC and HTTP at different addresses, one of them a Unix socket", async () => {
+    const socketPath = join(folder, "socket");
+    await open({
+      "listen-client-urls": `http://localhost:${port}`,
+      "listen-client-http-urls": `http://127.0.0.1:${otherPort},unix://${socketPath}`,
+    });
+    await put({ port }, "k", "v");
+    expect(await health({ port })).toMatch(/^404/);
+    expect(await health({ port: otherPort })).toMatch(/^200/);
+    expect(await health({ socketPath })).toMatch(/^200/);
+    await expect(get({ port: otherPort }, "k")).rejects.toThrow();
+  });
+
+  it("releases the other addresses and keeps the file if a socket's path is taken", async () => {
+    const path = join(folder, "file");
+    writeFileSync(path, "kept");
+    const url = `http://127.0.0.1:${port}`;
+    await expect(open({ "listen-client-urls": url, "listen-metrics-urls": `unix://${path}` })).rejects.toThrow(
+      "choose another address with --listen-metrics-urls",
+    );
+    expect([await health({ port }), readFileSync(path, "utf8")]).toEqual(["ECONNREFUSED", "kept"]);
+  });
+
+  it("accepts plaintext only at the addresses that list it, and keeps a generated certificate", async () => {
+    const files = selfSignedFiles(folder);
+    ensureSelfSigned(files, ["127.0.0.1", "::1", "fd00:1::ffff:1.2.3.4", "localhost"], 30);
+    const ca = readFileSync(files.certFile);
+    expect(new X509Certificate(ca).subjectAltName).toBe(
+      "IP Address:127.0.0.1, IP Address:0:0:0:0:0:0:0:1, IP Address:FD00:1:0:0:0:FFFF:102:304, DNS:localhost",
+    );
+    ensureSelfSigned(files, ["other"], 1);
+    const urls = `https://127.0.0.1:${port},https://127.0.0.1:${otherPort},http://127.0.0.1:${otherPort}`;
+    await open({ "listen-client-urls": urls, "auto-tls": true });
+    const results = [port, otherPort].flatMap((each) => [health({ port: each, ca }, httpsRequest), health({ port: each })]);
+    expect((await Promise.all(results)).map((result) => result.slice(0, 3))).toEqual(["200", "400", "200", "200"]);
+  });
+});
+
+describe.skipIf(!hasOpenssl)("TLS restrictions", () => {
+  const certificates = new CertificateFolder();
+  afterAll(() => certificates.remove());
+  let issued: Readonly<Record<"node" | "other" | "below", Certificate> & { intermediate: string }> | undefined;
+  function issue(): NonNullable<typeof issued> {
+    if (issued !== undefined) return issued;
+    const authority = certificates.authority("ca");
+    const middle = authority.below("middle");
+    const below = middle.issue("below");
+    issued = {
+      node: authority.issue("node"),
+      other: authority.issue("other", { names: "DNS:other" }),
+      below: { ...below, certFile: certificates.join("chain.crt", below.certFile, middle.certFile) },
+      intermediate: middle.certFile,
+    };
+    return issued;
+  }
+
+  const filesFor = (prefix: string) => {
+    const { certFile, keyFile, trustedCaFile } = issue().node;
+    return { [`${prefix}cert-file`]: certFile, [`${prefix}key-file`]: keyFile, [`${prefix}trusted-ca-file`]: trustedCaFile };
+  };
+  const openWithTls = (values: Parameters<typeof flags>[0]) =>
+    open({ "listen-client-urls": `https://127.0.0.1:${port}`, ...filesFor(""), ...values });
+  const healthAs = ({ certFile, keyFile }: Certificate, options: RequestOptions = {}): Promise<string> => {
+    const [cert, key, ca] = [certFile, keyFile, issue().node.trustedCaFile].map((file) => readFileSync(file));
+    return health({ port, cert, key, ca, ...options }, httpsRequest);
+  };
+
+  /** Writes a list that revokes these certificates. */
+  function revoke(format: "PEM" | "DER", ...certFiles: readonly string[]): string {
+    const [index = "", configuration = "", list = ""] = ["index", "ca.cnf", "crl"].map((name) => join(folder, name));
+    const serials = certFiles.map((file) => new X509Certificate(readFileSync(file)).serialNumber);
+    writeFileSync(index, serials.map((serial) => `R\t491231000000Z\t200101000000Z\t${serial}\tunknown\t/CN=${serial}\n`).join(""));
+    writeFileSync(configuration, `[ca]\ndefault_ca=own\n[own]\ndatabase=${index}\ndefault_md=sha256\ndefault_crl_days=1\n`);
+    const signer = ["-cert", join(certificates.path, "ca.crt"), "-keyfile", join(certificates.path, "ca.key")];
+    const input = execFileSync("openssl", ["ca", "-gencrl", "-config", configuration, ...signer], { stdio: "pipe" });
+    writeFileSync(list, execFileSync("openssl", ["crl", "-outform", format], { input }));
+    return list;
+  }
+
+  it("rejects revoked certificates and issuers as the list changes, and everybody while it is damaged", async () => {
+    const { node, other, below, intermediate } = issue();
+    const list = revoke("PEM");
+    await openWithTls({ "client-crl-file": list });
+    const results = (): Promise<string[]> => Promise.all([node, other, below].map((client) => healthAs(client)));
+    const [accepted, revoked, unchecked] = [/^200/, /^403.*is revoked/, /^403.*cannot be checked/].map((text): unknown => expect.stringMatching(text));
+    expect(await results()).toEqual([accepted, accepted, accepted]);
+    revoke("DER", other.certFile, intermediate);
+    expect(await results()).toEqual([accepted, revoked, revoked]);
+    writeFileSync(list, readFileSync(list).subarray(0, 100));
+    expect(await results()).toEqual([unchecked, unchecked, unchecked]);
+  });
+
+  it("accepts only the allowed hosts and cipher suites", async () => {
+    const { node, other } = issue();
+    await openWithTls({
+      "client-cert-allowed-hostname": "other,10.0.0.1",
+      "cipher-suites": "TLS_ECDHE_ECDSA_WITH_CHACHA20_POLY1305_SHA256,TLS_RSA_WITH_AES_128_CBC_SHA,TLS_AES_128_GCM_SHA256",
+      "tls-max-version": "TLS1.2",
+    });
+    expect(await healthAs(other)).toMatch(/^200/);
+    expect(await healthAs(node)).toMatch(/^403.*not for an allowed host/);
+    expect(await healthAs(other, { ciphers: "ECDHE-ECDSA-AES128-GCM-SHA256" })).toMatch(/^E/);
+    expect(await healthAs(other, { minVersion: "TLSv1.3" })).toMatch(/^E/);
+  });
+
+  it("requires TLS 1.3 on request", async () => {
+    await openWithTls({ "tls-min-version": "TLS1.3" });
+    expect(await healthAs(issue().node)).toMatch(/^200/);
+    expect(await healthAs(issue().node, { maxVersion: "TLSv1.2" })).toMatch(/^E/);
+  });
+
+  it("applies allowed names to peers in both directions, and tells only accepted peers the cluster ID", async () => {
+    const { node, other } = issue();
+    const values = { "listen-client-urls": `http://127.0.0.1:${port}`, ...filesFor("peer-"), "peer-cert-allowed-cn": "x,node" };
+    const server = await open(values, "https");
+    const address = `127.0.0.1:${peerPort}`;
+    expect(await askClusterId(address, { tls: node })).toBe(server.node.status().clusterId);
+    await expect(askClusterId(address, { tls: other })).rejects.toThrow("common name is not allowed");
+    await expect(askClusterId(address)).rejects.toThrow("does not use TLS");
+    await expect(askClusterId(address, { tls: { ...node, policy: { judge: () => "it is unwanted" } } })).rejects.toThrow("it is unwanted");
+  });
+});
