@@ -30,6 +30,10 @@ import { decodeWith } from "./pipeline/decode-request.js";
 import { onBehalfOf } from "./pipeline/inner-call.js";
 import { read } from "./store-access.js";
 
+const SORTED_CHUNK_BYTES = 1024 * 1024;
+/** The encoded size of a key's other fields, at most. */
+const KEY_OVERHEAD_BYTES = 64;
+
 export class RangeStream implements StreamListener {
   readonly #call: StreamCall;
   readonly #backend: Backend;
@@ -66,6 +70,7 @@ export class RangeStream implements StreamListener {
 
   async #run(request: RangeRequest): Promise<void> {
     const call = this.#call;
+    if (request.sortTarget !== SortTarget.KEY) return this.#runSorted(request);
     const { header, response } = await range(onBehalfOf(call.context, this.#methods), { ...request, countOnly: true });
     const { count } = response;
     const wanted = request.countOnly ? 0 : request.limit > 0 ? Math.min(request.limit, count) : count;
@@ -85,6 +90,22 @@ export class RangeStream implements StreamListener {
       await this.#send(kvs);
     }
     this.#finish({ kvs: [], ...summary }, header);
+  }
+
+  /** etcd accepts a sort target without an order, which means ascending. Sorting needs the whole range at once. */
+  async #runSorted(request: RangeRequest): Promise<void> {
+    const { header, response } = await range(onBehalfOf(this.#call.context, this.#methods), request);
+    let start = 0;
+    let bytes = 0;
+    for (const [place, { key, value }] of response.kvs.entries()) {
+      if (bytes > 0 && bytes + key.length + value.length > SORTED_CHUNK_BYTES) {
+        await this.#send(response.kvs.slice(start, place));
+        if (this.#isOver) return;
+        [start, bytes] = [place, 0];
+      }
+      bytes += key.length + value.length + KEY_OVERHEAD_BYTES;
+    }
+    this.#finish({ ...response, kvs: response.kvs.slice(start) }, header);
   }
 
   async #chunk(request: RangeRequest): Promise<RangeChunk> {
@@ -113,7 +134,7 @@ export class RangeStream implements StreamListener {
 function checked(request: RangeRequest): RangeRequest {
   const fault = checkRangeRequest(request);
   if (fault !== null) throw faultError(fault);
-  if (request.sortTarget !== SortTarget.KEY || request.sortOrder === SortOrder.DESCEND)
+  if (request.sortOrder === SortOrder.DESCEND || (request.sortOrder === SortOrder.ASCEND && request.sortTarget !== SortTarget.KEY))
     throw new GrpcError(GrpcCode.UNIMPLEMENTED, "RangeStream does not support custom sort orders");
   const { minModRevision, maxModRevision, minCreateRevision, maxCreateRevision } = request;
   if ([minModRevision, maxModRevision, minCreateRevision, maxCreateRevision].some((bound) => bound !== 0))

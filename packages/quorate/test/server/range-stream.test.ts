@@ -144,11 +144,18 @@ test("a stream fails if its revision is compacted", async () => {
   expect(await client.rest()).toMatchObject({ code: GrpcCode.OUT_OF_RANGE, message: expect.stringContaining("compacted") });
 });
 
+test("a sort target without an order sorts the whole range, as Range does", async () => {
+  const request = { ...LARGE, sortTarget: 3, limit: 30n };
+  const client = new SlowClient(request);
+  expect(textOf(await client.rest())).toBe(textOf(await ask("range", request)));
+  expect(client.chunks.length).toBeGreaterThan(1);
+});
+
 test.each<[Request, number, string]>([
   [{}, GrpcCode.INVALID_ARGUMENT, "etcdserver: key is not provided"],
   [{ ...LARGE, revision: 1000n }, GrpcCode.OUT_OF_RANGE, "etcdserver: mvcc: required revision is a future revision"],
   [{ ...LARGE, sortOrder: 2 }, GrpcCode.UNIMPLEMENTED, "RangeStream does not support custom sort orders"],
-  [{ ...LARGE, sortTarget: 3 }, GrpcCode.UNIMPLEMENTED, "RangeStream does not support custom sort orders"],
+  [{ ...LARGE, sortTarget: 3, sortOrder: 1 }, GrpcCode.UNIMPLEMENTED, "RangeStream does not support custom sort orders"],
   [{ ...LARGE, minModRevision: 2n }, GrpcCode.UNIMPLEMENTED, "RangeStream does not support revision filters"],
 ])("invalid request %# is rejected", async (request, code, text) => {
   expect(await call(single.port, PATH, frame(encode(KV.method.range.input, request)))).toMatchObject({ code, text });

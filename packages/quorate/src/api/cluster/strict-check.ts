@@ -1,0 +1,56 @@
+/**
+ * etcd's --strict-reconfig-check: a member is added or removed only if the voters that have been connected for five seconds form a
+ * quorum afterwards. This keeps a script from changing a cluster whose members are flapping.
+ *
+ * Source: mayAddMember and mayRemoveMember in etcd's server/etcdserver/server.go (3.7).
+ */
+import type { NodeEvent, NodeStatus } from "@quorate/raft";
+
+const STABLE_AFTER_MS = 5000;
+
+type Cluster = Pick<NodeStatus, "id" | "voters"> & { readonly peers: readonly { readonly name: string; readonly connected: boolean }[] };
+
+export class StrictCheck {
+  readonly #nowMs: () => number;
+  readonly #connectedAt = new Map<string, number>();
+  /** Stands in for the time of a connection whose event was not seen. */
+  #watchingSince: number;
+
+  constructor(nowMs = (): number => performance.now()) {
+    this.#nowMs = nowMs;
+    this.#watchingSince = nowMs();
+  }
+
+  follow(event: NodeEvent): void {
+    if (event.type === "peerConnected") this.#connectedAt.set(event.name, this.#nowMs());
+    else if (event.type === "peerDisconnected") this.#connectedAt.delete(event.name);
+    else if (event.type === "dropped") {
+      this.#connectedAt.clear();
+      this.#watchingSince = this.#nowMs();
+    }
+  }
+
+  /** The new member counts as down. A single member may always get a second one. */
+  allowsAdding(cluster: Cluster): boolean {
+    return cluster.voters.length === 1 || this.#stableVoters(cluster) >= quorumOf(cluster.voters.length + 1);
+  }
+
+  /** A learner, or a voter that is down, may always leave. */
+  allowsRemoving(cluster: Cluster, name: string): boolean {
+    if (!cluster.voters.includes(name) || !isUp(cluster, name)) return true;
+    return this.#stableVoters(cluster) - 1 >= quorumOf(cluster.voters.length - 1);
+  }
+
+  #stableVoters(cluster: Cluster): number {
+    const ageOf = (name: string): number => this.#nowMs() - (this.#connectedAt.get(name) ?? this.#watchingSince);
+    return cluster.voters.filter((name) => name === cluster.id || (isUp(cluster, name) && ageOf(name) >= STABLE_AFTER_MS)).length;
+  }
+}
+
+function isUp({ id, peers }: Cluster, name: string): boolean {
+  return name === id || peers.some((peer) => peer.name === name && peer.connected);
+}
+
+function quorumOf(voters: number): number {
+  return Math.floor(voters / 2) + 1;
+}
