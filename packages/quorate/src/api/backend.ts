@@ -2,6 +2,7 @@
 import type { NodeStatus, PeerTlsOptions, RaftNode } from "@quorate/raft";
 import type { KvMachine, ResponseOrigin } from "../store/index.js";
 import type { Authority } from "./auth/authority.js";
+import { type Behavior, DEFAULT_BEHAVIOR } from "./behavior.js";
 import { FeatureGate } from "./feature-gate.js";
 import { LeaseHost } from "./leases/lease-host.js";
 import { LongReads } from "./long-reads.js";
@@ -21,10 +22,18 @@ export class Backend {
   readonly features: FeatureGate;
   readonly leases: LeaseHost;
   readonly authority: Authority;
+  readonly behavior: Behavior;
   /** Determines the scheme of peer URLs. */
   readonly peerTls: Pick<PeerTlsOptions, "optional"> | undefined;
 
-  constructor(node: RaftNode<KvMachine>, authority: Authority, space: SpaceOptions, peerTls?: Backend["peerTls"]) {
+  constructor(
+    node: RaftNode<KvMachine>,
+    authority: Authority,
+    space: SpaceOptions,
+    peerTls?: Backend["peerTls"],
+    behavior = DEFAULT_BEHAVIOR,
+  ) {
+    this.behavior = behavior;
     this.peerTls = peerTls;
     this.node = node;
     this.authority = authority;

@@ -1,4 +1,4 @@
-/** grpc.health.v1.Health. The member is SERVING while its node runs and knows a leader. */
+/** grpc.health.v1.Health. The member is SERVING while its node runs and, except under `quorate etcd`, knows a leader. */
 import {
   Health,
   HealthCheckRequestSchema,
@@ -32,8 +32,9 @@ export function healthRoutes(backendNow: () => Backend): RpcEndpoint[] {
 
 function isServing(backendNow: () => Backend): boolean {
   try {
-    const { state, leader } = backendNow().status();
-    return state === "running" && leader !== null;
+    const backend = backendNow();
+    const { state, leader } = backend.status();
+    return state === "running" && (leader !== null || !backend.behavior.healthNeedsLeader);
   } catch {
     return false;
   }

@@ -1,10 +1,12 @@
 /** etcd's v3 services on top of a Raft node, and the pipeline that every request passes through. */
 export { type AuthSettings, DEFAULT_AUTH_SETTINGS, type JwtKeys } from "./auth/settings.js";
 export { Backend } from "./backend.js";
+export { type Behavior, DEFAULT_BEHAVIOR } from "./behavior.js";
 export { idOf, isUnheard } from "./cluster/ids.js";
 export { knownAttributes } from "./cluster/members.js";
 export { PEER_TLS_FLAGS, peerSchemeOf, schemeMismatch, splitPeerUrl } from "./cluster/peer-url.js";
 export { shortageAfter } from "./cluster/safety.js";
+export { StrictCheck } from "./cluster/strict-check.js";
 export { nodeError, SERVER_STOPPED, TOO_MANY_REQUESTS } from "./errors.js";
 export { type EtcdChunk, etcdSnapshotChunks, SHA256_BYTES } from "./maintenance/etcd-snapshot.js";
 export { isSnapshotFormat, type SnapshotFormat } from "./maintenance/snapshot.js";

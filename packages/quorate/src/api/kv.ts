@@ -19,10 +19,11 @@ import {
   decodeTxnRequest,
   isReadOnly,
   isSerializable,
+  MAX_TXN_OPS,
   mayPut,
   type StoreFault,
 } from "../protocol/index.js";
-import type { CommandKind } from "../store/index.js";
+import { type CommandKind, FeatureVersion } from "../store/index.js";
 import type { CallContext } from "../transport/context.js";
 import type { Reply } from "../transport/grpc/frame.js";
 import type { Method, Routes, UnaryHandler } from "../transport/grpc/router.js";
@@ -36,9 +37,6 @@ import { implement } from "./pipeline/service.js";
 import { RangeStream } from "./range-stream.js";
 import { freeCompacted } from "./space/free-compacted.js";
 import { deadlineOf, propose, read, timeoutOf } from "./store-access.js";
-
-/** etcd's --max-request-bytes. */
-const MAX_REQUEST_BYTES = 1.5 * 1024 * 1024;
 
 /** These are the hot paths, so they work on bytes with the hand-written codecs. */
 export function kvRoutes(backendNow: () => Backend, methods: Routes): RpcEndpoint[] {
@@ -67,7 +65,8 @@ function write(
 ): Promise<Uint8Array> {
   const fault = decodeWith(check, request);
   if (fault !== null) throw faultError(fault);
-  if (request.length > MAX_REQUEST_BYTES) throw new GrpcError(GrpcCode.INVALID_ARGUMENT, "etcdserver: request is too large");
+  if (request.length > backend.behavior.maxRequestBytes)
+    throw new GrpcError(GrpcCode.INVALID_ARGUMENT, "etcdserver: request is too large");
   const admitted = takesSpace ? backend.space.admit(request.length, timeoutOf(context)) : null;
   if (admitted === null) return propose(backend, kind, request, context);
   return admitted.then(() => propose(backend, kind, request, context));
@@ -88,9 +87,14 @@ async function range(backend: Backend, bytes: Uint8Array, context: CallContext):
 async function txn(backend: Backend, bytes: Uint8Array, context: CallContext): Promise<Reply> {
   const deadline = deadlineOf(context);
   const request = decodeWith(decodeTxnRequest, bytes);
-  if (!isReadOnly(request)) return write(backend, "txn", bytes, context, () => checkTxnRequest(request), mayPut(request));
-  const fault = checkTxnRequest(request);
+  const { maxTxnOps } = backend.behavior;
+  const fault = checkTxnRequest(request, maxTxnOps);
   if (fault !== null) throw faultError(fault);
+  if (!isReadOnly(request)) {
+    if (maxTxnOps > MAX_TXN_OPS && checkTxnRequest(request) !== null)
+      await backend.features.require(FeatureVersion.auth, `a transaction of over ${MAX_TXN_OPS} operations`, timeoutOf(context));
+    return write(backend, "txn", bytes, context, () => null, mayPut(request));
+  }
   const begun = await read(backend, context, isSerializable(request), (machine) =>
     begin(machine.txnResponseInSteps(request, backend.origin())),
   );

@@ -134,7 +134,10 @@ export class RangeStream implements StreamListener {
 function checked(request: RangeRequest): RangeRequest {
   const fault = checkRangeRequest(request);
   if (fault !== null) throw faultError(fault);
-  if (request.sortOrder === SortOrder.DESCEND || (request.sortOrder === SortOrder.ASCEND && request.sortTarget !== SortTarget.KEY))
+  if (
+    request.sortOrder === SortOrder.DESCEND ||
+    (request.sortOrder === SortOrder.ASCEND && request.sortTarget !== SortTarget.KEY)
+  )
     throw new GrpcError(GrpcCode.UNIMPLEMENTED, "RangeStream does not support custom sort orders");
   const { minModRevision, maxModRevision, minCreateRevision, maxCreateRevision } = request;
   if ([minModRevision, maxModRevision, minCreateRevision, maxCreateRevision].some((bound) => bound !== 0))

@@ -5,6 +5,7 @@ export {
   checkPutRequest,
   checkRangeRequest,
   checkTxnRequest,
+  HIGHEST_MAX_TXN_OPS,
   isReadOnly,
   isSerializable,
   MAX_TXN_OPS,

@@ -1,4 +1,6 @@
 /** What `quorate etcd` needs from a server beyond its public options. */
+import { type Behavior, DEFAULT_BEHAVIOR, StrictCheck } from "../api/index.js";
+import { DEFAULT_GRPC_LIMITS, type GrpcLimits } from "../transport/grpc/server.js";
 import type { Listener } from "./listen.js";
 
 export interface EtcdExtras {
@@ -12,6 +14,38 @@ export interface EtcdExtras {
   readonly peerAutoTls?: boolean;
   /** The maximum number of open calls on one connection. */
   readonly maxConcurrentStreams?: number | undefined;
+  readonly maxRequestBytes?: number | undefined;
+  readonly maxTxnOps?: number | undefined;
+  readonly strictReconfiguration?: boolean;
+  readonly healthNeedsLeader?: boolean;
+}
+
+export function behaviorOf(extras: EtcdExtras): Behavior {
+  return {
+    maxRequestBytes: extras.maxRequestBytes ?? DEFAULT_BEHAVIOR.maxRequestBytes,
+    maxTxnOps: extras.maxTxnOps ?? DEFAULT_BEHAVIOR.maxTxnOps,
+    strictCheck: extras.strictReconfiguration === true ? new StrictCheck() : null,
+    healthNeedsLeader: extras.healthNeedsLeader ?? DEFAULT_BEHAVIOR.healthNeedsLeader,
+  };
+}
+
+/** The size of a gRPC message or a log entry that holds the largest request, or null if the default is enough. */
+export function maxMessageBytesOf({ maxRequestBytes = 0 }: EtcdExtras): number | null {
+  const excess = maxRequestBytes - DEFAULT_BEHAVIOR.maxRequestBytes;
+  return excess > 0 ? DEFAULT_GRPC_LIMITS.maxReceiveBytes + excess : null;
+}
+
+export function grpcLimitsOf(extras: EtcdExtras): Partial<GrpcLimits> {
+  const { maxConcurrentStreams } = extras;
+  const maxReceiveBytes = maxMessageBytesOf(extras);
+  return {
+    ...(maxConcurrentStreams !== undefined && { maxConcurrentStreams }),
+    // A watch event holds a value and its predecessor.
+    ...(maxReceiveBytes !== null && {
+      maxReceiveBytes,
+      maxStreamBufferBytes: DEFAULT_GRPC_LIMITS.maxStreamBufferBytes + 2 * maxReceiveBytes,
+    }),
+  };
 }
 
 /**

@@ -30,6 +30,7 @@ export function follow(backend: Backend, leaders: LeaderWatch): Promise<string> 
     const loop = async (): Promise<void> => {
       for await (const event of events) {
         leaders.follow(event, () => backend.status());
+        backend.behavior.strictCheck?.follow(event);
         if (event.type === "termChanged") backend.term = event.term;
         if (event.type === "dropped") backend.term = backend.status().currentTerm;
         if (event.type === "failed" || event.type === "removed") resolve(event.reason);

@@ -22,7 +22,7 @@ import { ClientPort } from "../transport/port/client-port.js";
 import { ConnectionLimit, chooseConnectionLimit, descriptorLimit } from "../transport/port/connection-limit.js";
 import { authSettingsOf } from "./auth-settings.js";
 import type { ProcessControl } from "./console/options.js";
-import { type EtcdExtras, PEER_AUTO_TLS_KEY } from "./etcd-extras.js";
+import { behaviorOf, type EtcdExtras, grpcLimitsOf, maxMessageBytesOf, PEER_AUTO_TLS_KEY } from "./etcd-extras.js";
 import { Gateway } from "./gateway/gateway.js";
 import { withHostCheck } from "./gateway/guard.js";
 import { httpRoutes } from "./http/routes.js";
@@ -128,7 +128,7 @@ export async function openServer(options: ServerOptions, extras: ServerExtras = 
     limits: {
       maxUnfinishedBytes: memory.maxUnfinishedBytes,
       maxUnreadBytes: memory.maxUnreadBytes,
-      ...(extras.maxConcurrentStreams !== undefined && { maxConcurrentStreams: extras.maxConcurrentStreams }),
+      ...grpcLimitsOf(extras),
     },
   });
   const metrics = extras.metrics === false ? null : await openMetrics(() => backend, leaders, grpc.methods, watches, connections);
@@ -170,9 +170,11 @@ export async function openServer(options: ServerOptions, extras: ServerExtras = 
   const clientAddress = hasOneAddress
     ? await listen(port, listenClient)
     : await listenOnAll(port, extras.listeners ?? [], guard, pipeline.httpRoutes);
+  const maxEntryBytes = maxMessageBytesOf(extras);
   const common = {
     ...nodeOptions(withoutPeerSchemes(options), memory, { observer: watches.hub, onAuthState: authority.observe }),
     ...(extras.peerAutoTls === true && { secret: PEER_AUTO_TLS_KEY }),
+    ...(maxEntryBytes !== null && { maxEntryBytes }),
   };
   const wrapPorts: OpenExtras["wrapPorts"] = (ports) => {
     const wrapped = extras.wrapPorts?.(ports) ?? ports;
@@ -202,6 +204,7 @@ export async function openServer(options: ServerOptions, extras: ServerExtras = 
       authority,
       spaceOptions(options, memory, warn),
       extras.peerAutoTls === true ? {} : options.peerTls,
+      behaviorOf(extras),
     );
     backend.space.start();
     backend.features.start();

@@ -13,6 +13,7 @@ import {
   checkPutRequest,
   checkRangeRequest,
   checkTxnRequest,
+  HIGHEST_MAX_TXN_OPS,
   isReadOnly,
   MAX_TXN_OPS,
 } from "../protocol/kv/checks.js";
@@ -75,7 +76,7 @@ export interface KvMachineOptions {
    * Default: no limit.
    */
   readonly maxMemoryBytes?: number;
-  /** The maximum number of operations in a transaction; see protocol/kv/checks.ts. Default 128. */
+  /** The maximum number of operations in a write transaction before feature version 4; see protocol/kv/checks.ts. Default 128. */
   readonly maxTxnOps?: number;
   /** The maximum size of a response. A larger one fails with RESPONSE_TOO_LARGE. Default 1 GiB. */
   readonly maxResponseBytes?: number;
@@ -327,7 +328,7 @@ export class KvMachine implements StateMachine {
   /** Like `txnResponse`, but in steps; see `rangeResponseInSteps`. */
   *txnResponseInSteps(request: TxnRequest, origin: ResponseOrigin): Steps<Uint8Array | StoreFault> {
     if (!isReadOnly(request)) throw new Error("a transaction that writes was given as a read");
-    const fault = checkTxnRequest(request, this.maxTxnOps);
+    const fault = checkTxnRequest(request, HIGHEST_MAX_TXN_OPS);
     if (fault !== null) return fault;
     for (let attempt = 1; attempt < MAX_ATTEMPTS; attempt += 1) {
       const response = yield* this.readingTxn(request, origin);
@@ -442,8 +443,9 @@ export class KvMachine implements StateMachine {
   private *applyingTxn(command: Uint8Array): Steps<Uint8Array> {
     const request = decodeTxnRequest(command, 1);
     const budget = createBudget();
-    const outcome =
-      checkTxnRequest(request, this.maxTxnOps) ?? (yield* executingTxn(this.store, request, this.leaseExists, budget));
+    // Older builds reject a larger transaction, so all members must, until none of those can be left.
+    const maxTxnOps = this.featureVersion >= FeatureVersion.auth ? HIGHEST_MAX_TXN_OPS : this.maxTxnOps;
+    const outcome = checkTxnRequest(request, maxTxnOps) ?? (yield* executingTxn(this.store, request, this.leaseExists, budget));
     if ("code" in outcome) return encodeFault(outcome);
     this.store.commit();
     return budget.passed ? encodeFault(RESPONSE_TOO_LARGE) : yield* this.encodingResult(outcome);

@@ -115,6 +115,13 @@ test("the merged chunks equal the response of Range", async () => {
   await fc.assert(property, { seed: 25, numRuns: 60 });
 });
 
+test("a sort target without an order sorts the whole range, as Range does", async () => {
+  const request: Request = { ...LARGE, sortTarget: 3, limit: 30n };
+  const client = new SlowClient(request);
+  expect(textOf(await client.rest())).toBe(textOf(await ask("range", request)));
+  expect(client.chunks.length).toBeGreaterThan(1);
+});
+
 test("chunks are bounded, wait for the client, and show no later writes", async () => {
   const before = await ask("range", LARGE);
   const client = new SlowClient(LARGE);
@@ -142,13 +149,6 @@ test("a stream fails if its revision is compacted", async () => {
   const { header } = await ask("put", { key: Buffer.from("other") });
   await ask("compact", { revision: header?.revision ?? 0n });
   expect(await client.rest()).toMatchObject({ code: GrpcCode.OUT_OF_RANGE, message: expect.stringContaining("compacted") });
-});
-
-test("a sort target without an order sorts the whole range, as Range does", async () => {
-  const request = { ...LARGE, sortTarget: 3, limit: 30n };
-  const client = new SlowClient(request);
-  expect(textOf(await client.rest())).toBe(textOf(await ask("range", request)));
-  expect(client.chunks.length).toBeGreaterThan(1);
 });
 
 test.each<[Request, number, string]>([

@@ -58,6 +58,12 @@ export class Call {
     return this.backend.node.membership;
   }
 
+  /** etcd's error says nothing about the cause, so the log does. */
+  unstable(): GrpcError {
+    this.warn("a member change was rejected, because too few voters have been connected for 5 s (--strict-reconfig-check)");
+    return unhealthy();
+  }
+
   /** The members, including all changes made before the call began. */
   async look(): Promise<NodeStatus> {
     await this.backend.node.read(() => null, { timeoutMs: this.leftMs });
@@ -68,8 +74,10 @@ export class Call {
 export async function add(call: Call, { peerURLs, isLearner }: MemberAddRequest): Promise<MemberStatus> {
   const address = addressOf(call, peerURLs);
   await attempts(async () => {
-    const { members, configuration } = await call.look();
+    const node = await call.look();
+    const { members, configuration } = node;
     if (members.some((member) => member.address === address)) throw urlTaken();
+    if (call.backend.behavior.strictCheck?.allowsAdding(node) === false) throw call.unstable();
     const options = { expectedIndex: configuration.index, timeoutMs: call.leftMs, waitFor: "committed" } as const;
     await call.membership.add({ address }, { ...options, learner: isLearner });
   });
@@ -83,6 +91,7 @@ export async function remove(call: Call, { ID: id }: MemberRemoveRequest): Promi
   const node = await call.look();
   const { name } = memberOf(node, id);
   mayRemove(node, name);
+  if (call.backend.behavior.strictCheck?.allowsRemoving(node, name) === false) throw call.unstable();
   const { staged } = node.configuration;
   // If the only pending change is this member's promotion, cancel that first.
   if (staged?.promote.join() === name && staged.remove.length + staged.demote.length === 0)

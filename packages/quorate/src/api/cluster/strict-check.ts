@@ -8,7 +8,9 @@ import type { NodeEvent, NodeStatus } from "@quorate/raft";
 
 const STABLE_AFTER_MS = 5000;
 
-type Cluster = Pick<NodeStatus, "id" | "voters"> & { readonly peers: readonly { readonly name: string; readonly connected: boolean }[] };
+type Cluster = Pick<NodeStatus, "id" | "voters"> & {
+  readonly peers: readonly { readonly name: string; readonly connected: boolean }[];
+};
 
 export class StrictCheck {
   readonly #nowMs: () => number;

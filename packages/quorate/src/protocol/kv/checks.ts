@@ -29,6 +29,8 @@ import {
  * leaves unused.
  */
 export const MAX_TXN_OPS = 128;
+/** The highest limit that a member can be configured with. It determines how the log is applied, so it must never change. */
+export const HIGHEST_MAX_TXN_OPS = 65_536;
 
 export function checkRangeRequest(request: RangeRequest): StoreFault | null {
   if (request.key.length === 0) return EMPTY_KEY;

@@ -14,7 +14,7 @@ export const FeatureVersion = {
   leases: 2,
   /** From here on, only a `raiseFeatureVersion` command raises the version, and a member that does not support it stops. */
   explicit: 3,
-  /** Users and roles. The first one that is added raises the cluster to this version. */
+  /** Users, roles, and write transactions with more than 128 operations. The first of them raises the cluster to this version. */
   auth: 4,
 } as const;
 

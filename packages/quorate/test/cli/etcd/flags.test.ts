@@ -40,7 +40,9 @@ describe("the command line", () => {
       clientUrls: ["http://localhost:2379"],
       strictReconfiguration: true,
     });
-    expect(initialCluster(settings.given, "default", settings.peer).members).toEqual([{ name: "default", address: "localhost:2380" }]);
+    expect(initialCluster(settings.given, "default", settings.peer).members).toEqual([
+      { name: "default", address: "localhost:2380" },
+    ]);
     expect(settings.given.warnings).toEqual([]);
   });
 
@@ -73,12 +75,15 @@ describe("the command line", () => {
   });
 
   it("warns of ignored flags, of security flags on URLs without TLS, and of a quota that does not fit", async () => {
-    const { given, options } = await settingsOf("--max-wals=3 --client-cert-auth --peer-auto-tls --quota-backend-bytes=999999999999999");
+    const { given, options } = await settingsOf(
+      "--max-wals=3 --client-cert-auth --peer-auto-tls --max-txn-ops=1000000 --quota-backend-bytes=999999999999999",
+    );
     expect(given.warnings).toEqual([
       expect.stringMatching(/^--max-wals is ignored: /),
       expect.stringContaining("--client-cert-auth has no effect"),
       expect.stringContaining("--peer-auto-tls has no effect"),
       expect.stringContaining(`the quota is ${options.quotaBytes} bytes`),
+      expect.stringContaining("the limit is 65536"),
     ]);
   });
 
@@ -97,7 +102,7 @@ describe("the command line", () => {
     ["--listen-metrics-urls=127.0.0.1:1", 1, "write each URL with a port and no path"],
     ["--listen-metrics-urls=http://localhost:2379", 1, "give them different ports"],
     ["--heartbeat-interval=500", 1, "at least 5 times --heartbeat-interval"],
-    ["--max-request-bytes=1000000000", 1, "--max-request-bytes is 1000000000: it must be from"],
+    ["--max-request-bytes=-1", 1, "--max-request-bytes is -1: it must be at least 1"],
     ["--auth-token=jwt,sign-method=RS256,key=k", 1, "write it as simple, or as jwt"],
     ["--cipher-suites=TLS_RSA_WITH_ROT13", 1, 'unknown suite "TLS_RSA_WITH_ROT13"'],
     ["--tls-min-version=TLS1.1", 1, "it must be TLS1.2 or TLS1.3"],
@@ -114,9 +119,9 @@ describe("the command line", () => {
   });
 
   it("prints etcd's version first", async () => {
-    let out = "";
-    expect(await run(["etcd", "--version"], NO_ACTIONS, { out: (text) => void (out += text), error: () => {} })).toBe(0);
-    expect(out).toMatch(/^etcd Version: \d+\.\d+\.\d+\n/);
+    const out: string[] = [];
+    expect(await run(["etcd", "--version"], NO_ACTIONS, { out: (text) => out.push(text), error: () => {} })).toBe(0);
+    expect(out.join("")).toMatch(/^etcd Version: \d+\.\d+\.\d+\n/);
   });
 
   it("lists each flag once", () => {
@@ -144,8 +149,12 @@ describe("members", () => {
   });
 
   it("rejects an initial cluster that contradicts the other flags", async () => {
-    await expect(clusterOf("--initial-cluster=a=http://a:1")).rejects.toThrow('it must list this member, whose name is "default"');
-    await expect(clusterOf("--initial-cluster=default=http://a:1 --initial-advertise-peer-urls=http://a:2")).rejects.toThrow("make them equal");
+    await expect(clusterOf("--initial-cluster=a=http://a:1")).rejects.toThrow(
+      'it must list this member, whose name is "default"',
+    );
+    await expect(clusterOf("--initial-cluster=default=http://a:1 --initial-advertise-peer-urls=http://a:2")).rejects.toThrow(
+      "make them equal",
+    );
   });
 
   it("shortens long names to distinct ones, without splitting a character", () => {
@@ -210,9 +219,14 @@ peer-transport-security:
   });
 
   it("replaces the flags and variables, and says so", async () => {
-    const { name, given } = await settingsOf(`--name=flag ${configFile('{ "name": "file", "nmae": 1 }')}`, { ETCD_NAME: "variable" });
+    const { name, given } = await settingsOf(`--name=flag ${configFile('{ "name": "file", "nmae": 1 }')}`, {
+      ETCD_NAME: "variable",
+    });
     expect(name).toBe("file");
-    expect(given.warnings).toEqual([expect.stringContaining("did you mean name?"), expect.stringMatching(/^--name, ETCD_NAME: ignored/)]);
+    expect(given.warnings).toEqual([
+      expect.stringContaining("did you mean name?"),
+      expect.stringMatching(/^--name, ETCD_NAME: ignored/),
+    ]);
   });
 
   it.each([

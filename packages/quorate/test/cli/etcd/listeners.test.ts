@@ -117,7 +117,10 @@ describe.skipIf(!hasOpenssl)("TLS restrictions", () => {
   function revoke(format: "PEM" | "DER", ...certFiles: readonly string[]): string {
     const [index = "", configuration = "", list = ""] = ["index", "ca.cnf", "crl"].map((name) => join(folder, name));
     const serials = certFiles.map((file) => new X509Certificate(readFileSync(file)).serialNumber);
-    writeFileSync(index, serials.map((serial) => `R\t491231000000Z\t200101000000Z\t${serial}\tunknown\t/CN=${serial}\n`).join(""));
+    writeFileSync(
+      index,
+      serials.map((serial) => `R\t491231000000Z\t200101000000Z\t${serial}\tunknown\t/CN=${serial}\n`).join(""),
+    );
     writeFileSync(configuration, `[ca]\ndefault_ca=own\n[own]\ndatabase=${index}\ndefault_md=sha256\ndefault_crl_days=1\n`);
     const signer = ["-cert", join(certificates.path, "ca.crt"), "-keyfile", join(certificates.path, "ca.key")];
     const input = execFileSync("openssl", ["ca", "-gencrl", "-config", configuration, ...signer], { stdio: "pipe" });
@@ -130,7 +133,9 @@ describe.skipIf(!hasOpenssl)("TLS restrictions", () => {
     const list = revoke("PEM");
     await openWithTls({ "client-crl-file": list });
     const results = (): Promise<string[]> => Promise.all([node, other, below].map((client) => healthAs(client)));
-    const [accepted, revoked, unchecked] = [/^200/, /^403.*is revoked/, /^403.*cannot be checked/].map((text): unknown => expect.stringMatching(text));
+    const [accepted, revoked, unchecked] = [/^200/, /^403.*is revoked/, /^403.*cannot be checked/].map((text): unknown =>
+      expect.stringMatching(text),
+    );
     expect(await results()).toEqual([accepted, accepted, accepted]);
     revoke("DER", other.certFile, intermediate);
     expect(await results()).toEqual([accepted, revoked, revoked]);
@@ -165,6 +170,8 @@ describe.skipIf(!hasOpenssl)("TLS restrictions", () => {
     expect(await askClusterId(address, { tls: node })).toBe(server.node.status().clusterId);
     await expect(askClusterId(address, { tls: other })).rejects.toThrow("common name is not allowed");
     await expect(askClusterId(address)).rejects.toThrow("does not use TLS");
-    await expect(askClusterId(address, { tls: { ...node, policy: { judge: () => "it is unwanted" } } })).rejects.toThrow("it is unwanted");
+    await expect(askClusterId(address, { tls: { ...node, policy: { judge: () => "it is unwanted" } } })).rejects.toThrow(
+      "it is unwanted",
+    );
   });
 });

@@ -2,7 +2,11 @@ import { expect, test } from "vitest";
 import { StrictCheck } from "../../../src/api/cluster/strict-check.js";
 
 function clusterWith(...connected: readonly string[]) {
-  return { id: "a", voters: ["a", "b", "c"], peers: ["b", "c", "d"].map((name) => ({ name, connected: connected.includes(name) })) };
+  return {
+    id: "a",
+    voters: ["a", "b", "c"],
+    peers: ["b", "c", "d"].map((name) => ({ name, connected: connected.includes(name) })),
+  };
 }
 
 test("--strict-reconfig-check counts the voters that have been connected for five seconds", () => {
