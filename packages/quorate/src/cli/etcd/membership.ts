@@ -4,6 +4,7 @@
  */
 import { readFileSync, renameSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { isDeepStrictEqual } from "node:util";
 import { askClusterId, inspectDirectory, type ScannedDirectory } from "@quorate/raft";
 import { clusterIdOf, hexadecimal } from "@quorate/raft/runtime";
 import { z } from "zod";
@@ -11,7 +12,7 @@ import { PEER_AUTO_TLS_KEY } from "../../server/index.js";
 import type { Member } from "../values.js";
 import { hasIdentity } from "./etcd-directory.js";
 import { type GivenFlags, misconfigured } from "./given.js";
-import { initialCluster } from "./peers.js";
+import { initialCluster, type PeerFlags } from "./peers.js";
 import type { EtcdSettings } from "./settings.js";
 
 export interface Membership {
@@ -21,6 +22,8 @@ export interface Membership {
   readonly cluster: readonly Member[];
   readonly join: boolean;
   readonly clusterId: string;
+  /** The address at which the cluster lists this member, as far as its own log shows. */
+  readonly listedAddress: string;
 }
 
 /** The log does not record the initial members' addresses, so this file does. */
@@ -30,6 +33,9 @@ const recordSchema = z.object({
   cluster: z.array(z.object({ name: z.string(), address: z.string() })),
   /** --initial-advertise-peer-urls when it was last given. */
   advertised: z.string().nullable(),
+  /** As in `Membership`, at the last start. */
+  peerAddress: z.string(),
+  listedAddress: z.string(),
 });
 type StartRecord = z.infer<typeof recordSchema>;
 
@@ -40,7 +46,7 @@ export async function findMembership(given: GivenFlags, settings: EtcdSettings):
   const isJoining = given.text("initial-cluster-state") === "existing";
   const others = members.filter((member) => member !== own);
   const clusterId = isJoining ? await askPeers(others, settings) : derivedId(given, members);
-  return { name: own.name, peerAddress: own.address, cluster: members, join: isJoining, clusterId };
+  return { name: own.name, peerAddress: own.address, listedAddress: own.address, cluster: members, join: isJoining, clusterId };
 }
 
 function derivedId(given: GivenFlags, members: readonly Member[]): string {
@@ -67,7 +73,9 @@ async function askPeers(peers: readonly Member[], { options: { peerTls }, extras
   throw misconfigured(`cannot join, because ${problem} (${details.join("; ")})`);
 }
 
-function restarted(given: GivenFlags, { name, peer, options: { directory } }: EtcdSettings, found: ScannedDirectory): Membership {
+async function restarted(given: GivenFlags, settings: EtcdSettings, found: ScannedDirectory): Promise<Membership> {
+  const { name, peer } = settings;
+  const { directory } = settings.options;
   const { identity } = found;
   if (identity === null) throw misconfigured(`${directory} is damaged: run quorate log verify ${directory}`);
   const clusterId = hexadecimal(identity.clusterId);
@@ -78,10 +86,15 @@ function restarted(given: GivenFlags, { name, peer, options: { directory } }: Et
   const logged = configuration?.members.map(({ name, address }) => ({ name, address }));
   const addressIn = (members: readonly Member[] = []): string | undefined =>
     members.find((member) => member.name === identity.name)?.address;
-  // An unchanged flag must not undo an `etcdctl member update`, and a changed flag moves the member.
-  const moved = peer.advertised === record?.advertised ? null : peer.advertised;
-  const peerAddress = moved ?? addressIn(logged) ?? peer.advertised ?? addressIn(record?.cluster) ?? peer.fallback;
-  const common = { name: identity.name, peerAddress, clusterId, join: identity.joined !== null };
+  const listed = addressIn(logged) ?? addressIn(record?.cluster);
+  const peerAddress = addressAtRestart(peer, listed, record);
+  const common = {
+    name: identity.name,
+    peerAddress,
+    listedAddress: listed ?? peerAddress,
+    clusterId,
+    join: identity.joined !== null,
+  };
   if (record !== null) return { ...common, cluster: record.cluster };
 
   // Another command wrote the directory: import, restore, recover or serve.
@@ -89,12 +102,19 @@ function restarted(given: GivenFlags, { name, peer, options: { directory } }: Et
   if (hasStarted && identity.joined === null && identity.founders.length === 0)
     return { ...common, cluster: [{ name: identity.name, address: peerAddress }] };
   if (logged !== undefined) return { ...common, cluster: logged, join: true };
-  const { members } = initialCluster(given, name, peer);
-  if (identity.joined === null && derivedId(given, members) !== clusterId)
+  const { own, members } = initialCluster(given, name, peer);
+  const others = members.filter((member) => member !== own);
+  if (clusterId !== (identity.joined === null ? derivedId(given, members) : await askPeers(others, settings)))
     throw misconfigured(
       `${directory} does not record its initial members: pass the original --initial-cluster and --initial-cluster-token`,
     );
   return { ...common, cluster: members };
+}
+
+/** Whichever has changed since the last start wins: the flag, or the log after an `etcdctl member update`. */
+function addressAtRestart({ advertised, fallback }: PeerFlags, listed: string | undefined, record: StartRecord | null): string {
+  if (advertised !== null && advertised !== record?.advertised) return advertised;
+  return record !== null && record.listedAddress === listed ? record.peerAddress : (listed ?? record?.peerAddress ?? fallback);
 }
 
 function readRecord(directory: string, clusterId: string): StartRecord | null {
@@ -108,12 +128,13 @@ function readRecord(directory: string, clusterId: string): StartRecord | null {
 }
 
 /** Call this while the node holds the directory's lock. */
-export function recordMembership({ options: { directory }, peer }: EtcdSettings, { clusterId, cluster }: Membership): void {
+export function recordMembership({ options: { directory }, peer }: EtcdSettings, membership: Membership): void {
+  const { clusterId, cluster, peerAddress, listedAddress } = membership;
   const before = readRecord(directory, clusterId);
   const advertised = peer.advertised ?? before?.advertised ?? null;
-  if (before?.advertised === advertised) return;
+  const record: StartRecord = { clusterId, cluster: [...cluster], advertised, peerAddress, listedAddress };
+  if (isDeepStrictEqual(record, before)) return;
   const path = join(directory, RECORD_FILE);
-  const record: StartRecord = { clusterId, cluster: [...cluster], advertised };
   writeFileSync(`${path}.tmp`, `${JSON.stringify(record)}\n`, { flush: true });
   renameSync(`${path}.tmp`, path);
 }

@@ -73,7 +73,7 @@ async function runMember(
   { stopRequested, environment }: EtcdHost & { readonly environment: Environment },
 ): Promise<ExitCode> {
   const membership = await findMembership(given, settings);
-  const { clusterId, ...members } = membership;
+  const { clusterId, listedAddress: _listed, ...members } = membership;
   const { listeners, clientUrls } = settings.extras;
   const options = { ...settings.options, ...members };
   const open: OpenServer = async (_settings, extras) => {

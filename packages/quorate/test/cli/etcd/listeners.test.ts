@@ -59,6 +59,14 @@ describe("listeners", () => {
     await expect(get({ port: otherPort }, "k")).rejects.toThrow();
   });
 
+  it("serves only health checks and metrics at a metrics address", async () => {
+    await open({ "listen-client-urls": `http://127.0.0.1:${port}`, "listen-metrics-urls": `http://127.0.0.1:${otherPort}` });
+    const requests = [{}, { path: "/metrics" }, { path: "/v3/kv/range", method: "POST" }];
+    const results = await Promise.all(requests.map((request) => health({ port: otherPort, ...request })));
+    expect(results.map((result) => result.slice(0, 3))).toEqual(["200", "200", "404"]);
+    await expect(get({ port: otherPort }, "k")).rejects.toThrow();
+  });
+
   it("releases the other addresses and keeps the file if a socket's path is taken", async () => {
     const path = join(folder, "file");
     writeFileSync(path, "kept");

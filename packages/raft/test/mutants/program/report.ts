@@ -69,6 +69,7 @@ const STORE_AREAS = [
   ["SX", "the lease table, lease expiry and the Lease service"],
   ["WC", "the web console: its guards and its edits"],
   ["GW", "the JSON gateway and RangeStream"],
+  ["ET", "quorate etcd"],
 ] as const;
 
 function storeSection(): string {

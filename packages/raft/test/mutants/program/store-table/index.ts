@@ -7,6 +7,7 @@ import { CLIENT_SESSIONS } from "./client-sessions.js";
 import { CLIENT_WATCHES } from "./client-watches.js";
 import { CONSOLE } from "./console.js";
 import { EMBEDDED } from "./embedded.js";
+import { ETCD_COMMAND } from "./etcd-command.js";
 import { GATEWAY } from "./gateway.js";
 import { SERVER_LEASES } from "./server-leases.js";
 import { SERVER_LOCKS } from "./server-locks.js";
@@ -24,4 +25,5 @@ export const STORE_MUTANTS: readonly StoreMutant[] = [
   ...SERVER_LEASES,
   ...CONSOLE,
   ...GATEWAY,
+  ...ETCD_COMMAND,
 ];

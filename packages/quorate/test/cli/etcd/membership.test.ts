@@ -1,0 +1,74 @@
+/** Which cluster and address a member of `quorate etcd` starts with, on servers in this process. */
+import { askClusterId } from "@quorate/raft";
+import { freePorts, Processes } from "@quorate/test-support";
+import { afterEach, beforeEach, expect, onTestFinished, test } from "vitest";
+import { findMembership, recordMembership } from "../../../src/cli/etcd/membership.js";
+import { openServer, type ServerOptions } from "../../../src/server/index.js";
+import { flags } from "./members.js";
+import { settingsOf } from "./settings-of.js";
+
+let processes: Processes;
+let [a, b, c] = ["", "", ""];
+
+beforeEach(async () => {
+  processes = new Processes();
+  [a = "", b = "", c = ""] = (await freePorts(3)).map((port) => `127.0.0.1:${port}`);
+});
+afterEach(() => processes.endAll());
+
+async function open(options: Omit<ServerOptions, "directory"> & { readonly directory?: string }, clusterId?: string) {
+  const extras = { metrics: false, clientPort: false, ...(clusterId !== undefined && { clusterId }) };
+  const server = await openServer({ directory: processes.folder(), ...options }, extras);
+  onTestFinished(() => server.close());
+  await server.ready;
+  return server;
+}
+
+async function membershipOf(values: Parameters<typeof flags>[0]) {
+  const settings = await settingsOf(flags({ "data-dir": processes.folder(), ...values }));
+  return { settings, membership: await findMembership(settings.given, settings) };
+}
+
+test("a member update outlasts an unchanged flag, and a changed flag outlasts a restart before the log has it", async () => {
+  const directory = processes.folder();
+  const prepare = async (advertised: string) => {
+    const { settings, membership } = await membershipOf({
+      "data-dir": directory,
+      "initial-advertise-peer-urls": `http://${advertised}`,
+    });
+    recordMembership(settings, membership);
+    return membership;
+  };
+  const { name, cluster, clusterId } = await prepare(a);
+  const server = await open({ name, cluster, directory }, clusterId);
+  await server.node.membership.readdress(name, b, { waitFor: "committed" });
+  await server.close();
+  const addresses: string[] = [];
+  for (const advertised of [a, a, c, c]) addresses.push((await prepare(advertised)).peerAddress);
+  expect(addresses).toEqual([b, b, c, c]);
+});
+
+test("a member does not join if its peers belong to different clusters", async () => {
+  await open({ name: "a", cluster: [{ name: "a", address: a }] });
+  await open({ name: "b", cluster: [{ name: "b", address: b }] });
+  const cluster = `a=http://${a},b=http://${b},default=http://${c}`;
+  await expect(membershipOf({ "initial-cluster": cluster, "initial-cluster-state": "existing" })).rejects.toThrow(
+    "lists members of several clusters",
+  );
+});
+
+test("a cluster with leader leases does not give its ID to a node that may have another election timeout", async () => {
+  const options = { name: "a", cluster: [{ name: "a", address: a }], leases: true };
+  const server = await open(options);
+  await expect(askClusterId(a)).rejects.toThrow("uses leader leases");
+  await server.close();
+  await expect(open(options, "0".repeat(32))).rejects.toThrow("cannot be combined with leases");
+});
+
+test("a directory of a cluster with leader leases is refused", async () => {
+  const directory = processes.folder();
+  const server = await open({ name: "a", cluster: [{ name: "a", address: a }], leases: true, directory });
+  await server.node.membership.add({ address: b }, { learner: true, waitFor: "committed" });
+  await server.close();
+  await expect(membershipOf({ name: "a", "data-dir": directory })).rejects.toThrow("quorate serve --leases");
+});

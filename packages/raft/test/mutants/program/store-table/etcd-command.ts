@@ -1,0 +1,48 @@
+/** `quorate etcd` must enforce its security flags, and its limits must not let members diverge. */
+import type { StoreMutant } from "../mutant.js";
+import { bugsIn } from "./bugs-in.js";
+
+const LISTENERS = "cli/etcd/listeners.test.ts";
+
+export const ETCD_COMMAND: readonly StoreMutant[] = [
+  ...bugsIn("store/machine.ts", "cli/etcd/limits.test.ts", [
+    {
+      id: "ET01",
+      title: "a large transaction is applied while older builds would reject it",
+      find: "this.featureVersion >= FeatureVersion.auth ? HIGHEST_MAX_TXN_OPS",
+      replace: "this.featureVersion >= FeatureVersion.base ? HIGHEST_MAX_TXN_OPS",
+    },
+  ]),
+  ...bugsIn("server/tls/guard.ts", LISTENERS, [
+    {
+      id: "ET02",
+      title: "an https address accepts plaintext",
+      find: "guardFor(accepts.plaintext)",
+      replace: "guardFor(accepts.tls)",
+    },
+  ]),
+  ...bugsIn("server/listen.ts", LISTENERS, [
+    {
+      id: "ET03",
+      title: "a metrics address serves gRPC",
+      find: "monitoring: { servesGrpc: false,",
+      replace: "monitoring: { servesGrpc: true,",
+    },
+  ]),
+  ...bugsIn("cli/etcd/revocation.ts", LISTENERS, [
+    {
+      id: "ET04",
+      title: "a changed revocation list is not read",
+      find: "if (version === this.#version) return;",
+      replace: 'if (this.#version !== "") return;',
+    },
+  ]),
+  ...bugsIn("cli/etcd/membership.ts", "cli/etcd/membership.test.ts", [
+    {
+      id: "ET05",
+      title: "a member joins the first of several clusters",
+      find: "id !== undefined && other === undefined",
+      replace: "id !== undefined && other !== id",
+    },
+  ]),
+];
