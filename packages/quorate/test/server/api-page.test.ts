@@ -7,7 +7,7 @@ import type { Routes } from "../../src/transport/grpc/router.js";
 import { openSingle, type Single } from "./single.js";
 
 /** As the page calls them. */
-const SERVICES = ["KV", "Cluster", "Maintenance", "Watch", "Lease", "Lock", "Election"];
+const SERVICES = ["KV", "Cluster", "Maintenance", "Watch", "Lease", "Lock", "Election", "Auth"];
 
 let single: Single;
 beforeAll(async () => {
