@@ -7,10 +7,10 @@ import { CountReporter } from "./scripts/count-reporter.ts";
 /** Slow files, which `npm test` leaves out. They run with `TESTS=all`, as in `.ci/run`, or when they are named on the command line. */
 const LONG = [
   "examples/test/{bank,feature-flags,many-groups,nightly-job,on-disk,payment,simulate}.test.ts",
-  "packages/quorate/test/cli/{check,hold,offline,processes,simulate,standard-output,supervisor}.test.ts",
+  "packages/quorate/test/cli/{auth-processes,check,hold,offline,processes,simulate,standard-output,supervisor}.test.ts",
   "packages/quorate/test/cli/etcd/processes.test.ts",
-  "packages/quorate/test/client/{docs,failover,failures,held,watch}.test.ts",
-  "packages/console/test/console/{cluster,page}.test.ts",
+  "packages/quorate/test/client/{docs,failover,failures,held,login,watch}.test.ts",
+  "packages/console/test/console/{cluster,login,page}.test.ts",
   "packages/console/test/playground/**",
   "packages/quorate/test/embedded/{discovery,docs,node-cluster,placements,pm2,thread}.test.ts",
   "packages/quorate/test/deploy/**",
@@ -19,7 +19,7 @@ const LONG = [
   "packages/quorate/test/open-server.test.ts",
   "packages/quorate/test/proof/**",
   "packages/quorate/test/server/clients-{etcd3,etcdctl,etcdctl-holding,tls}.test.ts",
-  "packages/quorate/test/server/{beside-etcd,connection-limit,fuzz,grpc-busy-connection,overwriting}.test.ts",
+  "packages/quorate/test/server/{auth-beside-etcd,beside-etcd,connection-limit,fuzz,grpc-busy-connection,overwriting}.test.ts",
   "packages/quorate/test/server/{peer-urls,space,tls-port,waiting}.test.ts",
   "packages/quorate/test/server/{gateway,watch}/beside-etcd.test.ts",
   "packages/quorate/test/sim/**",

@@ -117,7 +117,7 @@ export class Calls {
           const isEnded = ticket !== null && isSessionEnded(error);
           // The channel renews a token if a whole request is rejected. It cannot see the result of one call in a session's batch.
           const isRenewed = login?.isRenewable === true && needsNewToken(error) && ++rejectedTokens <= MAX_TOKENS;
-          if (needsNewToken(error)) login?.expire(grant);
+          if (needsNewToken(error)) login?.expire(grant ?? login.current);
           if (isUnsupported) this.#sessions.usePlainMethods();
           else if (ticket !== null && isEnded) this.#sessions.ended(ticket);
           else if (verdict.isTransient) this.waitWarning.failed(error.message);

@@ -135,6 +135,10 @@ function explained(error: unknown, command: AuthCommand): unknown {
   if (error instanceof ProtobufError) return failure(`the response is malformed: ${error.message}`);
   const user = "user" in command ? command.user : "";
   const role = "role" in command ? command.role : "";
+  const invalid =
+    command.kind === "grantPermission"
+      ? "the range is empty: its end must be greater than its start"
+      : "the user root and its root role are required while authentication is enabled: disable it first";
   const message = new Map([
     ["permission denied", "permission denied: log in as a user who has the root role"],
     ["root user does not exist", "the user root does not exist: create it first with quorate user add root"],
@@ -143,8 +147,7 @@ function explained(error: unknown, command: AuthCommand): unknown {
     ["role name already exists", `the role ${role} already exists: see quorate role get ${role}`],
     ["role name not found", `the role ${role} does not exist: see quorate role list`],
     ["role is not granted to the user", `the user ${user} does not have the role ${role}: see quorate user get ${user}`],
-    ["permission not given", "the range is empty: its end must be greater than its start"],
-    ["invalid auth management", "the user root and its root role are required while authentication is enabled: disable it first"],
+    ["invalid auth management", invalid],
   ]).get(reasonOf(error) ?? "");
   return message === undefined ? error : failure(message);
 }
