@@ -1,19 +1,27 @@
 /** Calls to the member that served this page. */
 import type { Actions, Queries } from "../../../quorate/src/server/console/wire.js";
+import { type Credentials, needsLogin, session, setToken } from "./session.js";
 
 export type * from "../../../quorate/src/server/console/wire.js";
 
 /** The member did not respond at all, as opposed to responding with an error. */
 export class NoResponse extends Error {}
 
+/** The request was not executed, and the login form is open. */
+export class LoginNeeded extends Error {}
+
 const STATUS_TIMEOUT_MS = 4000;
 /** Longer than the server's own timeout, so that its error arrives first. */
 const CALL_TIMEOUT_MS = 15_000;
 
-async function post(name: string, request: unknown, timeoutMs: number | null): Promise<Response> {
+/** These errors mean that the request was not executed, and may succeed with a new token. */
+const TOKEN_REJECTED = /^etcdserver: (user name is empty|invalid auth token|revision of auth store is old)$/;
+const MAX_TOKENS = 3;
+
+async function send(name: string, request: unknown, timeoutMs: number | null, token: string | null): Promise<Response> {
   const response = await fetch(`api/${name}`, {
     method: "POST",
-    headers: { "content-type": "application/json" },
+    headers: { "content-type": "application/json", ...(token !== null && { authorization: token }) },
     body: JSON.stringify(request),
     signal: timeoutMs === null ? null : AbortSignal.timeout(timeoutMs),
   }).catch(() => {
@@ -21,6 +29,46 @@ async function post(name: string, request: unknown, timeoutMs: number | null): P
   });
   if (!response.ok) throw new Error((await response.text()).trim().slice(0, 500) || `HTTP status ${response.status}`);
   return response;
+}
+
+async function post(name: string, request: unknown, timeoutMs: number | null): Promise<Response> {
+  for (let tokens = 1; ; tokens += 1) {
+    const { token } = session;
+    try {
+      return await send(name, request, timeoutMs, token);
+    } catch (error) {
+      if (!TOKEN_REJECTED.test((error as Error).message) || tokens === MAX_TOKENS) throw error;
+      if (session.token === token) await renewToken();
+    }
+  }
+}
+
+export async function logIn(credentials: Credentials): Promise<void> {
+  const response = await send("login", credentials, CALL_TIMEOUT_MS, null);
+  setToken(((await response.json()) as Queries["login"][1]).token);
+  session.credentials = credentials;
+}
+
+let renewal: Promise<void> | null = null;
+
+/** All requests share one login. If the password is unknown or no longer valid, the user is asked for it. */
+function renewToken(): Promise<void> {
+  const renew = async (): Promise<void> => {
+    try {
+      if (session.credentials !== null) return await logIn(session.credentials);
+    } catch (error) {
+      if (!(error as Error).message.includes("authentication failed"))
+        throw new Error(`cannot log in again: ${(error as Error).message}`);
+    }
+    session.credentials = null;
+    setToken(null);
+    needsLogin.value = true;
+    throw new LoginNeeded("your login had expired, so nothing was done: try again");
+  };
+  renewal ??= renew().finally(() => {
+    renewal = null;
+  });
+  return renewal;
 }
 
 const serverTimes = new Map<keyof Queries, number>();
@@ -31,7 +79,7 @@ export function serverMs(name: keyof Queries): number {
 }
 
 export async function query<Name extends keyof Queries>(name: Name, request: Queries[Name][0]): Promise<Queries[Name][1]> {
-  const response = await post(name, request, name === "cluster" ? STATUS_TIMEOUT_MS : CALL_TIMEOUT_MS);
+  const response = await post(name, request, name === "cluster" || name === "viewer" ? STATUS_TIMEOUT_MS : CALL_TIMEOUT_MS);
   serverTimes.set(name, Number(response.headers.get("server-timing")?.split("dur=")[1] ?? 0));
   return (await response.json()) as Queries[Name][1];
 }

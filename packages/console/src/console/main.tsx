@@ -1,27 +1,33 @@
 import { render } from "preact";
 import { useEffect } from "preact/hooks";
-import { AppHeader, Badge, Empty } from "../ui/components.js";
+import { AppHeader, Badge, Button, Empty } from "../ui/components.js";
 import "./console.css";
 import { diagnose } from "./diagnosis.js";
+import { visible } from "./format.js";
 import { shortName } from "./nodes.js";
-import { cluster, failure, followCluster, history, linkTo, place } from "./state.js";
+import { logOut, needsLogin, session } from "./session.js";
+import { cluster, failure, followCluster, history, linkTo, place, viewer } from "./state.js";
 import { ClusterPage } from "./views/cluster.js";
 import { Confirmation, Outcome } from "./views/confirm.js";
 import { HoldersPage } from "./views/holders.js";
 import { KeysPage } from "./views/keys.js";
+import { Login } from "./views/login.js";
 import { Disconnected, Findings } from "./views/status.js";
 
 const VIEWS = [
-  { id: "cluster", label: "Cluster", Page: ClusterPage },
-  { id: "locks", label: "Locks and jobs", Page: HoldersPage },
-  { id: "keys", label: "Keys", Page: KeysPage },
+  { id: "cluster", label: "Cluster" },
+  { id: "locks", label: "Locks and jobs" },
+  { id: "keys", label: "Keys" },
 ] as const;
 
 function App() {
   const state = cluster.value;
-  const view = VIEWS.find(({ id }) => id === place.value.view) ?? VIEWS[0];
+  const { user = null, isRoot = true, nowMs = 0 } = viewer.value ?? {};
+  const views = VIEWS.filter(({ id }) => isRoot || id !== "cluster");
+  const view = views.find(({ id }) => id === place.value.view) ?? VIEWS[isRoot ? 0 : 2];
   const findings = state === null || failure.value !== null ? [] : diagnose(state, history.value);
-  const headline = failure.value === null ? (findings[0]?.title ?? "Connecting") : "Disconnected";
+  const status = failure.value === null ? (findings[0]?.title ?? (isRoot ? "Connecting" : view.label)) : "Disconnected";
+  const headline = needsLogin.value ? "Log in" : status;
   useEffect(() => {
     document.title = `${headline} · Quorate console`;
   }, [headline]);
@@ -29,7 +35,7 @@ function App() {
     <>
       <AppHeader page="console">
         <nav class="tabs" aria-label="Views">
-          {VIEWS.map(({ id, label }) => (
+          {views.map(({ id, label }) => (
             <a key={id} href={linkTo(id)} aria-current={id === view.id ? "page" : undefined}>
               {label}
             </a>
@@ -40,23 +46,33 @@ function App() {
             Served by {shortName(state.servedBy, 32)}
           </span>
         )}
-        {state?.actions === false && <Badge>Read-only</Badge>}
+        {(state?.actions === false || !isRoot) && <Badge>Read-only</Badge>}
+        {user !== null && (
+          <span class="user" title={user}>
+            <span class="visually-hidden">Logged in as </span>
+            {visible(user)}
+          </span>
+        )}
+        {user !== null && session.token !== null && <Button onClick={logOut}>Log out</Button>}
       </AppHeader>
-      <main class="console">
+      <main class="console" hidden={needsLogin.value}>
         <Disconnected />
         <Findings
           findings={view.id === "cluster" ? findings : findings.filter(({ tone }) => tone === "bad" || tone === "warn")}
         />
-        {state === null && failure.value === null && <Empty>Connecting…</Empty>}
+        {isRoot && state === null && failure.value === null && <Empty>Connecting…</Empty>}
         {state?.servedBy === null && <Empty>Members, locks and keys appear here once this member has joined.</Empty>}
-        {state?.servedBy && (
+        {(!isRoot || state?.servedBy) && (
           <div class="view" data-stale={failure.value !== null}>
-            <view.Page state={state} />
+            {view.id === "cluster" && state !== null && <ClusterPage state={state} />}
+            {view.id === "locks" && <HoldersPage nowMs={state?.nowMs ?? nowMs} />}
+            {view.id === "keys" && <KeysPage actions={state?.actions === true} />}
           </div>
         )}
         <Outcome />
       </main>
       <Confirmation />
+      {needsLogin.value && <Login />}
     </>
   );
 }

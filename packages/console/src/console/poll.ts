@@ -1,6 +1,7 @@
 /** Keeps data current by asking for it again. A hidden tab asks for nothing. */
 import { useEffect, useState } from "preact/hooks";
 import { type Queries, serverMs } from "./api.js";
+import { needsLogin } from "./session.js";
 
 const INTERVAL_MS = 1000;
 /** A query that is expensive for the server is repeated less often: the pause is this many times its duration. */
@@ -47,11 +48,12 @@ export function usePolled<T>(name: keyof Queries, identity: string, load: (previ
     let data: T | null = null;
     let error: string | null = null;
     const step = async (): Promise<void> => {
+      if (needsLogin.value) return;
       try {
         data = await load(data);
         error = null;
       } catch (thrown) {
-        error = messageOf(thrown);
+        error = needsLogin.value ? null : messageOf(thrown);
       }
       if (!stop.signal.aborted) setState({ identity, data, error });
     };

@@ -1,7 +1,8 @@
 /** The state that all views share: the cluster, its recent history, and the location in the URL's fragment. */
 import { batch, computed, signal } from "@preact/signals";
-import { type ClusterState, NoResponse, query, type Sample } from "./api.js";
+import { type ClusterState, LoginNeeded, NoResponse, query, type Sample, type Viewer } from "./api.js";
 import { messageOf, poll } from "./poll.js";
+import { needsLogin } from "./session.js";
 
 export const HISTORY_SECONDS = 300;
 /** Consecutive requests overlap, because the samples of other members arrive with a delay. */
@@ -13,6 +14,8 @@ export type Point = Partial<Sample> & { readonly lag?: number | null; readonly r
 /** Each member's points by member ID and second. */
 export type History = ReadonlyMap<string, ReadonlyMap<number, Point>>;
 
+export const viewer = signal<Viewer | null>(null);
+/** Null for a user without the root role. */
 export const cluster = signal<ClusterState | null>(null);
 export const history = signal<History>(new Map());
 /** Why the last request for the cluster's state failed. `cluster` then holds the last known state. */
@@ -23,6 +26,16 @@ export function followCluster(): void {
   let receivedAt = Number.NEGATIVE_INFINITY;
   const step = async (): Promise<void> => {
     try {
+      // This continues while the login form is open, because authentication may be disabled again.
+      const current = await query("viewer", {});
+      batch(() => {
+        viewer.value = current;
+        if (current.user === null) needsLogin.value = false;
+        if (current.isRoot) return;
+        cluster.value = null;
+        failure.value = null;
+      });
+      if (!current.isRoot) return;
       const seconds = Math.min(HISTORY_SECONDS, Math.ceil((Date.now() - receivedAt) / 1000) + OVERLAP_SECONDS);
       const state = await query("cluster", { seconds: Math.max(OVERLAP_SECONDS, seconds) });
       // A member whose report was late or missing has older samples too, so the next request asks for all of them.
@@ -35,7 +48,8 @@ export function followCluster(): void {
         failure.value = null;
       });
     } catch (error) {
-      failure.value = { message: messageOf(error), responded: !(error instanceof NoResponse) };
+      failure.value =
+        error instanceof LoginNeeded ? null : { message: messageOf(error), responded: !(error instanceof NoResponse) };
     }
   };
   void poll(step, (tookMs) => Math.max(250, 950 - tookMs));

@@ -1,9 +1,9 @@
 /** Who holds what: locks and leaders with their queues, scheduled jobs, and leases. */
 import { Badge, Empty, Panel, type Tone } from "../../ui/components.js";
-import { type ClusterState, type ContenderRow, type JobRow, type LeaseRow, type Listing, type LockRow, query } from "../api.js";
+import { type ContenderRow, type JobRow, type LeaseRow, type Listing, type LockRow, query } from "../api.js";
 import { capitalized, formatCount, formatDuration, formatRelative, NONE, plural, visible } from "../format.js";
 import { usePolled } from "../poll.js";
-import { linkTo, place } from "../state.js";
+import { linkTo, place, viewer } from "../state.js";
 import { type Column, LoadError, Pending, Search, Table } from "./table.js";
 
 const KINDS: Readonly<Record<LockRow["kind"], string>> = {
@@ -17,13 +17,13 @@ const JOB_TONES: Readonly<Record<string, Tone>> = { running: "accent", succeeded
 /** A job whose next tick is this far in the past has no process that runs it. */
 const OVERDUE_MS = 60_000;
 
-export function HoldersPage({ state }: { readonly state: ClusterState }) {
+export function HoldersPage({ nowMs }: { readonly nowMs: number }) {
   const filter = place.value.parameters.get("filter") ?? "";
   const { data, error } = usePolled("holders", filter, () => query("holders", { filter }));
   const section = <Row,>(title: string, listing: Listing<Row> | undefined, table: TableOf<Row>, empty: string) => (
     <Panel title={title} aside={listing && <span class="muted">{extent(listing)}</span>} flush>
       {listing === undefined && <Pending error={error} />}
-      {listing?.rows.length === 0 && <Empty>{filter === "" ? empty : "Nothing matches the filter."}</Empty>}
+      {listing?.rows.length === 0 && <Empty>{filter === "" ? emptyText(empty) : "Nothing matches the filter."}</Empty>}
       {listing !== undefined && listing.rows.length > 0 && <Table {...table} rows={listing.rows} />}
     </Panel>
   );
@@ -35,12 +35,16 @@ export function HoldersPage({ state }: { readonly state: ClusterState }) {
       {section(
         "Scheduled jobs",
         data?.jobs,
-        jobTable(state.nowMs),
+        jobTable(nowMs),
         "No job has run yet. Jobs from store.schedule appear after their first run.",
       )}
       {section("Leases", data?.leases, LEASES, "There are no leases. Locks and expiring keys create them.")}
     </div>
   );
+}
+
+function emptyText(usual: string): string {
+  return viewer.value?.isRoot === false ? "There is nothing here that your roles let you read." : usual;
 }
 
 interface TableOf<Row> {

@@ -1,10 +1,10 @@
 /** The key browser: one page of keys at a time, and the selected key with its history. */
 import { useEffect, useRef, useState } from "preact/hooks";
 import { Button, Empty, Fields, Panel } from "../../ui/components.js";
-import { type ClusterState, type KeyHistory, type KeyPage, type KeyRow, type KeyVersion, query } from "../api.js";
+import { type KeyHistory, type KeyPage, type KeyRow, type KeyVersion, query } from "../api.js";
 import { editable, formatBytes, formatCount, formatData, formatValue, NONE, plural, toBase64 } from "../format.js";
 import { usePolled } from "../poll.js";
-import { canAct, place, setParameters } from "../state.js";
+import { canAct, place, setParameters, viewer } from "../state.js";
 import { askToCreate, askToDelete, askToEdit } from "./actions.js";
 import { type Column, LoadError, Pending, Search, Table } from "./table.js";
 
@@ -31,7 +31,7 @@ function base64Parameter(name: string): string | null {
   return /^[A-Za-z\d+/]+={0,2}$/.test(text) && text.length % 4 === 0 ? text : null;
 }
 
-export function KeysPage({ state }: { readonly state: ClusterState }) {
+export function KeysPage({ actions }: { readonly actions: boolean }) {
   const prefix = place.value.parameters.get("prefix") ?? "";
   const from = base64Parameter("from");
   const selected = base64Parameter("key");
@@ -45,7 +45,7 @@ export function KeysPage({ state }: { readonly state: ClusterState }) {
   const tools = (
     <div class="row tools">
       <Search label="Key prefix" parameter="prefix" resets={{ from: null }} />
-      {state.actions && (
+      {actions && (
         <Button disabled={!canAct.value} onClick={() => askToCreate(prefix)}>
           New key…
         </Button>
@@ -77,7 +77,7 @@ export function KeysPage({ state }: { readonly state: ClusterState }) {
           <Table columns={columnsOf(selected)} rows={data.rows} keyOf={({ key }) => key} selected={selected} />
         )}
       </Panel>
-      {selected !== null && <KeyPanel key={selected} name={selected} actions={state.actions} />}
+      {selected !== null && <KeyPanel key={selected} name={selected} actions={actions} />}
     </div>
   );
 }
@@ -91,6 +91,7 @@ function extent({ rows, count, next }: CountedPage, from: string | null): string
 
 function emptyText(prefix: string, from: string | null): string {
   if (from !== null) return "There are no more keys.";
+  if (viewer.value?.isRoot === false) return "There are no keys here that your roles let you read.";
   return prefix === "" ? "The store is empty. Try: quorate put greeting hello" : "No key starts with this prefix.";
 }
 

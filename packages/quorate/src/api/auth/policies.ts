@@ -180,7 +180,11 @@ const ROUTES: readonly (readonly [RegExp, Policy])[] = [
 
   // The console's static files.
   [/^GET \/console(\/(index\.html|licenses\.txt|assets\/[\w.-]+)?)?$/, "public"],
-  [/^POST \/console\/api\/(cluster|member|keys|history|holders|process)$/, local(root)],
+  [/^POST \/console\/api\/login$/, "public"],
+  [/^POST \/console\/api\/viewer$/, local(user)],
+  // These read keys through the KV service, and omit whatever the caller may not read.
+  [/^POST \/console\/api\/(keys|history|holders)$/, local(keyUser)],
+  [/^POST \/console\/api\/(cluster|member|process)$/, local(root)],
   [/^POST \/console\/api\/(put|delete|transfer|add-member|remove-member|disarm|backup)$/, cluster(root)],
 ];
 

@@ -23,12 +23,18 @@ export type Observed = Listed & Observation;
 /** A follower responds to every heartbeat, so this much silence toward the leader means that it is paused or partitioned. */
 const SILENT_MS = 3000;
 
-export async function observeCluster(backend: Backend, recorder: Recorder, peers: Peers, seconds: number): Promise<Membership> {
+export async function observeCluster(
+  backend: Backend,
+  recorder: Recorder,
+  peers: Peers,
+  seconds: number,
+  token: string | null,
+): Promise<Membership> {
   const store = await peek(backend, ({ members, alarms, currentRevision }) => ({ members, alarms, currentRevision }));
   const node = backend.status();
   const listed = listMembers(node, (id) => store?.members.get(id)?.clientUrls[0] ?? null);
   const others = listed.filter(({ name }) => name !== node.id);
-  const observations = await peers.observe(others, seconds);
+  const observations = await peers.observe(others, seconds, token);
   const report = await recorder.report(backend, seconds);
   const own: Observation = { report, reportAgeMs: 0, roundTripMs: null, samples: report.samples };
   return {

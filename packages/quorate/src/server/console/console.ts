@@ -3,7 +3,9 @@ import type { Ports } from "@quorate/raft/runtime";
 import { z } from "zod";
 import { type Backend, type HttpEndpoint, withCheck } from "../../api/index.js";
 import { type InnerCall, onBehalfOf } from "../../api/pipeline/inner-call.js";
-import type { CallContext } from "../../transport/context.js";
+import { Auth } from "../../protocol/gen/auth_pb.js";
+import { decode, encode } from "../../protocol/rpc.js";
+import { type CallContext, metadataValue } from "../../transport/context.js";
 import type { Routes } from "../../transport/grpc/router.js";
 import { GrpcCode, GrpcError } from "../../transport/grpc/status.js";
 import { type HttpRequest, type HttpResponse, jsonResponse } from "../../transport/http/route.js";
@@ -16,10 +18,12 @@ import { listHolders } from "./holders.js";
 import { readHistory, readPage } from "./keys.js";
 import type { ProcessControl } from "./options.js";
 import { Peers } from "./peers.js";
+import { Readable } from "./readable.js";
 import { type ObservedServer, Recorder } from "./recorder.js";
 import { ReportClient } from "./report-client.js";
 import { HISTORY_SECONDS } from "./samples.js";
-import type { Actions, ClusterState, Queries } from "./wire.js";
+import { joined } from "./store-calls.js";
+import type { Actions, ClusterState, Queries, Viewer } from "./wire.js";
 
 export interface ConsoleHost extends ObservedServer {
   /** Throws while the member is starting. */
@@ -39,6 +43,8 @@ export interface WebConsole {
 
 /** The largest write in base64, with space to spare. */
 const MAX_REQUEST_BYTES = 4 * 1024 * 1024;
+/** Bounds what a caller without a token can make the server buffer. */
+const MAX_LOGIN_BYTES = 16 * 1024;
 const CALL_TIMEOUT_MS = 10_000;
 const HEADERS = { "cache-control": "no-store", "cross-origin-resource-policy": "same-origin" };
 
@@ -62,8 +68,9 @@ export function openConsole(options: ServerOptions, host: ConsoleHost): WebConso
   const query = <Name extends keyof Queries, Request>(
     name: Name,
     schema: z.ZodType<Request, Queries[Name][0]>,
-    run: (request: Request, call: InnerCall) => Promise<Queries[Name][1]>,
-  ): HttpEndpoint => apiRoute(name, schema, async (request, context) => jsonResponse(200, await run(request, calls(context))));
+    run: (request: Request, call: InnerCall, context: CallContext) => Promise<Queries[Name][1]> | Queries[Name][1],
+  ): HttpEndpoint =>
+    apiRoute(name, schema, async (request, context) => jsonResponse(200, await run(request, calls(context), context)));
 
   const guarded = (route: HttpEndpoint): HttpEndpoint => withCheck(route, () => checkActionsEnabled(enabled));
   const action = <Name extends keyof Actions, Request>(
@@ -78,10 +85,18 @@ export function openConsole(options: ServerOptions, host: ConsoleHost): WebConso
       }),
     );
 
-  const clusterState = async ({ seconds }: { readonly seconds: number }): Promise<ClusterState> => {
+  const readable = (context: CallContext): Readable => new Readable(backendNow().authority.state, context);
+
+  const viewerOf = (context: CallContext): Viewer => {
+    const isEnabled = host.backend()?.authority.state.enabled === true;
+    const user = isEnabled ? (context.identity?.user ?? "") : null;
+    return { user, isRoot: !isEnabled || readable(context).isEverything, nowMs: Date.now() };
+  };
+
+  const clusterState = async (seconds: number, context: CallContext): Promise<ClusterState> => {
     const backend = host.backend();
     return {
-      ...(backend === null ? NOT_STARTED : await observeCluster(backend, recorder, peers, seconds)),
+      ...(backend === null ? NOT_STARTED : await observeCluster(backend, recorder, peers, seconds, tokenOf(context))),
       nowMs: Date.now(),
       actions: enabled,
       usesDiscovery: options.discover !== undefined,
@@ -91,17 +106,24 @@ export function openConsole(options: ServerOptions, host: ConsoleHost): WebConso
     };
   };
 
-  const whileStarting = [...pageRoutes("console", "/console"), query("cluster", recent, clusterState)];
+  const whileStarting = [
+    ...pageRoutes("console", "/console"),
+    query("viewer", z.object({}), (_request, _call, context) => viewerOf(context)),
+    query("cluster", recent, ({ seconds }, _call, context) => clusterState(seconds, context)),
+  ];
   const routes: HttpEndpoint[] = [
     ...whileStarting.map((route): HttpEndpoint => ({ ...route, servesWhileStarting: true })),
+    query("login", z.object({ user: z.string(), password: z.string() }), logIn),
     query("member", recent, ({ seconds }) => recorder.report(backendNow(), seconds)),
-    query("keys", z.object({ prefix: bytes, from: bytes.nullable(), through: bytes.nullable() }), (request, call) =>
-      readPage(call, request),
+    query("keys", z.object({ prefix: bytes, from: bytes.nullable(), through: bytes.nullable() }), (request, call, context) =>
+      readPage(call, readable(context), request),
     ),
     query("history", z.object({ key: bytes, revision, known: revision.nullable() }), (request, call) =>
       readHistory(call, request),
     ),
-    query("holders", z.object({ filter: z.string().max(1000) }), ({ filter }, call) => listHolders(backendNow(), call, filter)),
+    query("holders", z.object({ filter: z.string().max(1000) }), ({ filter }, call, context) =>
+      listHolders(backendNow(), call, readable(context), filter),
+    ),
     action("put", z.object({ key: bytes, value: bytes, modRevision: revision }), (edit, call) => actions.putKey(call, edit)),
     action("delete", z.object({ key: bytes, modRevision: revision }), (edit, call) => actions.deleteKey(call, edit)),
     action("transfer", z.object({ name: z.string() }), (request) => actions.transferLeadership(backendNow(), request)),
@@ -136,13 +158,25 @@ export function openConsole(options: ServerOptions, host: ConsoleHost): WebConso
   };
 }
 
+async function logIn({ user, password }: Queries["login"][0], call: InnerCall): Promise<Queries["login"][1]> {
+  const { authenticate } = Auth.method;
+  const reply = await call(authenticate, encode(authenticate.input, { name: user, password }));
+  return { token: decode(authenticate.output, joined(reply)).token };
+}
+
+/** The caller's token, if it is one of this cluster. Any other header may hold credentials that were meant for a proxy. */
+function tokenOf({ identity, metadata }: CallContext): string | null {
+  if (identity?.kind !== "token" && identity?.kind !== "jwt") return null;
+  return metadataValue(metadata, "token") ?? metadataValue(metadata, "authorization") ?? null;
+}
+
 function apiRoute<Request>(
   name: string,
   schema: z.ZodType<Request>,
   respond: (request: Request, context: CallContext) => Promise<HttpResponse>,
 ): HttpEndpoint {
   const handle = async (request: HttpRequest, context: CallContext): Promise<HttpResponse> => {
-    const parsed = await parse(request, schema);
+    const parsed = await parse(request, schema, name === "login" ? MAX_LOGIN_BYTES : MAX_REQUEST_BYTES);
     const startedAt = performance.now();
     const response = await respond(parsed, context);
     // The page repeats an expensive query less often.
@@ -151,10 +185,10 @@ function apiRoute<Request>(
   return { kind: "http", method: "POST", path: `/console/api/${name}`, handle };
 }
 
-async function parse<Request>(request: HttpRequest, schema: z.ZodType<Request>): Promise<Request> {
+async function parse<Request>(request: HttpRequest, schema: z.ZodType<Request>, maxBytes: number): Promise<Request> {
   const invalid = (message: string): GrpcError => new GrpcError(GrpcCode.INVALID_ARGUMENT, message);
-  const body = await request.readBody(MAX_REQUEST_BYTES);
-  if (body === null) throw invalid(`the request body exceeds the limit of ${MAX_REQUEST_BYTES} bytes`);
+  const body = await request.readBody(maxBytes);
+  if (body === null) throw invalid(`the request body exceeds the limit of ${maxBytes} bytes`);
   let value: unknown;
   try {
     value = JSON.parse(body);

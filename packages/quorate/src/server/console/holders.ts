@@ -16,7 +16,8 @@ import {
 } from "../../protocol/index.js";
 import { keyFromBytes, keyToBytes } from "../../protocol/keys.js";
 import { type KvMachine, type Lease, STEP_KEYS, type Steps, sorting } from "../../store/index.js";
-import { prefixRange, range, txn } from "./store-calls.js";
+import type { Readable } from "./readable.js";
+import { prefixRange, readableRange, txn } from "./store-calls.js";
 import type { ContenderRow, Holders, JobRow, LeaseRow, Listing, LockRow } from "./wire.js";
 
 const MAX_ROWS = 100;
@@ -32,11 +33,17 @@ interface Scan {
   readonly leases: Listing<LeaseRow>;
 }
 
-/** Lists the locks and jobs whose name contains `filter`, and the leases whose ID or keys do. A whole lease ID finds its locks. */
-export async function listHolders(backend: Backend, call: InnerCall, filter: string): Promise<Holders> {
+/**
+ * Lists the locks and jobs whose name contains `filter`, and the leases whose ID or keys do. A whole lease ID finds its locks.
+ * Keys that the caller may not read affect neither the rows nor the totals.
+ */
+export async function listHolders(backend: Backend, call: InnerCall, readable: Readable, filter: string): Promise<Holders> {
   const leftMs = (lease: Lease): number => Math.round(backend.leases.keeper.leftMs(lease));
   const { begun, table } = await backend.node.read(
-    (machine) => ({ begun: begin(scanning(machine, keyFromBytes(Buffer.from(filter)), leftMs)), table: machine.leases }),
+    (machine) => ({
+      begun: begin(scanning(machine, readable, keyFromBytes(Buffer.from(filter)), leftMs)),
+      table: machine.leases,
+    }),
     { consistency: "stale" },
   );
   const { queues, names, leases } =
@@ -58,10 +65,10 @@ export async function listHolders(backend: Backend, call: InnerCall, filter: str
     }),
   );
   const locks = { rows, total: names.length > MAX_ROWS ? names.length : rows.length };
-  return { locks, leases, jobs: await listJobs(call, filter) };
+  return { locks, leases, jobs: await listJobs(call, readable, filter) };
 }
 
-function* scanning({ leases }: KvMachine, filter: string, leftMs: (lease: Lease) => number): Steps<Scan> {
+function* scanning({ leases }: KvMachine, readable: Readable, filter: string, leftMs: (lease: Lease) => number): Steps<Scan> {
   const queues = new Map<string, string[]>();
   const matching = new Set<string>();
   const rows: LeaseRow[] = [];
@@ -72,8 +79,14 @@ function* scanning({ leases }: KvMachine, filter: string, leftMs: (lease: Lease)
     const suffix = `/${id}`;
     let firstKey: string | null = null;
     const matchesId = id.includes(filter);
+    // Whoever knows the ID of a lease without keys can revoke it, so only root sees those.
+    let isVisible = readable.isEverything || lease.keyCount > 0;
     for (const key of leases.keysOf(lease.id)) {
       if (++visited % STEP_KEYS === 0) yield;
+      if (!readable.has(key)) {
+        isVisible = false;
+        continue;
+      }
       if (firstKey === null && (matchesId || key.includes(filter))) firstKey = key;
       const name = key.endsWith(suffix) ? key.slice(0, -suffix.length) : null;
       if (name === null) continue;
@@ -82,7 +95,7 @@ function* scanning({ leases }: KvMachine, filter: string, leftMs: (lease: Lease)
       if (queue === undefined) queues.set(name, [key]);
       else queue.push(key);
     }
-    if ((matchesId || firstKey !== null) && ++total <= MAX_ROWS) {
+    if (isVisible && (matchesId || firstKey !== null) && ++total <= MAX_ROWS) {
       const shown = firstKey === null ? null : shortened(text(keyToBytes(firstKey)));
       rows.push({ id, ttlSeconds: lease.ttl, leftMs: leftMs(lease), keyCount: lease.keyCount, firstKey: shown });
     }
@@ -105,8 +118,8 @@ async function readKeys(call: InnerCall, keys: readonly string[]): Promise<KeyVa
   return found;
 }
 
-async function listJobs(call: InnerCall, filter: string): Promise<Listing<JobRow>> {
-  const { kvs, more } = await range(call, { ...prefixRange(Buffer.from(JOBS_PREFIX)), limit: MAX_JOB_KEYS });
+async function listJobs(call: InnerCall, readable: Readable, filter: string): Promise<Listing<JobRow>> {
+  const { kvs, more } = await readableRange(call, readable, { ...prefixRange(Buffer.from(JOBS_PREFIX)), limit: MAX_JOB_KEYS });
   const values = new Map(kvs.map(({ key, value }) => [text(key).slice(JOBS_PREFIX.length), value]));
   const jobs = [...values].flatMap(([name, value]): JobRow[] => {
     const record = name.includes(filter) ? parseJobRecord(text(value)) : null;

@@ -2,7 +2,8 @@
 import type { InnerCall } from "../../api/pipeline/inner-call.js";
 import { COMPACTED, type KeyValue } from "../../protocol/index.js";
 import { GrpcError } from "../../transport/grpc/status.js";
-import { prefixRange, range } from "./store-calls.js";
+import type { Readable } from "./readable.js";
+import { prefixRange, range, readableRange } from "./store-calls.js";
 import type { KeyHistory, KeyPage, KeyRow, KeyVersion } from "./wire.js";
 
 const PAGE_KEYS = 50;
@@ -22,13 +23,15 @@ interface PageRequest {
  * A range request counts all keys in its range, which can mean visiting a million of them. A refresh therefore first tries the
  * range that the page covered before, and counts only if keys on the page were deleted.
  */
-export async function readPage(call: InnerCall, { prefix, from, through }: PageRequest): Promise<KeyPage> {
+export async function readPage(call: InnerCall, readable: Readable, { prefix, from, through }: PageRequest): Promise<KeyPage> {
   const all = prefixRange(prefix);
   const isInside = (key: Uint8Array | null): key is Uint8Array =>
     key !== null && key.length > 0 && Buffer.compare(key.subarray(0, prefix.length), prefix) === 0;
   const request = { ...all, key: isInside(from) ? from : all.key, limit: PAGE_KEYS + 1, keysOnly: true };
-  const same = isInside(through) ? await range(call, { ...request, rangeEnd: Buffer.concat([through, Buffer.of(0)]) }) : null;
-  const found = same !== null && same.kvs.length > PAGE_KEYS ? same : await range(call, request);
+  const same = isInside(through)
+    ? await readableRange(call, readable, { ...request, rangeEnd: Buffer.concat([through, Buffer.of(0)]) })
+    : null;
+  const found = same !== null && same.kvs.length > PAGE_KEYS ? same : await readableRange(call, readable, request);
   const rows: KeyRow[] = [];
   let bytes = 0;
   for (const listed of found.kvs.slice(0, PAGE_KEYS)) {

@@ -2,6 +2,7 @@
  * Keeps the other members' latest reports. They are requested only while a console is open, and at the same rate however many
  * consoles are open.
  */
+import { hostname, networkInterfaces } from "node:os";
 import { setTimeout } from "node:timers/promises";
 import { PeerProbe } from "../metrics/peer-probe.js";
 import type { ReportClient } from "./report-client.js";
@@ -52,14 +53,14 @@ export class Peers {
     this.#client = client;
   }
 
-  /** Returns an observation of each peer, by ID. */
-  async observe(peers: readonly Peer[], seconds: number): Promise<Map<string, Observation>> {
+  /** Returns an observation of each peer, by ID. The reports are shared between callers, who must all have the root role. */
+  async observe(peers: readonly Peer[], seconds: number, token: string | null): Promise<Map<string, Observation>> {
     for (const id of this.#tracked.keys()) {
       if (peers.some((peer) => peer.id === id)) continue;
       this.#tracked.delete(id);
       this.#roundTrips.delete(id);
     }
-    const refreshed = peers.map((peer) => [peer.id, this.#refresh(peer)] as const);
+    const refreshed = peers.map((peer) => [peer.id, this.#refresh(peer, token)] as const);
     const responses = Promise.all(refreshed.map(([, { asking }]) => asking ?? Promise.resolve()));
     await Promise.race([responses, setTimeout(WAIT_MS, undefined, { ref: false })]);
     return new Map(refreshed.map(([id, tracked]) => [id, this.#observationOf(id, tracked, seconds)]));
@@ -78,7 +79,7 @@ export class Peers {
     };
   }
 
-  #refresh(peer: Peer): Tracked {
+  #refresh(peer: Peer, token: string | null): Tracked {
     const tracked = this.#tracked.get(peer.id) ?? {
       history: new SampleHistory(),
       report: "it has not responded yet",
@@ -89,18 +90,20 @@ export class Peers {
     this.#tracked.set(peer.id, tracked);
     if (tracked.asking !== null || performance.now() - tracked.askedAt < MIN_INTERVAL_MS) return tracked;
     tracked.askedAt = performance.now();
-    tracked.asking = this.#ask(peer, tracked).finally(() => {
+    tracked.asking = this.#ask(peer, tracked, token).finally(() => {
       tracked.asking = null;
     });
     return tracked;
   }
 
-  async #ask({ id, address, clientUrl }: Peer, tracked: Tracked): Promise<void> {
+  async #ask({ id, address, clientUrl }: Peer, tracked: Tracked, token: string | null): Promise<void> {
     const missed = tracked.reportedAt === null ? HISTORY_SECONDS : Math.ceil((performance.now() - tracked.reportedAt) / 1000);
     const report =
       clientUrl === null
         ? "it has not published a client URL"
-        : await this.#client.fetch(clientUrl, Math.min(HISTORY_SECONDS, missed + OVERLAP_SECONDS));
+        : token !== null && leadsElsewhere(clientUrl, address)
+          ? `it advertises ${clientUrl}, which leads to this machine instead: set its --advertise-client`
+          : await this.#client.fetch(clientUrl, Math.min(HISTORY_SECONDS, missed + OVERLAP_SECONDS), token);
     // After the request, whose handling would otherwise count as network latency.
     this.#probe.probe(id, address);
     // Members on different machines may all advertise a loopback URL.
@@ -110,4 +113,13 @@ export class Peers {
     const skew = Math.round((Date.now() - tracked.report.nowMs) / 1000);
     for (const sample of tracked.report.samples) tracked.history.add({ ...sample, time: sample.time + skew });
   }
+}
+
+const LOCAL_HOST = /^(\w+:\/\/)?(localhost|127(\.\d+){3}|0\.0\.0\.0|\[::1?\])(:|\/|$)/i;
+
+/** A member on another machine that advertises a loopback URL. Any local program could listen there and collect tokens. */
+export function leadsElsewhere(clientUrl: string, peerAddress: string): boolean {
+  if (!LOCAL_HOST.test(clientUrl) || LOCAL_HOST.test(peerAddress)) return false;
+  const host = peerAddress.slice(0, peerAddress.lastIndexOf(":")).replace(/^\[|\]$/g, "");
+  return host !== hostname() && !Object.values(networkInterfaces()).some((each) => each?.some(({ address }) => address === host));
 }

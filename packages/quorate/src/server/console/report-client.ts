@@ -67,19 +67,21 @@ export class ReportClient {
     this.#tls = tls;
   }
 
-  /** Resolves with the report, or with the reason why there is none. */
-  async fetch(clientUrl: string, seconds: number): Promise<MemberReport | string> {
+  /** Resolves with the report, or with the reason why there is none. `token` is that of the console's user. */
+  async fetch(clientUrl: string, seconds: number, token: string | null): Promise<MemberReport | string> {
     const signal = AbortSignal.timeout(TIMEOUT_MS);
     try {
       const url = new URL("/console/api/member", clientUrl);
       const [send, agent] = url.protocol === "https:" ? [secureRequest, this.#secureAgent()] : [request, this.#plain];
+      if (token !== null && url.protocol !== "https:" && this.#tls.clientTls !== undefined)
+        return `your token is not sent to ${clientUrl}, because that URL does not use TLS`;
+      const headers = { "content-type": "application/json", ...(token !== null && { authorization: token }) };
       const response = await new Promise<IncomingMessage>((resolve, reject) => {
-        send(url, { method: "POST", headers: { "content-type": "application/json" }, agent, signal }, resolve)
-          .on("error", reject)
-          .end(JSON.stringify({ seconds }));
+        send(url, { method: "POST", headers, agent, signal }, resolve).on("error", reject).end(JSON.stringify({ seconds }));
       });
       const body = await readBody(response);
       if (response.statusCode === 404) return "its console is not enabled";
+      if (body.includes("user name is empty")) return "it requires a token: log in with a password to see its details";
       if (response.statusCode !== 200) return `${clientUrl} responded with ${response.statusCode}: ${body.trim().slice(0, 300)}`;
       return memberReport.safeParse(JSON.parse(body)).data ?? "this version cannot read its report";
     } catch (error) {

@@ -1,4 +1,5 @@
 /** The console's calls to the KV service. They pass through the pipeline as the caller of the page's request. */
+import { setImmediate } from "node:timers/promises";
 import type { InnerCall } from "../../api/pipeline/inner-call.js";
 import { KV } from "../../protocol/gen/kv_pb.js";
 import {
@@ -7,6 +8,7 @@ import {
   decodeTxnResponse,
   encodeRangeRequest,
   encodeTxnRequest,
+  type KeyValue,
   type RangeRequest,
   type RangeResponse,
   rangeRequest,
@@ -15,11 +17,33 @@ import {
   txnRequest,
 } from "../../protocol/index.js";
 import type { Reply } from "../../transport/grpc/frame.js";
+import type { ByteRange, Readable } from "./readable.js";
+
+const RANGES_PER_TURN = 64;
 
 /** Reads this member's own copy, which works without a leader and sends no messages. */
 export async function range(call: InnerCall, request: Asking<RangeRequest>): Promise<RangeResponse> {
   const reply = await call(KV.method.range, encodeRangeRequest(rangeRequest({ ...request, serializable: true })));
   return decodeRangeResponse(joined(reply)).response;
+}
+
+/** Like `range`, but skips the keys that the caller may not read instead of failing. */
+export async function readableRange(
+  call: InnerCall,
+  readable: Readable,
+  request: Asking<RangeRequest> & ByteRange & { readonly limit: number },
+): Promise<RangeResponse> {
+  const kvs: KeyValue[] = [];
+  let count = 0;
+  for (const [place, part] of readable.within(request).entries()) {
+    // A local read resolves without I/O, so a user with many permissions would otherwise block the event loop.
+    if (place % RANGES_PER_TURN === RANGES_PER_TURN - 1) await setImmediate();
+    const limit = request.limit - kvs.length;
+    const found = await range(call, { ...request, ...part, limit, countOnly: limit === 0 });
+    kvs.push(...found.kvs);
+    count += found.count;
+  }
+  return { kvs, count, more: count > kvs.length };
 }
 
 export async function txn(call: InnerCall, request: Partial<TxnRequest>): Promise<TxnResponse> {
@@ -31,7 +55,7 @@ export function joined(reply: Reply): Uint8Array {
 }
 
 /** The range of all keys that start with `prefix`. */
-export function prefixRange(prefix: Uint8Array): { readonly key: Uint8Array; readonly rangeEnd: Uint8Array } {
+export function prefixRange(prefix: Uint8Array): ByteRange {
   const key = prefix.length === 0 ? Uint8Array.of(0) : prefix;
   const last = prefix.findLastIndex((byte) => byte < 0xff);
   if (last === -1) return { key, rangeEnd: Uint8Array.of(0) };

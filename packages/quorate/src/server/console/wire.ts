@@ -102,6 +102,15 @@ export interface DevProcess {
 
 export type ProcessAction = "kill" | "restart" | "stop" | "cont";
 
+/** Who is looking at the page. Every user may ask for this. */
+export interface Viewer {
+  /** Null if authentication is disabled. */
+  readonly user: string | null;
+  /** The viewer may see the cluster and all keys, and take actions. */
+  readonly isRoot: boolean;
+  readonly nowMs: number;
+}
+
 export interface ClusterState {
   readonly nowMs: number;
   readonly actions: boolean;
@@ -206,6 +215,9 @@ export interface Holders {
 
 /** The request and response of each call that changes nothing. */
 export interface Queries {
+  /** The other calls take the token in the Authorization header. */
+  login: [{ user: string; password: string }, { token: string }];
+  viewer: [Record<string, never>, Viewer];
   /** `seconds`: how many of the latest samples to include. */
   member: [{ seconds: number }, MemberReport];
   cluster: [{ seconds: number }, ClusterState];

@@ -11,7 +11,7 @@ export interface KeyRange {
 }
 
 /** Sorts after every key, because a key's characters are at most U+00FF. */
-const AFTER_ALL_KEYS = "\u0100";
+export const AFTER_ALL_KEYS = "\u0100";
 
 /** Roles are immutable, so their ranges are computed once. */
 const rangesByRole = new WeakMap<RoleData, Readonly<Record<Operation, readonly KeyRange[]>>>();
@@ -67,7 +67,7 @@ function rangesOf(role: RoleData): Readonly<Record<Operation, readonly KeyRange[
 }
 
 /** Sorted ranges that neither overlap nor touch. */
-function merged({ permissions }: RoleData, wanted: number): KeyRange[] {
+export function merged({ permissions }: Pick<RoleData, "permissions">, wanted: number): KeyRange[] {
   const sorted = permissions
     .filter(({ type }) => type === wanted || type === PermissionType.READWRITE)
     .map(({ key, rangeEnd }) => keyRange(key, rangeEnd))

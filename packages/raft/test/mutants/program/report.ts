@@ -68,6 +68,7 @@ const STORE_AREAS = [
   ["SL", "etcd's lock recipe, and the Lock and Election services"],
   ["SX", "the lease table, lease expiry and the Lease service"],
   ["WC", "the web console: its guards and its edits"],
+  ["LG", "client logins, and what the console shows a user"],
   ["GW", "the JSON gateway and RangeStream"],
   ["ET", "quorate etcd"],
 ] as const;

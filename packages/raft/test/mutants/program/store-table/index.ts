@@ -2,6 +2,7 @@
 import type { StoreMutant } from "../mutant.js";
 import { CLIENT_LEASES } from "./client-leases.js";
 import { CLIENT_LOCKS } from "./client-locks.js";
+import { CLIENT_LOGIN } from "./client-login.js";
 import { CLIENT_RECIPES } from "./client-recipes.js";
 import { CLIENT_SESSIONS } from "./client-sessions.js";
 import { CLIENT_WATCHES } from "./client-watches.js";
@@ -16,6 +17,7 @@ import { SERVER_WATCHES } from "./server-watches.js";
 export const STORE_MUTANTS: readonly StoreMutant[] = [
   ...CLIENT_LEASES,
   ...CLIENT_SESSIONS,
+  ...CLIENT_LOGIN,
   ...CLIENT_WATCHES,
   ...CLIENT_LOCKS,
   ...CLIENT_RECIPES,
