@@ -80,6 +80,7 @@ export async function readConfigFile(path: string): Promise<GivenFlags> {
       }
     }
   }
+  if (given.entries.length === 0) given.warnings.push(`${path} sets no options, so etcd's defaults apply`);
   return given;
 }
 
