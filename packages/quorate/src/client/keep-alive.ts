@@ -3,11 +3,13 @@
 import { Lease } from "../protocol/gen/lease_pb.js";
 import { LeaseRequest, type Validity } from "../protocol/index.js";
 import { decode, encode, pathOf } from "../protocol/rpc.js";
-import { isPermissionDenied } from "./auth/rejections.js";
+import { isPermissionDenied, isTokenMissing, LoginError } from "./auth/rejections.js";
 import type { Calls } from "./calls.js";
 import { pauses } from "./calls.js";
 import type { CallError, ClientStream } from "./channel.js";
+import { authAdvice } from "./errors.js";
 import { type Moment, now } from "./expiry.js";
+import { warnOnce } from "./warnings.js";
 
 const KEEP_ALIVE = Lease.method.leaseKeepAlive;
 
@@ -98,7 +100,14 @@ export class KeepAlive {
     this.#queued = null;
   }
 
+  #lacksCredentials(error: CallError): boolean {
+    return error instanceof LoginError ? !error.isTransient : this.#calls.channel.login === undefined && isTokenMissing(error);
+  }
+
   #ended(error: CallError | null): void {
+    // The lease is lost only when it expires, and that error cannot give the reason.
+    if (error !== null && this.#lacksCredentials(error))
+      warnOnce(`leases and locks cannot be renewed: ${error.message}${authAdvice(error)}`);
     const isDenied = error !== null && isPermissionDenied(error);
     const [only] = this.#unanswered;
     const denied = isDenied && this.#queued !== null ? this.#renewals.get(only ?? 0n) : undefined;

@@ -2,16 +2,19 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { Readable } from "node:stream";
-import { Processes } from "@quorate/test-support";
+import { GENEROUS_MS, Processes } from "@quorate/test-support";
 import { expect, onTestFinished, test } from "vitest";
 import { authCommand } from "../../src/cli/auth/run.js";
 import { kvCommand } from "../../src/cli/kv/run.js";
 import { locks } from "../../src/cli/locks/run.js";
+import { MemberAccess } from "../../src/cli/member/access.js";
 import { memberCommand } from "../../src/cli/member/member.js";
 import { offlineCommand } from "../../src/cli/offline/run.js";
 import { type Actions, run } from "../../src/cli/program.js";
 import { status } from "../../src/cli/status.js";
-import { QUORATE, SecuredCluster } from "../client/secured.js";
+import { Auth } from "../../src/protocol/gen/auth_pb.js";
+import { MEMBERS_PATH } from "../../src/server/http/members/paths.js";
+import { QUORATE, ROOT, SecuredCluster } from "../client/secured.js";
 import { NO_ACTIONS } from "./no-actions.js";
 
 const AS_ROOT = "--user root:root-secret";
@@ -149,4 +152,16 @@ test("takes the password from a file, the environment or a prompt", async () => 
   expect(await quorate(`get a --user app --password-file ${path}.missing`)).toMatch(/^2 .*does not exist/);
   // A command that needs no server asks for no password.
   expect(await quorate(`backup --check ${path}`, { environment: { QUORATE_USER: "app" } })).not.toMatch(/password/);
+});
+
+test("member commands send the password only to the given endpoints, not to an advertised one", async () => {
+  const other = await SecuredCluster.start(QUORATE);
+  await other.addUser("root", "another-secret", []);
+  await other.rpc(Auth.method.authEnable, {});
+  const { endpoints } = await SecuredCluster.withApp(QUORATE);
+  const access = new MemberAccess({ endpoints, auth: ROOT });
+  const ask = (endpoint = "") => access.request(endpoint, MEMBERS_PATH, null, GENEROUS_MS);
+  expect((await ask(endpoints[0])).status).toBe(200);
+  // A login at the other cluster would have failed with a wrong password.
+  await expect(ask(other.endpoints[0])).rejects.toThrow("it rejected the token");
 });

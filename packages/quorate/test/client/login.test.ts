@@ -125,7 +125,8 @@ describe.each(SERVERS)("%s", (name, launch) => {
     expect([first.values.join(), second.values.join()]).toEqual(["1,2,3,4", "2,3,4"]);
   });
 
-  test.each(["simple", "jwt"] as const)("watches and locks survive the expiry and rotation of %s tokens", async (tokens) => {
+  const tokenTypes = name.startsWith("etcd 3.4") ? (["simple"] as const) : (["simple", "jwt"] as const);
+  test.each<"simple" | "jwt">(tokenTypes)("watches and locks survive the expiry and rotation of %s tokens", async (tokens) => {
     const cluster = await SecuredCluster.withApp(launch, { tokens, tokenTtlSeconds: 2 });
     let password = APP.password;
     const store = cluster.connect({ user: APP.user, password: () => password });

@@ -4,24 +4,39 @@ import type { TlsCredentials } from "@quorate/raft/tls";
 import { MAX_TOKENS } from "../../client/auth/login-channel.js";
 import { HOW_TO_LOG_IN } from "../../client/errors.js";
 import type { HttpResponse } from "../../client/http-request.js";
-import { CallError, clientCredentials, Endpoint, httpRequest, Login, RemoteChannel, verdictOf } from "../../client/index.js";
+import {
+  CallCode,
+  CallError,
+  clientCredentials,
+  Endpoint,
+  httpRequest,
+  Login,
+  parseAddress,
+  RemoteChannel,
+  verdictOf,
+} from "../../client/index.js";
 import type { Connection } from "../connection.js";
 import { CommandFailure } from "../failure.js";
 
 export class MemberAccess {
   readonly #credentials: TlsCredentials | null;
   readonly #login: Login | null;
-  /** The node of the current request. A login goes there, because the change may have removed the original endpoints. */
+  readonly #given: readonly string[];
+  /** Where to log in. The password only goes to endpoints that the user named, never to one that a node advertised. */
   #target = { endpoint: "", timeoutMs: 0 };
 
-  constructor({ tls, auth }: Connection) {
+  constructor({ endpoints, tls, auth }: Connection) {
+    this.#given = endpoints;
     this.#credentials = clientCredentials(tls);
     this.#login = auth === undefined ? null : new Login({ unary: (path, request) => this.#call(path, request) }, auth);
   }
 
   /** Rejects with a CallError if another node or a later attempt may succeed, and otherwise with a CommandFailure. */
   async request(endpoint: string, path: string, json: string | null, timeoutMs: number): Promise<HttpResponse> {
-    this.#target = { endpoint, timeoutMs };
+    const isGiven = this.#given.includes(endpoint);
+    if (isGiven) this.#target = { endpoint, timeoutMs };
+    else if (this.#login !== null && this.#given.every(usesTls) && !usesTls(endpoint))
+      throw new CallError(CallCode.UNAVAILABLE, "the token is not sent there, because that URL does not use TLS", false);
     for (let tokens = 1; ; tokens += 1) {
       const grant = (await this.#login?.grant().catch(rethrowLoginFailure)) ?? null;
       const response = await httpRequest(endpoint, path, json, {
@@ -35,6 +50,9 @@ export class MemberAccess {
         throw new CommandFailure("permission denied: log in as a user who has the root role");
       if (!/etcdserver: (user name is empty|invalid auth token|revision of auth store is old)/.test(body))
         return { status: response.status, body: replay(body) };
+      // An advertised address may lead to another cluster.
+      if (!isGiven && (this.#login === null || tokens > 1))
+        throw new CallError(CallCode.UNAVAILABLE, "it rejected the token", false);
       if (this.#login === null) throw new CommandFailure(`the cluster requires authentication: ${HOW_TO_LOG_IN}`);
       if (tokens === MAX_TOKENS) throw new CommandFailure(`${endpoint} rejected ${MAX_TOKENS} tokens in a row: ${body.trim()}`);
       this.#login.expire(grant);
@@ -50,6 +68,10 @@ export class MemberAccess {
       channel.close();
     }
   }
+}
+
+function usesTls(address: string): boolean {
+  return parseAddress(address)?.isSecure === true;
 }
 
 function rethrowLoginFailure(error: unknown): never {
