@@ -49,6 +49,8 @@ export class RemovalDetection {
   /** Handles a peer's report that a committed configuration excludes this node. Returns true if the node was removed. */
   isRemovedBy(configurationIndex: Index): boolean {
     const raft = this.#raft;
+    // One cluster cannot commit two configurations at an index. The peer was imported from other data (../offline/migrate.ts).
+    if (configurationIndex === raft.memberAt) return false;
     // The node may have crashed just before stopping, and its log may no longer show that it was a member. Or its log may have
     // lost the entry that added it, which the reporting member does not yet know to be committed.
     const isForgotten =
