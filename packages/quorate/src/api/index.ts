@@ -8,7 +8,6 @@ export { PEER_TLS_FLAGS, peerSchemeOf, schemeMismatch, splitPeerUrl } from "./cl
 export { shortageAfter } from "./cluster/safety.js";
 export { StrictCheck } from "./cluster/strict-check.js";
 export { nodeError, SERVER_STOPPED, TOO_MANY_REQUESTS } from "./errors.js";
-export { type EtcdChunk, etcdSnapshotChunks, SHA256_BYTES } from "./maintenance/etcd-snapshot.js";
 export { isSnapshotFormat, type SnapshotFormat } from "./maintenance/snapshot.js";
 export type { LeaderState } from "./pipeline/interceptors.js";
 export { type Endpoint, type HttpEndpoint, type Interceptor, withCheck, withErrorMapper } from "./pipeline/pipeline.js";

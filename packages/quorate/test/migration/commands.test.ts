@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { gzipSync } from "node:zlib";
 import { Processes, until } from "@quorate/test-support";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { etcdSnapshotChunks } from "../../src/api/index.js";
+import { etcdSnapshotChunks } from "../../src/api/maintenance/etcd-snapshot.js";
 import { KV } from "../../src/protocol/gen/kv_pb.js";
 import { exportingToEtcd } from "../../src/store/etcd-snapshot/index.js";
 import { TestStore } from "../store/harness.js";

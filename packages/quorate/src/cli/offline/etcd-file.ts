@@ -4,7 +4,7 @@ import { existsSync, lstatSync, readSync } from "node:fs";
 import { type FileHandle, link, open, rename, rm } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { setImmediate } from "node:timers/promises";
-import { SHA256_BYTES } from "../../api/index.js";
+import { SHA256_BYTES } from "../../api/maintenance/etcd-snapshot.js";
 import { BoltReader, EtcdSnapshotError, type Imported, importingFromEtcd } from "../../store/etcd-snapshot/index.js";
 import { CommandFailure } from "../failure.js";
 import type { Chunk } from "./download.js";

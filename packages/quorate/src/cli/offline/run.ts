@@ -21,7 +21,6 @@ import { backupFacts, clusterFacts, type MadeCluster, verifyFacts } from "./fact
 import { refuseUnlessBackup } from "./file-kind.js";
 import { type OfflineHost, tell } from "./host.js";
 import { exitCodeOf, inspectJson, inspectLines, verifyLines } from "./log-view.js";
-import { exportSnapshot, importSnapshot } from "./migrate.js";
 import { intoNewDirectory } from "./new-directory.js";
 import { withProgress } from "./progress.js";
 import { NO_BUMP_WARNING, RevisionBump } from "./revision-bump.js";
@@ -56,7 +55,7 @@ function sentenceOf(error: unknown): string | null {
   return null;
 }
 
-function perform(command: OfflineCommand, host: OfflineHost): Promise<ExitCode> {
+async function perform(command: OfflineCommand, host: OfflineHost): Promise<ExitCode> {
   switch (command.kind) {
     case "inspect":
       return inspect(command, host);
@@ -71,9 +70,9 @@ function perform(command: OfflineCommand, host: OfflineHost): Promise<ExitCode> 
     case "recover":
       return recover(command, host);
     case "import":
-      return importSnapshot(command, host);
+      return (await import("./migrate.js")).importSnapshot(command, host);
     case "export":
-      return exportSnapshot(command, host);
+      return (await import("./migrate.js")).exportSnapshot(command, host);
   }
 }
 

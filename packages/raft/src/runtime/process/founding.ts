@@ -23,6 +23,8 @@ export interface FoundingNotice {
   readonly founded: boolean;
 }
 
+const IF_IMPORTED = "If the members were just imported, their snapshots, member lists or options differed";
+
 export class Founding {
   /** The names of the other founders. */
   readonly #others: readonly string[];
@@ -67,7 +69,7 @@ export class Founding {
     if (known === incarnation || this.#said.get(name) === incarnation) return "nothing";
     this.#said.set(name, incarnation);
     return {
-      refused: `initial member ${name} is recorded with another data directory: its disk was lost or replaced. Remove it from the cluster and add it again as a new member, or delete the data of all initial members and bootstrap a new cluster`,
+      refused: `initial member ${name} is recorded with another data directory: its disk was lost or replaced. Remove it from the cluster and add it again as a new member, or delete the data of all initial members and bootstrap a new cluster. ${IF_IMPORTED}`,
     };
   }
 
@@ -84,7 +86,7 @@ export class Founding {
     const recorded = notice.records.find((record) => record.name === own.name)?.incarnation;
     if (recorded === undefined || recorded === own.incarnation || this.#said.has(own.name)) return null;
     this.#said.set(own.name, recorded);
-    return `${name} has recorded this node with another data directory: its disk was lost or replaced, and it can't take part. Remove ${own.name} from the cluster, start it as a joining member with an empty directory, and add it again; or delete the data of all initial members and bootstrap a new cluster`;
+    return `${name} has recorded this node with another data directory: its disk was lost or replaced, and it can't take part. Remove ${own.name} from the cluster, start it as a joining member with an empty directory, and add it again; or delete the data of all initial members and bootstrap a new cluster. ${IF_IMPORTED}`;
   }
 }
 
