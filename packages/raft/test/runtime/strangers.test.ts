@@ -375,3 +375,11 @@ describe("the only founder, whose disk was lost and who is being taken in again"
     expect(third.host.status().voters).toEqual(["a"]);
   });
 });
+
+test("a member ignores a claim that a committed configuration which lists it does not", () => {
+  const configurationIndex = bench.host.running?.raft.memberAt ?? -1;
+  hears(hello("imported-elsewhere", 4n), encodeNote(0, { kind: "notAMember", configurationIndex }));
+  expect(bench.host.state).toBe("running");
+  hears(hello("newer", 5n), encodeNote(0, { kind: "notAMember", configurationIndex: configurationIndex + 100 }));
+  expect(bench.host.state).toBe("removed");
+});

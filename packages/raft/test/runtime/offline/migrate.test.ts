@@ -1,0 +1,53 @@
+/** Directories that are created from a state machine, and loaded into one. */
+import { mkdtempSync, readdirSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { afterAll, expect, test } from "vitest";
+import { type InitialMember, importDirectory, inspectDirectory, loadDirectory, type ProgressOptions } from "../../../src/index.js";
+import { memberId } from "../../../src/runtime/member-id.js";
+import { Tally } from "../virtual-nodes.js";
+
+const folder = mkdtempSync(join(tmpdir(), "quorate-import-"));
+afterAll(() => rmSync(folder, { recursive: true, force: true }));
+
+const CLUSTER = ["a", "b", "c"].map((name) => ({ name, address: `${name}:7000` }));
+
+async function imported(directory: string, count: number, member: Partial<InitialMember>, options?: ProgressOptions) {
+  const path = join(folder, directory);
+  const load = async (): Promise<Tally> => Object.assign(new Tally(), { count });
+  const { name, incarnation } = await importDirectory(path, { name: "a", cluster: CLUSTER, token: "t", ...member }, load, options);
+  const voters = (await inspectDirectory(path)).configurations.at(-1)?.configuration.voters;
+  return { path, id: memberId(name, incarnation), voters };
+}
+
+test("members list each other only if their states, members and tokens are equal", async () => {
+  const [a, b] = [await imported("a", 7, {}), await imported("b", 7, { name: "b" })];
+  expect(a.voters).toEqual([a.id, b.id, expect.stringMatching(/^c#/)]);
+  expect(b.voters).toEqual(a.voters);
+  expect((await loadDirectory(b.path, () => new Tally())).machine.count).toBe(7);
+  const strangers = await Promise.all([
+    imported("other-state", 8, { name: "c" }),
+    imported("other-token", 7, { name: "c", token: "u" }),
+    imported("other-members", 7, { name: "c", cluster: CLUSTER.slice(1) }),
+  ]);
+  for (const { id } of strangers) expect(a.voters).not.toContain(id);
+});
+
+test("an import that is cancelled at any point leaves no file, and can be repeated", async () => {
+  const directory = join(folder, "cancelled");
+  let attempts = 0;
+  for (let isDone = false; !isDone; attempts += 1) {
+    let left = attempts;
+    const onProgress = (): void => {
+      left -= 1;
+      if (left === -1) throw new Error("cancelled");
+    };
+    const failure = await imported("cancelled", 7, {}, { onProgress }).then(() => null, String);
+    isDone = failure === null;
+    const files = readdirSync(directory, { recursive: true, withFileTypes: true }).filter((entry) => entry.isFile());
+    expect({ failure, hasFiles: files.length > 0 }).toEqual(
+      isDone ? { failure: null, hasFiles: true } : { failure: expect.stringContaining("cancelled"), hasFiles: false },
+    );
+  }
+  expect(attempts).toBeGreaterThan(5);
+});
