@@ -376,10 +376,12 @@ describe("the only founder, whose disk was lost and who is being taken in again"
   });
 });
 
-test("a member ignores a claim that a committed configuration which lists it does not", () => {
+test("a member ignores a stranger that has another committed configuration at the same index", () => {
   const configurationIndex = bench.host.running?.raft.memberAt ?? -1;
   hears(hello("imported-elsewhere", 4n), encodeNote(0, { kind: "notAMember", configurationIndex }));
+  bench.clock.advance(1000);
   expect(bench.host.state).toBe("running");
   hears(hello("newer", 5n), encodeNote(0, { kind: "notAMember", configurationIndex: configurationIndex + 100 }));
+  bench.clock.advance(1000);
   expect(bench.host.state).toBe("removed");
 });

@@ -100,7 +100,7 @@ export class PeerNotes {
         group.hostProcess.flush();
         break;
       case "notAMember":
-        if (removal.isRemovedBy(payload.configurationIndex)) group.leave(payload.configurationIndex);
+        if (removal.isRemovedBy(from, payload.configurationIndex)) group.leave(payload.configurationIndex);
         break;
       case "appliedBlock":
         this.#compare(hello.name, payload.block);

@@ -3,7 +3,7 @@
  * The node therefore records its membership on disk, and trusts any member that reports its removal.
  */
 import type { Raft } from "../../core/raft.js";
-import type { Index } from "../../core/types.js";
+import type { Index, MemberId } from "../../core/types.js";
 import type { NodeStorage } from "../process/data-directory.js";
 import type { Group } from "./group.js";
 
@@ -47,10 +47,11 @@ export class RemovalDetection {
   }
 
   /** Handles a peer's report that a committed configuration excludes this node. Returns true if the node was removed. */
-  isRemovedBy(configurationIndex: Index): boolean {
+  isRemovedBy(reporter: MemberId, configurationIndex: Index): boolean {
     const raft = this.#raft;
-    // One cluster cannot commit two configurations at an index. The peer was imported from other data (../offline/migrate.ts).
-    if (configurationIndex === raft.memberAt) return false;
+    // One cluster cannot commit two configurations at one index, so this stranger was imported from other data
+    // (../offline/migrate.ts). Believing it would stop the members that were imported correctly.
+    if (configurationIndex === raft.memberAt && !raft.configuration.members.some(({ id }) => id === reporter)) return false;
     // The node may have crashed just before stopping, and its log may no longer show that it was a member. Or its log may have
     // lost the entry that added it, which the reporting member does not yet know to be committed.
     const isForgotten =

@@ -71,6 +71,7 @@ const STORE_AREAS = [
   ["LG", "client logins, and what the console shows a user"],
   ["GW", "the JSON gateway and RangeStream"],
   ["ET", "quorate etcd"],
+  ["MG", "import and export of etcd's snapshots"],
 ] as const;
 
 function storeSection(): string {

@@ -3,7 +3,13 @@ import { mkdtempSync, readdirSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, expect, test } from "vitest";
-import { type InitialMember, importDirectory, inspectDirectory, loadDirectory, type ProgressOptions } from "../../../src/index.js";
+import {
+  type InitialMember,
+  importDirectory,
+  inspectDirectory,
+  loadDirectory,
+  type ProgressOptions,
+} from "../../../src/index.js";
 import { memberId } from "../../../src/runtime/member-id.js";
 import { Tally } from "../virtual-nodes.js";
 
@@ -15,7 +21,12 @@ const CLUSTER = ["a", "b", "c"].map((name) => ({ name, address: `${name}:7000` }
 async function imported(directory: string, count: number, member: Partial<InitialMember>, options?: ProgressOptions) {
   const path = join(folder, directory);
   const load = async (): Promise<Tally> => Object.assign(new Tally(), { count });
-  const { name, incarnation } = await importDirectory(path, { name: "a", cluster: CLUSTER, token: "t", ...member }, load, options);
+  const { name, incarnation } = await importDirectory(
+    path,
+    { name: "a", cluster: CLUSTER, token: "t", ...member },
+    load,
+    options,
+  );
   const voters = (await inspectDirectory(path)).configurations.at(-1)?.configuration.voters;
   return { path, id: memberId(name, incarnation), voters };
 }

@@ -10,6 +10,7 @@ import { CONSOLE } from "./console.js";
 import { EMBEDDED } from "./embedded.js";
 import { ETCD_COMMAND } from "./etcd-command.js";
 import { GATEWAY } from "./gateway.js";
+import { MIGRATION } from "./migration.js";
 import { SERVER_LEASES } from "./server-leases.js";
 import { SERVER_LOCKS } from "./server-locks.js";
 import { SERVER_WATCHES } from "./server-watches.js";
@@ -28,4 +29,5 @@ export const STORE_MUTANTS: readonly StoreMutant[] = [
   ...CONSOLE,
   ...GATEWAY,
   ...ETCD_COMMAND,
+  ...MIGRATION,
 ];
