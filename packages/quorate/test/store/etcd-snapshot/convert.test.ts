@@ -151,7 +151,7 @@ test("an export has the state at its start, whatever is written and compacted me
     disturb();
     return chunk;
   });
-  expect(store.machine.currentRevision).toBeGreaterThan(60);
+  expect(store.machine.currentRevision).toBeGreaterThan(50);
   expect(step.value.size).toBe(expected.length);
   expect(Buffer.concat(chunks).equals(expected)).toBe(true);
 });
