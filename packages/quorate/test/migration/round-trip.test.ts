@@ -120,7 +120,12 @@ async function expectPermissions(cluster: Cluster): Promise<void> {
 /** Revokes a lease, deletes most keys and compacts. In etcd, that makes bbolt rebalance and free the pages that Quorate wrote. */
 async function expectWritable(cluster: Cluster): Promise<void> {
   using client = await cluster.client(cluster.first, ROOT);
-  const { header } = await client.rpc(KV.method.deleteRange, { key: utf8("/data/0"), rangeEnd: utf8("/data/9") });
+  // One deletion of a million keys could exceed the servers' request timeout.
+  for (let part = 0; part < 90; part += 1) {
+    const prefix = `/data/${Math.floor(part / 10)}/${part % 10}`;
+    await client.rpc(KV.method.deleteRange, { key: utf8(prefix), rangeEnd: utf8(`${prefix}~`) });
+  }
+  const { header } = await client.rpc(KV.method.range, { key: keyOf(0) });
   await client.rpc(KV.method.compact, { revision: present(header, "a header").revision, physical: true });
   expect(await client.rpc(KV.method.range, { key: keyOf(19) })).toMatchObject({ count: 1n });
   await client.rpc(Lease.method.leaseRevoke, { ID: leaseOf(0) });

@@ -27,11 +27,13 @@ export interface InitialMember {
   readonly token: string;
 }
 
+/** Replays a backup into a new in-memory state machine. */
 export function* loadBackup<Machine extends StateMachine>(disk: Disk, path: string, stateMachine: () => Machine): Task<Machine> {
   const { state } = yield* stateInBackup(disk, path);
   return (yield* replayed(state, stateMachine)).machine;
 }
 
+/** Replays what a backup of a directory would contain into a new in-memory state machine. */
 export function* loadDirectory<Machine extends StateMachine>(
   disk: Disk,
   stateMachine: () => Machine,
