@@ -72,7 +72,11 @@ function copyInto(folder: string, target: string): void {
   symlinkSync(join(folder, PACKAGE), join(modules, "@quorate/raft"));
   cpSync(join(ROOT, TEST_SUPPORT), join(folder, TEST_SUPPORT), { recursive: true });
   symlinkSync(join(folder, TEST_SUPPORT), join(modules, "@quorate/test-support"));
-  if (target === STORE_PACKAGE) symlinkSync(join(folder, target), join(modules, "quorate"));
+  if (target !== STORE_PACKAGE) return;
+  symlinkSync(join(folder, target), join(modules, "quorate"));
+  // Passwords are hashed in a worker thread, which cannot load the sources.
+  const worker = join(target, "dist/api/auth/password-worker.js");
+  cpSync(join(ROOT, worker), join(folder, worker));
 }
 
 function sandboxIn(folder: string, target: string): Sandbox {
