@@ -155,7 +155,7 @@ const METHODS: readonly (readonly [DescMethod, Policy])[] = [
   [maintenance.hash, local(root)],
   [maintenance.hashKV, local(root)],
   [maintenance.snapshot, cluster(root)],
-  [maintenance.moveLeader, cluster(root)],
+  [maintenance.moveLeader, local(root)],
   [maintenance.downgrade, local(root)],
 
   [auth.authenticate, "public"],
