@@ -18,6 +18,7 @@ const LONG = [
   "packages/quorate/test/migration/**",
   "packages/quorate/test/open-server.test.ts",
   "packages/quorate/test/proof/**",
+  "packages/quorate/test/server/auth/{cluster,credentials,reset}.test.ts",
   "packages/quorate/test/server/clients-{etcd3,etcdctl,etcdctl-holding,tls}.test.ts",
   "packages/quorate/test/server/{auth-beside-etcd,beside-etcd,connection-limit,fuzz,grpc-busy-connection,overwriting}.test.ts",
   "packages/quorate/test/server/{peer-urls,space,tls-port,waiting}.test.ts",

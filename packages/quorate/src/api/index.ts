@@ -1,4 +1,5 @@
 /** etcd's v3 services on top of a Raft node, and the pipeline that every request passes through. */
+export { isBcryptHash } from "./auth/passwords.js";
 export { type AuthSettings, DEFAULT_AUTH_SETTINGS, type JwtKeys } from "./auth/settings.js";
 export { Backend } from "./backend.js";
 export { type Behavior, DEFAULT_BEHAVIOR } from "./behavior.js";

@@ -151,6 +151,12 @@ const actions: Actions = {
     await Promise.race([output.write(text), readerGone]);
     return 0;
   },
+  resetPassword: async (settings) => {
+    const { resetPassword } = await import("./auth/reset-password.js");
+    const text = await resetPassword(settings, { askPassword: passwordPrompt(), standardInput: process.stdin });
+    await Promise.race([output.write(text), readerGone]);
+    return 0;
+  },
   simulate: async (settings) => {
     const stopRequested = Promise.race([stopSignal(), readerGone]);
     const { simulateCommand } = await import("./simulate/simulate.js");

@@ -7,9 +7,9 @@ import { availableParallelism } from "node:os";
 import { getHeapStatistics } from "node:v8";
 import { HISTORY_FORMATS, MODEL_NAMES } from "@quorate/raft/check";
 import { Command, CommanderError } from "commander";
-import { addAuth } from "./auth/commands.js";
+import { addAuth, addResetPassword } from "./auth/commands.js";
 import { type AskPassword, attachLogin } from "./auth/login-options.js";
-import type { AuthSettings } from "./auth/settings.js";
+import type { AuthSettings, ResetPasswordSettings } from "./auth/settings.js";
 import { addAuthOptions } from "./auth-options.js";
 import { type CheckArgs, type CheckSettings, checkSettings } from "./check/settings.js";
 import { addConnection, type ConnectionArgs, connectionOf } from "./connection.js";
@@ -62,6 +62,7 @@ export interface Actions {
   readonly locks: (settings: LocksSettings) => Promise<ExitCode>;
   /** Commands for users, roles and authentication. */
   readonly auth: (settings: AuthSettings) => Promise<ExitCode>;
+  readonly resetPassword: (settings: ResetPasswordSettings) => Promise<ExitCode>;
   readonly simulate: (settings: SimulateSettings) => Promise<ExitCode>;
   readonly playground: (settings: PlaygroundSettings) => Promise<ExitCode>;
   readonly check: (settings: CheckSettings) => Promise<ExitCode>;
@@ -158,6 +159,7 @@ function build(actions: Actions, output: Output, sources: OptionSources, ended: 
   addLocks(program, async (settings) => ended(await actions.locks(settings)));
   addMember(program, actions, ended);
   addAuth(program, async (settings) => ended(await actions.auth(settings)));
+  addResetPassword(program, async (settings) => ended(await actions.resetPassword(settings)));
   addSimulate(program, actions, ended);
   addPlayground(program, async (settings) => ended(await actions.playground(settings)));
   addCheck(program, actions, ended);

@@ -37,6 +37,7 @@ import { loadMetrics } from "./metrics/load.js";
 import type { ServerMetrics } from "./metrics/server-metrics.js";
 import { nodeOptions } from "./node-options.js";
 import { checkServerOptions, clientUrlOf, type ServerOptions, withoutPeerSchemes } from "./options.js";
+import { resetRootPasswordIfAsked } from "./password-reset.js";
 import { guardOf } from "./tls/guard.js";
 import { clientHostOf } from "./tls/options.js";
 
@@ -214,6 +215,7 @@ export async function openServer(options: ServerOptions, extras: ServerExtras = 
     nodeFailed = follow(backend, leaders);
     const clientUrls = extras.clientUrls ?? (hasClientPort ? [clientUrlOf(options, clientAddress, opened.peerAddress())] : []);
     webConsole?.start(clientUrls);
+    void resetRootPasswordIfAsked(node, options.directory, warn, publishing.signal);
     published = publish(backend, extras.publishedName ?? node.status().id, clientUrls, publishing.signal);
   });
   if (discover === undefined) await started;

@@ -14,6 +14,7 @@ export const NO_ACTIONS: Actions = {
   hold: other,
   locks: other,
   auth: other,
+  resetPassword: other,
   simulate: other,
   playground: other,
   check: other,

@@ -9,16 +9,20 @@
  * OLD_PROGRAM names the other build's command line (`npm run test:upgrade` builds the commit before this one, and sets it).
  */
 import { fileURLToPath, pathToFileURL } from "node:url";
-import { Processes, until } from "@quorate/test-support";
+import { freePorts, Processes, until } from "@quorate/test-support";
 import fc from "fast-check";
 import { afterEach, expect, test, vi } from "vitest";
 import { RemoteChannel } from "../../src/client/http2/remote-channel.js";
+import { Auth } from "../../src/protocol/gen/auth_pb.js";
+import { Cluster } from "../../src/protocol/gen/cluster_pb.js";
+import { KV } from "../../src/protocol/gen/kv_pb.js";
 import { Session } from "../../src/protocol/gen/session_pb.js";
 import { decodePutResponse, encodePutRequest, WireWriter } from "../../src/protocol/index.js";
 import { decode, pathOf } from "../../src/protocol/rpc.js";
 import { decodeCallResults, encodeSessionWrite } from "../../src/protocol/session.js";
 import { GrpcCode } from "../../src/server/index.js";
 import * as store from "../../src/store/index.js";
+import { Caller } from "../server/auth/caller.js";
 import { type Answer, call, frame } from "../server/single.js";
 import { putRequest } from "../store/harness.js";
 import { connect } from "./etcd.js";
@@ -306,6 +310,57 @@ test.skipIf(OLD === "")(
     }
   },
 );
+
+test.skipIf(OLD === "")("a build without authentication never serves protected data", { timeout: 600_000 }, async (context) => {
+  if (((await otherStore()).SUPPORTED_FEATURE_VERSION ?? 0) >= store.FeatureVersion.auth) context.skip("it has authentication");
+  const servers = await Servers.make(processes, { words: [] });
+  const callerAt = (name: Name): Caller => new Caller(Number(servers.endpoint(name).split(":")[1]));
+  const restart = async (name: Name, program: string): Promise<void> => {
+    await servers.kill(name);
+    servers.start(name, program);
+  };
+  const secret = { key: Buffer.from("secret"), serializable: true };
+  const eventually = (outcome: () => Promise<string>) => expect.poll(outcome, { timeout: 60_000, interval: 200 });
+  const { authEnable, userAdd, userGrantRole } = Auth.method;
+  servers.start("a", NEW);
+  servers.start("b", NEW);
+  servers.start("c", OLD);
+  await eventually(() => callerAt("a").outcome(KV.method.put, secret)).toBe("ok");
+  const addRoot = (): Promise<string> => callerAt("a").outcome(userAdd, { name: "root", password: "root's password" });
+  await eventually(addRoot).toContain("start or upgrade c");
+
+  await restart("c", NEW);
+  await eventually(addRoot).toMatch(/^ok$|already exists/);
+  await eventually(() => callerAt("a").outcome(userGrantRole, { user: "root", role: "root" })).toBe("ok");
+  await eventually(() => callerAt("a").outcome(authEnable, {})).toMatch(/^ok$|user name is empty/);
+
+  // A rollback, and then a new member: the old build gets the data in neither case.
+  await restart("c", OLD);
+  await until(
+    () => !servers.isRunning("c"),
+    () => "the old build to refuse the data directory",
+  );
+  expect(() => servers.checkAlive()).toThrow(`format ${store.FeatureVersion.auth}`);
+
+  const [peerPort, clientPort = 0] = await freePorts(2);
+  const peer = `127.0.0.1:${peerPort}`;
+  const addresses = ["--cluster", servers.cluster, "--peer-address", peer, "--client-listen", `127.0.0.1:${clientPort}`];
+  const joiner = processes.node("d", OLD, [
+    "serve",
+    "--name",
+    "d",
+    "--data",
+    `${servers.directory("a")}-d`,
+    "--join",
+    ...addresses,
+  ]);
+  const addJoiner = async (): Promise<string> =>
+    (await callerAt("a").logIn("root")).outcome(Cluster.method.memberAdd, { peerURLs: [`http://${peer}`], isLearner: true });
+  await eventually(() => addJoiner().catch(String)).toMatch(/^ok$|already exists/);
+  await eventually(async () => joiner.errors + joiner.lines.join()).toContain(`format ${store.FeatureVersion.auth}`);
+  const served = await new Caller(clientPort).call(KV.method.range, secret).catch(() => ({ count: 0n }));
+  expect(served.count).toBe(0n);
+});
 
 /** The constant is missing if the build predates feature versions. */
 type OtherStore = Pick<typeof store, "KvMachine"> & { readonly SUPPORTED_FEATURE_VERSION?: number };

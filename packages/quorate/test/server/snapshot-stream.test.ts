@@ -72,7 +72,13 @@ test.each(["quorate", "etcd"] as const)("a server with the default format %s sen
 test("a member sends a limited number of snapshots in etcd's format at once", async () => {
   const service = new SnapshotService("etcd");
   const read = async (query: (machine: KvMachine) => unknown): Promise<unknown> => query(new KvMachine());
-  const backend = { clusterId: 1n, memberId: 1n, term: 1, node: { read }, status: () => ({ leader: null }) } as unknown as Backend;
+  const backend = {
+    clusterId: 1n,
+    memberId: 1n,
+    term: 1,
+    node: { read },
+    status: () => ({ leader: null }),
+  } as unknown as Backend;
   const open = (): Promise<StreamListener> =>
     new Promise((resolve, fail) => {
       const send = (): boolean => {

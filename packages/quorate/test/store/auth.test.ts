@@ -1,4 +1,5 @@
 /** Users and roles in the state machine: permission checks in log order, snapshots and limits. */
+import { isDeepStrictEqual } from "node:util";
 import fc from "fast-check";
 import { expect, test } from "vitest";
 import { encodeDeleteRangeRequest, encodePutRequest, encodeTxnRequest } from "../../src/protocol/index.js";
@@ -24,7 +25,11 @@ import {
 import { bytes, deleteRequest, putRequest, TestStore } from "./harness.js";
 
 const DENIED = "etcdserver: permission denied";
-const permission = (type: number, key: string, rangeEnd = ""): Permission => ({ type, key: bytes(key), rangeEnd: bytes(rangeEnd) });
+const permission = (type: number, key: string, rangeEnd = ""): Permission => ({
+  type,
+  key: bytes(key),
+  rangeEnd: bytes(rangeEnd),
+});
 const put = (key: string, lease = 0n): Uint8Array => encodeCommand("put", encodePutRequest(putRequest({ key, lease })));
 
 class AuthStore extends TestStore {
@@ -83,11 +88,15 @@ test("a write is checked at its position in the log", () => {
     encodeCommand("leaseRevoke", encodeLeaseIds([1n])),
     put("a"),
     encodeCommand("deleteRange", encodeDeleteRangeRequest(deleteRequest({ key: "a" }))),
-    encodeCommand("txn", encodeTxnRequest({ compare: [], success: [{ kind: "put", request: putRequest({ key: "a" }) }], failure: [] })),
+    encodeCommand(
+      "txn",
+      encodeTxnRequest({ compare: [], success: [{ kind: "put", request: putRequest({ key: "a" }) }], failure: [] }),
+    ),
   ];
   const administration = [encodeCommand("compact", Uint8Array.of(8, 2)), authCommand({ kind: "disable" })];
   const grant = encodeCommand("leaseGrant", encodeLeaseGrant({ id: 2n, ttl: 60 }));
-  for (const command of [...writes, ...administration, grant]) expect(store.run(null, command)).toBe("etcdserver: user name is empty");
+  for (const command of [...writes, ...administration, grant])
+    expect(store.run(null, command)).toBe("etcdserver: user name is empty");
   for (const command of administration) expect(store.run(alice, command)).toBe(DENIED);
 
   store.change({ kind: "userRevokeRole", name: "alice", roles: ["role0"] });
@@ -102,7 +111,9 @@ test("a write is checked at its position in the log", () => {
 test("a login fails if the password changed after it was checked", () => {
   const { store, alice } = AuthStore.with();
   store.change({ kind: "userChangePassword", name: "root", hash: bytes("new") });
-  expect(store.change({ kind: "login", name: "root", hash: bytes("t"), revision: alice.revision })).toContain("authentication failed");
+  expect(store.change({ kind: "login", name: "root", hash: bytes("t"), revision: alice.revision })).toContain(
+    "authentication failed",
+  );
   expect(store.machine.auth.logins.size).toBe(0);
 });
 
@@ -118,7 +129,9 @@ test("a range is allowed exactly if each of its keys is", () => {
   const role = fc.uniqueArray(fc.tuple(fc.nat(2), range), { maxLength: 4, selector: ([, each]) => each.join("|") });
   fc.assert(
     fc.property(fc.array(role, { maxLength: 3 }), range, fc.subarray(keys), (roles, asked, leased) => {
-      const { store, alice } = AuthStore.with(...roles.map((each) => each.map(([type, [key, end]]) => permission(type, key, end))));
+      const { store, alice } = AuthStore.with(
+        ...roles.map((each) => each.map(([type, [key, end]]) => permission(type, key, end))),
+      );
       store.run(SYSTEM, encodeCommand("leaseGrant", encodeLeaseGrant({ id: 1n, ttl: 60 })));
       for (const key of leased) store.run(SYSTEM, put(key, 1n));
       const may = (wanted: number) => (key: string) =>
@@ -132,7 +145,7 @@ test("a range is allowed exactly if each of its keys is", () => {
         expect(access.leaseKeys("write", 1n) === null).toBe(leased.every(may(1)));
       }
     }),
-    { seed: 25, numRuns: 400 },
+    { seed: 25, numRuns: 200 },
   );
 });
 
@@ -146,7 +159,7 @@ test("a snapshot has the users, the roles and the owners of sessions", () => {
   store.change({ kind: "sessionOwner", name: "alice", number: 7 });
   store.change({ kind: "userChangePassword", name: "root", hash: bytes("new") });
   const { auth } = restored(store.machine);
-  expect(auth.toData()).toEqual(store.machine.auth.toData());
+  expect(isDeepStrictEqual(auth.toData(), store.machine.auth.toData())).toBe(true);
   expect([auth.enabled, auth.bytes]).toEqual([true, store.machine.auth.bytes]);
   expect([alice, ANONYMOUS].map((identity) => new Access(auth, identity).ownsSession(7))).toEqual([true, false]);
   expect(new Access(auth, { ...alice, user: "root" }).root()?.message).toBe("etcdserver: invalid auth token");

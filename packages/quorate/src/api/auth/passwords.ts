@@ -21,6 +21,10 @@ const MAX_THREADS = 4;
 const IDLE_MS = 30_000;
 const WORKER_FILE = "password-worker.js";
 
+export function isBcryptHash(bytes: Uint8Array): boolean {
+  return /^\$2[aby]\$\d\d\$[./A-Za-z0-9]{53}$/.test(Buffer.from(bytes).toString("latin1"));
+}
+
 interface Waiting {
   readonly job: PasswordJob;
   readonly deadline: number;
@@ -136,10 +140,11 @@ export class Passwords {
 function workerFile(): string {
   // A CommonJS bundle has no `import.meta.url`.
   const here: string | undefined = import.meta.url;
-  // This repository's tests run its sources, but a thread needs the build.
-  const folder = here?.endsWith(".ts") === true ? "../../../dist/api/auth/" : "./";
-  const path = here?.startsWith("file:") === true ? fileURLToPath(new URL(folder + WORKER_FILE, here)) : null;
-  if (path !== null && existsSync(path)) return path;
+  // The second path leads to the build from this repository's sources, and from the bundle of `quorate/testing`.
+  for (const folder of here?.startsWith("file:") === true ? ["./", "../../../dist/api/auth/"] : []) {
+    const path = fileURLToPath(new URL(folder + WORKER_FILE, here));
+    if (existsSync(path)) return path;
+  }
   throw new GrpcError(
     GrpcCode.FAILED_PRECONDITION,
     `quorate: passwords need the file ${WORKER_FILE}, which this server lacks: if it is bundled, mark "quorate" as external`,

@@ -30,11 +30,10 @@ import { implement } from "../pipeline/service.js";
 import { propose, read, timeoutOf } from "../store-access.js";
 import type { Authority } from "./authority.js";
 import { logIn } from "./login.js";
-import type { Passwords } from "./passwords.js";
+import { isBcryptHash, type Passwords } from "./passwords.js";
 
 const EMPTY = new Uint8Array(0);
 const ROOT_PERMISSION: Permission = { type: PermissionType.READWRITE, key: EMPTY, rangeEnd: Uint8Array.of(0) };
-const BCRYPT_HASH = /^\$2[abxy]?\$\d\d\$[./A-Za-z0-9]{53}$/;
 
 export function authRoutes(backendNow: () => Backend, authority: Authority, passwords: Passwords): RpcEndpoint[] {
   const { method } = Auth;
@@ -128,7 +127,7 @@ async function commit(backend: Backend, change: AuthRecordFields, context: CallC
 /** As in etcd, a change without a password and without a hash leaves the user with no valid password. */
 function givenHash(base64: string): Uint8Array {
   const hash = Buffer.from(base64, "base64");
-  if (base64 === "" || BCRYPT_HASH.test(hash.toString("latin1"))) return hash;
+  if (base64 === "" || isBcryptHash(hash)) return hash;
   throw new GrpcError(GrpcCode.INVALID_ARGUMENT, "quorate: hashedPassword must be a bcrypt hash in base64");
 }
 

@@ -10,7 +10,9 @@ import {
   type NewPasswordArgs,
   nameOf,
   type PermissionArgs,
+  type ResetPasswordSettings,
   rangesOf,
+  resetPasswordSettings,
   userAdd,
   userPasswd,
 } from "./settings.js";
@@ -54,6 +56,13 @@ export function addAuth(program: Command, take: (settings: AuthSettings) => Prom
     addConnection(command)
       .option("--timeout-ms <n>", "how long to wait for a response", "5000")
       .option("--json", "print one line of JSON");
+}
+
+export function addResetPassword(program: Command, take: (settings: ResetPasswordSettings) => Promise<void>): void {
+  withNewPassword(program.command("reset-password"))
+    .description("Replace a lost root password. It takes effect when this member restarts.")
+    .argument("<directory>", "the data directory of any member")
+    .action((directory: string, args: NewPasswordArgs) => take(resetPasswordSettings(directory, args)));
 }
 
 function withNewPassword(command: Command): Command {

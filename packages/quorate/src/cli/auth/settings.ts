@@ -63,6 +63,15 @@ export function userAdd(argument: string, args: NewPasswordArgs): AuthCommand {
   };
 }
 
+export interface ResetPasswordSettings {
+  readonly directory: string;
+  readonly password: NewPassword;
+}
+
+export function resetPasswordSettings(directory: string, args: NewPasswordArgs): ResetPasswordSettings {
+  return { directory, password: passwordOption(args) ?? typed(args) };
+}
+
 export function userPasswd(user: string, args: NewPasswordArgs): AuthCommand {
   return { kind: "userPasswd", user: nameOf("user", user), password: passwordOption(args) ?? typed(args) };
 }

@@ -4,19 +4,19 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { freePorts, until } from "@quorate/test-support";
 import { expect, onTestFinished, test } from "vitest";
+import { openStore } from "../../../src/index.js";
 import { Auth } from "../../../src/protocol/gen/auth_pb.js";
 import { Cluster } from "../../../src/protocol/gen/cluster_pb.js";
 import { KV } from "../../../src/protocol/gen/kv_pb.js";
 import { Maintenance } from "../../../src/protocol/gen/maintenance_pb.js";
 import { Session } from "../../../src/protocol/gen/session_pb.js";
 import { Watch } from "../../../src/protocol/gen/watch_pb.js";
-import { encode } from "../../../src/protocol/rpc.js";
+import { encode, pathOf } from "../../../src/protocol/rpc.js";
 import { openServer, type QuorateServer } from "../../../src/server/index.js";
-import { openStore } from "../../../src/index.js";
-import { startCluster } from "../../../src/testing/index.js";
 import { FeatureVersion } from "../../../src/store/index.js";
+import { startCluster } from "../../../src/testing/index.js";
 import { bytes } from "../../store/harness.js";
-import { openSingle } from "../single.js";
+import { call, frame, openSingle } from "../single.js";
 import { Caller, DENIED, FAST, NO_USER, prefix } from "./caller.js";
 
 const { put, range } = KV.method;
@@ -31,7 +31,9 @@ function temporaryDirectory(): string {
 }
 
 /** Opens members by name. The first `founders` of a, b and c are the initial members. */
-async function members(founders: number): Promise<{ open(name: string): Promise<QuorateServer>; addressOf(name: string): string }> {
+async function members(
+  founders: number,
+): Promise<{ open(name: string): Promise<QuorateServer>; addressOf(name: string): string }> {
   const directory = temporaryDirectory();
   const ports = await freePorts(3);
   const addressOf = (name: string): string => `127.0.0.1:${ports["abc".indexOf(name)]}`;
@@ -65,24 +67,25 @@ test("a member that was cut off enforces what it has missed", async () => {
   const alice = await root.addUser("alice", { "own/": "readwrite" });
   expect(await alice.at(port).outcome(put, own)).toBe("ok");
 
-  /** The member admits the requests by its stale state, and catches up while they wait. */
+  /** The member admits the requests by its stale state, and catches up while they wait for a leader. */
   const whileBehind = async <T>(change: () => Promise<unknown>, requests: () => Promise<T>[]): Promise<T[]> => {
     cluster.partition(lagging);
     await change();
+    await until(
+      async () => (await call(port, pathOf(range), frame(bytes("")), { hasleader: "true" })).text === "etcdserver: no leader",
+      () => "the member to notice that it has no leader",
+    );
     const outcomes = requests();
     await anonymous.at(port).outcome(range, { ...own, serializable: true });
     cluster.heal();
     return Promise.all(outcomes);
-  };
-  const expectRefused = (outcomes: readonly string[], refusal: string): void => {
-    for (const outcome of outcomes) expect(outcome).toMatch(new RegExp(`^${refusal}|^etcdserver: (no leader|request timed out)`));
   };
 
   const revoked = await whileBehind(
     () => root.call(Auth.method.roleRevokePermission, { role: "alice", ...prefix("own/") }),
     () => [alice.at(port).outcome(range, own), alice.at(port).outcome(put, { ...own, value: bytes("late") })],
   );
-  expectRefused(revoked, DENIED);
+  expect(revoked).toEqual([DENIED, DENIED]);
   expect((await root.call(range, own)).kvs).toMatchObject([{ version: 1n }]);
 
   await root.call(Auth.method.authDisable, {});
@@ -91,7 +94,11 @@ test("a member that was cut off enforces what it has missed", async () => {
   const watcher = stranger.open(Watch.method.watch);
   watcher.send({ requestUnion: { case: "createRequest", value: prefix("secret/") } });
   await watcher.response(0);
-  const write = { session: 0n, lowestWaiting: 1n, calls: [{ sequence: 1n, method: 1, request: encode(put.input, { ...secret, prevKv: true }) }] };
+  const write = {
+    session: 0n,
+    lowestWaiting: 1n,
+    calls: [{ sequence: 1n, method: 1 as const, request: encode(put.input, { ...secret, prevKv: true }) }],
+  };
   const enabled = await whileBehind(
     async () => {
       await anonymous.call(Auth.method.authEnable, {});
@@ -108,7 +115,9 @@ test("a member that was cut off enforces what it has missed", async () => {
       stranger.outcome(Session.method.write, write),
     ],
   );
-  expectRefused(enabled, NO_USER);
+  expect(enabled.slice(0, -1)).toEqual([NO_USER, NO_USER, NO_USER, NO_USER]);
+  // The stored result is withheld, unless the member had caught up before the request arrived.
+  expect(enabled.at(-1)).toMatch(/connection lost|user name is empty/);
   expect(await watcher.response(1)).toMatchObject({ canceled: true, events: [] });
   watcher.close();
 });
@@ -124,7 +133,6 @@ test("authentication is enabled only when no member can replay the log from its 
   await c.close();
   await a.node.read(() => undefined, { timeoutMs: 30_000 });
   await anonymous.addRoot();
-  expect(await anonymous.outcome(Auth.method.authEnable, {}, 500)).not.toBe("ok");
   expect(await anonymous.outcome(Auth.method.authEnable, {})).toContain("make sure that c is running and upgraded");
   const back = await open("c");
   await anonymous.call(Auth.method.authEnable, {});
@@ -166,9 +174,9 @@ test.each([false, true])("the program that embeds a store needs no password (sha
   await using owner = await openStore(options);
   await using guest = shared ? await openStore(options) : null;
   const store = guest ?? owner;
-  await store.set("before", "1");
+  await store.put("before", "1");
   await new Caller(port).enable();
-  await store.set("after", "2");
+  await store.put("after", "2");
   expect([await store.get("before"), await store.get("after")]).toEqual(["1", "2"]);
   expect(await new Caller(port).outcome(range, { key: bytes("after") })).toBe(NO_USER);
 });

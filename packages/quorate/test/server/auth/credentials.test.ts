@@ -130,7 +130,9 @@ test("a member with only the public key accepts tokens of another issuer, and no
 test("bad settings are reported with their value", () => {
   const other = generateKeyPairSync("ed25519").publicKey.export({ type: "spki", format: "pem" });
   const saved = `\ufeff${readFileSync(privateKeyFile, "utf8").replaceAll("\n", "\r\n")}`;
-  expect(authSettingsOf({ jwt: { algorithm: "ES256", privateKeyFile: file("saved.key", saved), publicKeyFile } }).jwt).not.toBeNull();
+  expect(
+    authSettingsOf({ jwt: { algorithm: "ES256", privateKeyFile: file("saved.key", saved), publicKeyFile } }).jwt,
+  ).not.toBeNull();
   for (const [options, message] of [
     [{ bcryptCost: 3 }, "auth.bcryptCost is 3"],
     [{ tokenTtlMs: 0 }, "auth.tokenTtlMs is 0"],
@@ -164,13 +166,13 @@ test("a burst of logins stays off the event loop, is bounded, and does not starv
   const from = (address: string) =>
     ({ path: "", caller: { transport: "grpc", address, certificateName: null }, metadata: {}, timeoutMs: null }) as const;
   const hash = await passwords.hash("right", from("a"));
-  let finished = 0;
+  const finished: boolean[] = [];
   const before = performance.eventLoopUtilization();
   const burst = Array.from({ length: MAX_WAITING_PER_ADDRESS + 10 }, () =>
-    passwords.matches("wrong", hash, from("a")).then(() => void (finished += 1), String),
+    passwords.matches("wrong", hash, from("a")).then((isMatch) => finished.push(isMatch), String),
   );
   expect(await passwords.matches("right", hash, from("b"))).toBe(true);
-  expect(finished).toBeLessThan(20);
+  expect(finished.length).toBeLessThan(20);
   expect(performance.eventLoopUtilization(before).utilization).toBeLessThan(0.5);
   passwords.stop();
   expect((await Promise.all(burst)).at(-1)).toContain("too many requests");

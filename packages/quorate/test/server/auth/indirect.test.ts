@@ -147,7 +147,7 @@ test("a password change cancels the user's watchers and tokens", async () => {
 test("only its owner can retry the writes of a session, or close it", async () => {
   const { open, write, close } = Session.method;
   const { session } = await root.call(open, {});
-  const call = (key: Uint8Array) => ({ sequence: 1n, method: 1, request: encode(put.input, { key, prevKv: true }) });
+  const call = (key: Uint8Array) => ({ sequence: 1n, method: 1 as const, request: encode(put.input, { key, prevKv: true }) });
   const original = await root.call(write, { session, lowestWaiting: 1n, calls: [call(secret)] });
   expect(text(encode(write.output, original))).toContain("classified");
   expect(await alice.outcome(write, { session, lowestWaiting: 1n, calls: [call(bytes("own/1"))] })).toBe(SESSION_ENDED);

@@ -1,8 +1,8 @@
 /** Deny by default: every endpoint has a policy, and only the expected ones serve strangers and ordinary users. */
 import { afterAll, beforeAll, expect, test } from "vitest";
+import { Authority } from "../../../src/api/auth/authority.js";
 import { enforcePolicies } from "../../../src/api/auth/enforcement.js";
 import { policyOf } from "../../../src/api/auth/policies.js";
-import { Authority } from "../../../src/api/auth/authority.js";
 import { DEFAULT_AUTH_SETTINGS, type Endpoint, type HttpEndpoint } from "../../../src/api/index.js";
 import type { RpcEndpoint } from "../../../src/api/pipeline/pipeline.js";
 import { textResponse } from "../../../src/transport/http/route.js";
@@ -12,7 +12,7 @@ import { BAD_TOKEN, Caller, DENIED, FAST, NO_USER } from "./caller.js";
 
 const key = bytes("secret");
 /** Requests that would be valid. The empty request is valid for the other methods. */
-const REQUESTS: Readonly<Record<string, object>> = {
+const REQUESTS: Readonly<Record<string, Record<string, unknown>>> = {
   Range: { key },
   RangeStream: { key },
   Put: { key },
@@ -56,14 +56,14 @@ async function answerTo(caller: Caller, { descriptor }: RpcEndpoint): Promise<st
 }
 
 async function methodsServing(caller: Caller, refusal: string): Promise<string[]> {
-  const serving = [];
+  const serving: string[] = [];
   for (const method of methods())
     if (!(await answerTo(caller, method)).endsWith(refusal)) serving.push(method.path.replace(/^.*\./, ""));
   return serving.toSorted();
 }
 
 async function routesServing(token: string | undefined, refusal: string): Promise<string[]> {
-  const serving = [];
+  const serving: string[] = [];
   const origin = `http://127.0.0.1:${single.port}`;
   for (const route of routes().filter(({ forwardsTo }) => forwardsTo === undefined)) {
     const headers = { origin, "content-type": "application/json", ...(token !== undefined && { authorization: token }) };

@@ -1,0 +1,31 @@
+/** `quorate reset-password`: asks a member to set a new root password at its next start. */
+import { existsSync, lchownSync, renameSync, rmSync, statSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { hash } from "bcryptjs";
+import { DEFAULT_AUTH_SETTINGS } from "../../api/auth/settings.js";
+import { passwordResetFile } from "../../server/password-reset.js";
+import { CommandFailure, usage } from "../failure.js";
+import { shown } from "../values.js";
+import { type PasswordHost, readNewPassword } from "./new-password.js";
+import type { ResetPasswordSettings } from "./settings.js";
+
+export async function resetPassword({ directory, password }: ResetPasswordSettings, host: PasswordHost): Promise<string> {
+  if (!existsSync(join(directory, "identity")))
+    throw usage(`${shown(directory)} is not a data directory: specify the directory of one of the cluster's members`);
+  const hashed = await hash(await readNewPassword("root", password, host), DEFAULT_AUTH_SETTINGS.bcryptCost);
+  const file = passwordResetFile(directory);
+  const draft = `${file}.tmp`;
+  try {
+    rmSync(draft, { force: true });
+    // Exclusive, so that a symbolic link in the directory cannot redirect the write.
+    writeFileSync(draft, hashed, { mode: 0o600, flag: "wx" });
+    // Under sudo, the member's own account must still be able to read the file.
+    const { uid, gid } = statSync(directory);
+    if (process.geteuid?.() === 0) lchownSync(draft, uid, gid);
+    renameSync(draft, file);
+  } catch (error) {
+    const reason = error instanceof Error ? error.message : String(error);
+    throw new CommandFailure(`cannot write ${file} (${reason}): run this command as the owner of the directory`);
+  }
+  return `Restart the member that uses ${directory}. It will then set the new root password for the whole cluster.\n`;
+}

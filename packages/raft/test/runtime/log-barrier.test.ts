@@ -1,0 +1,47 @@
+/** `StateMachine.logBarrier`: the log up to it is replaced by a snapshot, and stays replaced after a restart. */
+import { expect, test } from "vitest";
+import type { CommittedEntry } from "../../src/runtime/index.js";
+import { BytesDisk } from "./log/bytes-disk.js";
+import { ListMachine, NodeBench } from "./node-bench.js";
+
+const BARRIER = 7;
+
+class BarrierMachine extends ListMachine {
+  logBarrier = 0;
+
+  override apply(entries: readonly CommittedEntry[]): readonly Uint8Array[] {
+    for (const { data, index } of entries) if (data[0] === BARRIER) this.logBarrier = index;
+    return super.apply(entries);
+  }
+
+  override restore(piece: Uint8Array): void {
+    super.restore(piece);
+    if (this.values.includes(BARRIER)) this.logBarrier = 1;
+  }
+}
+
+test("a barrier causes one snapshot, and the log before it is never sent again", () => {
+  const disk = new BytesDisk();
+  const start = (): NodeBench => {
+    const bench = new NodeBench(disk, ["a"], { stateMachine: () => new BarrierMachine() });
+    bench.clock.run();
+    return bench;
+  };
+  const bench = start();
+  const commit = (value: number): number => {
+    const told: string[] = [];
+    bench.propose(value, told);
+    bench.until(() => told.length > 0);
+    bench.clock.run();
+    return bench.host.status().lastApplied;
+  };
+  commit(1);
+  expect(bench.host.status()).toMatchObject({ snapshotIndex: 0, firstLogIndex: 1 });
+  const index = commit(BARRIER);
+  commit(2);
+  expect(bench.host.status()).toMatchObject({ snapshotIndex: index, firstLogIndex: index + 1 });
+  expect(bench.events.filter(({ type }) => type === "snapshotTaken")).toHaveLength(1);
+  bench.close();
+
+  expect(start().host.status().firstLogIndex).toBeGreaterThan(1);
+});
