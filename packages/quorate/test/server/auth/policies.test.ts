@@ -92,7 +92,7 @@ test("an endpoint without a policy refuses even root", async () => {
 });
 
 const PUBLIC_METHODS = ["Auth/Authenticate", "Health/Check", "Health/Watch"];
-const PUBLIC_ROUTES = /^GET \/(version|metrics|health|livez|readyz|console)\b|^POST \/console\/api\/(login|session)$/;
+const PUBLIC_ROUTES = /^GET \/(version|metrics|health|livez|readyz|console)\b|^POST \/console\/api\/login$/;
 
 test("without a valid token, only login and monitoring are served", async () => {
   expect(await methodsServing(new Caller(single.port), NO_USER)).toEqual([...PUBLIC_METHODS, "Auth/AuthStatus"].toSorted());
@@ -127,5 +127,7 @@ test("a user without permissions can only use leases and sessions, and look at t
     ].toSorted(),
   );
   const served = (await routesServing(nobody.token, DENIED)).filter((route) => !PUBLIC_ROUTES.test(route));
-  expect(served).toEqual(["GET /quorate/v1/members"]);
+  // The console's tests check that these show only what the user may read.
+  const filtered = ["history", "holders", "keys", "viewer"].map((name) => `POST /console/api/${name}`);
+  expect(served).toEqual(["GET /quorate/v1/members", ...filtered]);
 });

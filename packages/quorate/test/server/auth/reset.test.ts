@@ -1,6 +1,6 @@
 /** Users survive backups and recovery, and a lost root password can be replaced. */
 import { execFile } from "node:child_process";
-import { existsSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { cpSync, existsSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
@@ -36,6 +36,7 @@ beforeAll(async () => {
   await alice.call(KV.method.put, { key: bytes("own/1") });
   await quorate("backup", server.clientAddress, join(folder, "online"), "--user", "root:root's password");
   await server.close();
+  cpSync(original, join(folder, "survivor"), { recursive: true });
 });
 afterAll(() => rmSync(folder, { recursive: true, force: true }));
 
@@ -44,8 +45,8 @@ const BUMP = ["--bump-revision", "1000", "--mark-compacted"];
 test.each([
   ["restore", ["restore", join(folder, "online"), "--data"]],
   ["restore with a revision bump", ["restore", join(folder, "online"), ...BUMP, "--data"]],
-  ["recover", ["recover", original, "--yes", "--to"]],
-  ["recover with a revision bump", ["recover", original, "--yes", ...BUMP, "--to"]],
+  ["recover", ["recover", join(folder, "survivor"), "--yes", "--to"]],
+  ["recover with a revision bump", ["recover", join(folder, "survivor"), "--yes", ...BUMP, "--to"]],
 ])("%s keeps users, and keeps new members from replaying the log", async (name, words) => {
   const directory = join(folder, name);
   const place = words[0] === "restore" ? ["--cluster", `a=${address}`] : ["--peer-address", address];
