@@ -69,6 +69,7 @@ const STORE_AREAS = [
   ["SX", "the lease table, lease expiry and the Lease service"],
   ["WC", "the web console: its guards and its edits"],
   ["LG", "client logins, and what the console shows a user"],
+  ["AU", "authentication and authorization on the server"],
   ["GW", "the JSON gateway and RangeStream"],
   ["ET", "quorate etcd"],
   ["MG", "import and export of etcd's snapshots"],

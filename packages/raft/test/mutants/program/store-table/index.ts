@@ -11,6 +11,7 @@ import { EMBEDDED } from "./embedded.js";
 import { ETCD_COMMAND } from "./etcd-command.js";
 import { GATEWAY } from "./gateway.js";
 import { MIGRATION } from "./migration.js";
+import { SERVER_AUTH } from "./server-auth.js";
 import { SERVER_LEASES } from "./server-leases.js";
 import { SERVER_LOCKS } from "./server-locks.js";
 import { SERVER_WATCHES } from "./server-watches.js";
@@ -27,6 +28,7 @@ export const STORE_MUTANTS: readonly StoreMutant[] = [
   ...EMBEDDED,
   ...SERVER_LEASES,
   ...CONSOLE,
+  ...SERVER_AUTH,
   ...GATEWAY,
   ...ETCD_COMMAND,
   ...MIGRATION,

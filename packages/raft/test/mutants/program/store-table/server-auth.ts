@@ -1,0 +1,73 @@
+/** No request may do more than its user's roles allow, on any member and at any moment. */
+import type { StoreMutant } from "../mutant.js";
+import { bugsIn } from "./bugs-in.js";
+
+const STORE = "store/auth.test.ts";
+const INDIRECT = "server/auth/indirect.test.ts";
+const CUT_OFF = { file: "server/auth/cluster.test.ts", test: "a member that was cut off" };
+
+export const SERVER_AUTH: readonly StoreMutant[] = [
+  ...bugsIn("store/auth/admission.ts", STORE, [
+    {
+      id: "AU01",
+      title: "a command without an identity is applied unchecked",
+      find: "auth.enabled ? check(",
+      replace: "auth.enabled && identity !== ANONYMOUS ? check(",
+    },
+  ]),
+  ...bugsIn("store/auth/key-ranges.ts", STORE, [
+    {
+      id: "AU02",
+      title: "a range is allowed if its start is",
+      find: "while (from < high)",
+      replace: "while (from < low && from < high)",
+    },
+  ]),
+  ...bugsIn("store/auth/access.ts", INDIRECT, [
+    {
+      id: "AU03",
+      title: "a token survives a password change",
+      find: "this.user.credentialsRevision <= revision",
+      replace: "revision >= 0",
+    },
+    {
+      id: "AU04",
+      title: "the failure branch of a transaction is not checked",
+      find: "for (const operation of failure)",
+      replace: "for (const operation of failure.slice(0, 0))",
+    },
+    {
+      id: "AU05",
+      title: "any user may retry the writes of a session",
+      find: "this.auth.sessionOwners.get(id) === this.identity.user",
+      replace: "this.auth.sessionOwners.has(id)",
+    },
+  ]),
+  ...bugsIn("api/auth/admission.ts", INDIRECT, [
+    {
+      id: "AU06",
+      title: "a backup is admitted by a member's stale state",
+      find: "await this.#catchUp(timeoutOf(context));",
+      replace: "",
+      caughtBy: CUT_OFF,
+    },
+  ]),
+  ...bugsIn("api/store-access.ts", INDIRECT, [
+    {
+      id: "AU07",
+      title: "a read is not checked against the state that it reads",
+      find: "if (context.recheck !== undefined) context.recheck();",
+      replace: "if (context.recheck !== undefined) return query(machine);",
+      caughtBy: CUT_OFF,
+    },
+  ]),
+  ...bugsIn("api/watch/stream-watcher.ts", INDIRECT, [
+    {
+      id: "AU08",
+      title: "a watcher is not canceled when its permission is revoked",
+      find: "if (reason === null) return this.resume();",
+      replace: 'if (reason !== "") return this.resume();',
+      caughtBy: { file: INDIRECT, test: "a revocation cancels" },
+    },
+  ]),
+];
