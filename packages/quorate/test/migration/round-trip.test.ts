@@ -5,7 +5,7 @@
 import { statSync } from "node:fs";
 import { join } from "node:path";
 import { Processes, present } from "@quorate/test-support";
-import { afterEach, expect, test } from "vitest";
+import { afterEach, expect, onTestFailed, test } from "vitest";
 import type { MemberClient } from "../../src/client/index.js";
 import { Auth } from "../../src/protocol/gen/auth_pb.js";
 import { KV } from "../../src/protocol/gen/kv_pb.js";
@@ -150,6 +150,9 @@ for (const { etcd, etcdctl, etcdutl, keys, members } of CASES) {
         times.push(`${step} ${((performance.now() - began) / runs / 1000).toFixed(1)} s`);
       };
 
+      let stage = "filling etcd";
+      onTestFailed(() => console.log(`failed while ${stage}`));
+
       const original = await Cluster.plan(processes, 1);
       await original.start([etcd], () => ETCD_FLAGS);
       using writer = await original.client(original.first);
@@ -164,6 +167,7 @@ for (const { etcd, etcdctl, etcdutl, keys, members } of CASES) {
       await run(processes, [etcdctl], `--endpoints=${original.first.clientUrl}`, login, "snapshot", "save", fromEtcd);
       await original.stop();
 
+      stage = "the data was in Quorate";
       const quorate = await Cluster.plan(processes, members);
       await timed("import", () => quorate.restore([...QUORATE, "import"], fromEtcd), members);
       await quorate.start([...QUORATE, "etcd"], () => [], ROOT);
@@ -177,6 +181,7 @@ for (const { etcd, etcdctl, etcdutl, keys, members } of CASES) {
       const statusOf = (file: string): Promise<string> => run(processes, [etcdutl], "snapshot", "status", file);
       expect(await statusOf(saved)).toBe(await statusOf(exported));
 
+      stage = "the data was back in etcd";
       const back = await Cluster.plan(processes, members);
       await timed("etcd's restore", () => back.restore([etcdutl, "snapshot", "restore"], exported), members);
       await back.start([etcd], () => ETCD_FLAGS, ROOT);
