@@ -118,8 +118,8 @@ test("a revocation cancels the watchers that depend on it, and no others", async
   stream.send({ requestUnion: { case: "createRequest", value: prefix("w2/") } });
   await stream.response(2);
   await revoke("dave", "w1/");
-  await stream.response(3);
   await root.call(put, { key: bytes("w1/a") });
+  await stream.response(3);
   await root.call(put, { key: bytes("w2/a") });
   await stream.response(4);
   stream.close();
@@ -138,9 +138,9 @@ test("a password change cancels the user's watchers and tokens", async () => {
   const stream = watching(erin, "news/");
   await stream.response(0);
   await root.call(Auth.method.userChangePassword, { name: "erin", password: "new" });
+  expect(await erin.outcome(range, prefix("news/"))).toBe(BAD_TOKEN);
   expect((await stream.response(1)).cancelReason).toContain(BAD_TOKEN);
   stream.close();
-  expect(await erin.outcome(range, prefix("news/"))).toBe(BAD_TOKEN);
   expect(await (await erin.logIn("erin", "new")).outcome(range, prefix("news/"))).toBe("ok");
 });
 

@@ -4,7 +4,7 @@ import { bugsIn } from "./bugs-in.js";
 
 const STORE = "store/auth.test.ts";
 const INDIRECT = "server/auth/indirect.test.ts";
-const CUT_OFF = { file: "server/auth/cluster.test.ts", test: "a member that was cut off" };
+const STALE_MEMBER = "server/auth/stale-member.test.ts";
 
 export const SERVER_AUTH: readonly StoreMutant[] = [
   ...bugsIn("store/auth/admission.ts", STORE, [
@@ -43,30 +43,28 @@ export const SERVER_AUTH: readonly StoreMutant[] = [
       replace: "this.auth.sessionOwners.has(id)",
     },
   ]),
-  ...bugsIn("api/auth/admission.ts", INDIRECT, [
+  ...bugsIn("api/auth/admission.ts", STALE_MEMBER, [
     {
       id: "AU06",
       title: "a backup is admitted by a member's stale state",
       find: "await this.#catchUp(timeoutOf(context));",
       replace: "",
-      caughtBy: CUT_OFF,
     },
   ]),
-  ...bugsIn("api/store-access.ts", INDIRECT, [
+  ...bugsIn("api/store-access.ts", STALE_MEMBER, [
     {
       id: "AU07",
       title: "a read is not checked against the state that it reads",
       find: "if (context.recheck !== undefined) context.recheck();",
       replace: "if (context.recheck !== undefined) return query(machine);",
-      caughtBy: CUT_OFF,
     },
   ]),
-  ...bugsIn("api/watch/stream-watcher.ts", INDIRECT, [
+  ...bugsIn("api/watch/watch-permit.ts", INDIRECT, [
     {
       id: "AU08",
-      title: "a watcher is not canceled when its permission is revoked",
-      find: "if (reason === null) return this.resume();",
-      replace: 'if (reason !== "") return this.resume();',
+      title: "a change to a role does not make a watcher check its permission",
+      find: "state.generation === this.#allowedIn",
+      replace: "this.#allowedIn > 0",
       caughtBy: { file: INDIRECT, test: "a revocation cancels" },
     },
   ]),
