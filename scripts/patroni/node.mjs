@@ -147,7 +147,7 @@ export class PatroniNode {
       watchdog: { mode: "off" },
       bootstrap: {
         dcs: { ttl: LEADER_TTL_MS / 1000, loop_wait: 2, retry_timeout: 9, postgresql: { use_pg_rewind: true } },
-        initdb: ["data-checksums", "no-sync"],
+        initdb: [{ encoding: "UTF8" }, "data-checksums", "no-sync"],
       },
       postgresql: {
         listen: address,
