@@ -23,6 +23,7 @@ function differences(minor: number): Record<string, number> {
     ...(minor < 5 && {
       // FailedPrecondition had another HTTP status.
       "duplicate lease": 412,
+      "enable without root": 412,
       // The response had no header.
       alarms: 200,
     }),

@@ -131,6 +131,12 @@ export const CALLS: readonly Call[] = [
   ),
   call("resign", "/v3/election/resign", { leader: CANDIDATE }, ok(10)),
   call("revoke", "/v3/kv/lease/revoke", { ID: LEASE }, ok(10)),
+  call("add a role", "/v3/auth/role/add", { name: "reader" }, ok(10)),
+  call("grant a permission", "/v3/auth/role/grant", { name: "reader", perm: { permType: "WRITE", ...ALL } }, ok(10)),
+  call("get a role", "/v3/auth/role/get", { role: "reader" }, ok(10, { perm: [{ permType: "WRITE", ...ALL }] })),
+  call("add a user", "/v3/auth/user/add", { name: "app", options: { no_password: true } }, ok(10)),
+  call("list users", "/v3/auth/user/list", {}, ok(10, { users: ["app"] })),
+  call("enable without root", "/v3/auth/enable", {}, failed(400, 9, "etcdserver: root user does not exist")),
   call("alarms", "/v3/maintenance/alarm", { action: "GET" }, ok(10)),
   call("unknown member", "/v3/cluster/member/promote", { ID: "5" }, failed(404, 5, "etcdserver: member not found")),
 ];
