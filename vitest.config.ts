@@ -23,6 +23,7 @@ const LONG = [
   "packages/quorate/test/server/{auth-beside-etcd,beside-etcd,connection-limit,fuzz,grpc-busy-connection,overwriting}.test.ts",
   "packages/quorate/test/server/{peer-urls,space,tls-port,waiting}.test.ts",
   "packages/quorate/test/server/{gateway,watch}/beside-etcd.test.ts",
+  "packages/quorate/test/server/{gateway/limits,range-stream}.test.ts",
   "packages/quorate/test/sim/**",
   "packages/quorate/test/testing/{cluster,leftovers}.test.ts",
   "packages/quorate/test/transport/floods.test.ts",

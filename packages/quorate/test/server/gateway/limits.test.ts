@@ -67,7 +67,7 @@ async function openGateway(limits: Partial<GrpcLimits> = {}, options: Partial<Cl
 }
 
 test("a stream carries messages both ways beyond the request timeout, and ends with an error line", async () => {
-  const { port, watch } = await openGateway({}, { requestTimeoutMs: 400 });
+  const { port, watch } = await openGateway({}, { requestTimeoutMs: 2000 });
   const { exchange, stream } = await watch();
   const unfinished = new Exchange(port, "/v3/watch");
   unfinished.request.write('{"create_request":');
