@@ -65,8 +65,8 @@ export const SERVER_WATCHES: readonly StoreMutant[] = [
     {
       id: "SW09",
       title: "events are dropped while the stream is full",
-      find: "if (stream.isFull) return false;",
-      replace: "if (stream.isFull) return true;",
+      find: "if (stream.isFull || this.permit",
+      replace: "if (stream.isFull) return true;\n    if (this.permit",
       caughtBy: { file: "server/watch/watch-service.test.ts", test: "on a fake clock" },
     },
     {
