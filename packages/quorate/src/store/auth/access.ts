@@ -95,7 +95,7 @@ export class Access {
 
   /** Checks both branches, whichever one will run. */
   txn({ compare, success, failure }: TxnRequest): Verdict {
-    let fault = this.authenticated();
+    let fault = this.keyUser();
     for (const { key, rangeEnd } of compare) fault ??= this.read(key, rangeEnd);
     for (const operation of success) fault ??= this.operation(operation);
     for (const operation of failure) fault ??= this.operation(operation);

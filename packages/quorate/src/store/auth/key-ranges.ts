@@ -28,8 +28,12 @@ export function fromTo(first: string, last: string): KeyRange {
   return { low: first, high: `${last}\0` };
 }
 
-/** The range may span adjacent permissions of different roles. As in etcd, an empty range is covered if its start is. */
+/**
+ * The range may span adjacent permissions of different roles. As in etcd, an empty range is covered if its start is. A reversed
+ * range never is, because etcd's verdict on it depends on the shape of its interval tree.
+ */
 export function covers(roles: readonly RoleData[], operation: Operation, { low, high }: KeyRange): boolean {
+  if (high < low) return false;
   let from = low;
   do {
     let reach = from;
