@@ -1,6 +1,7 @@
 // `npm run suite -- <name> [options]` builds the project and runs one test suite. Without a name, it lists the suites.
 import { spawnSync } from "node:child_process";
 import { parseArgs } from "node:util";
+import { buildGoProgram } from "./go-program.mjs";
 import { build, runProgram, select } from "./runner.mjs";
 import { SUITES } from "./suites.mjs";
 
@@ -52,6 +53,14 @@ if (args.includes("--help") && synopsis !== undefined) {
     process.exit(2);
   }
   build();
+  for (const program of suite.goPrograms ?? []) {
+    try {
+      buildGoProgram(program);
+    } catch (error) {
+      // The tests that need the program report that they are skipped.
+      console.error(`suite ${name}: ${error instanceof Error ? error.message : String(error)}`);
+    }
+  }
   await runProgram("node_modules/vitest/vitest.mjs", ["run", ...suite.files]);
 } else {
   if (synopsis === "" && args.length > 0) {

@@ -8,6 +8,7 @@
  * @property {Readonly<Record<string, string>>} [numbers] options that take a positive integer, and their variables
  * @property {Readonly<Record<string, string>>} [executables] options that take the name or path of a program, and their variables
  * @property {Readonly<Record<string, string>>} [env] values of the variables unless an option overrides them
+ * @property {readonly Parameters<typeof import("./go-program.mjs").buildGoProgram>[0][]} [goPrograms] built into the cache first
  */
 
 /**
@@ -20,6 +21,7 @@
 
 const RAFT = "packages/raft/test";
 const QUORATE = "packages/quorate/test";
+const ETCD_SERVER = "go.etcd.io/etcd/server/v3";
 
 /** @type {Readonly<Record<string, VitestSuite | ProgramSuite>>} */
 export const SUITES = {
@@ -101,10 +103,11 @@ export const SUITES = {
   },
   differential: {
     about: "random requests to etcd and to Quorate, whose responses must match",
-    files: [`${QUORATE}/server/beside-etcd.test.ts`],
-    numbers: { requests: "BESIDE_REQUESTS", seed: "BESIDE_SEED" },
+    files: [`${QUORATE}/server/beside-etcd.test.ts`, `${QUORATE}/server/auth-beside-etcd.test.ts`],
+    numbers: { requests: "BESIDE_REQUESTS", "auth-requests": "BESIDE_AUTH_REQUESTS", seed: "BESIDE_SEED" },
     executables: { etcd: "BESIDE_ETCD" },
-    env: { BESIDE_REQUESTS: "1000000" },
+    env: { BESIDE_REQUESTS: "1000000", BESIDE_AUTH_REQUESTS: "50000" },
+    goPrograms: [{ name: "etcd", package: ETCD_SERVER, module: ETCD_SERVER, version: "3.7.5" }],
   },
   contract: {
     about: "the client against Quorate, the installed etcd and etcd 3.7, with and without TLS",

@@ -20,6 +20,7 @@ import {
   WireWriter,
 } from "../../src/protocol/index.js";
 import { compare, deleteRequest, putRequest, rangeRequest } from "../store/harness.js";
+import { seeded } from "./differential/random.js";
 import { Line } from "./line.js";
 import { call, frame, openSingle, type Single } from "./single.js";
 
@@ -33,15 +34,7 @@ if (missing) console.log("skipped: etcd is not installed (Debian: etcd-server)")
 
 const REQUESTS = Number(process.env["BESIDE_REQUESTS"] ?? 2000);
 const seed = Number(process.env["BESIDE_SEED"] ?? Math.floor(Math.random() * 2 ** 31));
-let state = seed;
-function random(limit: number): number {
-  state = (state + 0x6d2b79f5) | 0;
-  let mixed = Math.imul(state ^ (state >>> 15), 1 | state);
-  mixed = (mixed + Math.imul(mixed ^ (mixed >>> 7), 61 | mixed)) ^ mixed;
-  return ((mixed ^ (mixed >>> 14)) >>> 0) % limit;
-}
-const one = <T>(...choices: readonly T[]): T => choices[random(choices.length)] as T;
-const some = <T>(most: number, make: () => T): T[] => Array.from({ length: random(most + 1) }, make);
+const { random, one, some } = seeded(seed);
 
 let revision = 1;
 const key = (): string => one("a", "b", "c", "ab", "a\0", "\0", "\xff", "z");
