@@ -6,12 +6,10 @@
  */
 import { setTimeout } from "node:timers/promises";
 import { isatty } from "node:tty";
-import { passwordPrompt } from "./auth/prompt.js";
-import { showClientWarnings } from "./client-warnings.js";
-import { OUTPUT_LOST } from "./failure.js";
-import { type Actions, type Output, run } from "./program.js";
+import type { Actions, Output } from "./program.js";
 import { StandardOutput } from "./standard-output.js";
 import { ask, RedrawnLine } from "./terminal.js";
+import { etcdVersionText } from "./version.js";
 
 const output = new StandardOutput(process.stdout);
 const errors = new StandardOutput(process.stderr);
@@ -190,6 +188,18 @@ const actions: Actions = {
   },
 };
 
+// Tools that start etcd ask for its version before each start, so that must not wait for the commands to load.
+if (process.argv.slice(2).join(" ") === "etcd --version") {
+  await output.write(etcdVersionText());
+  if ((await output.finish()) === null) process.exit(0);
+}
+
+const [{ run }, { passwordPrompt }, { showClientWarnings }, { OUTPUT_LOST }] = await Promise.all([
+  import("./program.js"),
+  import("./auth/prompt.js"),
+  import("./client-warnings.js"),
+  import("./failure.js"),
+]);
 showClientWarnings((text) => void errors.write(text));
 const streams: Output = {
   out: (text) => void output.write(text),

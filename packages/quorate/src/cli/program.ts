@@ -2,7 +2,6 @@
  * Defines the commands and options of `quorate`. The actions are injected, so that parsing can be tested without running
  * anything. Every failure is reported here, as one line on standard error and an exit code.
  */
-import { readFileSync } from "node:fs";
 import { availableParallelism } from "node:os";
 import { getHeapStatistics } from "node:v8";
 import { HISTORY_FORMATS, MODEL_NAMES } from "@quorate/raft/check";
@@ -46,6 +45,7 @@ import type { Environment } from "./sources/environment.js";
 import { OptionSources } from "./sources/option-sources.js";
 import type { StatusSettings } from "./status.js";
 import { parseWhole } from "./values.js";
+import { version } from "./version.js";
 import { addWatch, type WatchSettings } from "./watch/commands.js";
 
 export interface Actions {
@@ -127,8 +127,7 @@ export async function run(
   try {
     // etcd's flags have Go's syntax, so commander must not see them.
     const etcdArgs = args[0] === "etcd" ? args.slice(1) : args.join(" ") === "help etcd" ? ["--help"] : null;
-    if (etcdArgs !== null)
-      return await etcdCommand({ args: etcdArgs, environment, version: version(), out: output.out, start: actions.etcd });
+    if (etcdArgs !== null) return await etcdCommand({ args: etcdArgs, environment, out: output.out, start: actions.etcd });
     await program.parseAsync(args, { from: "user" });
     return exitCode;
   } catch (error) {
@@ -414,9 +413,4 @@ function complaint(text: string, path: string): string {
     .replaceAll(/\s*\n\s*/g, " ")
     .replace(/\(Did you mean (.*)\?\)$/, "(did you mean $1?)");
   return `quorate: ${sentence}; see ${path} --help`;
-}
-
-function version(): string {
-  const manifest: unknown = JSON.parse(readFileSync(new URL("../../package.json", import.meta.url), "utf8"));
-  return typeof manifest === "object" && manifest !== null && "version" in manifest ? String(manifest.version) : "unknown";
 }

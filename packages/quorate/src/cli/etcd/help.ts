@@ -1,20 +1,8 @@
-/** The output of `quorate etcd --help` and `--version`. */
+/** The output of `quorate etcd --help`. */
 import { Help } from "commander";
-import { API_VERSION } from "../../api/version.js";
 import { FLAGS } from "./flags.js";
 
 const HELP_COLUMNS = 80;
-
-/** Scripts read the version from the first line. */
-export function versionText(quorateVersion: string): string {
-  return [
-    `etcd Version: ${API_VERSION}`,
-    `Quorate Version: ${quorateVersion}`,
-    `Node.js Version: ${process.version}`,
-    `OS/Arch: ${process.platform}/${process.arch}`,
-    "",
-  ].join("\n");
-}
 
 function wrapped(text: string, indent = ""): readonly string[] {
   const lines = new Help().boxWrap(text, HELP_COLUMNS - indent.length).split("\n");
