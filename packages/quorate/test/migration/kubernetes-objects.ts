@@ -57,9 +57,11 @@ const KINDS: readonly Kind[] = [
   },
 ];
 
-/** The lists that are compared. They include objects that the API server creates itself. */
+/** The lists that are compared. They include what the API server creates at startup, but not its events, which come at any time. */
 export const COLLECTIONS: readonly string[] = [
-  ...KINDS.map(({ api, plural }) => (plural === "events" ? `${api}/namespaces/${NAMESPACE}/events` : `${api}/${plural}`)),
+  ...KINDS.map(({ api, plural }) =>
+    plural === "events" ? `${api}/namespaces/${NAMESPACE}/events?fieldSelector=reason=Created` : `${api}/${plural}`,
+  ),
   "/api/v1/namespaces",
   "/apis/rbac.authorization.k8s.io/v1/clusterroles",
   DEFINITIONS,
