@@ -1,5 +1,5 @@
 /** Whole nodes, one at a time: what comes of snapshots, restarts, slow disks, pauses and bad commands. */
-import { describe, expect, test } from "vitest";
+import { describe, expect, onTestFinished, test, vi } from "vitest";
 import type { AppendEntries, Entry, SnapshotMetadata } from "../../src/core/index.js";
 import { openSnapshots } from "../../src/runtime/group/snapshots/snapshot-store.js";
 import { createNodeApi, type RaftError } from "../../src/runtime/index.js";
@@ -370,6 +370,8 @@ describe("a snapshot from the leader", () => {
     install(bench, [1, 2, 3, 4, 5]);
     bench.clock.run(4);
     expect(bench.values).toEqual([1]);
+    const restore = vi.spyOn(ListMachine.prototype, "restore");
+    onTestFinished(() => restore.mockRestore());
     bench.tell(
       "b",
       append(
@@ -382,6 +384,8 @@ describe("a snapshot from the leader", () => {
     expect(bench.host.state).toBe("running");
     expect(bench.host.status()).toMatchObject({ commitIndex: 7, lastApplied: 7 });
     expect(bench.values).toEqual([1, 2, 3, 4, 5, 6, 7]);
+    // A state machine may tell its observers about the restored state, so one that is discarded must not get its last chunk.
+    expect(restore).not.toHaveBeenCalledWith(expect.anything(), true);
   });
 });
 

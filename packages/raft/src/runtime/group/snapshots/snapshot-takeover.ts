@@ -116,7 +116,9 @@ export function createTakeover<Machine extends StateMachine>(
         return group.fail(`${what}${failure?.message ?? "no reason is known"}`, causeOf(failure));
       const { sessions, lastPiece } = restored;
       orFail(() => {
-        if (host.durable === null) lastPiece();
+        // A state machine may publish its state with the last chunk, so one that is about to be discarded must not get it.
+        const isNeeded = position.index > raft.commitIndex && raft.role !== "leader";
+        if (host.durable === null && isNeeded) lastPiece();
         driver.tell((core, now) => {
           if (!core.snapshotInstalled(now, metadata)) return;
           if (host.durable === null) host.replace(machine, sessions);
