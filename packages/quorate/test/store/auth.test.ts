@@ -1,4 +1,5 @@
 /** Users and roles in the state machine: permission checks in log order, snapshots and limits. */
+import assert from "node:assert/strict";
 import { isDeepStrictEqual } from "node:util";
 import fc from "fast-check";
 import { expect, test } from "vitest";
@@ -58,7 +59,7 @@ class AuthStore extends TestStore {
       ]),
       { kind: "enable" },
     ];
-    for (const change of changes) expect(store.change(change)).toBe("ok");
+    for (const change of changes) assert.equal(store.change(change), "ok");
     return { store, alice: { kind: "token", user: "alice", revision: store.machine.auth.revision } };
   }
 }
@@ -147,6 +148,41 @@ test("a range is allowed exactly if each of its keys is", () => {
     }),
     { seed: 25, numRuns: 200 },
   );
+});
+
+test("the verdict on a lease follows its keys and the user's permissions", () => {
+  const key = fc.constantFrom("a", "b", "c", "d");
+  const step = fc.tuple(fc.constantFrom("attach", "detach", "grant", "revoke"), key);
+  fc.assert(
+    fc.property(fc.array(step, { maxLength: 40, size: "max" }), (steps) => {
+      const { store, alice } = AuthStore.with([permission(1, "a"), permission(1, "d")]);
+      store.run(SYSTEM, encodeCommand("leaseGrant", encodeLeaseGrant({ id: 1n, ttl: 60 })));
+      const [leased, writable] = [new Set<string>(), new Set(["a", "d"])];
+      for (const [action, name] of steps) {
+        const kind = action === "grant" ? "roleGrantPermission" : "roleRevokePermission";
+        const isAboutKeys = action === "attach" || action === "detach";
+        if (isAboutKeys) store.run(SYSTEM, put(name, action === "attach" ? 1n : 0n));
+        else store.change({ kind, name: "role0", permissions: [permission(1, name)] });
+        (isAboutKeys ? leased : writable)[action === "attach" || action === "grant" ? "add" : "delete"](name);
+        const access = new Access(store.machine.auth, alice);
+        expect(access.leaseKeys("write", 1n) === null).toBe([...leased].every((each) => writable.has(each)));
+        expect(access.leaseKeys("read", 1n) === null).toBe(leased.size === 0);
+      }
+    }),
+    { seed: 25, numRuns: 50 },
+  );
+});
+
+test("repeated requests for a large lease do not check all of its keys again", () => {
+  const { store, alice } = AuthStore.with([permission(2, "a", "b"), permission(2, "c", "d")]);
+  store.run(SYSTEM, encodeCommand("leaseGrant", encodeLeaseGrant({ id: 1n, ttl: 60 })));
+  for (let place = 0; place < 20_000; place += 1) store.run(SYSTEM, put(`a${place}`, 1n));
+  // With a scan for each request, this takes tens of seconds.
+  const before = process.cpuUsage();
+  for (let place = 0; place < 2000; place += 1) expect(store.run(alice, put(`c${place}`, 1n))).toBe("ok");
+  store.run(SYSTEM, put("b", 1n));
+  for (let place = 0; place < 2000; place += 1) expect(store.run(alice, put("c", 1n))).toBe(DENIED);
+  expect(process.cpuUsage(before).user).toBeLessThan(2_000_000);
 });
 
 test("granting a range again replaces its type", () => {

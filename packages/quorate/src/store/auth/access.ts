@@ -5,6 +5,7 @@
  */
 import type { StoreFault } from "../../protocol/faults.js";
 import type { DeleteRangeRequest, PutRequest, RequestOp, TxnRequest } from "../../protocol/kv/messages.js";
+import type { KeyTest } from "../leases/table.js";
 import type { RoleData } from "./data.js";
 import { INVALID_TOKEN, OLD_AUTH_REVISION, PERMISSION_DENIED, USER_NAME_EMPTY, USER_NOT_FOUND } from "./faults.js";
 import type { Identity } from "./identity.js";
@@ -14,6 +15,10 @@ import { type AuthState, ROOT, type User } from "./state.js";
 export type Verdict = StoreFault | null;
 
 const NO_END = new Uint8Array(0);
+
+/** A user's permissions at one auth revision. Leases remember their results, so requests must share these functions. */
+type KeyTests = Readonly<Record<Operation, KeyTest>> & { readonly revision: number };
+const keyTestsByUser = new WeakMap<User, KeyTests>();
 
 /** Valid only until the next command is applied. */
 export class Access {
@@ -104,14 +109,12 @@ export class Access {
 
   /** Allows a caller who may perform the operation on every key that is attached to the lease. */
   leaseKeys(operation: Operation, id: bigint): Verdict {
-    const { leases } = this.auth;
-    const lease = leases.get(id);
+    const lease = this.auth.leases.get(id);
     if (this.isRoot || lease === undefined || lease.keyCount === 0) return this.authenticated();
     const fault = this.keyUser();
     // The keys of a lease usually share a prefix, so they rarely have to be checked one by one.
     if (fault !== null || this.covers(operation, fromTo(lease.lowestKey, lease.highestKey))) return fault;
-    for (const key of leases.keysOf(id)) if (!this.covers(operation, fromTo(key, key))) return PERMISSION_DENIED;
-    return null;
+    return lease.everyKey(this.keyTests()[operation]) ? null : PERMISSION_DENIED;
   }
 
   /** Allows a caller who may read every key that is attached to any lease. */
@@ -147,7 +150,30 @@ export class Access {
   }
 
   private covers(operation: Operation, range: KeyRange): boolean {
-    this.roles ??= (this.user?.roles ?? []).map((name) => this.auth.roles.get(name)).filter((role) => role !== undefined);
-    return covers(this.roles, operation, range);
+    return covers(this.grantedRoles(), operation, range);
   }
+
+  private grantedRoles(): readonly RoleData[] {
+    this.roles ??= (this.user?.roles ?? []).map((name) => this.auth.roles.get(name)).filter((role) => role !== undefined);
+    return this.roles;
+  }
+
+  /** The user must exist. */
+  private keyTests(): KeyTests {
+    const user = this.user as User;
+    let tests = keyTestsByUser.get(user);
+    if (tests?.revision !== this.auth.revision) {
+      tests = keyTestsOf(this.grantedRoles(), this.auth.revision);
+      keyTestsByUser.set(user, tests);
+    }
+    return tests;
+  }
+}
+
+function keyTestsOf(roles: readonly RoleData[], revision: number): KeyTests {
+  return {
+    revision,
+    read: (key) => covers(roles, "read", fromTo(key, key)),
+    write: (key) => covers(roles, "write", fromTo(key, key)),
+  };
 }

@@ -16,6 +16,12 @@ const KEY_BYTES = 70;
 /** V8's sets hold at most 2^24 keys. At half of that, a lease gets another set. */
 const SET_LIMIT = 1 << 23;
 
+/** How many tests a lease remembers. Each slows down attaching a key. */
+const REMEMBERED_TESTS = 4;
+
+/** Must always give the same result for the same key. */
+export type KeyTest = (key: string) => boolean;
+
 export interface Lease {
   readonly id: bigint;
   /** In seconds. */
@@ -27,6 +33,8 @@ export interface Lease {
   /** Bounds on the attached keys, if there are any. They do not shrink when a key is detached. */
   readonly lowestKey: string;
   readonly highestKey: string;
+  /** Whether all attached keys pass. Repeating a recent test takes constant time, even if keys were attached since. */
+  everyKey(test: KeyTest): boolean;
 }
 
 /**
@@ -47,6 +55,8 @@ class Held implements Lease {
   lowestKey = "";
   highestKey = "";
   private readonly sets: Set<string>[] = [];
+  /** Recent tests, each with a key that failed it, or with null if all keys pass. Only a cache: members may differ in it. */
+  private tested: Map<KeyTest, string | null> | null = null;
 
   constructor(id: bigint, ttl: number, renewedAt: number) {
     this.id = id;
@@ -59,13 +69,14 @@ class Held implements Lease {
   }
 
   attach(key: string): void {
-    if (this.sets.some((set) => set.has(key))) return;
+    if (this.has(key)) return;
     let set = this.sets.find((each) => each.size < SET_LIMIT);
     if (set === undefined) {
       set = new Set();
       this.sets.push(set);
     }
     set.add(key);
+    if (this.tested !== null) for (const test of this.tested.keys()) if (!test(key)) this.tested.set(test, key);
     if (this.keyBytes === 0 || key < this.lowestKey) this.lowestKey = key;
     if (this.keyBytes === 0 || key > this.highestKey) this.highestKey = key;
     this.keyBytes += KEY_BYTES + key.length;
@@ -73,6 +84,26 @@ class Held implements Lease {
 
   detach(key: string): void {
     if (this.sets.some((set) => set.delete(key))) this.keyBytes -= KEY_BYTES + key.length;
+  }
+
+  everyKey(test: KeyTest): boolean {
+    this.tested ??= new Map();
+    let failed = this.tested.get(test);
+    if (failed === undefined || (failed !== null && !this.has(failed))) {
+      failed = this.firstToFail(test);
+      this.tested.set(test, failed);
+      if (this.tested.size > REMEMBERED_TESTS) this.tested.delete(this.tested.keys().next().value as KeyTest);
+    }
+    return failed === null;
+  }
+
+  private firstToFail(test: KeyTest): string | null {
+    for (const key of this.keys()) if (!test(key)) return key;
+    return null;
+  }
+
+  private has(key: string): boolean {
+    return this.sets.some((set) => set.has(key));
   }
 
   /** Frees the keys, even if a reader still refers to the lease. */
