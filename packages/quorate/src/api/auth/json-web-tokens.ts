@@ -5,6 +5,8 @@ import type { JwtKeys } from "./settings.js";
 
 /** Enough for the longest user name, even if JSON escapes all of it. */
 const MAX_TOKEN_LENGTH = 12 * AuthLimits.nameBytes;
+/** The library ignores spaces in a signature. Each such variant of a valid token would take a place in the cache. */
+const TOKEN_SYNTAX = /^[\w-]+\.[\w-]+\.[\w-]+$/;
 
 interface Verified {
   readonly identity: Identity;
@@ -17,6 +19,8 @@ export class JsonWebTokens {
   readonly #verified = new Map<string, Verified>();
   /** Concurrent requests with the same token share one verification, and so stay in order. */
   readonly #verifying = new Map<string, Promise<Identity>>();
+  /** Verifications run one at a time. They use the same thread pool as the disk, and anyone can cause them. */
+  #lastVerification: Promise<unknown> = Promise.resolve();
 
   constructor(keys: JwtKeys, ttlMs: number) {
     this.#keys = keys;
@@ -39,9 +43,11 @@ export class JsonWebTokens {
     if (token.length > MAX_TOKEN_LENGTH) return INVALID_CREDENTIALS;
     const verified = this.#verified.get(token);
     if (verified !== undefined) return Date.now() < verified.expiresAt ? verified.identity : INVALID_CREDENTIALS;
+    if (!TOKEN_SYNTAX.test(token)) return INVALID_CREDENTIALS;
     let verifying = this.#verifying.get(token);
     if (verifying === undefined) {
-      verifying = this.#verify(token).finally(() => this.#verifying.delete(token));
+      verifying = this.#lastVerification.then(() => this.#verify(token)).finally(() => this.#verifying.delete(token));
+      this.#lastVerification = verifying.catch(() => undefined);
       this.#verifying.set(token, verifying);
     }
     return verifying;

@@ -16,6 +16,7 @@ import {
   type Permission,
   PermissionType,
   ROOT,
+  raiseFeatureVersionCommand,
   sortedNames,
 } from "../../store/index.js";
 import type { CallContext } from "../../transport/context.js";
@@ -33,6 +34,8 @@ import { logIn } from "./login.js";
 import { isBcryptHash, type Passwords } from "./passwords.js";
 
 const EMPTY = new Uint8Array(0);
+/** Anyone can send logins, and they stay in memory while they wait for a thread. */
+const MAX_LOGIN_BYTES = 16 * 1024;
 const ROOT_PERMISSION: Permission = { type: PermissionType.READWRITE, key: EMPTY, rangeEnd: Uint8Array.of(0) };
 
 export function authRoutes(backendNow: () => Backend, authority: Authority, passwords: Passwords): RpcEndpoint[] {
@@ -55,7 +58,18 @@ export function authRoutes(backendNow: () => Backend, authority: Authority, pass
   };
 
   return implement(Auth, {
-    authenticate: (request, context) => logIn({ backend: backendNow(), authority, passwords }, request, context),
+    authenticate: {
+      kind: "unary",
+      handle: async (bytes, context) => {
+        if (bytes.length > MAX_LOGIN_BYTES)
+          throw new GrpcError(
+            GrpcCode.INVALID_ARGUMENT,
+            `quorate: the login request has ${bytes.length} bytes, but may have at most ${MAX_LOGIN_BYTES}: check the name and password`,
+          );
+        const { input, output } = method.authenticate;
+        return encode(output, await logIn({ backend: backendNow(), authority, passwords }, decodeRequest(input, bytes), context));
+      },
+    },
     authStatus: (_request, context) => query(context, ({ enabled, revision }) => ({ enabled, authRevision: BigInt(revision) })),
     authEnable: changing(method.authEnable, async (_request, context) => {
       const { fault } = await query(context, (auth) => ({ fault: auth.enabled ? undefined : enableFault(auth) }));
@@ -121,7 +135,17 @@ async function commit(backend: Backend, change: AuthRecordFields, context: CallC
     if (auth.bytes === 0) return encode(Auth.method.authDisable.output, { header: headerAt(backend, revision) });
     await backend.features.require(FeatureVersion.auth, "adding a user or role", timeoutOf(context));
   }
-  return propose(backend, "auth", body, context);
+  const response = await propose(backend, "auth", body, context);
+  await recordCommitted(backend, context);
+  return response;
+}
+
+/**
+ * A member stores its commit index only together with later entries. If it restarted without a leader, it would therefore serve
+ * stale reads by the rules from before the last change. The command has no effect, and the change stands even if it fails.
+ */
+async function recordCommitted({ node }: Backend, context: CallContext): Promise<void> {
+  await node.propose(raiseFeatureVersionCommand(FeatureVersion.auth), { timeoutMs: timeoutOf(context) }).catch(() => undefined);
 }
 
 /** As in etcd, a change without a password and without a hash leaves the user with no valid password. */

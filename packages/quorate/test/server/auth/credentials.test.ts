@@ -6,7 +6,9 @@ import { join } from "node:path";
 import { CertificateFolder, hasOpenssl } from "@quorate/test-support";
 import { SignJWT, UnsecuredJWT } from "jose";
 import { afterAll, afterEach, expect, onTestFinished, test, vi } from "vitest";
+import { JsonWebTokens } from "../../../src/api/auth/json-web-tokens.js";
 import { MAX_WAITING_PER_ADDRESS, Passwords } from "../../../src/api/auth/passwords.js";
+import type { JwtKeys } from "../../../src/api/auth/settings.js";
 import { Auth } from "../../../src/protocol/gen/auth_pb.js";
 import { KV } from "../../../src/protocol/gen/kv_pb.js";
 import { Watch } from "../../../src/protocol/gen/watch_pb.js";
@@ -125,6 +127,41 @@ test("a member with only the public key accepts tokens of another issuer, and no
     new UnsecuredJWT(claims).encode(),
   ])
     expect(await outcomeWith(forged)).toBe(BAD_TOKEN);
+});
+
+test("a JWT has one spelling, so that its variants cannot fill the cache", async () => {
+  const root = await (await start({ auth: { jwt: { algorithm: "ES256", privateKeyFile } } })).enable();
+  const token = String(root.token);
+  const padded = `${token.slice(0, -10)}${" ".repeat(10_000)}${token.slice(-10)}`;
+  expect(await new Caller(root.port, padded).outcome(put, own)).toBe(BAD_TOKEN);
+});
+
+test("invalid JWTs take only one of the threads that also write the log", async () => {
+  const { jwt } = authSettingsOf({ jwt: { algorithm: "ES256", privateKeyFile } });
+  const tokens = new JsonWebTokens(jwt as JwtKeys, 60_000);
+  const [valid, other] = [await tokens.issue("alice", 1), await tokens.issue("bob", 1)];
+  const [head, , signature] = valid.split(".");
+  const verify = crypto.subtle.verify.bind(crypto.subtle);
+  const counts = { running: 0, most: 0 };
+  const spy = vi.spyOn(crypto.subtle, "verify").mockImplementation((...given) => {
+    counts.running += 1;
+    counts.most = Math.max(counts.most, counts.running);
+    return verify(...given).finally(() => {
+      counts.running -= 1;
+    });
+  });
+  onTestFinished(() => spy.mockRestore());
+  const invalid = Array.from({ length: 50 }, (_, place) => `${head}.${1000 + place}.${signature}`);
+  const identities = await Promise.all([...invalid, valid, other].map(async (token) => tokens.identify(token)));
+  expect(identities.map(({ user }) => user).slice(-3)).toEqual(["", "alice", "bob"]);
+  expect(counts.most).toBe(1);
+});
+
+test("a large login is refused before it waits for a thread", async () => {
+  const anonymous = await start();
+  await anonymous.enable();
+  expect(await anonymous.outcome(authenticate, { name: "root", password: "x".repeat(10_000) })).toBe(LOGIN_FAILED);
+  expect(await anonymous.outcome(authenticate, { name: "root", password: "x".repeat(1_000_000) })).toContain("at most 16384");
 });
 
 test("bad settings are reported with their value", () => {
