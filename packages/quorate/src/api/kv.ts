@@ -30,13 +30,12 @@ import type { Method, Routes, UnaryHandler } from "../transport/grpc/router.js";
 import { GrpcCode, GrpcError } from "../transport/grpc/status.js";
 import type { Backend } from "./backend.js";
 import { faultError } from "./errors.js";
-import { begin } from "./long-reads.js";
 import { decodeWith } from "./pipeline/decode-request.js";
 import type { RpcEndpoint } from "./pipeline/pipeline.js";
 import { implement } from "./pipeline/service.js";
 import { RangeStream } from "./range-stream.js";
 import { freeCompacted } from "./space/free-compacted.js";
-import { deadlineOf, propose, read, timeoutOf } from "./store-access.js";
+import { propose, readInSteps, timeoutOf } from "./store-access.js";
 
 /** These are the hot paths, so they work on bytes with the hand-written codecs. */
 export function kvRoutes(backendNow: () => Backend, methods: Routes): RpcEndpoint[] {
@@ -73,19 +72,18 @@ function write(
 }
 
 async function range(backend: Backend, bytes: Uint8Array, context: CallContext): Promise<Reply> {
-  const deadline = deadlineOf(context);
   const request = decodeWith(decodeRangeRequest, bytes);
   const fault = checkRangeRequest(request);
   if (fault !== null) throw faultError(fault);
-  const begun = await read(backend, context, request.serializable, (machine) =>
-    begin(machine.rangeResponseInSteps(request, backend.origin())),
+  return orThrow(
+    await readInSteps(backend, context, request.serializable, (machine) =>
+      machine.rangeResponseInSteps(request, backend.origin()),
+    ),
   );
-  return orThrow("result" in begun ? begun.result : await backend.longReads.finish(begun.rest, deadline));
 }
 
 /** A transaction that can't write is a read, and needs no entry in the log. */
 async function txn(backend: Backend, bytes: Uint8Array, context: CallContext): Promise<Reply> {
-  const deadline = deadlineOf(context);
   const request = decodeWith(decodeTxnRequest, bytes);
   const { maxTxnOps } = backend.behavior;
   const fault = checkTxnRequest(request, maxTxnOps);
@@ -95,10 +93,11 @@ async function txn(backend: Backend, bytes: Uint8Array, context: CallContext): P
       await backend.features.require(FeatureVersion.auth, `a transaction of over ${MAX_TXN_OPS} operations`, timeoutOf(context));
     return write(backend, "txn", bytes, context, () => null, mayPut(request));
   }
-  const begun = await read(backend, context, isSerializable(request), (machine) =>
-    begin(machine.txnResponseInSteps(request, backend.origin())),
+  return orThrow(
+    await readInSteps(backend, context, isSerializable(request), (machine) =>
+      machine.txnResponseInSteps(request, backend.origin()),
+    ),
   );
-  return orThrow("result" in begun ? begun.result : await backend.longReads.finish(begun.rest, deadline));
 }
 
 function orThrow(result: Reply | StoreFault): Reply {

@@ -1,16 +1,21 @@
 /** How a request reads from the store and writes to it, within its deadline. */
 import {
   AuthFaults,
+  type AuthState,
   CommandKind,
   decodeResult,
   encodeResponseWithHeader,
+  type Identity,
   identityPrefix,
   type KvMachine,
+  type Steps,
+  SYSTEM,
 } from "../store/index.js";
 import type { CallContext } from "../transport/context.js";
 import { GrpcCode, GrpcError } from "../transport/grpc/status.js";
 import type { Backend } from "./backend.js";
 import { faultError } from "./errors.js";
+import { begin } from "./long-reads.js";
 
 /** etcd gives a request five seconds plus two election timeouts. */
 const REQUEST_TIMEOUT_MS = 7000;
@@ -36,16 +41,44 @@ export function read<T>(
   // Without a leader lease, this is an ordinary linearizable read.
   return backend.node.read(
     (machine) => {
-      if (context.recheck !== undefined) context.recheck();
-      else if (machine.auth.enabled && context.caller.transport !== "in-process") throw faultError(AuthFaults.USER_NAME_EMPTY);
+      recheck(machine.auth, context);
       return query(machine);
     },
     serializable ? { consistency: "stale" } : { consistency: "lease", timeoutMs: timeoutOf(context) },
   );
 }
 
+/** Like `read`, for a query that may take many steps. Later steps can see later writes, so the permissions must last. */
+export async function readInSteps<T>(
+  backend: Backend,
+  context: CallContext,
+  serializable: boolean,
+  query: (machine: KvMachine) => Steps<T>,
+): Promise<T> {
+  const deadline = deadlineOf(context);
+  const begun = await read(backend, context, serializable, (machine) => begin(query(machine)));
+  if ("result" in begun) return begun.result;
+  const result = await backend.longReads.finish(begun.rest, deadline);
+  recheck(backend.authority.state, context);
+  return result;
+}
+
+function recheck(auth: AuthState, context: CallContext): void {
+  if (context.recheck !== undefined) context.recheck();
+  else if (auth.enabled && context.caller.transport !== "in-process") throw faultError(AuthFaults.USER_NAME_EMPTY);
+}
+
+/** A call that arrives before its member knows of any users has no identity, which would make the embedding program anonymous. */
+function identityOf({ authority }: Backend, { identity, caller }: CallContext): Identity | undefined {
+  return identity ?? (caller.transport === "in-process" && authority.state.isAvailable ? SYSTEM : undefined);
+}
+
+function isEmpty({ authority, node }: Backend): boolean {
+  return !authority.hasState && node.status().lastApplied === 0;
+}
+
 /** Like `encodeCommand`, but with the caller's identity, and in Node's pool of small buffers. The node copies it. */
-function commandOf(kind: CommandKind, body: Uint8Array, { identity }: CallContext): Uint8Array {
+function commandOf(kind: CommandKind, body: Uint8Array, identity: Identity | undefined): Uint8Array {
   const prefix = identity === undefined || identity.kind === "anonymous" ? null : identityPrefix(identity);
   const start = prefix?.length ?? 0;
   const command = Buffer.allocUnsafe(start + 1 + body.length);
@@ -75,7 +108,10 @@ export async function propose(
   let applied: { readonly result: Uint8Array; readonly term: number };
   const { session } = context;
   try {
-    applied = await backend.node.propose(commandOf(kind, request, context), { timeoutMs: timeoutOf(context), session });
+    // A member that is joining must first learn whether the cluster has users.
+    if (context.caller.transport === "in-process" && isEmpty(backend)) await read(backend, context, false, () => undefined);
+    const command = commandOf(kind, request, identityOf(backend, context));
+    applied = await backend.node.propose(command, { timeoutMs: timeoutOf(context), session });
   } catch (error) {
     backend.failedProposals += 1;
     throw error;

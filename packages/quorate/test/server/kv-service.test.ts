@@ -199,7 +199,8 @@ test("a compaction that was made is not called a fault when the node closes befo
   const [result] = machine.apply([{ index: 1, term: 1, data: command }]);
   const closed = new RaftError("closed", "the node was closed", { outcome: "not-executed", retry: "elsewhere" });
   const node = { propose: () => Promise.resolve({ result, term: 1 }), read: () => Promise.reject(closed) };
-  const backend = { node, origin: () => ({ clusterId: 1n, memberId: 1n, raftTerm: 1 }) } as unknown as Backend;
+  const authority = { hasState: true, state: machine.auth };
+  const backend = { node, authority, origin: () => ({ clusterId: 1n, memberId: 1n, raftTerm: 1 }) } as unknown as Backend;
   const compact = kvRoutes(() => backend, new Map()).find(({ path }) => path === "/etcdserverpb.KV/Compact");
   if (compact?.kind !== "unary") throw new Error("there is no Compact");
   const context = { path: "", caller: IN_PROCESS, metadata: {}, timeoutMs: null };

@@ -122,6 +122,7 @@ test("an expiry is proposed only for the term in which the lease's time was coun
 /** The Lease service of a member that has this node. */
 function leaseService(node: RaftNode<KvMachine>): InnerCall {
   const backend = {
+    authority: { hasState: true, state: new TestStore().machine.auth },
     node,
     leases: new LeaseHost(node, new FeatureGate(node, 0xan)),
     space: { admit: async () => undefined },

@@ -30,11 +30,10 @@ import type { StreamCall, StreamListener } from "../../transport/grpc/router.js"
 import type { Backend } from "../backend.js";
 import { describedError, faultError } from "../errors.js";
 import { headerAt } from "../header.js";
-import { begin } from "../long-reads.js";
 import { decodeRequest, decodeWith } from "../pipeline/decode-request.js";
 import type { RpcEndpoint } from "../pipeline/pipeline.js";
 import { implement } from "../pipeline/service.js";
-import { deadlineOf, propose, read, timeoutOf } from "../store-access.js";
+import { propose, readInSteps, timeoutOf } from "../store-access.js";
 import { encodingLeases, encodingTimeToLive } from "./messages.js";
 
 /** How much of the quota a lease counts for, as in etcd. */
@@ -75,7 +74,6 @@ async function revoke(backend: Backend, bytes: Uint8Array, context: CallContext)
 }
 
 async function timeToLive(backend: Backend, bytes: Uint8Array, context: CallContext): Promise<Reply> {
-  const deadline = deadlineOf(context);
   const { ID, keys } = decodeRequest(LeaseTimeToLiveRequestSchema, bytes);
   const responding = function* ({ leases, currentRevision }: KvMachine): Steps<Reply> {
     const header = headerAt(backend, currentRevision);
@@ -84,13 +82,11 @@ async function timeToLive(backend: Backend, bytes: Uint8Array, context: CallCont
     const fields = { header, ID, TTL: BigInt(backend.leases.secondsLeft(lease)), grantedTTL: BigInt(lease.ttl) };
     return yield* encodingTimeToLive(fields, keys ? yield* collecting(leases.keysOf(ID)) : []);
   };
-  const begun = await read(backend, context, false, (machine) => begin(responding(machine)));
-  return "result" in begun ? begun.result : backend.longReads.finish(begun.rest, deadline);
+  return readInSteps(backend, context, false, responding);
 }
 
 /** Sorted by expiry. */
 async function list(backend: Backend, context: CallContext): Promise<Reply> {
-  const deadline = deadlineOf(context);
   const { keeper } = backend.leases;
   const ordered = function* (leases: Iterable<Lease>): Steps<readonly Lease[]> {
     const all = yield* collecting(leases);
@@ -104,8 +100,7 @@ async function list(backend: Backend, context: CallContext): Promise<Reply> {
   const responding = function* ({ leases, currentRevision }: KvMachine): Steps<Reply> {
     return yield* encodingLeases(headerAt(backend, currentRevision), yield* ordered(leases.all()));
   };
-  const begun = await read(backend, context, false, (machine) => begin(responding(machine)));
-  return "result" in begun ? begun.result : backend.longReads.finish(begun.rest, deadline);
+  return readInSteps(backend, context, false, responding);
 }
 
 /** Items that are added or removed between two steps may or may not be included. */

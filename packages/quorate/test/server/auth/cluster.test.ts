@@ -4,6 +4,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { freePorts, until } from "@quorate/test-support";
 import { expect, onTestFinished, test } from "vitest";
+import { grantLease } from "../../../src/api/locks/store-calls.js";
+import { onBehalfOf } from "../../../src/api/pipeline/inner-call.js";
 import { openStore } from "../../../src/index.js";
 import { Auth } from "../../../src/protocol/gen/auth_pb.js";
 import { Cluster } from "../../../src/protocol/gen/cluster_pb.js";
@@ -15,6 +17,7 @@ import { encode, pathOf } from "../../../src/protocol/rpc.js";
 import { openServer, type QuorateServer } from "../../../src/server/index.js";
 import { FeatureVersion } from "../../../src/store/index.js";
 import { startCluster } from "../../../src/testing/index.js";
+import { IN_PROCESS } from "../../../src/transport/context.js";
 import { bytes } from "../../store/harness.js";
 import { call, frame, openSingle } from "../single.js";
 import { Caller, DENIED, FAST, NO_USER, prefix } from "./caller.js";
@@ -139,7 +142,22 @@ test("authentication is enabled only when no member can replay the log from its 
   for (const { node } of [a, back]) expect(node.status().firstLogIndex).toBeGreaterThan(1);
 });
 
-test("after a restart, a new member still gets a snapshot, and serves no stranger while it joins", async () => {
+test("a member that restarts without a leader still enforces the latest change", async () => {
+  const { open } = await members(2);
+  const [a, b] = await Promise.all([open("a"), open("b")]);
+  await Promise.all([a.ready, b.ready]);
+  const anonymous = new Caller(portOf(a.clientAddress));
+  await anonymous.call(put, secret);
+  await anonymous.addRoot();
+  await anonymous.call(Auth.method.authEnable, {});
+  await Promise.all([a.close(), b.close()]);
+  for (const name of ["a", "b"]) {
+    await using alone = await open(name);
+    expect(await new Caller(portOf(alone.clientAddress)).outcome(range, { ...secret, serializable: true })).toBe(NO_USER);
+  }
+});
+
+test("after a restart, a new member still gets a snapshot, and serves its own program but no stranger while it joins", async () => {
   const { open, addressOf } = await members(1);
   const first = await open("a");
   await (await new Caller(portOf(first.clientAddress)).enable()).call(put, secret);
@@ -151,9 +169,14 @@ test("after a restart, a new member still gets a snapshot, and serves no strange
   const b = await open("b");
   const stranger = new Caller(portOf(b.clientAddress));
   const early = [stranger.outcome(range, secret), stranger.outcome(Maintenance.method.snapshot, {})];
+  const inProcess = onBehalfOf({ path: "", caller: IN_PROCESS, metadata: {}, timeoutMs: null }, b.routes);
+  const embedded = [inProcess(put, encode(put.input, own)), grantLease(inProcess, 60)].map((each) =>
+    each.then(() => "ok", String),
+  );
   await root.call(Cluster.method.memberAdd, { peerURLs: [`http://${addressOf("b")}`], isLearner: true });
   await b.ready;
   expect(await Promise.all(early)).not.toContain("ok");
+  expect(await Promise.all(embedded)).toEqual(["ok", "ok"]);
   expect(b.node.status().snapshotIndex).toBeGreaterThan(0);
   expect(await stranger.outcome(range, { ...secret, serializable: true })).toBe(NO_USER);
   expect((await root.at(stranger.port).call(range, secret)).count).toBe(1n);

@@ -1,5 +1,6 @@
 /** The indirect ways to reach a key: transactions, previous values, leases, locks, open watches and retried writes. */
-import { afterAll, beforeAll, expect, test } from "vitest";
+import { afterAll, beforeAll, expect, test, vi } from "vitest";
+import { LongReads } from "../../../src/api/long-reads.js";
 import { Auth } from "../../../src/protocol/gen/auth_pb.js";
 import { Election } from "../../../src/protocol/gen/election_pb.js";
 import { KV } from "../../../src/protocol/gen/kv_pb.js";
@@ -84,6 +85,28 @@ test("a lease is protected by the keys that are attached to it", async () => {
   expect(await alice.outcome(leaseTimeToLive, { ID })).toBe("ok");
   await root.call(deleteRange, { key: bytes("secret/leased") });
   expect(await alice.outcome(leaseRevoke, { ID })).toBe("ok");
+});
+
+test.for(["range", "txn"] as const)("a long %s returns nothing that was written after a revocation", async (kind, context) => {
+  const start = `long-${kind}/`;
+  const reader = await root.addUser(kind, { [start]: "read" });
+  for (let batch = 0; batch < 40; batch += 1) {
+    const keys = Array.from({ length: 128 }, (_, place) => bytes(`${start}${batch}-${place}`));
+    await root.call(txn, { success: keys.map((key) => ({ request: { case: "requestPut", value: { key } } as const })) });
+  }
+  // A compaction makes the read start again at the latest revision.
+  const spy = vi.spyOn(LongReads.prototype, "finish").mockImplementationOnce(async (steps, deadline) => {
+    await revoke(kind, start);
+    const { header } = await root.call(put, { key: bytes(`${start}late`), value: bytes("classified") });
+    await root.call(KV.method.compact, { revision: header?.revision ?? 0n });
+    return new LongReads().finish(steps, deadline);
+  });
+  context.onTestFinished(() => spy.mockRestore());
+  const outcome =
+    kind === "range"
+      ? reader.outcome(range, prefix(start))
+      : reader.outcome(txn, { success: [{ request: { case: "requestRange", value: prefix(start) } }] });
+  expect(await outcome).toBe(DENIED);
 });
 
 test("a waiter does not get a lock after its permission is revoked", async () => {

@@ -3,6 +3,7 @@ import type { StoreMutant } from "../mutant.js";
 import { bugsIn } from "./bugs-in.js";
 
 const STORE = "store/auth.test.ts";
+const CLUSTER = "server/auth/cluster.test.ts";
 const INDIRECT = "server/auth/indirect.test.ts";
 const STALE_MEMBER = "server/auth/stale-member.test.ts";
 
@@ -55,8 +56,8 @@ export const SERVER_AUTH: readonly StoreMutant[] = [
     {
       id: "AU07",
       title: "a read is not checked against the state that it reads",
-      find: "if (context.recheck !== undefined) context.recheck();",
-      replace: "if (context.recheck !== undefined) return query(machine);",
+      find: "recheck(machine.auth, context);",
+      replace: "if (context.recheck === undefined) recheck(machine.auth, context);",
     },
   ]),
   ...bugsIn("api/watch/watch-permit.ts", INDIRECT, [
@@ -66,6 +67,24 @@ export const SERVER_AUTH: readonly StoreMutant[] = [
       find: "state.generation === this.#allowedIn",
       replace: "this.#allowedIn > 0",
       caughtBy: { file: INDIRECT, test: "a revocation cancels" },
+    },
+  ]),
+  ...bugsIn("api/store-access.ts", INDIRECT, [
+    {
+      id: "AU09",
+      title: "a long read outlasts its permission",
+      find: "recheck(backend.authority.state, context);",
+      replace: "",
+      caughtBy: { file: INDIRECT, test: "returns nothing that was written after" },
+    },
+  ]),
+  ...bugsIn("api/auth/service.ts", CLUSTER, [
+    {
+      id: "AU10",
+      title: "a member forgets the latest change when it restarts without a leader",
+      find: "await recordCommitted(backend, context);",
+      replace: 'if (change.kind === "disable") await recordCommitted(backend, context);',
+      caughtBy: { file: CLUSTER, test: "restarts without a leader" },
     },
   ]),
 ];

@@ -129,14 +129,14 @@ export const SERVER_LEASES: readonly StoreMutant[] = [
     {
       id: "SX21",
       title: "the list of leases is read from a member's own copy",
-      find: "leases.all()));\n  };\n  const begun = await read(backend, context, false",
-      replace: "leases.all()));\n  };\n  const begun = await read(backend, context, true",
+      find: "leases.all()));\n  };\n  return readInSteps(backend, context, false",
+      replace: "leases.all()));\n  };\n  return readInSteps(backend, context, true",
     },
     {
       id: "SX22",
       title: "a lease's remaining time is read from a member's own copy",
-      find: ": []);\n  };\n  const begun = await read(backend, context, false",
-      replace: ": []);\n  };\n  const begun = await read(backend, context, true",
+      find: ": []);\n  };\n  return readInSteps(backend, context, false",
+      replace: ": []);\n  };\n  return readInSteps(backend, context, true",
     },
   ]),
 ];
