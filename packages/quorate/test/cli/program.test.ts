@@ -503,7 +503,7 @@ describe("bad input: one sentence, exit code 2, nothing done", () => {
     [["member", "lst"], "unknown command 'lst' (did you mean list?); see quorate member --help"],
     [
       ["help", "srve"],
-      "unknown command 'srve': the commands are dev, serve, etcd, status, get, put, del, txn, compact, alarm, watch, lock, lead, locks, member, user, role, auth, simulate, playground, check, log, backup, restore, recover, import, export, help; see quorate --help",
+      "unknown command 'srve': the commands are dev, serve, etcd, status, get, put, del, txn, compact, alarm, watch, lock, lead, locks, member, user, role, auth, reset-password, simulate, playground, check, log, backup, restore, recover, import, export, help; see quorate --help",
     ],
     [
       ["help", "member", "lst"],

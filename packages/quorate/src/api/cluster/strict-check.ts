@@ -4,12 +4,12 @@
  *
  * Source: mayAddMember and mayRemoveMember in etcd's server/etcdserver/server.go (3.7).
  */
-import type { NodeEvent, NodeStatus } from "@quorate/raft";
+import type { NodeEvent, NodeStatus, PeerStatus } from "@quorate/raft";
 
 const STABLE_AFTER_MS = 5000;
 
 type Cluster = Pick<NodeStatus, "id" | "voters"> & {
-  readonly peers: readonly { readonly name: string; readonly connected: boolean }[];
+  readonly peers: readonly Pick<PeerStatus, "name" | "address" | "connected">[];
 };
 
 export class StrictCheck {
@@ -43,9 +43,14 @@ export class StrictCheck {
     return this.#stableVoters(cluster) - 1 >= quorumOf(cluster.voters.length - 1);
   }
 
-  #stableVoters(cluster: Cluster): number {
-    const ageOf = (name: string): number => this.#nowMs() - (this.#connectedAt.get(name) ?? this.#watchingSince);
-    return cluster.voters.filter((name) => name === cluster.id || (isUp(cluster, name) && ageOf(name) >= STABLE_AFTER_MS)).length;
+  #stableVoters({ id, voters, peers }: Cluster): number {
+    // A member that has just joined is dialed by its address, and its events carry that in place of its name.
+    const sinceOf = (...names: readonly string[]): number =>
+      Math.max(this.#watchingSince, ...names.map((name) => this.#connectedAt.get(name) ?? 0));
+    const stable = peers.filter(
+      ({ name, address, connected }) => connected && this.#nowMs() - sinceOf(name, address) >= STABLE_AFTER_MS,
+    );
+    return voters.filter((voter) => voter === id || stable.some(({ name }) => name === voter)).length;
   }
 }
 

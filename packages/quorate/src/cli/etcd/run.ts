@@ -2,7 +2,7 @@
 import { execFile } from "node:child_process";
 import { Refusal } from "@quorate/raft";
 import { allowV8Flags, type Listener, openServer, type QuorateServer } from "../../server/index.js";
-import { describeFailure, type ExitCode } from "../failure.js";
+import { describeFailure, type ExitCode, withoutCodes } from "../failure.js";
 import { type OpenServer, serve } from "../serve.js";
 import type { Environment } from "../sources/environment.js";
 import { refuseEtcdDirectory } from "./etcd-directory.js";
@@ -48,7 +48,7 @@ export async function runEtcd(given: GivenFlags, environment: Environment, host:
   } catch (error) {
     // The offline tools report a locked or unreadable directory with plain errors.
     const isExpected = error instanceof Refusal || (error instanceof Error && ["DiskError", "Error"].includes(error.name));
-    const failure = describeFailure(error) ?? (isExpected ? { message: error.message, exitCode: 1 } : null);
+    const failure = describeFailure(error) ?? (isExpected ? { message: withoutCodes(error.message), exitCode: 1 } : null);
     if (failure === null) throw error;
     log.write(failure.exitCode === REMOVED ? "warn" : "fatal", inEtcdWords(failure.message));
     return failure.exitCode === REMOVED ? 0 : 1;

@@ -5,7 +5,7 @@ function clusterWith(...connected: readonly string[]) {
   return {
     id: "a",
     voters: ["a", "b", "c"],
-    peers: ["b", "c", "d"].map((name) => ({ name, connected: connected.includes(name) })),
+    peers: ["b", "c", "d"].map((name) => ({ name, address: `${name}:1`, connected: connected.includes(name) })),
   };
 }
 
@@ -27,4 +27,6 @@ test("--strict-reconfig-check counts the voters that have been connected for fiv
   expect(verdicts()).toEqual([false, false, false, true]);
   now = 10_000;
   expect(verdicts()).toEqual([true, true, true, true]);
+  check.follow({ type: "peerConnected", name: "b:1", boot: 1 });
+  expect(verdicts()).toEqual([false, false, false, true]);
 });
