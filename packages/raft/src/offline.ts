@@ -157,7 +157,7 @@ export function importDirectory(
   load: () => Promise<StateMachine>,
   options: ProgressOptions = {},
 ): Promise<NewClusterMade> {
-  const ports = { clock: createClock(), random: createRandom() };
+  const ports = { clock: createClock(), random: createRandom(), importedAtMs: Date.now() };
   const target = observed(createDisk(directory), options);
   return promised(() => importState(target, ports, member, () => awaited(load), options.onProgress));
 }

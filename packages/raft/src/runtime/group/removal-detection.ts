@@ -7,6 +7,9 @@ import type { Index, MemberId } from "../../core/types.js";
 import type { NodeStorage } from "../process/data-directory.js";
 import type { Group } from "./group.js";
 
+/** The index of an imported cluster's first configuration. In a bootstrapped cluster, it holds the first leader's no-op. */
+const IMPORTED_AT = 1;
+
 export class RemovalDetection {
   readonly #group: Group;
   readonly #raft: Raft;
@@ -49,9 +52,7 @@ export class RemovalDetection {
   /** Handles a peer's report that a committed configuration excludes this node. Returns true if the node was removed. */
   isRemovedBy(reporter: MemberId, configurationIndex: Index): boolean {
     const raft = this.#raft;
-    // One cluster cannot commit two configurations at one index, so this stranger was imported from other data
-    // (../offline/migrate.ts). Believing it would stop the members that were imported correctly.
-    if (configurationIndex === raft.memberAt && !raft.configuration.members.some(({ id }) => id === reporter)) return false;
+    if (this.#isFromOtherData(reporter, configurationIndex)) return false;
     // The node may have crashed just before stopping, and its log may no longer show that it was a member. Or its log may have
     // lost the entry that added it, which the reporting member does not yet know to be committed.
     const isForgotten =
@@ -60,5 +61,16 @@ export class RemovalDetection {
       configurationIndex >= raft.configurationIndex &&
       configurationIndex > (this.memberAt ?? Number.POSITIVE_INFINITY);
     return isForgotten || raft.isLeftOutBy(configurationIndex);
+  }
+
+  /**
+   * An import keeps the cluster ID if the names and the token are the same (../offline/migrate.ts), so a node with other data can
+   * connect. Believing it would stop the members that were imported correctly.
+   */
+  #isFromOtherData(reporter: MemberId, configurationIndex: Index): boolean {
+    const { memberAt, configuration } = this.#raft;
+    if (configuration.members.some(({ id }) => id === reporter)) return false;
+    // One cluster cannot commit two configurations at one index, but the cluster that an import replaces may be at any index.
+    return configurationIndex === memberAt || memberAt === IMPORTED_AT;
   }
 }

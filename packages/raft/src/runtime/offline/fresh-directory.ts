@@ -42,6 +42,8 @@ export interface BroughtState {
   readonly term: Term;
   /** The state after the last entry, as changed by rewrite.ts. It is written instead of `snapshot` and `entries`. */
   readonly replacement?: Iterator<SnapshotPiece>;
+  /** A lower bound for the member's current term. It does not affect the terms of the entries. */
+  readonly minCurrentTerm?: Term;
 }
 
 type BroughtSnapshot = NonNullable<BroughtState["snapshot"]>;
@@ -116,7 +118,8 @@ function* writeState(
   const { replacement } = state;
   const snapshot = replacement === undefined ? state.snapshot : snapshotOf(replacement, end, configuration);
   if (snapshot !== null) yield* writeSnapshot(disk, owner, snapshot);
-  yield* writeLog(disk, clock, owner, snapshot?.position ?? null, replacement === undefined ? [...state.entries, end] : []);
+  const entries = replacement === undefined ? [...state.entries, end] : [];
+  yield* writeLog(disk, clock, owner, snapshot?.position ?? null, entries, state.minCurrentTerm ?? 0);
   const founders = others.map(({ name, incarnation }) => ({ name, incarnation }));
   yield* writeIdentity(disk, { ...owner, boot: 1, founders, joined: null });
   return end;
@@ -177,13 +180,20 @@ function* writeSnapshot(disk: Disk, owner: Owner, { position, body }: BroughtSna
 }
 
 /** Writes the entries as committed. `start` is the position of the snapshot that they follow. */
-function* writeLog(disk: Disk, clock: Clock, owner: Owner, start: LogPosition | null, entries: readonly Entry[]): Task<void> {
+function* writeLog(
+  disk: Disk,
+  clock: Clock,
+  owner: Owner,
+  start: LogPosition | null,
+  entries: readonly Entry[],
+  minCurrentTerm: Term,
+): Task<void> {
   const { log } = yield* openLog({ disk, clock, owner, segmentBytes: SEGMENT_BYTES });
   const { index, term } = entries.at(-1) ?? start ?? NO_POSITION;
   try {
     yield* perform((done) => {
       const group = log.forGroup(GROUP, { onDurable: () => done(null), onError: (error) => done(error) });
-      const hardState = { currentTerm: term, votedFor: null, commitIndex: index };
+      const hardState = { currentTerm: Math.max(term, minCurrentTerm), votedFor: null, commitIndex: index };
       const logStart = start === null ? null : { position: start, keepSuffix: false };
       group.append({ ticket: 1, hardState, hardStateChanged: true, logStart, entries });
     });

@@ -52,10 +52,14 @@ export function* loadDirectory<Machine extends StateMachine>(
  * derived from the state and the cluster's description. A member that was imported from different data gets an incarnation that
  * the others do not list, so it never counts toward their quorum. Without that, two logs would match at index 1 although their
  * states differ. The price is that importing a member again is a disk rollback (docs/internals/disk-faults.md).
+ *
+ * Two imports of the same data also have the same members, so they must not use the same terms: the log of a member that is left
+ * over from the first would match different entries of the second. The current term therefore starts at `importedAtMs`, the time
+ * of day, which advances much faster than terms do. That also keeps a member that is imported again from voting twice in a term.
  */
 export function* importState(
   target: Disk,
-  { clock, random }: Pick<Ports, "clock" | "random">,
+  { clock, random, importedAtMs }: Pick<Ports, "clock" | "random"> & { readonly importedAtMs: number },
   member: InitialMember,
   load: () => Task<StateMachine>,
   onProgress: (progress: OfflineProgress) => void = () => undefined,
@@ -78,7 +82,8 @@ export function* importState(
     const others = cluster
       .filter((each) => each.name !== name)
       .map((each) => ({ ...each, incarnation: incarnationOf(each.name) }));
-    const state = { snapshot: null, entries: [], last: NO_POSITION, term: 0, replacement: host.freeze() };
+    const minCurrentTerm = seed === null ? 0 : importedAtMs;
+    const state = { snapshot: null, entries: [], last: NO_POSITION, term: 0, replacement: host.freeze(), minCurrentTerm };
     return { ...owner, end: yield* makeFresh(target, clock, { ...owner, address, others }, state) };
   });
 }
