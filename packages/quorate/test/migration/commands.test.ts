@@ -86,6 +86,14 @@ test("members that were imported separately form one cluster, and a member with 
   await cluster.stop();
 });
 
+test("a single member gets a new cluster ID, so that the cluster that it replaces cannot connect", async () => {
+  const importOne = async (): Promise<unknown> => {
+    const { out } = await quorate("import", input("good.db"), `--data=${processes.folder()}`, "--json");
+    return (JSON.parse(out) as { readonly clusterId: string }).clusterId;
+  };
+  expect(new Set(await Promise.all([importOne(), importOne()])).size).toBe(2);
+});
+
 test("a directory and a backup export the file that was imported, and never replace a file", async () => {
   for (const source of ["data", "quorate.backup"]) {
     const file = join(processes.folder(), "out.db");

@@ -11,6 +11,7 @@ import { lockDirectory } from "@quorate/raft/directory-lock";
 import { BLOCK_PATH } from "@quorate/raft/runtime";
 import { hasIdentity } from "./etcd-directory.js";
 import { misconfigured } from "./given.js";
+import { wasLastStartForced } from "./membership.js";
 import { shortened } from "./peers.js";
 import type { EtcdSettings } from "./settings.js";
 
@@ -29,6 +30,9 @@ export async function forceNewCluster({ name, peer, options: { directory } }: Et
       ? identity?.founders.length === 0 && identity.joined === null
       : members.length === 1 && members[0]?.name === identity?.name;
   if (isAlone && blocked === null) return null;
+  // The flag was left in a unit file while the cluster grew again. Obeying it would split the cluster in two.
+  if (identity !== null && wasLastStartForced(directory, identity.clusterId))
+    return "--force-new-cluster is ignored, because the previous start had it too: remove it. To force another cluster, first start this member once without it";
   const address = peer.advertised ?? members?.find((member) => member.name === identity?.name)?.address ?? peer.fallback;
   const request = { name: shortened(name), address, token: `forced-${randomBytes(8).toString("hex")}`, dropAfter: null };
   rmSync(join(directory, BUILDING), { recursive: true, force: true });

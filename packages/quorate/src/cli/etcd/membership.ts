@@ -36,6 +36,8 @@ const recordSchema = z.object({
   /** As in `Membership`, at the last start. */
   peerAddress: z.string(),
   listedAddress: z.string(),
+  /** Whether the last start had --force-new-cluster. */
+  forced: z.boolean().default(false),
 });
 type StartRecord = z.infer<typeof recordSchema>;
 
@@ -101,7 +103,12 @@ async function restarted(given: GivenFlags, settings: EtcdSettings, found: Scann
   const hasStarted = found.hardState.currentTerm > 0;
   if (hasStarted && identity.joined === null && identity.founders.length === 0)
     return { ...common, cluster: [{ name: identity.name, address: peerAddress }] };
-  if (logged !== undefined) return { ...common, cluster: logged, join: true };
+  if (logged !== undefined) {
+    // Only an initial member reports a peer that was imported from other data.
+    const founders = [identity, ...identity.founders].map((each) => each.name);
+    const hasChanged = !isDeepStrictEqual(new Set(founders), new Set(logged.map((each) => each.name)));
+    return { ...common, cluster: logged, join: common.join || hasChanged };
+  }
   const { own, members } = initialCluster(given, name, peer);
   const others = members.filter((member) => member !== own);
   if (clusterId !== (identity.joined === null ? derivedId(given, members) : await askPeers(others, settings)))
@@ -127,12 +134,19 @@ function readRecord(directory: string, clusterId: string): StartRecord | null {
   }
 }
 
+export function wasLastStartForced(directory: string, clusterId: Uint8Array): boolean {
+  return readRecord(directory, hexadecimal(clusterId))?.forced === true;
+}
+
 /** Call this while the node holds the directory's lock. */
-export function recordMembership({ options: { directory }, peer }: EtcdSettings, membership: Membership): void {
+export function recordMembership(
+  { options: { directory }, peer, forcesNewCluster: forced }: EtcdSettings,
+  membership: Membership,
+): void {
   const { clusterId, cluster, peerAddress, listedAddress } = membership;
   const before = readRecord(directory, clusterId);
   const advertised = peer.advertised ?? before?.advertised ?? null;
-  const record: StartRecord = { clusterId, cluster: [...cluster], advertised, peerAddress, listedAddress };
+  const record: StartRecord = { clusterId, cluster: [...cluster], advertised, peerAddress, listedAddress, forced };
   if (isDeepStrictEqual(record, before)) return;
   const path = join(directory, RECORD_FILE);
   writeFileSync(`${path}.tmp`, `${JSON.stringify(record)}\n`, { flush: true });

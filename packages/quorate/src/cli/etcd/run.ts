@@ -59,7 +59,7 @@ async function prepareDirectory(given: GivenFlags, settings: EtcdSettings, log: 
   const { directory, clientTls } = settings.options;
   refuseEtcdDirectory(directory);
   await finishForcing(directory);
-  const forced = given.isOn("force-new-cluster") ? await forceNewCluster(settings) : null;
+  const forced = settings.forcesNewCluster ? await forceNewCluster(settings) : null;
   if (forced !== null) log.write("warn", forced);
   if (clientTls === undefined || !usesAutoTls(given)) return;
   const hosts = settings.extras.listeners.map(({ address }) => (typeof address === "string" ? "localhost" : address.host));

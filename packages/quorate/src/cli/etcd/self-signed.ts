@@ -48,7 +48,7 @@ export function ensureSelfSigned({ certFile, keyFile }: CertificateFiles, hosts:
     encode(EXTENSIONS, encode(Tag.sequence, encode(Tag.sequence, SUBJECT_ALT_NAME, encode(Tag.octetString, names)))),
   );
   const signature = encode(Tag.bitString, Uint8Array.of(0), sign("sha256", body, privateKey));
-  mkdirSync(dirname(certFile), { recursive: true });
+  mkdirSync(dirname(certFile), { recursive: true, mode: 0o700 });
   // The certificate is written last, so a valid one always has its key.
   for (const file of [certFile, keyFile]) rmSync(file, { force: true });
   writeFileSync(keyFile, privateKey.export({ type: "pkcs8", format: "pem" }), { mode: 0o600, flush: true });

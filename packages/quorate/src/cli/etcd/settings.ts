@@ -17,6 +17,7 @@ const MAX_ENTRIES = 1_000_000_000;
 export interface EtcdSettings {
   readonly name: string;
   readonly peer: PeerFlags;
+  readonly forcesNewCluster: boolean;
   /** Everything except the membership, which depends on the data directory (membership.ts). */
   readonly options: Omit<ServerOptions, "name" | "cluster">;
   readonly extras: EtcdExtras & { readonly listeners: readonly Listener[]; readonly clientUrls: readonly string[] };
@@ -37,6 +38,7 @@ export function etcdSettings(given: GivenFlags): EtcdSettings {
   return {
     name,
     peer,
+    forcesNewCluster: given.isOn("force-new-cluster"),
     options: {
       directory,
       listenPeer: peer.listen.address,

@@ -48,10 +48,12 @@ export function listenersOf(given: GivenFlags): readonly Listener[] {
   for (const [flag, serves, standard] of groups) {
     const option = given.origin(flag);
     for (const url of urlsOf(given, flag, standard)) {
-      const same = listeners.get(url.address);
+      // A Unix socket may be named like a TCP address.
+      const key = `${url.isUnix ? "unix" : "tcp"} ${url.address}`;
+      const same = listeners.get(key);
       if (same !== undefined && same.option !== option)
         throw misconfigured(`${same.option} and ${option} both contain ${url.address}: give them different ports`);
-      listeners.set(url.address, {
+      listeners.set(key, {
         address: url.isUnix ? url.address : { host: hostOf(url).replace(/^\[|\]$/g, ""), port: portOf(url) },
         accepts: {
           tls: url.isSecure || same?.accepts.tls === true,

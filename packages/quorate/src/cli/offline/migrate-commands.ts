@@ -1,4 +1,5 @@
 /** Defines `import` and `export`, which move data from and to etcd. */
+import { randomBytes } from "node:crypto";
 import { type Command, Option } from "commander";
 import { usage } from "../failure.js";
 import { notes } from "../help-notes.js";
@@ -35,7 +36,7 @@ export interface ExportCommand extends Source {
   readonly json?: boolean;
 }
 
-/** The defaults of etcdutl. A generated token would differ between members that are imported separately. */
+/** The defaults of etcdutl. */
 const DEFAULT_NAME = "default";
 const DEFAULT_PEER_URL = "http://localhost:2380";
 const DEFAULT_TOKEN = "etcd-cluster";
@@ -54,8 +55,8 @@ interface ImportArgs extends JsonArgs, BumpArgs {
 }
 
 const IMPORT_NOTES = `
-Run it once for each member, with the same file, members and token. The flags of etcdutl snapshot restore work too, with the same
-defaults. See docs/guides/migrating.md.
+Run it once for each member, with the same file, members and token. The flags of etcdutl snapshot restore work too.
+See docs/guides/migrating.md.
 `;
 
 export function addImport(program: Command, take: (command: ImportCommand) => Promise<void>): void {
@@ -68,7 +69,10 @@ export function addImport(program: Command, take: (command: ImportCommand) => Pr
     .option("--name <name>", "the name of the new member", DEFAULT_NAME)
     .option("--cluster <members>", "all members and their peer addresses: name=host:port,… (default: only this member)")
     .option("--data <directory>", "the new member's data directory (default: NAME.etcd)")
-    .option("--cluster-token <text>", `distinguishes the new cluster from others (default: ${DEFAULT_TOKEN})`)
+    .option(
+      "--cluster-token <text>",
+      `distinguishes the new cluster from others (default: ${DEFAULT_TOKEN}, or generated for a single member)`,
+    )
     .addOption(sameAs("--initial-cluster <members>", "--cluster", "cluster"))
     .addOption(sameAs("--data-dir <directory>", "--data", "data"))
     .addOption(sameAs("--initial-cluster-token <text>", "--cluster-token", "clusterToken"))
@@ -79,20 +83,26 @@ export function addImport(program: Command, take: (command: ImportCommand) => Pr
     .option("--memory-bytes <n>", "the memory that the member may use (default: the limit of this process, container or machine)")
     .option("--json", JSON_OPTION)
     .addHelpText("after", notes(IMPORT_NOTES))
-    .action((file: string, args: ImportArgs) =>
-      take({
+    .action((file: string, args: ImportArgs) => {
+      const cluster = membersOf(args);
+      return take({
         kind: "import",
         file,
         directory: args.data ?? args.dataDir ?? `${args.name}.etcd`,
         name: args.name,
-        cluster: membersOf(args),
-        token: args.clusterToken ?? args.initialClusterToken ?? DEFAULT_TOKEN,
+        cluster,
+        token: args.clusterToken ?? args.initialClusterToken ?? defaultToken(cluster),
         skipHashCheck: args.skipHashCheck === true,
         ...(args.memoryBytes !== undefined && { memoryBytes: parseWhole("--memory-bytes", args.memoryBytes, 1) }),
         ...bumpOf(args),
         ...asJson(args),
-      }),
-    );
+      });
+    });
+}
+
+/** A generated token keeps out the members of the cluster that is replaced, but would differ between separate imports. */
+function defaultToken(cluster: readonly Member[]): string {
+  return cluster.length > 1 ? DEFAULT_TOKEN : `imported-${randomBytes(6).toString("hex")}`;
 }
 
 function membersOf({ name, cluster, initialCluster, initialAdvertisePeerUrls: urls }: ImportArgs): readonly Member[] {

@@ -1,7 +1,7 @@
 /** The listeners and the TLS restrictions of `quorate etcd`, on a server in this process. */
 import { execFileSync } from "node:child_process";
 import { X509Certificate } from "node:crypto";
-import { readFileSync, writeFileSync } from "node:fs";
+import { readFileSync, statSync, writeFileSync } from "node:fs";
 import { request as httpRequest } from "node:http";
 import { request as httpsRequest, type RequestOptions } from "node:https";
 import { join } from "node:path";
@@ -75,6 +75,21 @@ describe("listeners", () => {
       "choose another address with --listen-metrics-urls",
     );
     expect([await health({ port }), readFileSync(path, "utf8")]).toEqual(["ECONNREFUSED", "kept"]);
+  });
+
+  it("does not let a Unix socket that is named like an https address open that address to plaintext", async () => {
+    const urls = { "listen-client-urls": "unix://localhost:2379,https://localhost:2379", "advertise-client-urls": "http://a:1" };
+    const { extras } = await settingsOf(flags({ ...urls, "auto-tls": true }));
+    expect(extras.listeners).toMatchObject([
+      { address: "localhost:2379", accepts: { tls: false, plaintext: true } },
+      { address: { host: "localhost", port: 2379 }, accepts: { tls: true, plaintext: false } },
+    ]);
+  });
+
+  it("keeps the data directory private if a generated certificate is its first file", () => {
+    const directory = join(folder, "new");
+    ensureSelfSigned(selfSignedFiles(directory), ["localhost"], 1);
+    expect(statSync(directory).mode & 0o777).toBe(0o700);
   });
 
   it("accepts plaintext only at the addresses that list it, and keeps a generated certificate", async () => {

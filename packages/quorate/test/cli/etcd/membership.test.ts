@@ -1,9 +1,11 @@
 /** Which cluster and address a member of `quorate etcd` starts with, on servers in this process. */
-import { askClusterId } from "@quorate/raft";
+import { askClusterId, importDirectory, inspectDirectory } from "@quorate/raft";
 import { freePorts, Processes } from "@quorate/test-support";
 import { afterEach, beforeEach, expect, onTestFinished, test } from "vitest";
+import { forceNewCluster } from "../../../src/cli/etcd/force-new-cluster.js";
 import { findMembership, recordMembership } from "../../../src/cli/etcd/membership.js";
 import { openServer, type ServerOptions } from "../../../src/server/index.js";
+import { KvMachine } from "../../../src/store/index.js";
 import { flags } from "./members.js";
 import { settingsOf } from "./settings-of.js";
 
@@ -46,6 +48,40 @@ test("a member update outlasts an unchanged flag, and a changed flag outlasts a 
   const addresses: string[] = [];
   for (const advertised of [a, a, c, c]) addresses.push((await prepare(advertised)).peerAddress);
   expect(addresses).toEqual([b, b, c, c]);
+});
+
+test("--force-new-cluster has no effect while it is left in a unit file", async () => {
+  const directory = processes.folder();
+  const start = async (isForced: boolean) => {
+    const values = { "data-dir": directory, "initial-advertise-peer-urls": `http://${a}`, "force-new-cluster": isForced };
+    const settings = await settingsOf(flags(values));
+    const message = isForced ? await forceNewCluster(settings) : null;
+    const membership = await findMembership(settings.given, settings);
+    const server = await open({ name: membership.name, cluster: membership.cluster, directory }, membership.clusterId);
+    recordMembership(settings, membership);
+    return { server, message };
+  };
+  const memberCount = async () => (await inspectDirectory(directory)).configurations.at(-1)?.configuration.members.length;
+  const first = await start(true);
+  await first.server.node.membership.add({ address: b }, { learner: true, waitFor: "committed" });
+  await first.server.close();
+
+  const second = await start(true);
+  await second.server.close();
+  expect([await memberCount(), second.message]).toEqual([2, expect.stringContaining("is ignored")]);
+
+  for (const isForced of [false, true]) await (await start(isForced)).server.close();
+  expect(await memberCount()).toBe(1);
+});
+
+test("an imported member starts as an initial member, which reports peers that were imported from other data", async () => {
+  const directory = processes.folder();
+  const cluster = [
+    { name: "a", address: a },
+    { name: "b", address: b },
+  ];
+  await importDirectory(directory, { name: "a", cluster, token: "t" }, async () => new KvMachine());
+  expect((await membershipOf({ name: "a", "data-dir": directory })).membership).toMatchObject({ cluster, join: false });
 });
 
 test("a member does not join if its peers belong to different clusters", async () => {

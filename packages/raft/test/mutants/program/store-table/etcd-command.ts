@@ -44,5 +44,11 @@ export const ETCD_COMMAND: readonly StoreMutant[] = [
       find: "id !== undefined && other === undefined",
       replace: "id !== undefined && other !== id",
     },
+    {
+      id: "ET06",
+      title: "a leftover --force-new-cluster splits the cluster at the next restart",
+      find: "?.forced === true",
+      replace: "?.forced === null",
+    },
   ]),
 ];
