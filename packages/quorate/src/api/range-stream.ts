@@ -3,7 +3,8 @@
  * and `more`, so merging all messages gives the response of Range.
  *
  * The stream begins with a Range call on behalf of the client that only counts the keys. That call checks the client's permission,
- * makes the read linearizable and determines the revision. If that revision is compacted meanwhile, the stream fails.
+ * makes the read linearizable and determines the revision. The stream fails at its next chunk if that revision is
+ * compacted, or if the permission is revoked.
  *
  * Source: etcd's server/etcdserver/v3_server.go and api/v3rpc/key.go (3.7), for the messages and errors.
  */
@@ -20,7 +21,7 @@ import {
   writeHeader,
   writeRangeBody,
 } from "../protocol/index.js";
-import type { RangeChunk } from "../store/index.js";
+import type { KvMachine, RangeChunk } from "../store/index.js";
 import type { Routes, StreamCall, StreamListener } from "../transport/grpc/router.js";
 import { GrpcCode, GrpcError } from "../transport/grpc/status.js";
 import type { Backend } from "./backend.js";
@@ -101,6 +102,7 @@ export class RangeStream implements StreamListener {
       if (bytes > 0 && bytes + key.length + value.length > SORTED_CHUNK_BYTES) {
         await this.#send(response.kvs.slice(start, place));
         if (this.#isOver) return;
+        await this.#readAllowed(request, () => undefined);
         [start, bytes] = [place, 0];
       }
       bytes += key.length + value.length + KEY_OVERHEAD_BYTES;
@@ -109,9 +111,20 @@ export class RangeStream implements StreamListener {
   }
 
   async #chunk(request: RangeRequest): Promise<RangeChunk> {
-    const chunk = await read(this.#backend, this.#call.context, true, (machine) => machine.rangeChunk(request));
+    const chunk = await this.#readAllowed(request, (machine) => machine.rangeChunk(request));
     if ("code" in chunk) throw faultError(chunk);
     return chunk;
+  }
+
+  /** The policy of this method only identifies the user, so the permission for the keys is checked here. */
+  #readAllowed<T>({ key, rangeEnd }: RangeRequest, query: (machine: KvMachine) => T): Promise<T> {
+    const { context } = this.#call;
+    return read(this.#backend, context, true, (machine) => {
+      const fault =
+        context.identity === undefined ? null : this.#backend.authority.accessOf(context.identity).read(key, rangeEnd);
+      if (fault !== null) throw faultError(fault);
+      return query(machine);
+    });
   }
 
   /** Resolves when the next chunk may be read. */
