@@ -132,7 +132,11 @@ export class JsonReader {
     try {
       return JSON.parse(withQuotedNumbers(bytes, longNumbers));
     } catch (error) {
-      throw malformed(`the request is not valid JSON: ${(error as Error).message}`);
+      // Only a message that gives a position is passed on. The others quote the request, which may contain a password.
+      const { message } = error as Error;
+      throw malformed(
+        `the request is not valid JSON: ${message.includes('"') ? "check its quotes, commas and values" : message}`,
+      );
     }
   }
 }

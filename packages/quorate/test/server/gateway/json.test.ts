@@ -150,3 +150,11 @@ test("other spellings of values are accepted, and unknown fields are ignored", (
     canonical,
   );
 });
+
+test.each(['{"password":hunter2}', `{"name":"a","password":'hunter2'}`, '{"password":"hunter2\\x"}'])(
+  "the error for %s does not quote the request",
+  (body) => {
+    expect(() => readAll(body)).toThrow("not valid JSON");
+    expect(() => readAll(body)).not.toThrow(/hunter/);
+  },
+);
