@@ -40,6 +40,12 @@ export function limitRequestTime(server: Server, timeoutMs: number): void {
   });
   server.on("request", (request, response) => {
     const { socket } = request;
+    // A pipelined response waits for the one before it, which may be a stream that never ends. Node stops reading the socket
+    // meanwhile, so it would not even notice that the client has gone.
+    if (response.socket === null) {
+      const queued = setTimeout(() => socket.destroy(), timeoutMs).unref();
+      response.once("socket", () => clearTimeout(queued));
+    }
     request.once("end", () => clearTimeout(timers.get(socket)));
     // The next request on the connection, or the unread rest of this one.
     response.once("finish", () => begin(socket));

@@ -174,6 +174,21 @@ test("pipelined calls are limited, and end with their connection", async () => {
   await eventually(() => grpc.calls === 0);
 });
 
+test("a request that is pipelined behind an endless stream does not keep its connection forever", async () => {
+  const { port, grpc, streams } = await openGateway({}, { requestTimeoutMs: 500 });
+  const socket = connect(port, "127.0.0.1");
+  const send = (path: string): boolean => socket.write(`POST /v3/${path} HTTP/1.1\r\nHost: a\r\nContent-Length: 2\r\n\r\n{}`);
+  send("watch");
+  send("kv/range");
+  await eventually(() => grpc.methods.get("/etcdserverpb.KV/Range")?.counts.ended[GrpcCode.OK] === 1);
+  // With a large response in the queue, Node stops reading after the next request, and so cannot see the client leave.
+  send("kv/deleterange");
+  await eventually(() => grpc.calls === 3);
+  socket.destroy();
+  await eventually(() => grpc.calls === 0);
+  expect(streams.length).toBe(1);
+});
+
 test("connections beyond the limit get no calls", async () => {
   const { port, watch } = await openGateway({}, { connections: new ConnectionLimit(1) });
   await watch();
