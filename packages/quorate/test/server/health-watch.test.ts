@@ -1,10 +1,12 @@
 /** grpc.health.v1.Health/Watch. */
-import { afterEach, expect, test, vi } from "vitest";
+import { afterEach, expect, onTestFinished, test, vi } from "vitest";
 import { healthRoutes } from "../../src/api/health.js";
 import type { Backend } from "../../src/api/index.js";
 import { Health, HealthCheckResponse_ServingStatus as Status } from "../../src/protocol/gen/health_pb.js";
 import { decode, encode } from "../../src/protocol/rpc.js";
 import { IN_PROCESS } from "../../src/server/index.js";
+import { Caller } from "./auth/caller.js";
+import { openSingle } from "./single.js";
 
 afterEach(() => vi.useRealTimers());
 
@@ -48,4 +50,18 @@ test("a watcher gets the current status and every change", () => {
   expect(ended).not.toHaveBeenCalled();
   early.listener.ended();
   expect(vi.getTimerCount()).toBe(0);
+});
+
+test.each([
+  [true, Status.SERVING],
+  [false, Status.NOT_SERVING],
+])("a real server reports whether it has a leader (%s), and ends the stream when it stops", async (hasLeader, status) => {
+  const single = await openSingle(hasLeader);
+  onTestFinished(() => single.close());
+  const stream = new Caller(single.port).open(Health.method.watch);
+  stream.send({});
+  stream.finish();
+  expect((await stream.response(0)).status).toBe(status);
+  await single.server.close();
+  expect(await stream.ended).toBe("etcdserver: server stopped");
 });
