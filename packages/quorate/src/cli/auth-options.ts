@@ -44,6 +44,8 @@ function jwtSettings({ jwtAlgorithm, jwtPrivateKeyFile, jwtPublicKeyFile }: Auth
     ...(jwtPrivateKeyFile !== undefined && { privateKeyFile: jwtPrivateKeyFile }),
     ...(jwtPublicKeyFile !== undefined && { publicKeyFile: jwtPublicKeyFile }),
   };
+  if (jwtAlgorithm !== undefined && Object.keys(files).length === 0)
+    throw usage("--jwt-algorithm is given without a key: add --jwt-private-key-file, or --jwt-public-key-file");
   if (jwtAlgorithm !== undefined) return { algorithm: jwtAlgorithm, ...files };
   if (Object.keys(files).length > 0) throw usage("a JWT key file is given without --jwt-algorithm: add it, such as ES256");
   return null;

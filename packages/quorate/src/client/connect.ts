@@ -2,7 +2,7 @@
 import { checkOptionNames } from "@quorate/raft/runtime";
 import { normalizeAddress, parseAddress } from "./address.js";
 import { withLogin } from "./auth/login-channel.js";
-import { type ConnectAuthOptions, checkAuthOptions } from "./auth/options.js";
+import { type ConnectAuthOptions, readAuthOptions } from "./auth/options.js";
 import { type Codec, text } from "./codec.js";
 import { fromRaftError, invalid } from "./errors.js";
 import { RemoteChannel } from "./http2/remote-channel.js";
@@ -38,7 +38,7 @@ export function connect<Value>(options: ConnectOptions<Value> & { readonly codec
 export function connect(options: ConnectOptions<unknown>): Store<unknown> {
   try {
     checkOptionNames("connect", options, ["endpoints", "codec", "tls"], NEEDED);
-    const auth = options.auth === undefined || options.auth === null ? undefined : checkAuthOptions(options.auth);
+    const auth = readAuthOptions(options.auth);
     const addresses = parseEndpoints(options.endpoints, options.tls !== undefined);
     const channel = withLogin(RemoteChannel.to(addresses, clientCredentials(options.tls)), auth);
     return Store.over(channel, options.codec ?? (text as Codec<unknown>));

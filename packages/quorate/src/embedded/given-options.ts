@@ -5,13 +5,13 @@
 import { inspect } from "node:util";
 import { checkOptionNames } from "@quorate/raft/runtime";
 import { fromRaftError, invalid } from "../client/index.js";
-import { checkGatewayOptions, type GatewayOptions, SERVER_OPTION_NAMES } from "../server/index.js";
+import { checkGatewayOptions, foreignOption, type GatewayOptions, SERVER_OPTION_NAMES } from "../server/index.js";
 import type { StoreOptions } from "./options.js";
 
 const SWITCHES = ["shared", "thread", "waitUntilReady", "metrics"];
 const DISCOVERY = ["discover", "expect", "bootstrap", "voters", "minVoters", "replaceAfterMs", "insecure"];
 /** The options that earlier releases ignored. */
-const NEWER = [...SWITCHES, ...DISCOVERY, "singleNode", "logger", "secret", "gateway", "console"];
+const NEWER = [...SWITCHES, ...DISCOVERY, "singleNode", "logger", "secret", "gateway", "console", "auth"];
 const OLDER = [...SERVER_OPTION_NAMES.filter((name) => !NEWER.includes(name)), "codec", "signal"];
 const NEEDED = '{ directory: "data" }';
 
@@ -31,7 +31,9 @@ export function readOptions(given: StoreOptions<unknown>): GivenOptions {
   const warnings: string[] = [];
   for (const [name, value] of Object.entries(given) as [string, unknown][]) {
     const isKnown = OLDER.includes(name) || NEWER.includes(name);
-    const warning = isKnown ? (wrongSwitch(name, value) ?? wrongGateway(name, value)) : misspelling(name, value, given);
+    const warning = isKnown
+      ? (wrongSwitch(name, value) ?? foreignOption(name, value) ?? wrongGateway(name, value))
+      : misspelling(name, value, given);
     if (warning !== null) warnings.push(warning);
     else if (isKnown || given.thread !== true || canClone(value)) kept.push([name, value]);
   }

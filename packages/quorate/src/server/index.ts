@@ -10,6 +10,7 @@ export { GrpcCode, GrpcError } from "../transport/grpc/status.js";
 export type { AuthOptions, JwtOptions } from "./auth-options.js";
 export type { ConsoleOptions } from "./console/options.js";
 export { type EtcdExtras, PEER_AUTO_TLS_KEY } from "./etcd-extras.js";
+export { foreignOption } from "./foreign-options.js";
 export { checkGatewayOptions, type GatewayOptions } from "./gateway/options.js";
 export type { Listener } from "./listen.js";
 export { describeEvent, type EventLine } from "./log/event-lines.js";

@@ -23,6 +23,7 @@ import { ConnectionLimit, chooseConnectionLimit, descriptorLimit } from "../tran
 import { authSettingsOf } from "./auth-settings.js";
 import type { ProcessControl } from "./console/options.js";
 import { behaviorOf, type EtcdExtras, grpcLimitsOf, maxMessageBytesOf, PEER_AUTO_TLS_KEY } from "./etcd-extras.js";
+import { withoutForeignOptions } from "./foreign-options.js";
 import { Gateway } from "./gateway/gateway.js";
 import { withHostCheck } from "./gateway/guard.js";
 import { httpRoutes } from "./http/routes.js";
@@ -97,7 +98,9 @@ export interface ServerExtras extends OpenExtras, EtcdExtras {
   readonly processes?: ProcessControl;
 }
 
-export async function openServer(options: ServerOptions, extras: ServerExtras = {}): Promise<QuorateServer> {
+export async function openServer(given: ServerOptions, extras: ServerExtras = {}): Promise<QuorateServer> {
+  const warn = extras.warn ?? ((message: string) => process.emitWarning(message, "QuorateWarning"));
+  const options = withoutForeignOptions(given, warn);
   const listenClient = checkServerOptions(options);
   const hasClientPort = extras.clientPort !== false;
   const memoryLimitBytes = Math.min(options.memoryBytes ?? Number.POSITIVE_INFINITY, availableMemory());
@@ -107,7 +110,6 @@ export async function openServer(options: ServerOptions, extras: ServerExtras = 
   let member: ServerMember | null = null;
   const electionTimeoutMs = options.electionTimeoutMs ?? DEFAULT_ELECTION_MS;
   const leaders = new LeaderWatch(NO_LEADER_TIMEOUTS * electionTimeoutMs);
-  const warn = extras.warn ?? ((message: string) => process.emitWarning(message, "QuorateWarning"));
   const maxConnections = chooseConnectionLimit(options.maxConnections, memory.maxConnections, descriptorLimit(), warn);
   const connections = new ConnectionLimit(maxConnections, warn);
   const { pipeline, watches, authority, passwords, unsupported, backendNow } = createServices({

@@ -134,14 +134,22 @@ test("a token function is called again when its token is rejected", async () => 
   await expect(store.get("a", { timeoutMs: 200 })).rejects.toThrow(/^the token is not valid in a header/);
 });
 
+// Earlier releases ignored this key in an application's configuration.
 test.each([
-  [{ auth: "app:hunter2" }, /auth is not an object/],
-  [{ auth: { username: "app", password: "hunter2" } }, /auth\.user is missing/],
-  [{ auth: { user: "app", pasword: "hunter2" } }, /auth\.password is missing/],
-  [{ auth: { user: "app", password: "hunter2", token: "hunter2" } }, /both a token and/],
-  [{ endpoints: "http://app:hunter2@127.0.0.1:1" }, /an endpoint contains credentials/],
-])("connect rejects %j without showing the secret", (options, message) => {
-  const call = (): unknown => connect({ endpoints: "127.0.0.1:1", ...(options as object) });
-  expect(call).toThrow(message);
+  ["app:hunter2", /auth is not an object/],
+  [{ username: "app", password: "hunter2" }, /auth\.user is missing/],
+  [{ user: "app", pass: "hunter2" }, /auth\.password is missing/],
+  [{ user: "app", password: "hunter2", token: "hunter2" }, /both a token and/],
+])("connect warns about the auth option %j without showing the secret", async (auth, message) => {
+  const warn = vi.spyOn(process, "emitWarning").mockReturnValue();
+  onTestFinished(() => warn.mockRestore());
+  await connect({ endpoints: "127.0.0.1:1", auth: auth as never }).close();
+  expect(warn.mock.calls).toEqual([[expect.stringMatching(message), "QuorateWarning"]]);
+  expect(JSON.stringify(warn.mock.calls)).not.toContain("hunter2");
+});
+
+test("connect rejects credentials in an endpoint without showing them", () => {
+  const call = (): unknown => connect({ endpoints: "http://app:hunter2@127.0.0.1:1" });
+  expect(call).toThrow("an endpoint contains credentials");
   expect(call).not.toThrow(/hunter2/);
 });

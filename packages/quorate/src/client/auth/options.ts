@@ -1,5 +1,6 @@
 /** The credentials of a client. No message in this file may include a value, because any of them can be a misplaced secret. */
-import { invalid } from "../errors.js";
+import { invalid, messageOf } from "../errors.js";
+import { warnOnce } from "../warnings.js";
 
 /** A password or a token. A function is called before each login, so it can return a rotated secret. */
 export type Secret = string | (() => string | Promise<string>);
@@ -9,9 +10,18 @@ export type ConnectAuthOptions = { readonly user: string; readonly password: Sec
 
 const EXPECTED = "pass { user, password } or { token }";
 
-/** Returns a validated copy. Throws a StoreError with code `invalidArgument`. */
-export function checkAuthOptions(auth: ConnectAuthOptions): ConnectAuthOptions {
-  if (typeof auth !== "object" || auth === null) throw invalid(`auth is not an object: ${EXPECTED}`);
+/** Returns a validated copy. An invalid value gets a warning, because it may be the application's own `auth` setting. */
+export function readAuthOptions(auth: ConnectAuthOptions | null | undefined): ConnectAuthOptions | undefined {
+  try {
+    return auth === undefined || auth === null ? undefined : checkAuthOptions(auth);
+  } catch (error) {
+    warnOnce(`connect ignores its auth option and does not log in, because ${messageOf(error)}`);
+    return undefined;
+  }
+}
+
+function checkAuthOptions(auth: ConnectAuthOptions): ConnectAuthOptions {
+  if (typeof auth !== "object") throw invalid(`auth is not an object: ${EXPECTED}`);
   const { user, password, token } = auth as { readonly user?: unknown; readonly password?: unknown; readonly token?: unknown };
   if (token !== undefined) {
     if (user !== undefined || password !== undefined) throw invalid(`auth has both a token and a user or password: ${EXPECTED}`);

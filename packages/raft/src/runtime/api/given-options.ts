@@ -36,7 +36,7 @@ export function checkOptionNames(call: string, given: unknown, known: readonly s
     if (known.includes(name)) continue;
     const meant = missing.filter((option) => isNear(name, option));
     if (meant.length !== 1) continue;
-    const detail = meant[0] === "secret" ? "" : ` (it is ${shown(value)})`;
+    const detail = meant[0] === "secret" || meant[0] === "auth" ? "" : ` (it is ${shown(value)})`;
     throw invalid(`${call} has no option ${name}${detail}: did you mean ${meant[0]}? If not, leave it out`);
   }
 }
