@@ -119,11 +119,12 @@ export async function run(
   environment: Environment = {},
 ): Promise<ExitCode> {
   let exitCode: ExitCode = 0;
-  const sources = new OptionSources(environment, (message) => output.error(`quorate: warning: ${message}\n`));
+  const warn = (message: string): void => output.error(`quorate: warning: ${message}\n`);
+  const sources = new OptionSources(environment, warn);
   const program = build(actions, output, sources, (code) => {
     exitCode = code;
   });
-  attachLogin(program, environment, output.askPassword);
+  attachLogin(program, environment, output.askPassword, warn);
   try {
     // etcd's flags have Go's syntax, so commander must not see them.
     const etcdArgs = args[0] === "etcd" ? args.slice(1) : args.join(" ") === "help etcd" ? ["--help"] : null;
@@ -408,6 +409,7 @@ function complaint(text: string, path: string): string {
   const sentence = text
     .trim()
     .replace(/^error: /, "")
+    .replace(/^(unknown option '--[\w-]*password)=.*'/s, "$1'")
     .replace(/\. Expected/, ", expected")
     .replace(/\.$/, "")
     .replaceAll(/\s*\n\s*/g, " ")

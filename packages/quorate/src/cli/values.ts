@@ -113,6 +113,8 @@ export function checkUrl(option: string, text: string): string {
 export function parseEndpoints(option: string, text: string, hasTls = false): readonly string[] {
   return text.split(",").map((part) => {
     const address = normalizeAddress(part, hasTls);
+    if (parseAddress(address) === null && part.includes("@"))
+      throw usage(`${option} contains credentials: write it as host:port, and log in with --user`);
     if (parseAddress(address) === null) checkAddress(option, address.replace(/^https:\/\//, ""));
     return address;
   });

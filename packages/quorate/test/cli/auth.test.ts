@@ -27,7 +27,7 @@ interface Surroundings {
 }
 
 /** Returns a function that runs a command line, and resolves with its exit code and everything that it printed. */
-function commandLine({ endpoints }: SecuredCluster) {
+function commandLine({ endpoints }: { readonly endpoints: readonly string[] }) {
   return async (line: string, { environment = {}, typed, input = "" }: Surroundings = {}): Promise<string> => {
     let out = "";
     const write = (text: string | Uint8Array): void => {
@@ -144,7 +144,8 @@ test("takes the password from a file, the environment or a prompt", async () => 
   expect(await put({ QUORATE_USER: "app\r", QUORATE_PASSWORD: "app-secret\r" })).toBe("0 OK");
   expect(await put({ QUORATE_USER: "app:app-secret" })).toBe("0 OK");
   expect(await put({ QUORATE_USER: "app" }, ["app-secret"])).toBe("0 OK");
-  expect(await put({ QUORATE_USER: "app" })).toMatch(/^2 .*no terminal to ask for it: use --password-file/);
+  expect(await quorate("put app/a 1 --user app")).toMatch(/^2 .*no terminal to ask for it: use --password-file/);
+  expect(await put({ QUORATE_USER: "app" })).toMatch(/^1 .*QUORATE_USER is ignored.*\n.*requires authentication/);
   expect(await put({ QUORATE_USER: ":app-secret" })).toMatch(/^2 .*QUORATE_USER has no user name/);
   expect(await withFile("\n")).toMatch(/^2 .*which is empty/);
   expect(await withFile("app\napp-secret\n")).toMatch(/^2 .*which has several lines/);
@@ -164,4 +165,22 @@ test("member commands send the password only to the given endpoints, not to an a
   expect((await ask(endpoints[0])).status).toBe(200);
   // A login at the other cluster would have failed with a wrong password.
   await expect(ask(other.endpoints[0])).rejects.toThrow("it rejected the token");
+});
+
+test("a script whose QUORATE_USER means something else keeps working", async () => {
+  const quorate = commandLine(await SecuredCluster.start(QUORATE));
+  const result = await quorate("put a 1", { environment: { QUORATE_USER: "service" } });
+  expect(result).toMatch(/^0 quorate: warning: QUORATE_USER is ignored.*\nOK$/);
+});
+
+test("a password in the wrong place is not repeated in the error", async () => {
+  const quorate = commandLine({ endpoints: ["127.0.0.1:1"] });
+  expect(await quorate("get a --user app --password=app-secret")).toMatch(/^2 .*unknown option '--password'/);
+  expect(await quorate("get a --endpoints http://app:app-secret@127.0.0.1:1")).toMatch(/^2 .*contains credentials.*--user/);
+});
+
+test("member commands send no token to this machine if a remote node advertises a loopback URL", async () => {
+  const { endpoints } = await SecuredCluster.start(QUORATE);
+  const access = new MemberAccess({ endpoints: ["remote.invalid:2379"], auth: { token: "token" } });
+  await expect(access.request(endpoints[0] ?? "", MEMBERS_PATH, null, GENEROUS_MS)).rejects.toThrow("the token is not sent");
 });

@@ -25,10 +25,15 @@ export function addLoginOptions(command: Command, isNeeded = (): boolean => true
     .option("--password-file <file>", "a file with the password of --user; or set QUORATE_PASSWORD (default: prompt for it)");
 }
 
-export function attachLogin(program: Command, environment: Environment, ask: AskPassword | undefined): void {
+export function attachLogin(
+  program: Command,
+  environment: Environment,
+  ask: AskPassword | undefined,
+  warn: (message: string) => void,
+): void {
   program.hook("preAction", async (_program, command) => {
     if (needsServer.get(command)?.() !== true) return;
-    const auth = await credentialsOf(command.opts<LoginArgs>(), environment, ask);
+    const auth = await credentialsOf(command.opts<LoginArgs>(), environment, ask, warn);
     if (auth !== undefined) command.setOptionValue("auth", auth);
   });
 }
@@ -37,6 +42,7 @@ async function credentialsOf(
   args: LoginArgs,
   environment: Environment,
   ask: AskPassword | undefined,
+  warn: (message: string) => void,
 ): Promise<ConnectAuthOptions | undefined> {
   const origin = args.user === undefined ? "QUORATE_USER" : "--user";
   const given = args.user ?? variable(environment, "QUORATE_USER");
@@ -52,7 +58,13 @@ async function credentialsOf(
       throw usage("--user includes a password, and --password-file is given too: remove one of them");
     return { user, password: await passwordSource("--password-file", args.passwordFile) };
   }
-  return { user, password: password ?? (await passwordFromEnvironment(environment)) ?? (await prompted(user, ask)) };
+  const secret = password ?? (await passwordFromEnvironment(environment));
+  if (secret === undefined && ask === undefined && origin === "QUORATE_USER") {
+    // Earlier releases ignored this variable, and scripts use it for the account that runs the service.
+    warn("QUORATE_USER is ignored, because there is no password: to log in, use --password-file, or set QUORATE_PASSWORD");
+    return undefined;
+  }
+  return { user, password: secret ?? (await prompted(user, ask)) };
 }
 
 /** Splits NAME[:PASSWORD] at the first colon, as etcdctl does. */

@@ -37,6 +37,8 @@ export class MemberAccess {
     if (isGiven) this.#target = { endpoint, timeoutMs };
     else if (this.#login !== null && this.#given.every(usesTls) && !usesTls(endpoint))
       throw new CallError(CallCode.UNAVAILABLE, "the token is not sent there, because that URL does not use TLS", false);
+    else if (this.#login !== null && !this.#given.some(isThisMachine) && isThisMachine(endpoint))
+      throw new CallError(CallCode.UNAVAILABLE, "the token is not sent there, because that URL leads to this machine", false);
     for (let tokens = 1; ; tokens += 1) {
       const grant = (await this.#login?.grant().catch(rethrowLoginFailure)) ?? null;
       const response = await httpRequest(endpoint, path, json, {
@@ -72,6 +74,11 @@ export class MemberAccess {
 
 function usesTls(address: string): boolean {
   return parseAddress(address)?.isSecure === true;
+}
+
+/** A remote node may advertise its loopback address. Any local program could listen there and collect tokens. */
+function isThisMachine(address: string): boolean {
+  return /^(localhost|127(\.\d+){3}|0\.0\.0\.0|\[?::1?\]?)$/i.test(parseAddress(address)?.host ?? "");
 }
 
 function rethrowLoginFailure(error: unknown): never {
