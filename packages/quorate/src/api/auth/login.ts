@@ -10,6 +10,7 @@ import type { Authority } from "./authority.js";
 import type { Passwords } from "./passwords.js";
 import { hashOfToken, newSimpleToken } from "./simple-tokens.js";
 
+const MAX_ATTEMPTS = 3;
 const NO_HASH = new Uint8Array(0);
 const NO_PASSWORD_USER = new GrpcError(GrpcCode.UNKNOWN, "auth: authentication failed, password was given for no password user");
 
@@ -19,11 +20,31 @@ export interface LoginParts {
   readonly passwords: Passwords;
 }
 
-export async function logIn(
+interface Credentials {
+  readonly name: string;
+  readonly password: string;
+}
+
+interface LoggedIn {
+  readonly header: Header;
+  readonly token: string;
+}
+
+/** A password that changes during the check is checked again, because it may have been set to the same text. */
+export async function logIn(parts: LoginParts, credentials: Credentials, context: CallContext): Promise<LoggedIn> {
+  for (let attempt = 0; attempt < MAX_ATTEMPTS; attempt += 1) {
+    const loggedIn = await tryLogin(parts, credentials, context);
+    if (loggedIn !== null) return loggedIn;
+  }
+  throw new GrpcError(GrpcCode.UNAVAILABLE, "quorate: the password kept changing during the login: try again");
+}
+
+/** Resolves with null if the password changed after it was read. */
+async function tryLogin(
   { backend, authority, passwords }: LoginParts,
-  { name, password }: { readonly name: string; readonly password: string },
+  { name, password }: Credentials,
   context: CallContext,
-): Promise<{ header: Header; token: string }> {
+): Promise<LoggedIn | null> {
   const { node } = backend;
   const options = { timeoutMs: timeoutOf(context) };
   const lookUp = async () => {
@@ -48,12 +69,13 @@ export async function logIn(
   if (authority.jwt !== null) {
     // The token must carry the latest auth revision, and the password may have changed in the meantime.
     const latest = await lookUp();
-    if (latest.user?.credentialsRevision !== user.credentialsRevision) throw faultError(AuthFaults.AUTH_FAILED);
+    if (latest.user?.credentialsRevision !== user.credentialsRevision) return null;
     return { header: headerAt(backend, latest.currentRevision), token: await authority.jwt.issue(name, latest.revision) };
   }
   const token = newSimpleToken();
   const command = authCommand({ kind: "login", name, hash: hashOfToken(token), revision, number: Date.now() });
   const result = decodeResult((await node.propose(commandOnBehalfOf(SYSTEM, command), options)).result);
+  if (!result.ok && result.fault.message === AuthFaults.AUTH_FAILED.message) return null;
   if (!result.ok) throw faultError(result.fault);
   return { header: headerAt(backend, result.revision), token };
 }

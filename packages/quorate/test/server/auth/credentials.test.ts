@@ -164,6 +164,25 @@ test("a large login is refused before it waits for a thread", async () => {
   expect(await anonymous.outcome(authenticate, { name: "root", password: "x".repeat(1_000_000) })).toContain("at most 16384");
 });
 
+test.each([{}, { jwt: { algorithm: "ES256", privateKeyFile } }])(
+  "a login checks a password again that changes meanwhile",
+  async (auth) => {
+    const root = await (await start({ auth })).enable();
+    await root.addUser("alice");
+    const matches = vi.spyOn(Passwords.prototype, "matches");
+    onTestFinished(() => matches.mockRestore());
+    const outcomeIfChangedTo = (password: string): Promise<string> => {
+      matches.mockImplementationOnce(async () => {
+        await root.call(userChangePassword, { name: "alice", password });
+        return true;
+      });
+      return root.outcome(authenticate, { name: "alice", password: "alice's password" });
+    };
+    expect(await outcomeIfChangedTo("alice's password")).toBe("ok");
+    expect(await outcomeIfChangedTo("another one")).toBe(LOGIN_FAILED);
+  },
+);
+
 test("bad settings are reported with their value", () => {
   const other = generateKeyPairSync("ed25519").publicKey.export({ type: "spki", format: "pem" });
   const saved = `\ufeff${readFileSync(privateKeyFile, "utf8").replaceAll("\n", "\r\n")}`;
