@@ -15,11 +15,11 @@ export interface AuthArgs {
 
 export function addAuthOptions(serve: Command): void {
   serve
-    .option("--token-ttl <duration>", "lifetime of an unused simple token, or of a JWT (default: 5m)")
-    .option("--bcrypt-cost <n>", "cost of new password hashes, from 4 to 31 (default: 10)")
+    .option("--token-ttl <duration>", "the lifetime of a JWT, or the idle timeout of a simple token (default: 5m)")
+    .option("--bcrypt-cost <n>", "the cost of new password hashes, from 4 to 31 (default: 10)")
     .option("--jwt-algorithm <name>", "issue JSON Web Tokens signed with this algorithm, such as ES256 (default: simple tokens)")
-    .option("--jwt-private-key-file <file>", "PEM file with the key that signs tokens, the same on every member")
-    .option("--jwt-public-key-file <file>", "PEM file with the key that verifies tokens (default: from the private key)");
+    .option("--jwt-private-key-file <file>", "the key that signs JWTs (PEM, or an HMAC secret); must be the same on every node")
+    .option("--jwt-public-key-file <file>", "the key that verifies JWTs (PEM) (default: derived from the private key)");
 }
 
 export function authSettings(args: AuthArgs): { readonly auth?: AuthOptions } {

@@ -25,7 +25,7 @@ interface SharedArgs extends ConnectionArgs {
 type Ask = (command: AuthCommand, args: SharedArgs) => Promise<void>;
 
 const AUTH_HELP = `
-Create the root user, and then require authentication:
+Create the root user, and then enable authentication:
   quorate user add root
   quorate auth enable
 `;
@@ -60,7 +60,7 @@ export function addAuth(program: Command, take: (settings: AuthSettings) => Prom
 
 export function addResetPassword(program: Command, take: (settings: ResetPasswordSettings) => Promise<void>): void {
   withNewPassword(program.command("reset-password"))
-    .description("Replace a lost root password. It takes effect when this member restarts.")
+    .description("Replace a lost root password. The change takes effect when the member restarts.")
     .argument("<directory>", "the data directory of any member")
     .action((directory: string, args: NewPasswordArgs) => take(resetPasswordSettings(directory, args)));
 }
@@ -68,7 +68,7 @@ export function addResetPassword(program: Command, take: (settings: ResetPasswor
 function withNewPassword(command: Command): Command {
   return command
     .option("--new-password-file <file>", "a file with the new password (default: prompt for it)")
-    .option("--new-user-password <text>", "the new password; other users of this machine can read a command line")
+    .option("--new-user-password <text>", "the new password; visible to other users of this machine")
     .option("--interactive <true|false>", "if false, read the new password from standard input", "true");
 }
 
@@ -101,7 +101,7 @@ function withRange(command: Command): Command {
     .argument("[end]", "the end of the range (exclusive)")
     .option("--prefix", "all keys that start with <key>")
     .option("--from-key", "all keys greater than or equal to <key>")
-    .option("--recipes", "with --prefix: also the keys under _quorate/ of the semaphores, once calls and jobs with that prefix");
+    .option("--recipes", "with --prefix: include the semaphores, run-once tasks and scheduled jobs with that prefix");
 }
 
 function addRoleCommands(parent: Command, ask: Ask): void {
@@ -113,7 +113,7 @@ function addRoleCommands(parent: Command, ask: Ask): void {
   sub("get <name>", "Show a role's permissions.").action(named("roleGet"));
   sub("list", "List the roles.").action((args: SharedArgs) => ask({ kind: "roleList" }, args));
   withRange(
-    sub("grant-permission", "Let a role read or write a key or a range of keys.")
+    sub("grant-permission", "Grant a role access to a key or a range of keys.")
       .argument("<role>")
       .argument("<type>", "read, write or readwrite"),
   ).action((role: string, type: string, key: string, end: string | undefined, args: PermissionArgs & SharedArgs) =>
@@ -123,7 +123,7 @@ function addRoleCommands(parent: Command, ask: Ask): void {
     ),
   );
   withRange(
-    sub("revoke-permission", "Revoke a permission. The range must be the same as when it was granted.").argument("<role>"),
+    sub("revoke-permission", "Revoke a permission. Specify the range exactly as it was granted.").argument("<role>"),
   ).action((role: string, key: string, end: string | undefined, args: PermissionArgs & SharedArgs) =>
     ask({ kind: "revokePermission", role: nameOf("role", role), ranges: rangesOf(key, end, args) }, args),
   );
@@ -135,7 +135,7 @@ function addAuthCommands(parent: Command, ask: Ask): void {
       .command(kind)
       .description(description)
       .action((args: SharedArgs) => ask({ kind }, args));
-  sub("enable", "Require authentication. The user root must exist, and is granted the root role if necessary.");
-  sub("disable", "Stop requiring authentication. Users and roles are kept.");
+  sub("enable", "Enable authentication. The user root must exist, and is granted the root role if necessary.");
+  sub("disable", "Disable authentication. Users and roles are kept.");
   sub("status", "Show whether authentication is enabled.");
 }

@@ -26,7 +26,7 @@ export function helpText(): string {
     "Not supported:",
     ...section("refused"),
     "",
-    ...wrapped("The other flags of etcd 3.4 to 3.7 tune parts that Quorate does not have. They are logged as ignored."),
+    ...wrapped("The other flags of etcd 3.4 to 3.7 do not apply to Quorate, and are ignored with a warning."),
     "",
   ].join("\n");
 }

@@ -64,11 +64,11 @@ export function addImport(program: Command, take: (command: ImportCommand) => Pr
     new Option(flags, `etcdutl's name for ${own}`).conflicts(attribute);
   program
     .command("import")
-    .description("Import a snapshot of etcd 3.4 to 3.7 as one member of a new cluster, into an empty or new directory.")
+    .description("Create one member of a new cluster from a snapshot of etcd 3.4 to 3.7.")
     .argument("<file>", "a file from etcdctl snapshot save")
     .option("--name <name>", "the name of the new member", DEFAULT_NAME)
     .option("--cluster <members>", "all members and their peer addresses: name=host:port,… (default: only this member)")
-    .option("--data <directory>", "the new member's data directory (default: NAME.etcd)")
+    .option("--data <directory>", "the new member's data directory; must be new or empty (default: NAME.etcd)")
     .option(
       "--cluster-token <text>",
       `distinguishes the new cluster from others (default: ${DEFAULT_TOKEN}, or generated for a single member)`,
@@ -77,7 +77,7 @@ export function addImport(program: Command, take: (command: ImportCommand) => Pr
     .addOption(sameAs("--data-dir <directory>", "--data", "data"))
     .addOption(sameAs("--initial-cluster-token <text>", "--cluster-token", "clusterToken"))
     .option("--initial-advertise-peer-urls <url>", `this member's peer URL (default: as in --cluster, or ${DEFAULT_PEER_URL})`)
-    .option("--skip-hash-check", "do not require a valid SHA-256 hash; needed for a copy of a stopped etcd's member/snap/db")
+    .option("--skip-hash-check", "do not require a valid SHA-256 hash; needed for member/snap/db from an etcd data directory")
     .option("--bump-revision <amount>", BUMP_OPTION)
     .option("--mark-compacted", MARK_OPTION)
     .option("--memory-bytes <n>", "the memory that the member may use (default: the limit of this process, container or machine)")
@@ -130,7 +130,7 @@ function membersOf({ name, cluster, initialCluster, initialAdvertisePeerUrls: ur
 export function addExport(program: Command, take: (command: ExportCommand) => Promise<void>): void {
   const command = program
     .command("export")
-    .description("Export a running server, a stopped node's data directory or a backup as a snapshot that etcd can restore.")
+    .description("Create an etcd snapshot from a running server, a stopped node's data directory or a backup.")
     .argument("<source>", "a server's client address (host:port), a data directory or a backup file; omit it with --endpoints")
     .argument("[file]", "the snapshot file to create; an existing file is never overwritten");
   addSourceOptions(command, "export")
