@@ -65,13 +65,27 @@ export function commandOnBehalfOf(identity: Identity, command: Uint8Array): Uint
   return writer.finish();
 }
 
+/** Consecutive commands often come from the same user. */
+let lastDecoded = SYSTEM;
+
 /** Throws a ProtobufError. The inner command is a view of `bytes`. */
 export function decodeOnBehalfOf(bytes: Uint8Array): { readonly identity: Identity; readonly command: Uint8Array } {
   const end = HEAD_BYTES + (((bytes[10] ?? 0) << 8) | (bytes[11] ?? 0));
+  if (end >= bytes.length) throw new ProtobufError("the command has an incomplete identity");
+  if (!startsWith(bytes, identityPrefix(lastDecoded))) lastDecoded = decodeIdentity(bytes, end);
+  return { identity: lastDecoded, command: partOf(bytes, end, bytes.length) };
+}
+
+function startsWith(bytes: Uint8Array, prefix: Uint8Array): boolean {
+  for (let at = 0; at < prefix.length; at += 1) if (bytes[at] !== prefix[at]) return false;
+  return true;
+}
+
+function decodeIdentity(bytes: Uint8Array, end: number): Identity {
   const kind = KINDS[bytes[1] ?? 0];
-  const user = end < bytes.length ? decodeUtf8(partOf(bytes, HEAD_BYTES, end)) : null;
+  const user = decodeUtf8(partOf(bytes, HEAD_BYTES, end));
   if (kind === undefined || user === null) throw new ProtobufError("the command has an invalid identity");
   let revision = 0;
   for (let at = 2; at < 10; at += 1) revision = revision * 256 + (bytes[at] ?? 0);
-  return { identity: { kind, user, revision }, command: partOf(bytes, end, bytes.length) };
+  return { kind, user, revision };
 }

@@ -40,6 +40,7 @@ export function covers(roles: readonly RoleData[], operation: Operation, { low, 
     for (const role of roles) {
       const end = endOfRangeAt(rangesOf(role)[operation], from);
       if (end > reach) reach = end;
+      if (reach > from && reach >= high) return true;
     }
     if (reach === from) return false;
     from = reach;
