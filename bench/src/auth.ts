@@ -33,7 +33,7 @@ async function logIn(port: number, name: string): Promise<string | undefined> {
   return (await post(port, "authenticate", { name, password: PASSWORD })).token;
 }
 
-/** Adds a user with ten roles, which have this many permissions in total. One of them allows the benchmark's key. */
+/** Adds a user with up to ten roles, which have this many permissions in total. One of them allows the benchmark's key. */
 async function addUser(port: number, name: string, permissions: number): Promise<void> {
   const roles = Array.from({ length: Math.min(10, permissions) }, (_, place) => `${name}${place}`);
   await post(port, "user/add", { name, password: PASSWORD });
@@ -56,8 +56,7 @@ async function enable(cluster: ServerCluster, permissions: number): Promise<Serv
   const leader = await cluster.leader();
   await post(leader.port, "user/add", { name: "root", password: PASSWORD });
   await post(leader.port, "user/grant", { user: "root", role: "root" });
-  await addUser(leader.port, "app", 1);
-  await addUser(leader.port, "large", permissions);
+  await addUser(leader.port, "app", permissions);
   await post(leader.port, "enable", {});
   return { ...cluster, leader: () => Promise.resolve(leader) };
 }
@@ -67,10 +66,11 @@ async function measure(directory: string, turns: number, permissions: number): P
   writeFileSync(keyFile, randomBytes(32));
   const clusters: ServerCluster[] = [];
   try {
-    for (const words of [[], [], ["--jwt-algorithm", "HS256", "--jwt-private-key-file", keyFile]])
+    // Each row has its own cluster, because a cluster slows down as its history grows.
+    for (const words of [[], [], [], ["--jwt-algorithm", "HS256", "--jwt-private-key-file", keyFile]])
       clusters.push(await openServers("quorate", join(directory, `cluster${clusters.length}`), { words }));
-    const [open, second, third] = clusters as [ServerCluster, ServerCluster, ServerCluster];
-    const [simple, jwt] = [await enable(second, permissions), await enable(third, 1)];
+    const [open, second, third, fourth] = clusters as [ServerCluster, ServerCluster, ServerCluster, ServerCluster];
+    const [simple, large, jwt] = [await enable(second, 1), await enable(third, permissions), await enable(fourth, 1)];
     const rowOf = async (label: string, cluster: ServerCluster, user?: string): Promise<Row> => {
       const token = user === undefined ? undefined : await logIn((await cluster.leader()).port, user);
       return { label, cluster, token, results: [] };
@@ -78,7 +78,7 @@ async function measure(directory: string, turns: number, permissions: number): P
     const rows = [
       await rowOf("disabled", open),
       await rowOf("simple token", simple, "app"),
-      await rowOf(`simple token, ${count(permissions)} permissions`, simple, "large"),
+      await rowOf(`simple token, ${count(permissions)} permissions`, large, "app"),
       await rowOf("JSON Web Token", jwt, "app"),
     ];
     // Turn 0 is the warm-up. The order alternates, so that drift affects all rows alike.
@@ -137,7 +137,7 @@ await runBench({
   name: "auth",
   about: "Measures put throughput without and with authentication, and the effect of a burst of logins.",
   numbers: {
-    turns: { meaning: "one-second measurements of each row", standard: 15, low: 1, high: 40 },
+    turns: { meaning: "one-second measurements of each row", standard: 31, low: 1, high: 40 },
     permissions: { meaning: "permissions of the user with many", standard: 10_000, low: 1, high: 100_000 },
   },
   measure: ({ turns, permissions }, { directory }) => measure(directory, turns, permissions),

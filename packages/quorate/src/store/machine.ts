@@ -17,7 +17,7 @@ import {
   isReadOnly,
   MAX_TXN_OPS,
 } from "../protocol/kv/checks.js";
-import type { RangeRequest, RangeResponse, TxnRequest } from "../protocol/kv/messages.js";
+import type { PutRequest, RangeRequest, RangeResponse, TxnRequest } from "../protocol/kv/messages.js";
 import {
   decodeCompactionRequest,
   decodeDeleteRangeRequest,
@@ -229,7 +229,7 @@ export class KvMachine implements StateMachine {
     for (const { data: logged, index } of entries) {
       const data = this.cluster.auth.isAvailable ? admitCommand(this.cluster.auth, logged) : logged;
       if (!(data instanceof Uint8Array)) {
-        results.push(encodeFault(data));
+        results.push("code" in data ? encodeFault(data) : this.applyPut(data));
         continue;
       }
       if (requiredVersion(data) > this.cluster.raisedVersion) {
@@ -391,7 +391,7 @@ export class KvMachine implements StateMachine {
     try {
       switch (command[0]) {
         case CommandKind.put:
-          return this.applyPut(command);
+          return this.applyPut(decodePutRequest(command, 1));
         case CommandKind.compact:
           return this.applyCompact(command);
         case CommandKind.attributes:
@@ -421,8 +421,7 @@ export class KvMachine implements StateMachine {
     }
   }
 
-  private applyPut(command: Uint8Array): Uint8Array {
-    const request = decodePutRequest(command, 1);
+  private applyPut(request: PutRequest): Uint8Array {
     const fault = checkPutRequest(request) ?? checkPut(this.store, request, this.leaseExists);
     if (fault !== null) return encodeFault(fault);
     const outcome = executePut(this.store, request);

@@ -86,7 +86,8 @@ function commandText(command: Uint8Array): string {
       return `lease ${hexadecimal(id)} expires, unless renewed after entry ${renewedAt}`;
     }
     case CommandKind.onBehalfOf: {
-      const { identity, command: inner } = decodeOnBehalfOf(command);
+      const { identity, start } = decodeOnBehalfOf(command);
+      const inner = command.subarray(start);
       return identity.user === "" ? commandText(inner) : `${commandText(inner)} as ${quotedName(identity.user)}`;
     }
     case CommandKind.auth:

@@ -9,7 +9,7 @@ import type { KeyTest } from "../leases/table.js";
 import type { RoleData } from "./data.js";
 import { INVALID_TOKEN, OLD_AUTH_REVISION, PERMISSION_DENIED, USER_NAME_EMPTY, USER_NOT_FOUND } from "./faults.js";
 import type { Identity } from "./identity.js";
-import { covers, fromTo, type KeyRange, keyRange, type Operation } from "./key-ranges.js";
+import { covers, fromTo, type KeyRange, type Operation, requestedRange } from "./key-ranges.js";
 import { type AuthState, ROOT, type User } from "./state.js";
 
 export type Verdict = StoreFault | null;
@@ -146,7 +146,7 @@ export class Access {
   private keys(operation: Operation, key: Uint8Array, rangeEnd: Uint8Array): Verdict {
     const fault = this.keyUser();
     if (fault !== null || this.isRoot) return fault;
-    return this.covers(operation, keyRange(key, rangeEnd)) ? null : PERMISSION_DENIED;
+    return this.covers(operation, requestedRange(key, rangeEnd)) ? null : PERMISSION_DENIED;
   }
 
   private covers(operation: Operation, range: KeyRange): boolean {

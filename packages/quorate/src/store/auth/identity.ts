@@ -68,12 +68,12 @@ export function commandOnBehalfOf(identity: Identity, command: Uint8Array): Uint
 /** Consecutive commands often come from the same user. */
 let lastDecoded = SYSTEM;
 
-/** Throws a ProtobufError. The inner command is a view of `bytes`. */
-export function decodeOnBehalfOf(bytes: Uint8Array): { readonly identity: Identity; readonly command: Uint8Array } {
+/** Throws a ProtobufError. The inner command begins at `start`. */
+export function decodeOnBehalfOf(bytes: Uint8Array): { readonly identity: Identity; readonly start: number } {
   const end = HEAD_BYTES + (((bytes[10] ?? 0) << 8) | (bytes[11] ?? 0));
   if (end >= bytes.length) throw new ProtobufError("the command has an incomplete identity");
   if (!startsWith(bytes, identityPrefix(lastDecoded))) lastDecoded = decodeIdentity(bytes, end);
-  return { identity: lastDecoded, command: partOf(bytes, end, bytes.length) };
+  return { identity: lastDecoded, start: end };
 }
 
 function startsWith(bytes: Uint8Array, prefix: Uint8Array): boolean {

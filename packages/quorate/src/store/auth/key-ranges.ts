@@ -16,6 +16,13 @@ export const AFTER_ALL_KEYS = "\u0100";
 /** Roles are immutable, so their ranges are computed once. */
 const rangesByRole = new WeakMap<RoleData, Readonly<Record<Operation, readonly KeyRange[]>>>();
 
+/** A single key becomes the empty range at that key, which `covers` treats alike and checks faster. */
+export function requestedRange(key: Uint8Array, rangeEnd: Uint8Array): KeyRange {
+  if (rangeEnd.length > 0) return keyRange(key, rangeEnd);
+  const low = keyFromBytes(key);
+  return { low, high: low };
+}
+
 /** `rangeEnd` as in a request. */
 export function keyRange(key: Uint8Array, rangeEnd: Uint8Array): KeyRange {
   const low = keyFromBytes(key);
