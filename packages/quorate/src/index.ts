@@ -26,6 +26,7 @@ export {
   type ConnectOptions,
   type ConnectTlsOptions,
   connect,
+  type Denial,
   type Entry,
   type JobRun,
   json,

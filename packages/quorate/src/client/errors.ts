@@ -32,16 +32,19 @@ export type StoreErrorCode =
   | "lost"
   /** The codec could not encode or decode a value. */
   | "badValue"
-  /** The cluster requires authentication, and the credentials are missing, wrong or expired. */
-  | "unauthenticated"
-  /** None of the user's roles allows the request. */
-  | "permissionDenied"
-  /** The server rejected the request. The message gives the reason. */
+  /** The server rejected the request. The message gives the reason, and so does `denial` if it was denied access. */
   | "refused"
   /** An option or argument is invalid. The message says which one, and how to fix it. */
   | "invalidArgument"
   /** Only with `openStore`: these codes mean the same as for `openRaftNode`. */
   | Extract<RaftErrorCode, "dataDirectory" | "address" | "failed" | "removed">;
+
+/** Why a `refused` request was denied access. */
+export type Denial =
+  /** The cluster requires authentication, and the credentials are missing, wrong or expired. */
+  | "unauthenticated"
+  /** None of the user's roles allows the request. */
+  | "permissionDenied";
 
 export interface ErrorDetail {
   readonly outcome?: Outcome;
@@ -53,12 +56,20 @@ export interface ErrorDetail {
 export class StoreError extends Error {
   override readonly name = "StoreError";
   readonly code: StoreErrorCode;
+  /** Only present if `code` is "refused" because of the caller's credentials or permissions. */
+  declare readonly denial?: Denial;
   readonly outcome: Outcome;
   readonly retry: Retry;
 
-  constructor(code: StoreErrorCode, message: string, { outcome = "not-executed", retry = "never", cause }: ErrorDetail = {}) {
+  constructor(
+    code: StoreErrorCode | Denial,
+    message: string,
+    { outcome = "not-executed", retry = "never", cause }: ErrorDetail = {},
+  ) {
     super(message, cause === undefined ? undefined : { cause });
-    this.code = code;
+    const isDenial = code === "unauthenticated" || code === "permissionDenied";
+    this.code = isDenial ? "refused" : code;
+    if (isDenial) this.denial = code;
     this.outcome = outcome;
     this.retry = retry;
   }
@@ -105,24 +116,25 @@ export function fromCallError(error: CallError, outcome: Outcome): StoreError {
   });
 }
 
-export function hasCode(error: unknown, code: StoreErrorCode): error is StoreError {
-  return error instanceof StoreError && error.code === code;
+/** A denial has only its own code here, not "refused". */
+export function hasCode(error: unknown, code: StoreErrorCode | Denial): error is StoreError {
+  return error instanceof StoreError && (error.denial ?? error.code) === code;
 }
 
 /** Whether the server has rejected the request for a reason that a retry does not change. */
 export function isRefusal(error: unknown): error is StoreError {
-  return hasCode(error, "refused") || hasCode(error, "permissionDenied") || hasCode(error, "unauthenticated");
+  return error instanceof StoreError && error.code === "refused";
 }
 
 /** Names the keys that a recipe needs, which the caller cannot tell from the server's error. Other errors pass through. */
 export function withNeededPrefix(error: unknown, user: string, prefix: string): unknown {
   if (!hasCode(error, "permissionDenied")) return error;
   const message = `permission denied: ${user} needs read and write permission on the prefix ${JSON.stringify(prefix)}`;
-  return new StoreError(error.code, message, { outcome: error.outcome, cause: error.cause });
+  return new StoreError("permissionDenied", message, { outcome: error.outcome, cause: error.cause });
 }
 
 /** Copies an error with a different outcome, for an operation whose outcome differs from that of its failed step. */
 export function withOutcome(error: unknown, outcome: Outcome): unknown {
   if (!(error instanceof StoreError) || error.outcome === outcome) return error;
-  return new StoreError(error.code, error.message, { outcome, retry: error.retry, cause: error.cause });
+  return new StoreError(error.denial ?? error.code, error.message, { outcome, retry: error.retry, cause: error.cause });
 }

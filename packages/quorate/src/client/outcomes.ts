@@ -8,10 +8,10 @@ import type { Outcome } from "@quorate/raft/runtime";
 import { RESULT_NOT_KEPT, SESSION_ENDED } from "../protocol/session.js";
 import { isPermissionDenied, isTokenOutdated, LoginError, needsNewToken } from "./auth/rejections.js";
 import { CallCode, type CallError, HttpError, RefusedCall } from "./channel.js";
-import type { StoreErrorCode } from "./errors.js";
+import type { Denial, StoreErrorCode } from "./errors.js";
 
 export interface Verdict {
-  readonly code: StoreErrorCode;
+  readonly code: StoreErrorCode | Denial;
   /** Whether the request took effect, if it was a write. */
   readonly outcome: Outcome;
   /** The same request may succeed a moment later, or on another server. */
@@ -57,7 +57,7 @@ const REJECTED = [
 ];
 
 /** The first matching row decides. */
-const TABLE: readonly (readonly [Match, StoreErrorCode, Outcome, "transient" | "final"])[] = [
+const TABLE: readonly (readonly [Match, StoreErrorCode | Denial, Outcome, "transient" | "final"])[] = [
   [(error) => error instanceof LoginError && error.isTransient, "unauthenticated", "not-executed", "transient"],
   [(error) => error instanceof LoginError, "unauthenticated", "not-executed", "final"],
   [closedBeforeSending, "closed", "not-executed", "final"],

@@ -69,7 +69,12 @@ test("a call gives up if every new token is rejected", async () => {
   const { server, store } = setUp();
   server.script.push(...times(100, INVALID));
   const call = store.put("a", "1", { timeoutMs: Number.POSITIVE_INFINITY });
-  await expect(call).rejects.toMatchObject({ code: "unauthenticated", outcome: "not-executed", retry: "never" });
+  await expect(call).rejects.toMatchObject({
+    code: "refused",
+    denial: "unauthenticated",
+    outcome: "not-executed",
+    retry: "never",
+  });
   expect(server.passwords).toHaveLength(MAX_TOKENS);
 });
 
@@ -79,9 +84,10 @@ test("a wrong password fails at once, and is not sent again for every call", asy
   let password = "wrong";
   const { server, store } = setUp({ user: "app", password: () => password });
   server.loginScript.push(WRONG, WRONG);
-  for (let call = 0; call < 20; call += 1) await expect(store.get("a")).rejects.toMatchObject({ code: "unauthenticated" });
+  for (let call = 0; call < 20; call += 1)
+    await expect(store.get("a")).rejects.toMatchObject({ code: "refused", denial: "unauthenticated" });
   vi.advanceTimersByTime(5000);
-  await expect(store.get("a")).rejects.toMatchObject({ code: "unauthenticated" });
+  await expect(store.get("a")).rejects.toMatchObject({ code: "refused", denial: "unauthenticated" });
   password = "right";
   await store.get("a");
   expect(server.passwords).toEqual(["wrong", "wrong", "right"]);
@@ -101,7 +107,7 @@ test("a denial causes a login only if the request had no token", async () => {
   const { server, store } = setUp();
   server.loginScript.push(DISABLED);
   server.script.push(DENIED, DENIED);
-  await expect(store.get("a")).rejects.toMatchObject({ code: "permissionDenied" });
+  await expect(store.get("a")).rejects.toMatchObject({ code: "refused", denial: "permissionDenied" });
   expect([server.passwords.length, server.tokens]).toEqual([2, [undefined, "t2"]]);
 });
 
@@ -121,7 +127,7 @@ test("a rejection that is not recorded keeps the sequence number, and the unknow
   expect(new Set(server.sequences).size).toBe(1);
   server.script.push(RESET, INVALID);
   server.loginScript.push(WRONG);
-  await expect(store.put("a", "2")).rejects.toMatchObject({ code: "unauthenticated", outcome: "unknown" });
+  await expect(store.put("a", "2")).rejects.toMatchObject({ code: "refused", denial: "unauthenticated", outcome: "unknown" });
 });
 
 test("a token function is called again when its token is rejected", async () => {

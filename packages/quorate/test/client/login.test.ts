@@ -57,9 +57,15 @@ describe.each(SERVERS)("%s", (name, launch) => {
       [() => withToken.semaphore("app/s", 2), "permissionDenied", /prefix "_quorate\/semaphores\/app%2Fs\/"/],
       [() => withToken.once("app/o", () => {}), "permissionDenied", /prefix "_quorate\/once\/app\/o"/],
     ] as const;
-    for (const [call, code, message] of cases) {
+    for (const [call, denial, message] of cases) {
       const error: unknown = await call().catch((thrown: unknown) => thrown);
-      expect(error).toMatchObject({ code, outcome: "not-executed", retry: "never", message: expect.stringMatching(message) });
+      expect(error).toMatchObject({
+        code: "refused",
+        denial,
+        outcome: "not-executed",
+        retry: "never",
+        message: expect.stringMatching(message),
+      });
       const shown = inspect([error, wrong, withToken], { depth: null, showHidden: true });
       expect(shown).not.toContain("-secret");
       expect(shown).not.toContain(token);
@@ -160,7 +166,7 @@ describe.each(SERVERS)("%s", (name, launch) => {
     const [lost, held] = await Promise.all([store.lock("temporary/l", { ttlMs: 3000 }), store.lock("app/l", { ttlMs: 3000 })]);
     await cluster.revoke("app", "temporary/");
     await expect.poll(() => String(lost.signal.reason), { timeout: GENEROUS_MS }).toMatch(/cannot be renewed: permission denied/);
-    if (name === "Quorate") expect(await revoked.ended).toMatchObject({ code: "permissionDenied" });
+    if (name === "Quorate") expect(await revoked.ended).toMatchObject({ code: "refused", denial: "permissionDenied" });
     await store.put("app/n", "1");
     await kept.reach(1);
     expect(held.signal.aborted).toBe(false);

@@ -125,7 +125,7 @@ export abstract class Queue {
       } catch (error) {
         if (!(error instanceof StoreError && error.retry === "now")) throw error;
         if (this.remainingMs() <= 0)
-          throw error.code === "overloaded" || error.code === "unauthenticated"
+          throw error.code === "overloaded" || error.denial === "unauthenticated"
             ? error
             : this.outage((error.cause as Error).message, error);
         await this.context.calls.pause(100, signal);
