@@ -8,7 +8,7 @@ import { leavingOutGolden, TIERS, type Tier } from "./tiers.js";
 export const USAGE = `npm run test:mutants -- [options]
 
   --store          the watch, lease and lock mutants of packages/quorate instead of the library's;
-                   goes with --only and --compile, and plants one at a time
+                   goes with --only, --rotate and --compile, and plants one at a time
   --only ID,ID     these mutants
   --rotate K       K mutants, drawn by the hash of the commit (or the day, where there is none): a few for every change
   --tier NAME,…    only these tiers: ${TIERS.map(({ name }) => name).join(", ")}
@@ -46,13 +46,14 @@ export function readStoreOptions(arguments_: readonly string[], table: readonly 
     options: {
       store: { type: "boolean" },
       only: { type: "string" },
+      rotate: { type: "string" },
       compile: { type: "boolean", default: false },
     },
   });
-  return {
-    mutants: values.only === undefined ? table : listed("--only", values.only, table, ({ id }) => id),
-    compile: values.compile,
-  };
+  const { only, rotate, compile } = values;
+  if (only !== undefined && rotate !== undefined) throw new Error("--only and --rotate exclude each other");
+  if (rotate !== undefined) return { mutants: draw(table, whole("--rotate", rotate, table.length), changing()), compile };
+  return { mutants: only === undefined ? table : listed("--only", only, table, ({ id }) => id), compile };
 }
 
 /** Throws with the reason when the command line can't be meant. */
@@ -117,9 +118,9 @@ function changing(): number {
 }
 
 /** `count` mutants, spread over the table. */
-export function draw(table: readonly Mutant[], count: number, number: number): readonly Mutant[] {
+export function draw<T extends Mutant | StoreMutant>(table: readonly T[], count: number, number: number): readonly T[] {
   const first = number % table.length;
   return Array.from({ length: count }, (_, place) => (first + Math.floor((place * table.length) / count)) % table.length)
     .sort((a, b) => a - b)
-    .flatMap((place) => table[place] ?? []);
+    .map((place) => table[place] as T);
 }
