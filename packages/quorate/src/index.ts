@@ -42,6 +42,7 @@ export {
   type Lock,
   type LockKeyOptions,
   type LockOptions,
+  type Logger,
   type Mirror,
   type MirrorOptions,
   type ObserveOptions,
@@ -61,7 +62,7 @@ export {
   type WatchOptions,
   type WriteOptions,
 } from "./client/index.js";
-export type { EmbeddedStore, Logger, StoreOptions } from "./embedded/index.js";
+export type { EmbeddedStore, StoreOptions } from "./embedded/index.js";
 export type {
   AuthOptions,
   ClientTlsOptions,

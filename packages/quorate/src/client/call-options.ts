@@ -1,5 +1,5 @@
 /** The options that each method of the store accepts. A misspelled option would otherwise leave its default in force silently. */
-import { warnOnce } from "./warnings.js";
+import type { Log } from "./log.js";
 
 const REQUEST = ["signal", "timeoutMs"];
 const READ = [...REQUEST, "stale"];
@@ -33,14 +33,16 @@ const OPTION_NAMES = {
   mirror: [...REQUEST, "includeLockKeys"],
 } satisfies Record<string, readonly string[]>;
 
-export function warnAboutOptions(method: keyof typeof OPTION_NAMES, options: unknown): void {
+export type Method = keyof typeof OPTION_NAMES;
+
+export function warnAboutOptions(log: Log, method: Method, options: unknown): void {
   if (options === undefined || options === null) return;
   const known: readonly string[] = OPTION_NAMES[method];
   if (typeof options !== "object") {
-    warnOnce(`${method} ignores its options, which are a ${typeof options}: pass an object with any of ${known.join(", ")}`);
+    log.warnOnce(`${method} ignores its options, which are a ${typeof options}: pass an object with any of ${known.join(", ")}`);
     return;
   }
   for (const [name, value] of Object.entries(options))
     if (value !== undefined && !known.includes(name))
-      warnOnce(`${method} ignores the unknown option ${JSON.stringify(name)}: it accepts ${known.join(", ")}`);
+      log.warnOnce(`${method} ignores the unknown option ${JSON.stringify(name)}: it accepts ${known.join(", ")}`);
 }

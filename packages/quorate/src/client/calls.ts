@@ -11,6 +11,7 @@ import { MAX_TOKENS } from "./auth/login-channel.js";
 import { needsNewToken } from "./auth/rejections.js";
 import { CallCode, CallError, type Channel, RecordedRefusal } from "./channel.js";
 import { fromCallError, StoreError } from "./errors.js";
+import { type Log, PROCESS_LOG } from "./log.js";
 import { isSessionEnded, isUnimplemented, verdictOf } from "./outcomes.js";
 import { Sessions, type Ticket } from "./session/sessions.js";
 import { allowManyListeners, createController, link } from "./signals.js";
@@ -54,14 +55,16 @@ export const MAX_TIMER_MS = 2 ** 31 - 1;
 
 export class Calls {
   readonly channel: Channel;
+  readonly log: Log;
   readonly waitWarning: WaitWarning;
   readonly #closing = createController();
   readonly #sessions: Sessions;
 
-  constructor(channel: Channel) {
+  constructor(channel: Channel, log = PROCESS_LOG) {
     this.channel = channel;
+    this.log = log;
     this.#sessions = new Sessions(channel);
-    this.waitWarning = new WaitWarning(channel.warn);
+    this.waitWarning = new WaitWarning(log.warn);
   }
 
   /** Aborted when the store is closed. */

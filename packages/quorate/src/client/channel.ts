@@ -80,8 +80,6 @@ export interface ClientStream {
 }
 
 export interface Channel {
-  /** Receives warnings about the cluster's availability. Default: `process.emitWarning`. */
-  readonly warn?: ((message: string) => void) | undefined;
   /** Present if the channel has credentials. */
   readonly login?: Login | undefined;
   /** Rejects with a CallError. */

@@ -6,6 +6,7 @@ import { type ConnectAuthOptions, readAuthOptions } from "./auth/options.js";
 import { type Codec, text } from "./codec.js";
 import { fromRaftError, invalid } from "./errors.js";
 import { RemoteChannel } from "./http2/remote-channel.js";
+import { type Logger, logOf } from "./log.js";
 import { Store } from "./store.js";
 import { type ConnectTlsOptions, clientCredentials } from "./tls.js";
 
@@ -25,6 +26,8 @@ export interface ConnectOptions<Value = string> {
   readonly auth?: ConnectAuthOptions | undefined;
   /** How values are encoded. Default: `text`. */
   readonly codec?: Codec<Value> | undefined;
+  /** Receives the store's warnings, and the errors of its jobs. By default, they go to `process.emitWarning`. */
+  readonly logger?: Logger | undefined;
 }
 
 const NEEDED = '{ endpoints: "10.0.0.1:2379,10.0.0.2:2379" }';
@@ -38,10 +41,11 @@ export function connect<Value>(options: ConnectOptions<Value> & { readonly codec
 export function connect(options: ConnectOptions<unknown>): Store<unknown> {
   try {
     checkOptionNames("connect", options, ["endpoints", "codec", "tls"], NEEDED);
-    const auth = readAuthOptions(options.auth);
+    const log = logOf(options.logger);
+    const auth = readAuthOptions(options.auth, log);
     const addresses = parseEndpoints(options.endpoints, options.tls !== undefined);
-    const channel = withLogin(RemoteChannel.to(addresses, clientCredentials(options.tls)), auth);
-    return Store.over(channel, options.codec ?? (text as Codec<unknown>));
+    const channel = withLogin(RemoteChannel.to(addresses, clientCredentials(options.tls), log), auth);
+    return Store.over(channel, options.codec ?? (text as Codec<unknown>), { log });
   } catch (error) {
     throw fromRaftError(error);
   }

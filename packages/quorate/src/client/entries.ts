@@ -8,7 +8,7 @@ import { type KeyRange, keyAfter, keyBytes, keyText } from "./keys.js";
 import { range } from "./kv.js";
 import type { Lease } from "./lease.js";
 import { type LockKeyOptions, omitsLockKeys, warnIfOmitted } from "./lock-keys.js";
-import { warnOnce } from "./warnings.js";
+import type { Log } from "./log.js";
 
 /** A key with its value and revisions. */
 export interface Entry<Value> {
@@ -45,6 +45,7 @@ export interface ScanOptions extends ListOptions {
 
 /** The fields of a put request. */
 export function toWrite<Value>(
+  log: Log,
   codec: Codec<Value>,
   key: string,
   value: Value,
@@ -52,8 +53,8 @@ export function toWrite<Value>(
 ): Pick<KeyValue, "key" | "value" | "lease"> {
   const write = { key: keyBytes(key), value: encodeValue(codec, key, value), lease: lease?.id ?? 0n };
   if (lease && lease.id === undefined)
-    warnOnce("the option lease is ignored, so the key does not expire: pass the object that `await store.lease()` returns");
-  warnIfOmitted(write);
+    log.warnOnce("the option lease is ignored, so the key does not expire: pass the object that `await store.lease()` returns");
+  warnIfOmitted(log, write);
   return write;
 }
 
@@ -122,11 +123,11 @@ export async function* readPages(
 }
 
 /** Earlier releases ignored `limit`, so an invalid one causes a warning instead of an error. */
-export function limitOf({ limit }: LimitOptions): number {
+export function limitOf(log: Log, { limit }: LimitOptions): number {
   if (limit === undefined || limit === null) return Number.POSITIVE_INFINITY;
   const number = typeof limit === "string" && limit !== "" ? Number(limit) : limit;
   if (number >= 0 && Math.floor(number) === number) return number;
-  warnOnce(`limit is ${describeValue(limit)}, so it is ignored: it must be a whole number, 0 or greater`, "limit");
+  log.warnOnce(`limit is ${describeValue(limit)}, so it is ignored: it must be a whole number, 0 or greater`, "limit");
   return Number.POSITIVE_INFINITY;
 }
 
@@ -139,7 +140,7 @@ export async function* readVisiblePages(
 ): AsyncGenerator<Page, void> {
   const omits = omitsLockKeys(keyRange, options);
   const { stale, signal, timeoutMs } = options;
-  let left = limitOf(options);
+  let left = limitOf(calls.log, options);
   // A request with the limit 0 would have no limit.
   for await (const page of readPages(calls, keyRange, { stale, signal, timeoutMs, wanted: () => Math.max(left, 1) }, at)) {
     const keyValues = page.keyValues.filter((each) => !(omits && isNamedAfterItsLease(each))).slice(0, left);

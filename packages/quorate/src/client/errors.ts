@@ -104,11 +104,13 @@ export function authAdvice(error: CallError): string {
   return isPermissionDenied(error) ? "; grant the user a role that allows this request (see quorate role --help)" : "";
 }
 
+const MAYBE_EXECUTED = "; the request may or may not have been executed, so read before you retry";
+
 /** `error` is the failure to report, and `outcome` is the combined outcome of all attempts. */
 export function fromCallError(error: CallError, outcome: Outcome): StoreError {
   const { code, isTransient } = verdictOf(error);
   const isUnknown = outcome === "unknown";
-  const advice = isUnknown ? "; the request may or may not have been executed, so read before you retry" : authAdvice(error);
+  const advice = isUnknown ? MAYBE_EXECUTED : authAdvice(error);
   return new StoreError(code === "unavailable" && isUnknown ? "timeout" : code, `${error.message}${advice}`, {
     outcome,
     retry: isTransient ? "now" : "never",
@@ -136,5 +138,7 @@ export function withNeededPrefix(error: unknown, user: string, prefix: string): 
 /** Copies an error with a different outcome, for an operation whose outcome differs from that of its failed step. */
 export function withOutcome(error: unknown, outcome: Outcome): unknown {
   if (!(error instanceof StoreError) || error.outcome === outcome) return error;
-  return new StoreError(error.denial ?? error.code, error.message, { outcome, retry: error.retry, cause: error.cause });
+  // That advice was about the step, and would contradict the new outcome.
+  const message = error.message.replace(MAYBE_EXECUTED, "");
+  return new StoreError(error.denial ?? error.code, message, { outcome, retry: error.retry, cause: error.cause });
 }

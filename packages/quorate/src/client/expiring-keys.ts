@@ -7,8 +7,8 @@ import { type Calls, DEFAULT_TIMEOUT_MS, MAX_TIMER_MS, type RequestOptions } fro
 import { describeValue, hasCode, withOutcome } from "./errors.js";
 import { type Moment, now } from "./expiry.js";
 import type { Lease } from "./lease.js";
+import type { Log } from "./log.js";
 import { link } from "./signals.js";
-import { warnOnce } from "./warnings.js";
 
 /** How long a written key lives. Without either option, it stays until it is deleted. */
 export interface LifetimeOptions {
@@ -31,12 +31,12 @@ const MAX_KEYS_PER_LEASE = 1000;
 const MAX_SHARED_LEASES = 1000;
 
 /** The TTL in whole seconds, or null for none. Earlier releases ignored `ttlMs`, so misuse causes a warning instead of an error. */
-export function ttlSecondsOf(options: LifetimeOptions | undefined): number | null {
+export function ttlSecondsOf(log: Log, options: LifetimeOptions | undefined): number | null {
   const { lease, ttlMs } = options ?? {};
   if (ttlMs === undefined || ttlMs === null) return null;
-  if (lease) warnOnce("the option ttlMs is ignored, because lease is set too: pass only one of them");
+  if (lease) log.warnOnce("the option ttlMs is ignored, because lease is set too: pass only one of them");
   else if (ttlMs >= 1 && ttlMs <= MAX_TTL_MS) return Math.ceil(ttlMs / 1000);
-  else warnOnce(`ttlMs is ${describeValue(ttlMs)}, so the key does not expire: it must be from 1 to ${MAX_TTL_MS}`, "ttlMs");
+  else log.warnOnce(`ttlMs is ${describeValue(ttlMs)}, so the key does not expire: it must be from 1 to ${MAX_TTL_MS}`, "ttlMs");
   return null;
 }
 

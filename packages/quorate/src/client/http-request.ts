@@ -4,6 +4,7 @@ import { request as secureRequest } from "node:https";
 import { parseAddress, urlOf } from "./address.js";
 import { CallCode, CallError } from "./channel.js";
 import { describeConnectionError } from "./http2/connection-errors.js";
+import { PROCESS_LOG } from "./log.js";
 import type { MemberSettings } from "./member-client.js";
 import { secureOptions, warnIfPlaintext } from "./tls.js";
 
@@ -29,7 +30,7 @@ export async function httpRequest(
   settings: HttpSettings,
 ): Promise<HttpResponse> {
   const { timeoutMs, credentials, token } = settings;
-  warnIfPlaintext(address, credentials);
+  warnIfPlaintext(address, credentials, PROCESS_LOG);
   const target = parseAddress(address);
   const secure = target?.isSecure === true ? secureOptions(target.host, credentials) : null;
   const response = await new Promise<IncomingMessage>((resolve, reject) => {

@@ -9,7 +9,6 @@ import { pauses } from "./calls.js";
 import type { CallError, ClientStream } from "./channel.js";
 import { authAdvice } from "./errors.js";
 import { type Moment, now } from "./expiry.js";
-import { warnOnce } from "./warnings.js";
 
 const KEEP_ALIVE = Lease.method.leaseKeepAlive;
 
@@ -107,7 +106,7 @@ export class KeepAlive {
   #ended(error: CallError | null): void {
     // The lease is lost only when it expires, and that error cannot give the reason.
     if (error !== null && this.#lacksCredentials(error))
-      warnOnce(`leases and locks cannot be renewed: ${error.message}${authAdvice(error)}`);
+      this.#calls.log.warnOnce(`leases and locks cannot be renewed: ${error.message}${authAdvice(error)}`);
     const isDenied = error !== null && isPermissionDenied(error);
     const [only] = this.#unanswered;
     const denied = isDenied && this.#queued !== null ? this.#renewals.get(only ?? 0n) : undefined;

@@ -10,7 +10,7 @@ import { HttpError } from "./channel.js";
 import { hasCode, isRefusal } from "./errors.js";
 import { type KeyRange, keyText } from "./keys.js";
 import { txn } from "./kv.js";
-import { warnOnce } from "./warnings.js";
+import type { Log } from "./log.js";
 import type { WatchEvent } from "./watch/messages.js";
 
 /**
@@ -33,9 +33,9 @@ export function omitsLockKeys({ rangeEnd }: KeyRange, { includeLockKeys = false 
   return rangeEnd.length > 0 && !includeLockKeys;
 }
 
-export function warnIfOmitted(write: Pick<KeyValue, "key" | "lease">): void {
+export function warnIfOmitted(log: Log, write: Pick<KeyValue, "key" | "lease">): void {
   if (!isNamedAfterItsLease(write)) return;
-  warnOnce(
+  log.warnOnce(
     `the key "${keyText(write.key)}" ends in its own lease ID, like a lock key, so list and watch omit it: pass includeLockKeys: true to them, or name the key differently`,
     "omitted key",
   );

@@ -1,6 +1,6 @@
 /** The public interface of an embedded or remote store. */
 import { isAtRevision, putOp } from "../protocol/index.js";
-import { warnAboutOptions } from "./call-options.js";
+import { type Method, warnAboutOptions } from "./call-options.js";
 import { Calls, type RequestOptions } from "./calls.js";
 import type { Channel } from "./channel.js";
 import type { Codec } from "./codec.js";
@@ -19,6 +19,7 @@ import { ExpiringKeys, type LifetimeOptions, ttlSecondsOf } from "./expiring-key
 import { contains, type Keys, keyBytes, rangeOf } from "./keys.js";
 import { currentHeader, deleteRange, put, range, txn } from "./kv.js";
 import type { Lease, LeaseOptions } from "./lease.js";
+import type { Log } from "./log.js";
 import { createLockContext, type LockContext } from "./recipes/context.js";
 import { Counters } from "./recipes/counter.js";
 import type { JobRun } from "./recipes/job-run.js";
@@ -40,6 +41,11 @@ type Work<Held, Result> = (held: Held) => Result | Promise<Result>;
 
 /** How long `close` waits for the functions passed to `lock`, `lead` and similar calls to finish. */
 const WORK_END_MS = 10_000;
+
+interface StoreSettings {
+  readonly log?: Log;
+  readonly closeRest?: () => Promise<void>;
+}
 
 /** Shared by all views of a store. */
 interface Shared extends LockContext {
@@ -63,8 +69,12 @@ export class Store<Value = string> implements AsyncDisposable {
   }
 
   /** @internal Programs use `openStore` and `connect`. */
-  static over<Value>(channel: Channel, codec: Codec<Value>, closeRest = async (): Promise<void> => {}): Store<Value> {
-    const calls = new Calls(channel);
+  static over<Value>(
+    channel: Channel,
+    codec: Codec<Value>,
+    { log, closeRest = async () => {} }: StoreSettings = {},
+  ): Store<Value> {
+    const calls = new Calls(channel, log);
     const context = { ...createLockContext(calls), counters: new Counters(calls), expiring: new ExpiringKeys(calls) };
     return new Store({ ...context, working: new Set(), closeRest, closed: null }, codec);
   }
@@ -76,13 +86,13 @@ export class Store<Value = string> implements AsyncDisposable {
 
   /** Resolves with the key's value, or with undefined if the key does not exist. */
   async get(key: string, options?: ReadOptions): Promise<Value | undefined> {
-    warnAboutOptions("get", options);
+    this.#checkOptions("get", options);
     return (await this.#entry(key, options))?.value;
   }
 
   /** Like `get`, but resolves with the key's revisions and version as well as its value. */
   async entry(key: string, options?: ReadOptions): Promise<Entry<Value> | undefined> {
-    warnAboutOptions("entry", options);
+    this.#checkOptions("entry", options);
     return this.#entry(key, options);
   }
 
@@ -102,7 +112,7 @@ export class Store<Value = string> implements AsyncDisposable {
    * ```
    */
   async list(keys: Keys, options: ListOptions = {}): Promise<Entry<Value>[]> {
-    warnAboutOptions("list", options);
+    this.#checkOptions("list", options);
     const entries: Entry<Value>[] = [];
     for await (const { keyValues } of readVisiblePages(this.#shared.calls, rangeOf(keys), options))
       for (const each of keyValues) entries.push(toEntry(this.#codec, each));
@@ -120,7 +130,7 @@ export class Store<Value = string> implements AsyncDisposable {
    * ```
    */
   async *scan(keys: Keys, options: ScanOptions = {}): AsyncGenerator<Entry<Value>, void> {
-    warnAboutOptions("scan", options);
+    this.#checkOptions("scan", options);
     const { calls } = this.#shared;
     const rest = rangeAfter(rangeOf(keys), options.startAfter);
     if (rest === null) return;
@@ -139,7 +149,7 @@ export class Store<Value = string> implements AsyncDisposable {
    * ```
    */
   async put(key: string, value: Value, options?: WriteOptions): Promise<number> {
-    warnAboutOptions("put", options);
+    this.#checkOptions("put", options);
     return (await this.#write(key, value, options, put)).header.revision;
   }
 
@@ -148,7 +158,7 @@ export class Store<Value = string> implements AsyncDisposable {
    * with the new revision, or with null if the comparison failed.
    */
   async compareAndSwap(key: string, revision: number, value: Value, options?: WriteOptions): Promise<number | null> {
-    warnAboutOptions("compareAndSwap", options);
+    this.#checkOptions("compareAndSwap", options);
     const { header, response } = await this.#write(key, value, options, (calls, write, rest) =>
       txn(calls, { compare: [isAtRevision(write.key, revision)], success: [putOp(write)] }, "write", rest),
     );
@@ -162,8 +172,8 @@ export class Store<Value = string> implements AsyncDisposable {
     send: (calls: Calls, write: ReturnType<typeof toWrite>, options: RequestOptions | undefined) => Promise<Response>,
   ): Promise<Response> {
     const { calls, expiring } = this.#shared;
-    const write = toWrite(this.#codec, key, value, options?.lease);
-    const ttl = ttlSecondsOf(options);
+    const write = toWrite(calls.log, this.#codec, key, value, options?.lease);
+    const ttl = ttlSecondsOf(calls.log, options);
     if (ttl === null) return send(calls, write, options);
     return expiring.write([ttl], options ?? {}, (leases, rest) => send(calls, { ...write, lease: leases.get(ttl) ?? 0n }, rest));
   }
@@ -178,13 +188,13 @@ export class Store<Value = string> implements AsyncDisposable {
    * ```
    */
   increment(key: string, by = 1, options: RequestOptions = {}): Promise<number> {
-    warnAboutOptions("increment", options);
+    this.#checkOptions("increment", options);
     return this.#shared.counters.increment(key, by, options);
   }
 
   /** Deletes the key, and resolves with whether it existed. */
   async delete(key: string, options?: RequestOptions): Promise<boolean> {
-    warnAboutOptions("delete", options);
+    this.#checkOptions("delete", options);
     const { response } = await deleteRange(this.#shared.calls, { key: keyBytes(key) }, options);
     return response.deleted > 0;
   }
@@ -194,7 +204,7 @@ export class Store<Value = string> implements AsyncDisposable {
    * locks.
    */
   async deleteAll(keys: Keys, options?: RequestOptions): Promise<number> {
-    warnAboutOptions("deleteAll", options);
+    this.#checkOptions("deleteAll", options);
     const selected = rangeOf(keys);
     const deletion = deleteRange(this.#shared.calls, selected, options);
     for (const claim of this.#shared.held) if (contains(selected, claim.key)) claim.expectDeletion(deletion);
@@ -209,13 +219,13 @@ export class Store<Value = string> implements AsyncDisposable {
     work: (transaction: Transaction<Value>) => Result | Promise<Result>,
     options: RequestOptions = {},
   ): Promise<Result> {
-    warnAboutOptions("transact", options);
+    this.#checkOptions("transact", options);
     return transact(this.#shared, this.#codec, work, options);
   }
 
   /** Resolves with the store's current revision. Every write has a higher revision than all earlier writes. */
   async revision(options?: RequestOptions): Promise<number> {
-    warnAboutOptions("revision", options);
+    this.#checkOptions("revision", options);
     return (await currentHeader(this.#shared.calls, options)).revision;
   }
 
@@ -225,7 +235,7 @@ export class Store<Value = string> implements AsyncDisposable {
    * needs is gone, because it was compacted or the cluster was restored from a backup.
    */
   async *watch(keys: Keys, options: WatchOptions = {}): AsyncGenerator<Change<Value>, void> {
-    warnAboutOptions("watch", options);
+    this.#checkOptions("watch", options);
     const { calls, watches } = this.#shared;
     yield* watchChanges({ calls, watches, codec: this.#codec }, rangeOf(keys), options);
   }
@@ -241,7 +251,7 @@ export class Store<Value = string> implements AsyncDisposable {
    * ```
    */
   mirror(keys: Keys, options: MirrorOptions = {}): Promise<Mirror<Value>> {
-    warnAboutOptions("mirror", options);
+    this.#checkOptions("mirror", options);
     return openMirror(this.#shared, this.#codec, keys, options);
   }
 
@@ -249,7 +259,7 @@ export class Store<Value = string> implements AsyncDisposable {
    * Grants a lease and keeps it alive. Keys attached to the lease exist as long as this process runs and can reach the cluster.
    */
   lease(options?: LeaseOptions): Promise<Lease> {
-    warnAboutOptions("lease", options);
+    this.#checkOptions("lease", options);
     return this.#shared.leases.grant(options);
   }
 
@@ -266,7 +276,7 @@ export class Store<Value = string> implements AsyncDisposable {
     second?: LockOptions | Work<Lock, Result>,
   ): Promise<Lock | Result> {
     const { work, options } = inEitherOrder(first, second);
-    warnAboutOptions("lock", options);
+    this.#checkOptions("lock", options);
     return this.#holding(acquireLock(this.#shared, name, options), work);
   }
 
@@ -280,7 +290,7 @@ export class Store<Value = string> implements AsyncDisposable {
    * ```
    */
   tryLock(name: string, options: TryLockOptions = {}): Promise<Lock | null> {
-    warnAboutOptions("tryLock", options);
+    this.#checkOptions("tryLock", options);
     if (typeof options === "function")
       return Promise.reject(
         invalid(`tryLock("${name}") takes no function: use the lock that it resolves with, unless that is null`),
@@ -316,7 +326,7 @@ export class Store<Value = string> implements AsyncDisposable {
     second?: LockOptions | Work<Lock, Result>,
   ): Promise<Lock | Result> {
     const { work, options } = inEitherOrder(first, second);
-    warnAboutOptions("semaphore", options);
+    this.#checkOptions("semaphore", options);
     return this.#holding(acquirePermit(this.#shared, name, permits, options), work);
   }
 
@@ -334,7 +344,7 @@ export class Store<Value = string> implements AsyncDisposable {
    * ```
    */
   async once(name: string, work: (lock: Lock) => unknown, options: LockOptions = {}): Promise<boolean> {
-    warnAboutOptions("once", options);
+    this.#checkOptions("once", options);
     checkTask("once", name, work);
     return await this.#following(once(this.#shared, name, work, options));
   }
@@ -359,7 +369,7 @@ export class Store<Value = string> implements AsyncDisposable {
     work: (run: JobRun) => unknown,
     options: ScheduleOptions = {},
   ): Promise<ScheduledJob> {
-    warnAboutOptions("schedule", options);
+    this.#checkOptions("schedule", options);
     checkTask("schedule", name, work);
     return await schedule(this.#shared, { name, cron, work }, options, (ended) => this.#following(ended));
   }
@@ -387,7 +397,7 @@ export class Store<Value = string> implements AsyncDisposable {
     second?: LeadOptions | Work<Leadership, Result>,
   ): Promise<Result | undefined> {
     const { work, options } = inEitherOrder(first, second);
-    warnAboutOptions("lead", options);
+    this.#checkOptions("lead", options);
     if (work === undefined) return Promise.reject(invalid(`lead("${name}") needs a function to run while this process leads`));
     return this.#following(lead(this.#shared, name, work, options));
   }
@@ -402,7 +412,7 @@ export class Store<Value = string> implements AsyncDisposable {
    * ```
    */
   leader(name: string, options: RequestOptions = {}): Promise<Leader | undefined> {
-    warnAboutOptions("leader", options);
+    this.#checkOptions("leader", options);
     return readLeader(this.#shared.calls, name, options);
   }
 
@@ -418,8 +428,12 @@ export class Store<Value = string> implements AsyncDisposable {
    * ```
    */
   observeLeader(name: string, options: ObserveOptions = {}): AsyncGenerator<Leader | undefined, void> {
-    warnAboutOptions("observeLeader", options);
+    this.#checkOptions("observeLeader", options);
     return observeLeader(this.#shared, name, options);
+  }
+
+  #checkOptions(method: Method, options: unknown): void {
+    warnAboutOptions(this.#shared.calls.log, method, options);
   }
 
   /** Registers work that `close` waits for. */

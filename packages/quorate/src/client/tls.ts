@@ -4,7 +4,7 @@ import type { ConnectionOptions } from "node:tls";
 import { checkOptionNames } from "@quorate/raft/runtime";
 import { checkServerName, TlsCredentials } from "@quorate/raft/tls";
 import { parseAddress } from "./address.js";
-import { warn, warnOnce } from "./warnings.js";
+import type { Log } from "./log.js";
 
 /** The CA that a client trusts, and its client certificate. */
 export interface ConnectTlsOptions {
@@ -40,15 +40,15 @@ export function secureOptions(host: string, credentials: TlsCredentials | null):
 }
 
 /** Reloads the certificate files if they were replaced, and warns if they remain invalid. */
-export async function renew(credentials: TlsCredentials | null): Promise<void> {
+export async function renew(credentials: TlsCredentials | null, log: Log): Promise<void> {
   const message = (await credentials?.look()) ?? null;
-  if (message !== null) warn(message);
+  if (message !== null) log.warn(message);
 }
 
 /** `http://` overrides TLS options. That is rarely intended, but released programs may depend on it. */
-export function warnIfPlaintext(address: string, credentials: TlsCredentials | null): void {
+export function warnIfPlaintext(address: string, credentials: TlsCredentials | null, log: Log): void {
   if (credentials === null || parseAddress(address)?.isSecure !== false) return;
-  warnOnce(
+  log.warnOnce(
     `http://${address} is used without TLS although TLS options are set, so data is sent in plaintext: write https://${address}`,
   );
 }

@@ -61,9 +61,9 @@ class Attempt<Value> implements Transaction<Value> {
   }
 
   async list(keys: Keys, options: LimitOptions = {}): Promise<Entry<Value>[]> {
-    warnAboutOptions("transaction.list", options);
+    warnAboutOptions(this.#calls.log, "transaction.list", options);
     const whole = rangeOf(keys);
-    const limit = limitOf(options ?? {});
+    const limit = limitOf(this.#calls.log, options ?? {});
     if (limit === 0) return [];
     const reading = { ...this.#options, limit, includeLockKeys: options?.includeLockKeys };
     const found = await this.#atOneRevision(async (at) => {
@@ -103,8 +103,9 @@ class Attempt<Value> implements Transaction<Value> {
   }
 
   put(key: string, value: Value, options: LifetimeOptions = {}): void {
-    warnAboutOptions("transaction.put", options);
-    this.#writes.set(key, { ...toWrite(this.#codec, key, value, options.lease), ttlSeconds: ttlSecondsOf(options) });
+    const { log } = this.#calls;
+    warnAboutOptions(log, "transaction.put", options);
+    this.#writes.set(key, { ...toWrite(log, this.#codec, key, value, options.lease), ttlSeconds: ttlSecondsOf(log, options) });
   }
 
   delete(key: string): void {

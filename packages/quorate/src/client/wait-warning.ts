@@ -2,7 +2,6 @@
  * Some calls, such as locks and watches, wait indefinitely. To keep an outage from looking like a hang, the store warns when its
  * requests have been failing for a while.
  */
-import { warn } from "./warnings.js";
 
 const WARN_AFTER_MS = 10_000;
 
@@ -11,8 +10,8 @@ export class WaitWarning {
   #hasWarned = false;
   readonly #warn: (message: string) => void;
 
-  constructor(report = warn) {
-    this.#warn = report;
+  constructor(warn: (message: string) => void) {
+    this.#warn = warn;
   }
 
   /** Called when a server has responded. */

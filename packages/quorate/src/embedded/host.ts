@@ -1,8 +1,9 @@
 /** Runs a member in the current thread, and serves it to other threads and processes through local sockets. */
+
+import type { Log } from "../client/index.js";
 import { availableMemory, GrpcServer, IN_PROCESS, planMemory, SERVER_STOPPED, TOO_MANY_REQUESTS } from "../server/index.js";
 import { controlRoutes } from "./control/service.js";
 import { type LocalListener, listenLocally, prepareSocketFolder } from "./local-socket.js";
-import type { Log } from "./logger.js";
 import { untilServing } from "./member.js";
 import { openMember } from "./open-member.js";
 import type { MemberOptions } from "./options.js";

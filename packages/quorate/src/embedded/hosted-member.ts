@@ -3,11 +3,10 @@
  * sockets, so its store works the same before and after a takeover.
  */
 import { resolve } from "node:path";
-import { invalid, StoreError } from "../client/index.js";
+import { invalid, type Log, StoreError } from "../client/index.js";
 import { ControlClient } from "./control/client.js";
 import { remoteNode } from "./control/remote-node.js";
 import { type Host, startHost } from "./host.js";
-import type { Log } from "./logger.js";
 import { type Member, notStartedError } from "./member.js";
 import { checkMemberOptions } from "./open-member.js";
 import type { MemberOptions } from "./options.js";
@@ -50,7 +49,7 @@ export async function openHosted(given: MemberOptions, { shared, thread }: Place
     });
   });
   return {
-    channel: new SocketChannel(directory, "grpc", log.warn),
+    channel: new SocketChannel(directory, "grpc"),
     ready: control.ready,
     failed: Promise.race([mismatch, hostFailed, control.failed.then((reason) => new StoreError("failed", reason))]),
     node() {

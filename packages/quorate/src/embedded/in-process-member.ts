@@ -1,7 +1,7 @@
 /** A member that runs in the application's thread. */
-import { StoreError } from "../client/index.js";
+
+import { type Log, StoreError } from "../client/index.js";
 import { LocalChannel } from "./local-channel.js";
-import type { Log } from "./logger.js";
 import { clientAddressOf, type Member, metricsOf, notStartedError, untilServing } from "./member.js";
 import { openMember } from "./open-member.js";
 import type { MemberOptions } from "./options.js";
@@ -13,7 +13,7 @@ export async function openInProcess(options: MemberOptions, log: Log): Promise<M
     hasStarted = true;
   });
   return {
-    channel: new LocalChannel(server.routes, untilServing(server), log.warn),
+    channel: new LocalChannel(server.routes, untilServing(server)),
     ready: server.ready,
     failed: server.failed.then((reason) => new StoreError("failed", reason)),
     node() {

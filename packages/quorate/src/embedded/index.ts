@@ -1,4 +1,3 @@
 /** The embedded store: a cluster member on this machine, accessed through the client API. */
-export type { Logger } from "./logger.js";
 export { type EmbeddedStore, openStore } from "./open-store.js";
 export type { StoreOptions } from "./options.js";

@@ -33,16 +33,14 @@ const GRACE_MS = 500;
 const MAX_WAITING = 16;
 
 export class LocalChannel implements Channel {
-  readonly warn: ((message: string) => void) | undefined;
   readonly #routes: Routes;
   readonly #streams = new Set<LocalStream>();
   #isStarting: boolean;
   #isClosed = false;
 
   /** Calls are rejected, and therefore retried, until `replayed` resolves. */
-  constructor(routes: Routes, replayed?: Promise<void>, warn?: (message: string) => void) {
+  constructor(routes: Routes, replayed?: Promise<void>) {
     this.#routes = routes;
-    this.warn = warn;
     this.#isStarting = replayed !== undefined;
     void replayed?.then(() => {
       this.#isStarting = false;

@@ -1,9 +1,9 @@
 /** Opens the server of an embedded store in the current thread, and explains failures in terms of the options of `openStore`. */
 import type { Founder, ReplicaExtras } from "@quorate/raft";
 import { clusterIdOf, hexadecimal } from "@quorate/raft/runtime";
-import { fromRaftError, invalid, StoreError } from "../client/index.js";
+import { fromRaftError, invalid, type Log, StoreError } from "../client/index.js";
 import { checkServerOptions, openServer, type QuorateServer, type ServerOptions } from "../server/index.js";
-import { type Log, logEvents } from "./logger.js";
+import { logEvents } from "./log-events.js";
 import { withoutPeers } from "./no-peers.js";
 import type { MemberOptions } from "./options.js";
 

@@ -1,10 +1,9 @@
 /** Opens an embedded store: starts or finds its cluster member, and connects a Store to it. */
-import { type Codec, Store, StoreError, text } from "../client/index.js";
+import { type Codec, type Log, logOf, Store, StoreError, text } from "../client/index.js";
 import type { Readiness } from "../server/index.js";
 import { readOptions } from "./given-options.js";
 import { openHosted } from "./hosted-member.js";
 import { openInProcess } from "./in-process-member.js";
-import { type Log, logOf } from "./logger.js";
 import type { Member, StoreNode } from "./member.js";
 import { checkStoreOptions, memberOptionsOf, type StoreOptions, warnIfClusterIsMissing } from "./options.js";
 
@@ -58,9 +57,12 @@ export async function openStore(given: StoreOptions<unknown>): Promise<EmbeddedS
       ? await openHosted(memberOptionsOf(options), placement, log)
       : await openInProcess(memberOptionsOf(options), log);
   const closed = new AbortController();
-  const store = Store.over(member.channel, options.codec ?? (text as Codec<unknown>), () => {
-    closed.abort();
-    return member.close();
+  const store = Store.over(member.channel, options.codec ?? (text as Codec<unknown>), {
+    log,
+    closeRest() {
+      closed.abort();
+      return member.close();
+    },
   });
   const ready = untilReady(store, member, { signal: options.signal, closed: closed.signal, log });
   // An application that only polls `readiness()` must not get an unhandled rejection.

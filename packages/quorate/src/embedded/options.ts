@@ -1,8 +1,7 @@
 /** The options of `openStore`, and the checks that need no server. */
 import type { Founder } from "@quorate/raft";
-import { type Codec, invalid } from "../client/index.js";
+import { type Codec, invalid, type Logger } from "../client/index.js";
 import type { ServerOptions } from "../server/index.js";
-import type { Logger } from "./logger.js";
 
 /** Options of `openStore`. It also accepts the options of a server. */
 export interface StoreOptions<Value = string> extends Partial<Omit<ServerOptions, "cluster" | "directory">> {
@@ -41,7 +40,10 @@ export interface StoreOptions<Value = string> extends Partial<Omit<ServerOptions
    * is ready. Default true.
    */
   readonly waitUntilReady?: boolean | undefined;
-  /** Receives the member's events and warnings. By default, only warnings are reported, with `process.emitWarning`. */
+  /**
+   * Receives the member's events, all warnings, and the errors of jobs. By default, only the last two are reported, with
+   * `process.emitWarning`.
+   */
   readonly logger?: Logger | undefined;
   /** Collects metrics for `store.metrics()`. Default: true if `listenClient` is set. */
   readonly metrics?: boolean | undefined;

@@ -1,8 +1,8 @@
 /** The entry point of the worker thread that runs the member with `thread: true`. */
 import { parentPort, workerData } from "node:worker_threads";
+import { createLog, createLogger } from "../client/index.js";
 import { errorToData } from "./control/protocol.js";
 import { type Host, startHost } from "./host.js";
-import { createLogger, type Log } from "./logger.js";
 import type { FromThread, ThreadData, ToThread } from "./thread-messages.js";
 
 const { options, functions, hasLogger } = workerData as ThreadData;
@@ -22,10 +22,8 @@ function callInMainThread(option: string): Promise<unknown> {
   });
 }
 
-const log: Log = {
-  logger: hasLogger ? createLogger((level, fields, message) => post({ type: "log", level, fields, message })) : null,
-  warn: (message) => post({ type: "warning", message }),
-};
+const logger = hasLogger ? createLogger((level, fields, message) => post({ type: "log", level, fields, message })) : null;
+const log = createLog(logger, (message) => post({ type: "warning", message }));
 const proxies = Object.fromEntries(functions.map((option) => [option, () => callInMainThread(option)]));
 let host: Host | null = null;
 

@@ -1,9 +1,8 @@
 /** Runs the member of a shared directory whenever this process is its owner. */
 import { setTimeout } from "node:timers/promises";
-import { StoreError } from "../client/index.js";
+import { type Log, StoreError } from "../client/index.js";
 import type { Host, Launcher } from "./host.js";
 import { prepareSocketFolder } from "./local-socket.js";
-import type { Log } from "./logger.js";
 import { isLockedError } from "./open-member.js";
 import { type Ownership, tryToOwn, untilOwnerIsGone } from "./ownership.js";
 

@@ -10,14 +10,12 @@ const RETRY_MS = 20;
 const PATIENCE_MS = 2000;
 
 export class SocketChannel extends RemoteChannel {
-  readonly warn: ((message: string) => void) | undefined;
   readonly #closed: AbortController;
 
-  constructor(directory: string, name: SocketName, warn?: (message: string) => void) {
+  constructor(directory: string, name: SocketName) {
     const closed = new AbortController();
     // As with a member in the same thread, calls wait for a leader, because there is no other member to try.
     super([new Endpoint(directory, { needsLeader: false, openSocket: () => untilConnected(directory, name, closed.signal) })]);
-    this.warn = warn;
     this.#closed = closed;
   }
 

@@ -2,10 +2,9 @@
 import { existsSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import { Worker } from "node:worker_threads";
-import { invalid, StoreError } from "../client/index.js";
+import { invalid, type Log, StoreError } from "../client/index.js";
 import { errorFromData } from "./control/protocol.js";
 import type { Host, Launcher } from "./host.js";
-import type { Log } from "./logger.js";
 import type { MemberOptions } from "./options.js";
 import type { FromThread, ThreadData, ToThread } from "./thread-messages.js";
 

@@ -1,6 +1,6 @@
 /** What the client reports about a write for each way in which a server or a proxy can fail it. */
 import { constants } from "node:http2";
-import { connect } from "quorate";
+import { connect, type Store, type StoreError } from "quorate";
 import { expect, test } from "vitest";
 import { Calls } from "../../src/client/calls.js";
 import { CallCode, CallError, RefusedCall } from "../../src/client/channel.js";
@@ -105,6 +105,17 @@ test("a rejected attempt does not hide that an earlier one may have been execute
     code: "refused",
     outcome: "unknown",
   });
+});
+
+test.each<[string, string, (store: Store) => Promise<unknown>]>([
+  ["a put", "unknown", (store) => store.put("a", "1")],
+  ["the lease of an expiring key", "not-executed", (store) => store.put("a", "1", { ttlMs: 5000 })],
+  ["the lease of a lock", "not-executed", (store) => store.lock("a")],
+])("if the fate of %s is uncertain, the message agrees with the outcome %s", async (_, outcome, call) => {
+  const server = await mockServer(httpError(404));
+  await using store = connect({ endpoints: server.address });
+  const error = (await call(store).catch((failure: unknown) => failure)) as StoreError;
+  expect([error.outcome, error.message.includes("may or may not")]).toEqual([outcome, outcome === "unknown"]);
 });
 
 test("a write that is aborted in flight has an unknown outcome", async () => {

@@ -1,5 +1,6 @@
 /** A call that waits without an end says why, once. */
 import { afterEach, expect, test, vi } from "vitest";
+import { PROCESS_LOG } from "../../src/client/log.js";
 import { WaitWarning } from "../../src/client/wait-warning.js";
 
 afterEach(() => {
@@ -10,7 +11,7 @@ afterEach(() => {
 test("a warning comes when no server was of use for ten seconds, and again only after one was", () => {
   vi.useFakeTimers({ toFake: ["performance"] });
   const warn = vi.spyOn(process, "emitWarning").mockReturnValue();
-  const waitWarning = new WaitWarning();
+  const waitWarning = new WaitWarning(PROCESS_LOG.warn);
   const fail = (): void => waitWarning.failed("etcdserver: no leader");
   for (let second = 0; second < 10; second += 1) {
     fail();

@@ -3,26 +3,14 @@ import { mkdirSync, readdirSync, statSync, symlinkSync } from "node:fs";
 import { join } from "node:path";
 import { checkBackup, type MembershipProgress, writeBackupFile } from "@quorate/raft";
 import { freePorts, Processes, until } from "@quorate/test-support";
-import { type EmbeddedStore, type Logger, openServer, openStore, RaftError, type StoreOptions } from "quorate";
+import { type EmbeddedStore, openServer, openStore, RaftError, type StoreOptions } from "quorate";
 import { afterAll, describe, expect, test } from "vitest";
-import { collectWarnings } from "../client/warnings.js";
+import { collectWarnings, recordingLogger } from "../client/warnings.js";
 
 const processes = new Processes();
 afterAll(() => processes.endAll());
 
 const SMALL = { segmentBytes: 1024 * 1024 };
-
-interface Logged {
-  readonly level: keyof Logger;
-  readonly fields: object;
-  readonly message: string;
-}
-
-function recordingLogger(): Logger & { readonly lines: Logged[] } {
-  const lines: Logged[] = [];
-  const at = (level: keyof Logger) => (fields: object, message: string) => void lines.push({ level, fields, message });
-  return { lines, debug: at("debug"), info: at("info"), warn: at("warn"), error: at("error") };
-}
 
 async function clusterOf(...names: string[]): Promise<string> {
   const ports = await freePorts(names.length);

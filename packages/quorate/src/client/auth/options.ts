@@ -1,6 +1,6 @@
 /** The credentials of a client. No message in this file may include a value, because any of them can be a misplaced secret. */
 import { invalid, messageOf } from "../errors.js";
-import { warnOnce } from "../warnings.js";
+import type { Log } from "../log.js";
 
 /** A password or a token. A function is called before each login, so it can return a rotated secret. */
 export type Secret = string | (() => string | Promise<string>);
@@ -11,11 +11,11 @@ export type ConnectAuthOptions = { readonly user: string; readonly password: Sec
 const EXPECTED = "pass { user, password } or { token }";
 
 /** Returns a validated copy. An invalid value gets a warning, because it may be the application's own `auth` setting. */
-export function readAuthOptions(auth: ConnectAuthOptions | null | undefined): ConnectAuthOptions | undefined {
+export function readAuthOptions(auth: ConnectAuthOptions | null | undefined, log: Log): ConnectAuthOptions | undefined {
   try {
     return auth === undefined || auth === null ? undefined : checkAuthOptions(auth);
   } catch (error) {
-    warnOnce(`connect ignores its auth option and does not log in, because ${messageOf(error)}`);
+    log.warnOnce(`connect ignores its auth option and does not log in, because ${messageOf(error)}`);
     return undefined;
   }
 }

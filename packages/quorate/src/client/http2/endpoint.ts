@@ -8,6 +8,7 @@ import type { Socket } from "node:net";
 import type { TlsCredentials } from "@quorate/raft/tls";
 import { parseAddress, urlOf } from "../address.js";
 import { CallCode, CallError, HttpError, type StreamListener } from "../channel.js";
+import { type Log, PROCESS_LOG } from "../log.js";
 import { verdictOf } from "../outcomes.js";
 import { renew, warnIfPlaintext } from "../tls.js";
 import type { Http2Call } from "./call.js";
@@ -31,6 +32,7 @@ export interface EndpointOptions {
   readonly credentials?: TlsCredentials | null;
   /** Opens the socket in place of TCP, in which case the address only appears in messages. Rejects with a CallError. */
   readonly openSocket?: () => Promise<Socket>;
+  readonly log?: Log | undefined;
 }
 
 export interface CallTarget {
@@ -51,6 +53,7 @@ export class Endpoint {
   readonly #needsLeader: boolean;
   readonly #credentials: TlsCredentials | null;
   readonly #openSocket: (() => Promise<Socket>) | undefined;
+  readonly #log: Log;
   /** The connection that takes new calls. */
   #current: Connection | null = null;
   /** All connections, including those that are still connecting or draining. */
@@ -67,8 +70,9 @@ export class Endpoint {
 
   /** The address must be normalized (see address.ts). */
   constructor(address: string, options: EndpointOptions = {}) {
-    const { connectTimeoutMs = 2000, needsLeader = true, credentials = null, openSocket } = options;
-    warnIfPlaintext(address, credentials);
+    const { connectTimeoutMs = 2000, needsLeader = true, credentials = null, openSocket, log = PROCESS_LOG } = options;
+    warnIfPlaintext(address, credentials, log);
+    this.#log = log;
     this.address = address;
     this.#credentials = credentials;
     this.#openSocket = openSocket;
@@ -160,7 +164,7 @@ export class Endpoint {
       });
       return new Connection("http://localhost", socket, this.#connectTimeoutMs);
     }
-    if (this.#credentials !== null) await renew(this.#credentials);
+    if (this.#credentials !== null) await renew(this.#credentials, this.#log);
     const target = parseAddress(this.address);
     // Validate before creating the socket: `http2.connect` throws for a host such as 127.0.0.256, which would leak the socket.
     if (target === null || !URL.canParse(urlOf(this.address))) {

@@ -4,6 +4,7 @@
  */
 import type { TlsCredentials } from "@quorate/raft/tls";
 import { CallCode, CallError, type CallOptions, type Channel, type StreamListener } from "../channel.js";
+import type { Log } from "../log.js";
 import type { Http2Call } from "./call.js";
 import { type CallTarget, Endpoint } from "./endpoint.js";
 
@@ -17,8 +18,8 @@ export class RemoteChannel implements Channel {
   }
 
   /** The addresses must be normalized (see address.ts). */
-  static to(addresses: readonly string[], credentials: TlsCredentials | null = null): RemoteChannel {
-    return new RemoteChannel(addresses.map((address) => new Endpoint(address, { credentials })));
+  static to(addresses: readonly string[], credentials: TlsCredentials | null = null, log?: Log): RemoteChannel {
+    return new RemoteChannel(addresses.map((address) => new Endpoint(address, { credentials, log })));
   }
 
   unary(path: string, request: Uint8Array, options: CallOptions): Promise<Uint8Array> {

@@ -18,8 +18,8 @@ import { messageOf } from "../errors.js";
 import { checkClockOnRead, exposeSignal } from "../expiry.js";
 import { keyBytes, keyText } from "../keys.js";
 import { range, txn } from "../kv.js";
+import { PROCESS_LOG } from "../log.js";
 import { link } from "../signals.js";
-import { warn, warnOnce } from "../warnings.js";
 import { Claim } from "./claim.js";
 import type { LockContext } from "./context.js";
 import type { Ticks } from "./cron.js";
@@ -182,7 +182,7 @@ async function execute(job: Job, claim: Claim, tick: number, signal: AbortSignal
   } catch (error) {
     if (signal.aborted) return { state: "interrupted" };
     const detail = (error instanceof Error && error.stack) || messageOf(error);
-    warn(`the run of job "${job.name}" for ${new Date(tick).toISOString()} failed: ${detail}`);
+    PROCESS_LOG.warn(`the run of job "${job.name}" for ${new Date(tick).toISOString()} failed: ${detail}`);
     return { state: "failed", error: messageOf(error).slice(0, MAX_ERROR_LENGTH) };
   }
 }
@@ -200,7 +200,7 @@ async function recordEnd(calls: Calls, job: Job, claim: Claim, record: JobRecord
 
 function warnAboutSkew({ name }: Job, last: JobRecord): void {
   if (Date.parse(last.tick) > Date.now() + SUSPICIOUS_SKEW_MS)
-    warnOnce(
+    PROCESS_LOG.warnOnce(
       `job "${name}" does not run in this process until after ${last.tick}, because ${last.runner} has already run that tick. ` +
         `Check the clocks of both machines, and if that one was wrong, delete the key "${JOBS_PREFIX}${name}"`,
       `skew of job ${name}`,

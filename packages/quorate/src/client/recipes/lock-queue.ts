@@ -18,7 +18,6 @@ import type { RequestOptions } from "../calls.js";
 import { hasCode } from "../errors.js";
 import { keyText } from "../keys.js";
 import { txn } from "../kv.js";
-import { warnOnce } from "../warnings.js";
 import { untilChanged } from "../watch/until-changed.js";
 import type { Claim } from "./claim.js";
 import type { LockContext } from "./context.js";
@@ -72,7 +71,7 @@ class LockQueue extends Queue {
       if (blocker === undefined) return turn.header;
       const reason = describeDetached(blocker);
       this.checkDeadline(reason);
-      warnOnce(`${this.label} is blocked: ${reason}`);
+      this.context.calls.log.warnOnce(`${this.label} is blocked: ${reason}`);
       await untilChanged(this.context.watches, blocker.key, turn.header, signal, Math.min(POLL_MS, this.remainingMs()));
     }
   }

@@ -7,8 +7,8 @@ import { toEntry } from "../entries.js";
 import { messageOf } from "../errors.js";
 import { type Keys, keyText, rangeOf } from "../keys.js";
 import { type LockKeyOptions, omitsLockKeys } from "../lock-keys.js";
+import type { Log } from "../log.js";
 import { link } from "../signals.js";
-import { warnOnce } from "../warnings.js";
 import { type Replica, readSnapshot, replicate } from "../watch/replica.js";
 import type { LockContext } from "./context.js";
 
@@ -43,7 +43,7 @@ class MirrorMap<Value> extends Map<string, Value> implements Mirror<Value> {
     const range = rangeOf(keys);
     const { signal, timeoutMs } = options;
     const map = new MirrorMap<Value>();
-    const replica = map.#replica(codec, omitsLockKeys(range, options));
+    const replica = map.#replica(codec, omitsLockKeys(range, options), calls.log);
     const snapshot = await readSnapshot(calls, range, { signal, timeoutMs });
     await replica.reset(snapshot);
     const either = link(map.#stopped.signal, signal);
@@ -65,7 +65,7 @@ class MirrorMap<Value> extends Map<string, Value> implements Mirror<Value> {
   }
 
   /** Nothing awaits while the map is changing, which is what makes each revision atomic for readers. */
-  #replica(codec: Codec<Value>, omitsLocks: boolean): Replica {
+  #replica(codec: Codec<Value>, omitsLocks: boolean, log: Log): Replica {
     const put = (map: Map<string, Value>, keyValue: KeyValue): void => {
       const key = keyText(keyValue.key);
       try {
@@ -74,7 +74,7 @@ class MirrorMap<Value> extends Map<string, Value> implements Mirror<Value> {
       } catch (error) {
         // Keeping the previous value would make this process disagree with one that starts later.
         map.delete(key);
-        warnOnce(`a mirror omits a key: ${messageOf(error)}`);
+        log.warnOnce(`a mirror omits a key: ${messageOf(error)}`);
       }
     };
     return {

@@ -4,7 +4,6 @@ import { JOBS_PREFIX } from "../../protocol/index.js";
 import { describeValue, hasCode, invalid, messageOf, StoreError, withNeededPrefix } from "../errors.js";
 import { checkTtl, DEFAULT_TTL_MS } from "../lease.js";
 import { link } from "../signals.js";
-import { warnOnce } from "../warnings.js";
 import type { LockContext } from "./context.js";
 import { latestTick, parseTicks } from "./cron.js";
 import { type Job, type JobRun, readRecord, runTick } from "./job-run.js";
@@ -89,7 +88,7 @@ async function runTimer(context: LockContext, job: Job, start: number, catchUp: 
       // Calls warns about a long outage.
       const isExpected = signal.aborted || hasCode(error, "lost") || (error instanceof StoreError && error.retry === "now");
       const reason = withNeededPrefix(error, "it", JOBS_PREFIX + name);
-      if (!isExpected) warnOnce(`job "${name}" cannot start, still retrying: ${messageOf(reason)}`);
+      if (!isExpected) calls.log.warnOnce(`job "${name}" cannot start, still retrying: ${messageOf(reason)}`);
       await calls.pause(RETRY_MS, signal);
     }
   }

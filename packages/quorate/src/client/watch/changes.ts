@@ -7,7 +7,6 @@ import { hasCode } from "../errors.js";
 import { type KeyRange, keyText } from "../keys.js";
 import { currentHeader } from "../kv.js";
 import { LockKeyFilter, type LockKeyOptions, omitsLockKeys } from "../lock-keys.js";
-import { warnOnce } from "../warnings.js";
 import type { WatchStart } from "./watcher.js";
 import type { Watches } from "./watches.js";
 
@@ -95,6 +94,9 @@ async function* currentEntries<Value>(
 async function startAfter(calls: Calls, after: unknown, signal: AbortSignal | undefined): Promise<WatchStart> {
   const revision = Number(after);
   if (Number.isSafeInteger(revision) && revision >= 0) return { revision };
-  warnOnce(`watch was given after: ${String(after)}, which is not a revision, so it starts at the current revision`, "after");
+  calls.log.warnOnce(
+    `watch was given after: ${String(after)}, which is not a revision, so it starts at the current revision`,
+    "after",
+  );
   return currentHeader(calls, { signal, timeoutMs: Number.POSITIVE_INFINITY });
 }

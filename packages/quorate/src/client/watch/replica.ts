@@ -4,7 +4,6 @@ import type { Calls } from "../calls.js";
 import { type PageOptions, readPages } from "../entries.js";
 import { hasCode, isRefusal, messageOf } from "../errors.js";
 import { type KeyRange, keyText } from "../keys.js";
-import { warnOnce } from "../warnings.js";
 import type { WatchEvent } from "./messages.js";
 import type { Watches } from "./watches.js";
 
@@ -62,7 +61,7 @@ export async function replicate(
     } catch (error) {
       if (hasCode(error, "compacted")) continue;
       if (isRefusal(error))
-        warnOnce(`cannot follow the keys at "${keyText(range.key)}", retrying every second: ${messageOf(error)}`);
+        calls.log.warnOnce(`cannot follow the keys at "${keyText(range.key)}", retrying every second: ${messageOf(error)}`);
       await calls.pause(RETRY_MS, signal, watches.isBackground);
     }
   }

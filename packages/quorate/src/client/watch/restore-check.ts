@@ -6,7 +6,7 @@
  */
 import type { Calls } from "../calls.js";
 import { currentHeader } from "../kv.js";
-import { warnOnce } from "../warnings.js";
+import type { Log } from "../log.js";
 import type { Watcher } from "./watcher.js";
 
 const RETRY_MS = 1000;
@@ -44,7 +44,7 @@ export class RestoreCheck {
         if (header === null) this.#suspects.add(watcher);
         else if (header.revision < reached)
           watcher.historyReplaced(`its revision went back from ${reached} to ${header.revision}`);
-        else if (header.revision < after) warnAboutFutureStart(after, header.revision);
+        else if (header.revision < after) warnAboutFutureStart(this.#calls.log, after, header.revision);
       }
       if (header === null) await this.#calls.pause(RETRY_MS, undefined, true);
     }
@@ -53,8 +53,8 @@ export class RestoreCheck {
 }
 
 /** Not an error, because a program may deliberately wait for a future revision. */
-function warnAboutFutureStart(after: number, current: number): void {
-  warnOnce(
+function warnAboutFutureStart(log: Log, after: number, current: number): void {
+  log.warnOnce(
     `a watch starts after revision ${after}, but the cluster is only at revision ${current}, so the watch reports nothing until then. ` +
       "If the cluster was restored from a backup, start a new watch without `after`",
     "future watch",

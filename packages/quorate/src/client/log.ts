@@ -1,0 +1,80 @@
+/** Where a store reports what it cannot throw: to the application's logger if there is one, and otherwise as process warnings. */
+import { inspect } from "node:util";
+import { messageOf } from "./errors.js";
+
+/** The part of pino's interface that the store uses. `console` fits too. */
+export interface Logger {
+  debug(fields: object, message: string): void;
+  info(fields: object, message: string): void;
+  warn(fields: object, message: string): void;
+  error(fields: object, message: string): void;
+}
+
+export type LogLevel = keyof Logger;
+
+/** None of its functions throws. */
+export interface Log {
+  /** For events that are not worth a process warning. Null if the application has passed no logger. */
+  readonly logger: Logger | null;
+  readonly warn: (message: string, fields?: object) => void;
+  /** Warns once for each `topic`. Misuse that earlier releases accepted is reported this way, so that those programs still run. */
+  readonly warnOnce: (message: string, topic?: string) => void;
+  /** Reports an error of the application's own code that no caller can receive. */
+  readonly failure: (message: string, error: unknown, fields: object) => void;
+}
+
+const LEVELS = ["debug", "info", "warn", "error"] as const;
+/** Bounds the set of reported topics, which could otherwise grow without limit because some messages contain a key. */
+const MAX_REMEMBERED = 1000;
+const WARNING_NAME = "QuorateWarning";
+
+function emitWarning(message: string): void {
+  process.emitWarning(message, WARNING_NAME);
+}
+
+export function createLogger(write: (level: LogLevel, fields: object, message: string) => void): Logger {
+  const at = (level: LogLevel) => (fields: object, message: string) => write(level, fields, message);
+  return { debug: at("debug"), info: at("info"), warn: at("warn"), error: at("error") };
+}
+
+/** `fallback` receives the warnings if there is no logger. */
+export function createLog(logger: Logger | null, fallback = emitWarning): Log {
+  const reported = new Set<string>();
+  const warn: Log["warn"] = (message, fields = {}) => (logger === null ? fallback(message) : logger.warn(fields, message));
+  return {
+    logger,
+    warn,
+    warnOnce(message, topic = message) {
+      if (reported.has(topic) || reported.size >= MAX_REMEMBERED) return;
+      reported.add(topic);
+      warn(message);
+    },
+    failure(message, error, fields) {
+      const text = `${message}: ${messageOf(error)}`;
+      // pino serializes the field `err` with its stack and causes. Node.js prints a warning's `detail`, but not its `cause`.
+      if (logger !== null) logger.error({ ...fields, err: error }, text);
+      else process.emitWarning(Object.assign(new Error(text, { cause: error }), { name: WARNING_NAME, detail: inspect(error) }));
+    },
+  };
+}
+
+/** Shared by all stores without a logger, so that they do not repeat each other's warnings. */
+export const PROCESS_LOG = createLog(null);
+
+/** Reads the option `logger`. */
+export function logOf(given: Logger | undefined): Log {
+  if (given === undefined || given === null) return PROCESS_LOG;
+  if (LEVELS.some((level) => typeof given[level] !== "function")) {
+    const remedy = `pass an object with the methods ${LEVELS.join(", ")}`;
+    emitWarning(`logger is ${inspect(given, { depth: 0 })}, so it is ignored: ${remedy}`);
+    return PROCESS_LOG;
+  }
+  const logger = createLogger((level, fields, message) => {
+    try {
+      given[level](fields, message);
+    } catch (error) {
+      emitWarning(`the logger threw ${String(error)} while logging: ${message}`);
+    }
+  });
+  return createLog(logger);
+}

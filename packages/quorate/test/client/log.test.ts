@@ -1,0 +1,36 @@
+/** A store with a logger reports everything through it. */
+import { connect, type Lease } from "quorate";
+import { expect, test, vi } from "vitest";
+import { PROCESS_LOG } from "../../src/client/log.js";
+import { mockServer, succeed } from "./mock-server.js";
+import { collectWarnings, recordingLogger } from "./warnings.js";
+
+test("warnings about options and arguments go to the logger, once per store", async () => {
+  const warnings = collectWarnings();
+  const { address } = await mockServer(succeed);
+  for (const logger of [recordingLogger(), recordingLogger()]) {
+    await using store = connect({ endpoints: `http://${address}`, tls: {}, auth: { user: "", password: "" }, logger });
+    for (let repetition = 0; repetition < 2; repetition += 1) {
+      await store.get("a", { timeout: 1 } as object);
+      await store.put("a", "", { ttlMs: -1 });
+      await store.put("a", "", { lease: {} as Lease });
+      await store.transact((transaction) => transaction.list("a/", { limit: -1 }));
+    }
+    const topics = ["auth option", "without TLS", '"timeout"', "ttlMs is -1", "lease is ignored", "limit is -1"];
+    expect(logger.lines).toMatchObject(topics.map((topic) => ({ level: "warn", message: expect.stringContaining(topic) })));
+  }
+  expect(warnings).toEqual([]);
+});
+
+test("without a logger, a failure becomes a process warning that keeps its cause", () => {
+  const emitted = vi.spyOn(process, "emitWarning").mockImplementationOnce(() => undefined);
+  const error = new Error("no paper", { cause: new Error("tray 2 is empty") });
+  PROCESS_LOG.failure("printing failed", error, {});
+  expect(emitted.mock.lastCall?.[0]).toMatchObject({
+    name: "QuorateWarning",
+    message: "printing failed: no paper",
+    cause: error,
+    detail: expect.stringContaining("tray 2 is empty"),
+  });
+  emitted.mockRestore();
+});
