@@ -149,7 +149,8 @@ export function restoreDirectory<Machine extends StateMachine>(
 
 /**
  * Creates the data directory of one member of a new cluster, whose initial state is that of the in-memory state machine that
- * `load` returns. Call it once for each member, with equal states. Members whose states differ do not count each other as members.
+ * `load` returns. Call it once for each member, with equal states. The cluster forms when all members are running and their
+ * states are equal. A member that is imported again is a new node, which that cluster rejects.
  */
 export function importDirectory(
   directory: string,
@@ -157,7 +158,7 @@ export function importDirectory(
   load: () => Promise<StateMachine>,
   options: ProgressOptions = {},
 ): Promise<NewClusterMade> {
-  const ports = { clock: createClock(), random: createRandom(), importedAtMs: Date.now() };
+  const ports = { clock: createClock(), random: createRandom() };
   const target = observed(createDisk(directory), options);
   return promised(() => importState(target, ports, member, () => awaited(load), options.onProgress));
 }

@@ -1,6 +1,6 @@
 /** `quorate import` and `quorate export` as real processes, without etcd. */
 import { once } from "node:events";
-import { mkdirSync, readdirSync, readFileSync, statSync, watch, writeFileSync } from "node:fs";
+import { mkdirSync, readdirSync, readFileSync, rmSync, statSync, watch, writeFileSync } from "node:fs";
 import { type AddressInfo, createServer } from "node:net";
 import { join } from "node:path";
 import { gzipSync } from "node:zlib";
@@ -47,12 +47,11 @@ beforeAll(async () => {
 
 afterAll(() => processes.endAll());
 
-test("members that were imported separately form one cluster, and a member with other data is kept out", async () => {
+test("members that were imported separately form one cluster, once all have the same data", async () => {
   const cluster = await Cluster.plan(processes, 3);
   const [first, second, stranger] = cluster.members as [Member, Member, Member];
-  const serve = async (member: Member): Promise<void> => {
+  const serve = async (member: Member, file: string): Promise<void> => {
     const { name, directory, clientUrl } = member;
-    const file = input(member === stranger ? "other.db" : "good.db");
     const out = await run(
       processes,
       QUORATE,
@@ -65,7 +64,12 @@ test("members that were imported separately form one cluster, and a member with 
     const printed = /^ {2}quorate (serve .*)$/m.exec(out)?.[1]?.split(" ") ?? [];
     cluster.children.set(member, start(processes, QUORATE, ...printed, `--client-listen=${new URL(clientUrl).host}`));
   };
-  await Promise.all(cluster.members.map(serve));
+  await Promise.all(cluster.members.map((member) => serve(member, input(member === stranger ? "other.db" : "good.db"))));
+  await cluster.children.get(first)?.waitForLine((line) => line.includes("m2 was not imported like this node"), "a warning");
+
+  await cluster.kill(stranger);
+  rmSync(stranger.directory, { recursive: true });
+  await serve(stranger, input("good.db"));
   const get = async (member: Member, key: string) => {
     using client = await cluster.client(member);
     return await client.rpc(KV.method.range, { key: Buffer.from(key) });
@@ -74,15 +78,8 @@ test("members that were imported separately form one cluster, and a member with 
     async () => (await get(first, "leased").catch(() => null))?.count === 0n,
     () => "the imported lease to expire",
   );
-  expect(Buffer.from((await get(second, "k0")).kvs[0]?.value ?? []).toString()).toBe("imported");
-  await cluster.children
-    .get(first)
-    ?.waitForLine((line) => line.includes("m2 is recorded with another data directory"), "a warning");
-
-  // If the stranger counted, the leader would have a quorum with it.
-  await cluster.kill(second);
-  const put = quorate("put", "k", "v", `--endpoints=${first.clientUrl},${stranger.clientUrl}`, "--timeout-ms=1500");
-  expect(await put).toMatchObject({ code: 1 });
+  for (const member of [second, stranger])
+    expect(Buffer.from((await get(member, "k0")).kvs[0]?.value ?? []).toString()).toBe("imported");
   await cluster.stop();
 });
 

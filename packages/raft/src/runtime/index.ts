@@ -46,6 +46,7 @@ export { type NodeStorage, openStorage, type StorageOptions } from "./process/da
 export type { FounderRecord, FoundingNotice } from "./process/founding.js";
 export { GroupHost, type HostedGroup } from "./process/group-host.js";
 export { NodeHost, openHost } from "./process/host.js";
+export { awaitsFounders } from "./process/imported.js";
 export { call, perform, runTask, type Task } from "./task.js";
 
 /** @deprecated Use `createNodeApi`. */

@@ -6,7 +6,7 @@ import { readFileSync, renameSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { isDeepStrictEqual } from "node:util";
 import { askClusterId, inspectDirectory, type ScannedDirectory } from "@quorate/raft";
-import { clusterIdOf, hexadecimal } from "@quorate/raft/runtime";
+import { awaitsFounders, clusterIdOf, hexadecimal } from "@quorate/raft/runtime";
 import { z } from "zod";
 import { PEER_AUTO_TLS_KEY } from "../../server/index.js";
 import type { Member } from "../values.js";
@@ -100,6 +100,7 @@ async function restarted(given: GivenFlags, settings: EtcdSettings, found: Scann
   if (record !== null) return { ...common, cluster: record.cluster };
 
   // Another command wrote the directory: import, restore, recover or serve.
+  if (configuration !== undefined && awaitsFounders(configuration)) return { ...common, cluster: logged ?? [] };
   const hasStarted = found.hardState.currentTerm > 0;
   if (hasStarted && identity.joined === null && identity.founders.length === 0)
     return { ...common, cluster: [{ name: identity.name, address: peerAddress }] };

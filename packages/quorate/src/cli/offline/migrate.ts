@@ -79,7 +79,11 @@ function nextSteps({ name, cluster, token, directory }: ImportCommand): readonly
   const members = cluster.map((member) => `${member.name}=${member.address}`).join(",");
   const line = (...words: readonly string[]): string => `  quorate ${words.map(shellWord).join(" ")}`;
   return [
-    ...(others.length === 0 ? [] : [`import the same file for ${others.join(", ")}, with the same members and token`]),
+    ...(others.length === 0
+      ? []
+      : [
+          `import the same file for ${others.join(", ")}, with the same members and token; the cluster forms once all of them run`,
+        ]),
     "start this member with one of these commands, adding your listen addresses and TLS flags:",
     line("etcd", "--name", name, "--data-dir", directory),
     line("serve", "--name", name, "--cluster", members, "--cluster-token", token, "--data", directory),

@@ -5,6 +5,7 @@
  */
 import { InvariantViolation } from "../../core/invariants.js";
 import type { Configuration } from "../../core/membership/configuration.js";
+import type { SnapshotMetadata } from "../../core/output.js";
 import { Raft } from "../../core/raft.js";
 import type { RaftStart } from "../../core/start.js";
 import type { MemberId } from "../../core/types.js";
@@ -194,13 +195,16 @@ export class Group<Machine extends StateMachine = StateMachine> {
     this.close(() => opened?.(asDataDirectoryError(error)));
   }
 
-  /** @internal Starts the core. `founding` is the configuration to use if no snapshot provides one. */
-  start(founding: Configuration): void {
+  /**
+   * @internal Starts the core. `founding` is the configuration to use if no snapshot provides one. `snapshot` is a newer snapshot
+   * of the state that was loaded.
+   */
+  start(founding: Configuration, snapshot?: SnapshotMetadata): void {
     const { storage } = this;
     const loaded = this.#loaded;
     if (storage === null || loaded === null || this.#started !== null) return;
     this.#loaded = null;
-    const started = startGroup(this, storage, loaded, founding);
+    const started = startGroup(this, storage, { ...loaded, snapshot: snapshot ?? loaded.snapshot }, founding);
     this.#started = started;
     this.#state = "running";
     started.notes.look();

@@ -1,13 +1,14 @@
 /**
  * Determines whether this node was ever a member, and whether it has been removed. Compaction can erase both facts from its log.
- * The node therefore records its membership on disk, and trusts any member that reports its removal.
+ * The node therefore records its membership on disk, and relies on other members to report its removal.
  */
 import type { Raft } from "../../core/raft.js";
 import type { Index, MemberId } from "../../core/types.js";
+import { memberName } from "../member-id.js";
 import type { NodeStorage } from "../process/data-directory.js";
 import type { Group } from "./group.js";
 
-/** The index of an imported cluster's first configuration. In a bootstrapped cluster, it holds the first leader's no-op. */
+/** The index of an imported snapshot's configuration. In a bootstrapped cluster, it holds the first leader's no-op. */
 const IMPORTED_AT = 1;
 
 export class RemovalDetection {
@@ -15,6 +16,8 @@ export class RemovalDetection {
   readonly #raft: Raft;
   readonly #storage: NodeStorage;
   #takenInAt: Index | null;
+  /** The last node whose report was disregarded. A node repeats its report with every pre-vote. */
+  #disregarded: MemberId | null = null;
 
   constructor(group: Group, raft: Raft, storage: NodeStorage) {
     this.#group = group;
@@ -52,7 +55,6 @@ export class RemovalDetection {
   /** Handles a peer's report that a committed configuration excludes this node. Returns true if the node was removed. */
   isRemovedBy(reporter: MemberId, configurationIndex: Index): boolean {
     const raft = this.#raft;
-    if (this.#isFromOtherData(reporter, configurationIndex)) return false;
     // The node may have crashed just before stopping, and its log may no longer show that it was a member. Or its log may have
     // lost the entry that added it, which the reporting member does not yet know to be committed.
     const isForgotten =
@@ -60,17 +62,33 @@ export class RemovalDetection {
       !raft.configuration.members.some(({ id }) => id === raft.id) &&
       configurationIndex >= raft.configurationIndex &&
       configurationIndex > (this.memberAt ?? Number.POSITIVE_INFINITY);
-    return isForgotten || raft.isLeftOutBy(configurationIndex);
+    if (!isForgotten && !raft.isLeftOutBy(configurationIndex)) return false;
+    if (this.#isCredible(reporter, configurationIndex)) return true;
+    this.#warnOfStranger(reporter);
+    return false;
   }
 
   /**
-   * An import keeps the cluster ID if the names and the token are the same (../offline/migrate.ts), so a node with other data can
-   * connect. Believing it would stop the members that were imported correctly.
+   * A cluster that is imported or bootstrapped with the names and the token of an earlier one has the same ID, so the members of
+   * the earlier cluster can connect, and their configurations exclude this node. Believing them could stop a whole healthy cluster.
    */
-  #isFromOtherData(reporter: MemberId, configurationIndex: Index): boolean {
-    const { memberAt, configuration } = this.#raft;
-    if (configuration.members.some(({ id }) => id === reporter)) return false;
+  #isCredible(reporter: MemberId, configurationIndex: Index): boolean {
+    const { memberAt, configuration, id } = this.#raft;
+    const isListed = (member: MemberId): boolean => configuration.members.some((each) => each.id === member);
+    if (isListed(reporter)) return true;
+    // A member with peers waits to hear it from one of them. If it was removed and they are all gone, it can do no harm without
+    // them. A node that may return is not stopped by a report, and needs it in order to join again.
+    const hasPeers = isListed(id) && configuration.members.length > 1;
+    if (hasPeers && !this.#group.mayReturn) return false;
     // One cluster cannot commit two configurations at one index, but the cluster that an import replaces may be at any index.
-    return configurationIndex === memberAt || memberAt === IMPORTED_AT;
+    return configurationIndex !== memberAt && memberAt !== IMPORTED_AT;
+  }
+
+  #warnOfStranger(reporter: MemberId): void {
+    if (this.#disregarded === reporter) return;
+    this.#disregarded = reporter;
+    this.#group.warning(
+      `${memberName(reporter)} reports that this node is not a member, but is not a member that this node knows, so the report is ignored. If it is left over from an earlier cluster with the same token, stop it. If this node was removed, stop it and delete its data directory`,
+    );
   }
 }

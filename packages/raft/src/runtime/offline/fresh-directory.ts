@@ -8,7 +8,9 @@
 import { type Configuration, NO_CONFIGURATION } from "../../core/membership/configuration.js";
 import { encodeConfiguration } from "../../core/membership/configuration-codec.js";
 import { type Entry, type LogPosition, NO_POSITION, type Term } from "../../core/types.js";
+import type { Founder } from "../api/node-options.js";
 import type { SnapshotPiece } from "../group/machine-host.js";
+import { placeholderId } from "../group/membership.js";
 import { BodyWriter } from "../group/snapshots/snapshot-body.js";
 import { SNAPSHOT_FOLDER } from "../group/snapshots/snapshot-file.js";
 import { openSnapshots } from "../group/snapshots/snapshot-store.js";
@@ -21,7 +23,6 @@ import { LOG_FOLDER } from "../log/segment.js";
 import { memberId } from "../member-id.js";
 import type { Clock, Disk } from "../ports.js";
 import { BLOCK_PATH, blockUnfinished, readBlock, removeBlock } from "../process/block.js";
-import type { FounderRecord } from "../process/founding.js";
 import { writeIdentity } from "../process/identity.js";
 import { call, perform, type Task } from "../task.js";
 import type { NewCluster } from "./brought.js";
@@ -42,8 +43,6 @@ export interface BroughtState {
   readonly term: Term;
   /** The state after the last entry, as changed by rewrite.ts. It is written instead of `snapshot` and `entries`. */
   readonly replacement?: Iterator<SnapshotPiece>;
-  /** A lower bound for the member's current term. It does not affect the terms of the entries. */
-  readonly minCurrentTerm?: Term;
 }
 
 type BroughtSnapshot = NonNullable<BroughtState["snapshot"]>;
@@ -71,9 +70,11 @@ function* checkFresh(disk: Disk): Task<void> {
   );
 }
 
-/** The member that a directory is created for, and the other voters of its cluster, if there are any. */
-export type FirstMember = Owner &
-  Pick<NewCluster, "address"> & { readonly others?: readonly (FounderRecord & Pick<NewCluster, "address">)[] };
+/** The member that a directory is created for. */
+export interface FirstMember extends Owner, Pick<NewCluster, "address"> {
+  /** All initial members, if there are several. Their IDs are unknown until they meet (../process/imported.ts). */
+  readonly founders?: readonly Founder[];
+}
 
 /**
  * Writes the directory and returns the last position of its log. The caller holds the lock. `beforeItCounts` runs when all data
@@ -106,12 +107,13 @@ export function* makeFresh(
 function* writeState(
   disk: Disk,
   clock: Clock,
-  { address, others = [], ...owner }: FirstMember,
+  { address, founders, ...owner }: FirstMember,
   state: BroughtState,
 ): Task<LogPosition> {
-  const members = [{ ...owner, address }, ...others]
-    .map((each) => ({ id: memberId(each.name, each.incarnation), name: each.name, address: each.address }))
-    .sort((one, other) => (one.id < other.id ? -1 : 1));
+  const members = founders?.map((each) => ({ id: placeholderId(each.name), name: each.name, address: each.address })) ?? [
+    { id: memberId(owner.name, owner.incarnation), name: owner.name, address },
+  ];
+  members.sort((one, other) => (one.id < other.id ? -1 : 1));
   const configuration: Configuration = { ...NO_CONFIGURATION, voters: members.map(({ id }) => id), members };
   const term = state.term + 1;
   const end: Entry = { index: state.last.index + 1, term, type: "configuration", data: encodeConfiguration(configuration) };
@@ -119,9 +121,8 @@ function* writeState(
   const snapshot = replacement === undefined ? state.snapshot : snapshotOf(replacement, end, configuration);
   if (snapshot !== null) yield* writeSnapshot(disk, owner, snapshot);
   const entries = replacement === undefined ? [...state.entries, end] : [];
-  yield* writeLog(disk, clock, owner, snapshot?.position ?? null, entries, state.minCurrentTerm ?? 0);
-  const founders = others.map(({ name, incarnation }) => ({ name, incarnation }));
-  yield* writeIdentity(disk, { ...owner, boot: 1, founders, joined: null });
+  yield* writeLog(disk, clock, owner, snapshot?.position ?? null, entries);
+  yield* writeIdentity(disk, { ...owner, boot: 1, founders: [], joined: null });
   return end;
 }
 
@@ -180,20 +181,13 @@ function* writeSnapshot(disk: Disk, owner: Owner, { position, body }: BroughtSna
 }
 
 /** Writes the entries as committed. `start` is the position of the snapshot that they follow. */
-function* writeLog(
-  disk: Disk,
-  clock: Clock,
-  owner: Owner,
-  start: LogPosition | null,
-  entries: readonly Entry[],
-  minCurrentTerm: Term,
-): Task<void> {
+function* writeLog(disk: Disk, clock: Clock, owner: Owner, start: LogPosition | null, entries: readonly Entry[]): Task<void> {
   const { log } = yield* openLog({ disk, clock, owner, segmentBytes: SEGMENT_BYTES });
   const { index, term } = entries.at(-1) ?? start ?? NO_POSITION;
   try {
     yield* perform((done) => {
       const group = log.forGroup(GROUP, { onDurable: () => done(null), onError: (error) => done(error) });
-      const hardState = { currentTerm: Math.max(term, minCurrentTerm), votedFor: null, commitIndex: index };
+      const hardState = { currentTerm: term, votedFor: null, commitIndex: index };
       const logStart = start === null ? null : { position: start, keepSuffix: false };
       group.append({ ticket: 1, hardState, hardStateChanged: true, logStart, entries });
     });

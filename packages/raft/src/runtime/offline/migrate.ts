@@ -10,6 +10,7 @@ import { SessionTable } from "../group/sessions/table.js";
 import { hash128 } from "../hash128.js";
 import { newIncarnation } from "../member-id.js";
 import type { Clock, Disk, Ports } from "../ports.js";
+import { importedIncarnation } from "../process/imported.js";
 import { perform, type Task } from "../task.js";
 import { type BackupOptions, type DirectoryBackup, stateInBackup, stateInDirectory } from "./backup.js";
 import type { NewClusterMade } from "./brought.js";
@@ -48,18 +49,11 @@ export function* loadDirectory<Machine extends StateMachine>(
 /**
  * Creates a member's directory with the loaded state as its first snapshot.
  *
- * The members are imported separately, but each snapshot must list the incarnations of all of them. The incarnations are therefore
- * derived from the state and the cluster's description. A member that was imported from different data gets an incarnation that
- * the others do not list, so it never counts toward their quorum. Without that, two logs would match at index 1 although their
- * states differ. The price is that importing a member again is a disk rollback (docs/internals/disk-faults.md).
- *
- * Two imports of the same data also have the same members, so they must not use the same terms: the log of a member that is left
- * over from the first would match different entries of the second. The current term therefore starts at `importedAtMs`, the time
- * of day, which advances much faster than terms do. That also keeps a member that is imported again from voting twice in a term.
+ * Several members are imported separately, and form their cluster when they first meet (../process/imported.ts).
  */
 export function* importState(
   target: Disk,
-  { clock, random, importedAtMs }: Pick<Ports, "clock" | "random"> & { readonly importedAtMs: number },
+  { clock, random }: Pick<Ports, "clock" | "random">,
   member: InitialMember,
   load: () => Task<StateMachine>,
   onProgress: (progress: OfflineProgress) => void = () => undefined,
@@ -72,19 +66,18 @@ export function* importState(
       throw new Refusal("the state machine has durable storage: only an in-memory state machine can be imported");
     const host = new MachineHost(machine, new SessionTable());
     const report = (bytes: number): void => onProgress({ activity: "hashing", path: target.location, bytes, totalBytes: null });
-    const seed = cluster.length === 1 ? null : yield* fingerprint(host, member, clock, report);
-    const incarnationOf = (of: string): bigint => (seed === null ? newIncarnation(random) : derivedIncarnation(seed, of));
+    const isAlone = cluster.length === 1;
+    const incarnation = isAlone
+      ? newIncarnation(random)
+      : importedIncarnation(yield* fingerprint(host, member, clock, report), random);
     const clusterId = clusterIdOf(
       cluster.map((each) => each.name),
       token,
     );
-    const owner = { clusterId, name, incarnation: incarnationOf(name) };
-    const others = cluster
-      .filter((each) => each.name !== name)
-      .map((each) => ({ ...each, incarnation: incarnationOf(each.name) }));
-    const minCurrentTerm = seed === null ? 0 : importedAtMs;
-    const state = { snapshot: null, entries: [], last: NO_POSITION, term: 0, replacement: host.freeze(), minCurrentTerm };
-    return { ...owner, end: yield* makeFresh(target, clock, { ...owner, address, others }, state) };
+    const owner = { clusterId, name, incarnation };
+    const first = { ...owner, address, ...(!isAlone && { founders: cluster }) };
+    const state = { snapshot: null, entries: [], last: NO_POSITION, term: 0, replacement: host.freeze() };
+    return { ...owner, end: yield* makeFresh(target, clock, first, state) };
   });
 }
 
@@ -106,7 +99,7 @@ function* fingerprint(
   { cluster, token }: InitialMember,
   clock: Clock,
   report: (bytes: number) => void,
-): Task<Uint8Array> {
+): Task<number> {
   const hashes = new ByteWriter();
   hashes.raw(
     clusterIdOf(
@@ -122,12 +115,5 @@ function* fingerprint(
     report(bytes);
     yield* perform((done) => clock.setImmediate(() => done(null)));
   }
-  return hash128(hashes.finish());
-}
-
-function derivedIncarnation(seed: Uint8Array, name: string): bigint {
-  const writer = new ByteWriter();
-  writer.raw(seed);
-  writer.text(name);
-  return new ByteReader(hash128(writer.finish())).big64();
+  return new ByteReader(hash128(hashes.finish())).u32();
 }

@@ -3,11 +3,12 @@
  * name. It participates only once all founders have reported identical records, which become configuration 0. All founders must
  * therefore be up at the same time once, and a founder that loses its disk can never rejoin unnoticed under its old name.
  *
- * A node whose term is above 0 has completed bootstrap.
+ * A node whose term is above 0 has completed bootstrap, unless it was just imported (imported.ts).
  */
 import { type Configuration, NO_CONFIGURATION } from "../../core/membership/configuration.js";
 import type { Founder } from "../api/node-options.js";
 import { memberId } from "../member-id.js";
+import { isSameImport } from "./imported.js";
 
 /** A founder that this node has heard of, with its incarnation. */
 export interface FounderRecord {
@@ -23,21 +24,21 @@ export interface FoundingNotice {
   readonly founded: boolean;
 }
 
-const IF_IMPORTED = "If the members were just imported, their snapshots, member lists or options differed";
-
 export class Founding {
   /** The names of the other founders. */
   readonly #others: readonly string[];
   readonly #own: FounderRecord;
+  readonly #isImported: boolean;
   readonly #records = new Map<string, bigint>();
   /** The latest notice of each other founder. */
   readonly #notices = new Map<string, FoundingNotice>();
   /** The conflicting incarnation that has already been reported for each name, to avoid repeating the warning. */
   readonly #said = new Map<string, bigint>();
 
-  constructor(founders: readonly Founder[], own: FounderRecord, recorded: readonly FounderRecord[]) {
+  constructor(founders: readonly Founder[], own: FounderRecord, recorded: readonly FounderRecord[], isImported = false) {
     this.#others = founders.map(({ name }) => name).filter((name) => name !== own.name);
     this.#own = own;
+    this.#isImported = isImported;
     for (const { name, incarnation } of [...recorded, own]) this.#records.set(name, incarnation);
   }
 
@@ -65,11 +66,16 @@ export class Founding {
   heard(name: string, incarnation: bigint): "nothing" | "record" | { readonly refused: string } {
     if (!this.#others.includes(name)) return "nothing";
     const known = this.#records.get(name);
-    if (known === undefined) return "record";
+    const hasSameState = !this.#isImported || isSameImport(incarnation, this.#own.incarnation);
+    if (known === undefined && hasSameState) return "record";
     if (known === incarnation || this.#said.get(name) === incarnation) return "nothing";
     this.#said.set(name, incarnation);
+    if (known === undefined)
+      return {
+        refused: `initial member ${name} was not imported like this node: the snapshot, the member list, the options or the version of Quorate differed, or it was started without an import. Stop the member that differs, delete its directory, and import it like the others`,
+      };
     return {
-      refused: `initial member ${name} is recorded with another data directory: its disk was lost or replaced. Remove it from the cluster and add it again as a new member, or delete the data of all initial members and bootstrap a new cluster. ${IF_IMPORTED}`,
+      refused: `initial member ${name} is recorded with another data directory: its disk was lost or replaced. Remove it from the cluster and add it again as a new member, with an empty directory; or delete the data of all initial members and bootstrap or import a new cluster`,
     };
   }
 
@@ -86,7 +92,7 @@ export class Founding {
     const recorded = notice.records.find((record) => record.name === own.name)?.incarnation;
     if (recorded === undefined || recorded === own.incarnation || this.#said.has(own.name)) return null;
     this.#said.set(own.name, recorded);
-    return `${name} has recorded this node with another data directory: its disk was lost or replaced, and it can't take part. Remove ${own.name} from the cluster, start it as a joining member with an empty directory, and add it again; or delete the data of all initial members and bootstrap a new cluster. ${IF_IMPORTED}`;
+    return `${name} has recorded this node with another data directory: its disk was lost or replaced, and it can't take part. Remove ${own.name} from the cluster, start it as a joining member with an empty directory, and add it again; or delete the data of all initial members and bootstrap or import a new cluster`;
   }
 }
 

@@ -4,23 +4,26 @@
  * cluster's bootstrap and, if there are multiple groups, holds the group list (group-host.ts).
  */
 import { type Configuration, NO_CONFIGURATION } from "../../core/membership/configuration.js";
+import type { SnapshotMetadata } from "../../core/output.js";
 import type { Raft } from "../../core/raft.js";
 import type { MemberId, Micros } from "../../core/types.js";
 import { RaftError } from "../api/errors.js";
 import { invalid } from "../api/given-options.js";
 import type { NodeOptions } from "../api/options.js";
 import { isEveryAddress, unreachableIn } from "../api/reachable-address.js";
+import type { StateMachine } from "../api/state-machine.js";
 import { clusterIdOf, fromHexadecimal, hexadecimal } from "../cluster-id.js";
 import type { Group } from "../group/group.js";
 import type { LoadedState } from "../group/state-loader.js";
 import { GROUP, type RecoveredGroup } from "../log/group-log.js";
 import { memberId, memberOf } from "../member-id.js";
 import type { Channel, Clock, Hello, PeerAddress, PeerHello, Ports, Random, TransportHandler } from "../ports.js";
-import type { Task } from "../task.js";
+import { runTask, type Task } from "../task.js";
 import { isRequestToLeader } from "../wire/messages.js";
 import { decodePayload, encodeNote } from "../wire/payload.js";
 import { type Directory, type NodeStorage, openDirectory, type StoredGroup } from "./data-directory.js";
 import { type FounderRecord, Founding, foundingConfiguration } from "./founding.js";
+import { type ImportedState, isJustImported, storeWithFounders } from "./imported.js";
 import { Peers } from "./peers.js";
 import { SilenceWatch } from "./silence-watch.js";
 
@@ -46,6 +49,8 @@ export class HostProcess implements TransportHandler {
   readonly #groups = new Map<number, Group>();
   readonly #watch: SilenceWatch | null;
   #founding: Founding | null = null;
+  /** Set from the start of a member that was just imported until it has stored the IDs of the other members. */
+  #imported: { readonly state: ImportedState; isStoring: boolean } | null = null;
   #isTransportStarted = false;
   #isFlushing = false;
   /** Counts the reads from the network. */
@@ -161,7 +166,7 @@ export class HostProcess implements TransportHandler {
   }
 
   /** Starts a group whose state has been loaded. It has not sent any message yet. */
-  begin(group: Group, loaded: LoadedState<unknown>): void {
+  begin(group: Group, loaded: LoadedState<StateMachine>): void {
     this.#groups.set(group.number, group);
     if (group.number === GROUP) return this.#beginFirst(group, loaded);
     const { founding } = group;
@@ -178,9 +183,29 @@ export class HostProcess implements TransportHandler {
     });
   }
 
-  #beginFirst(root: Group, { recovered, snapshot }: LoadedState<unknown>): void {
+  #beginFirst(root: Group, loaded: LoadedState<StateMachine>): void {
     const { storage } = root;
     if (storage === null) return;
+    if (isJustImported(loaded)) this.#beginImported(storage, loaded);
+    else this.#beginOrResume(root, storage, loaded);
+    this.peers.renew();
+    this.#isTransportStarted = true;
+    this.#ports.transport.start(this);
+    // A transport that cannot listen calls `failed`, in this turn or a later one.
+    this.clock.setImmediate(() => this.#considerFounding());
+  }
+
+  #beginImported({ location, incarnation, founders }: NodeStorage, state: ImportedState): void {
+    const { id, discovered } = this.options;
+    if (discovered !== undefined)
+      throw new Error(
+        `${location} was imported as one of several members, which have not met yet: start all of them once with the member list of the import, and then switch to discovery`,
+      );
+    this.#founding = new Founding(state.snapshot.configuration.members, { name: id, incarnation }, founders, true);
+    this.#imported = { state, isStoring: false };
+  }
+
+  #beginOrResume(root: Group, storage: NodeStorage, { recovered, snapshot }: LoadedState<unknown>): void {
     const { cluster, id, leases } = this.options;
     const hasLived = recovered.hardState.currentTerm > 0 || snapshot !== null;
     // A node that was created to join never bootstraps. Otherwise a sole founder that was wiped and partly readmitted would form
@@ -198,11 +223,6 @@ export class HostProcess implements TransportHandler {
         );
       root.start(founding ?? NO_CONFIGURATION);
     }
-    this.peers.renew();
-    this.#isTransportStarted = true;
-    this.#ports.transport.start(this);
-    // A transport that cannot listen calls `failed`, in this turn or a later one.
-    this.clock.setImmediate(() => this.#considerFounding());
   }
 
   listening(): void {
@@ -219,15 +239,36 @@ export class HostProcess implements TransportHandler {
     if (founding === null || root === null || root.state === "closed" || root.state === "failed") return;
     const { cluster, id, leases } = this.options;
     if (root.running === null && founding.isComplete) {
-      const configuration = foundingConfiguration(cluster, founding.records, leases);
+      // The addresses in an import are part of its fingerprint, so all imported members store the same configuration.
+      const members = this.#imported?.state.snapshot.configuration.members ?? cluster;
+      const configuration = foundingConfiguration(members, founding.records, leases);
       if (configuration === null) return;
-      root.start(configuration);
-      for (const { name, member } of this.peers.connected) root.connected(name, member);
-      root.publish({ type: "founded", voters: configuration.members.map(({ name }) => name) });
-      this.#notifyFounders();
+      if (this.#imported === null) this.#startFounded(root, configuration);
+      else this.#finishImport(root, configuration);
     }
     if (cluster[0]?.name === id && founding.everyoneFounded && root.running?.raft.currentTerm === 0)
       root.running.driver.tell((raft, now) => raft.campaign(now));
+  }
+
+  #finishImport(root: Group, configuration: Configuration): void {
+    const [imported, files] = [this.#imported, root.storage?.files];
+    if (imported === null || imported.isStoring || files === undefined) return;
+    imported.isStoring = true;
+    runTask(
+      () => storeWithFounders(files, imported.state, configuration),
+      (error, snapshot) => {
+        this.#imported = null;
+        if (snapshot === null) root.fail(`the imported state could not be stored with its members: ${error?.message}`);
+        else if (root.state === "founding") this.#startFounded(root, configuration, snapshot);
+      },
+    );
+  }
+
+  #startFounded(root: Group, configuration: Configuration, snapshot?: SnapshotMetadata): void {
+    root.start(configuration, snapshot);
+    for (const { name, member } of this.peers.connected) root.connected(name, member);
+    root.publish({ type: "founded", voters: configuration.members.map(({ name }) => name) });
+    this.#notifyFounders();
   }
 
   #heardFounder({ name, incarnation, founders }: Hello): void {
@@ -331,7 +372,8 @@ export class HostProcess implements TransportHandler {
     if (decoded.kind === "founding") {
       this.#heardFounder(hello);
       const warning = this.#founding?.noticed(hello.name, decoded.notice) ?? null;
-      if (warning !== null) this.warning(warning);
+      // All founders have recorded a node that is running, so a sender that disagrees is left over from an earlier cluster.
+      if (warning !== null && this.#root?.running === null) this.warning(warning);
       return this.#considerFounding();
     }
     const group = this.#groups.get(decoded.group);

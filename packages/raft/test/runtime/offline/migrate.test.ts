@@ -2,15 +2,10 @@
 import { mkdtempSync, readdirSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { freePorts } from "@quorate/test-support";
 import { afterAll, expect, test } from "vitest";
-import {
-  type InitialMember,
-  importDirectory,
-  inspectDirectory,
-  loadDirectory,
-  type ProgressOptions,
-} from "../../../src/index.js";
-import { memberId } from "../../../src/runtime/member-id.js";
+import { type InitialMember, importDirectory, loadDirectory, openReplica, type ProgressOptions } from "../../../src/index.js";
+import { isSameImport } from "../../../src/runtime/process/imported.js";
 import { Tally } from "../virtual-nodes.js";
 
 const folder = mkdtempSync(join(tmpdir(), "quorate-import-"));
@@ -21,27 +16,28 @@ const CLUSTER = ["a", "b", "c"].map((name) => ({ name, address: `${name}:7000` }
 async function imported(directory: string, count: number, member: Partial<InitialMember>, options?: ProgressOptions) {
   const path = join(folder, directory);
   const load = async (): Promise<Tally> => Object.assign(new Tally(), { count });
-  const { name, incarnation } = await importDirectory(
-    path,
-    { name: "a", cluster: CLUSTER, token: "t", ...member },
-    load,
-    options,
-  );
-  const voters = (await inspectDirectory(path)).configurations.at(-1)?.configuration.voters;
-  return { path, id: memberId(name, incarnation), voters };
+  const { incarnation } = await importDirectory(path, { name: "a", cluster: CLUSTER, token: "t", ...member }, load, options);
+  return { path, incarnation };
 }
 
-test("members list each other only if their states, members and tokens are equal", async () => {
+test("members accept each other only if their states, members and tokens are equal", async () => {
   const [a, b] = [await imported("a", 7, {}), await imported("b", 7, { name: "b" })];
-  expect(a.voters).toEqual([a.id, b.id, expect.stringMatching(/^c#/)]);
-  expect(b.voters).toEqual(a.voters);
+  expect(isSameImport(a.incarnation, b.incarnation)).toBe(true);
   expect((await loadDirectory(b.path, () => new Tally())).machine.count).toBe(7);
   const strangers = await Promise.all([
     imported("other-state", 8, { name: "c" }),
     imported("other-token", 7, { name: "c", token: "u" }),
     imported("other-members", 7, { name: "c", cluster: CLUSTER.slice(1) }),
   ]);
-  for (const { id } of strangers) expect(a.voters).not.toContain(id);
+  for (const { incarnation } of strangers) expect(isSameImport(a.incarnation, incarnation)).toBe(false);
+});
+
+test("a member that has not met the others does not start with discovery", async () => {
+  const { path: directory } = await imported("undiscovered", 7, {});
+  const [port] = await freePorts(1);
+  const address = `127.0.0.1:${port}`;
+  const opening = openReplica({ directory, address, discover: [address], insecure: true, stateMachine: () => new Tally() });
+  await expect(opening.then((replica) => replica.ready)).rejects.toThrow("start all of them once with the member list");
 });
 
 test("an import that is cancelled at any point leaves no file, and can be repeated", async () => {

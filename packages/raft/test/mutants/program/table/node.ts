@@ -82,7 +82,7 @@ export const NODE: readonly Mutant[] = [
     id: "ND12",
     title: "a founder that comes with another data directory is recorded anew",
     file: "runtime/process/founding.ts",
-    find: `if (known === undefined) return "record";`,
+    find: `if (known === undefined && hasSameState) return "record";`,
     replace: `if (known !== incarnation) return "record";`,
     difficulty: "medium",
     kind: "safety",
