@@ -72,6 +72,7 @@ export {
   type MembershipResult,
   type NewMember,
   type NodeEvent,
+  type NodeReadiness,
   type NodeStatus,
   type OpenSessionOptions,
   type PeerStatus,

@@ -71,6 +71,7 @@ export async function openReplica<Machine extends StateMachine>(
   // The transport may be created much later, so its credentials are checked now too.
   validateReplicaOptions(options);
   const settings = checkReplicaOptions(options, defaultReplicaName());
+  for (const warning of settings.warnings) log("warn", warning);
   const ports: ReplicaPorts = {
     clock: createClock(),
     random: createRandom(),

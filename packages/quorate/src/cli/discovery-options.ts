@@ -11,6 +11,7 @@ export interface DiscoveryArgs {
   readonly bootstrap?: boolean;
   readonly voters?: string;
   readonly minVoters?: string;
+  readonly zone?: string;
   readonly replaceAfterMs?: string;
   readonly insecure?: boolean;
 }
@@ -25,6 +26,7 @@ export function addDiscoveryOptions(serve: Command): void {
     .option("--no-bootstrap", "only join an existing cluster, and never form a new one")
     .option("--voters <n>", "how many discovered replicas vote: 1, 3, 5 or 7 (default: 3, or 5 if --expect is at least 5)")
     .option("--min-voters <n>", "replicas that shut down never shrink the voter set below this size (default: 1)")
+    .option("--zone <name>", "this replica's failure domain, such as an availability zone; voters are spread across zones")
     .option("--replace-after-ms <n>", "replace a voter that is unresponsive for this long (default: 10 times --election-ms)")
     .option("--insecure", "allow --discover without a secret or peer certificates; anyone who reaches the peer port can join");
 }
@@ -37,6 +39,7 @@ export function discoverySettings(args: DiscoveryArgs): Partial<DiscoveryOptions
     bootstrap: args.bootstrap === false ? false : undefined,
     voters: whole("--voters", args.voters),
     minVoters: whole("--min-voters", args.minVoters),
+    zone: args.zone,
     replaceAfterMs: whole("--replace-after-ms", args.replaceAfterMs),
     insecure: args.insecure === true ? true : undefined,
   };

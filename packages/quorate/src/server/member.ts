@@ -12,7 +12,7 @@ import {
   type ReplicaOptions,
 } from "@quorate/raft";
 import { FeatureVersion, type KvMachine, raiseFeatureVersionCommand, startRevisionCommand } from "../store/index.js";
-import { obstacleOf, untilCaughtUp } from "./readiness.js";
+import { untilReady } from "./readiness.js";
 
 export interface ServerMember {
   /** Resolves when the node may serve clients. Stays pending if the member fails or closes first, as does `ready`. */
@@ -37,15 +37,11 @@ function forever(): Promise<never> {
 
 export async function openStaticMember(options: RaftNodeOptions<KvMachine>, extras: OpenExtras): Promise<ServerMember> {
   const node = await openRaftNode(options, extras);
-  let hasCaughtUp = false;
-  const ready = untilCaughtUp(node).then(() => {
-    hasCaughtUp = true;
-  });
   return {
     started: Promise.resolve(node),
-    ready,
+    ready: untilReady(node),
     failed: forever(),
-    obstacle: () => obstacleOf(node.status(), hasCaughtUp),
+    obstacle: () => node.readiness().reason,
     alarms: () => [],
     peerAddress: () => "",
     close: () => node.close(),

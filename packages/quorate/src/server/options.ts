@@ -126,6 +126,7 @@ const NAMES: { readonly [Name in keyof ServerOptions]-?: true } = {
   bootstrap: true,
   voters: true,
   minVoters: true,
+  zone: true,
   replaceAfterMs: true,
   insecure: true,
   directory: true,

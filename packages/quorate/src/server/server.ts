@@ -65,7 +65,7 @@ export interface QuorateServer extends AsyncDisposable {
   readonly started: Promise<void>;
   /** Resolves when the member is ready for the first time. Stays pending if the server fails or closes first. */
   readonly ready: Promise<void>;
-  /** A member is ready if it has caught up with its cluster and knows a leader. With `discover`, it must also vote if its vote is needed. */
+  /** A member is ready while calls through it succeed. With `discover`, it must also vote if its vote is needed. */
   readiness(): Readiness;
   /** The conditions that discovery has found and that need an operator, such as a second cluster. */
   alarms(): readonly Alarm[];

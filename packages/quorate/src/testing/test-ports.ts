@@ -42,6 +42,7 @@ function unsynced(disk: Disk): Disk {
     remove: (path, callback) => disk.remove(path, callback),
     syncDirectory: (_path, callback) => later(callback),
     lock: (callback) => disk.lock(callback),
+    checkLock: () => disk.checkLock?.() ?? null,
     unlock: (callback) => disk.unlock(callback),
   };
 }
@@ -54,6 +55,8 @@ function cuttable(transport: Transport, cuts: Cuts): Transport {
       transport.start({
         listening: () => handler.listening(),
         hello: () => handler.hello(),
+        vet: (hello, dialledAt) => handler.vet?.(hello, dialledAt) ?? null,
+        foundToBeCopy: (reason) => handler.foundToBeCopy?.(reason),
         greet: (hello, direction) => handler.greet(hello, direction),
         opened: (peer, channel, hello) => handler.opened(peer, channel, hello),
         closed: (peer, channel, reason, refused) => handler.closed(peer, channel, reason, refused),
@@ -69,6 +72,8 @@ function cuttable(transport: Transport, cuts: Cuts): Transport {
     send: (peer, channel, payload) => cuts.isCutTo(peer) || transport.send(peer, channel, payload),
     flush: () => transport.flush(),
     takeReadActivity: () => transport.takeReadActivity(),
+    identify: (address, callback) =>
+      transport.identify === undefined ? callback("unknown") : transport.identify(address, callback),
     close: (callback) => transport.close(callback),
   };
 }

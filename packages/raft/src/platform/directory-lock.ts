@@ -16,10 +16,13 @@ import { closeSync, existsSync, linkSync, openSync, readdirSync, symlinkSync, un
 import { connect, createServer, type Server } from "node:net";
 import { tmpdir } from "node:os";
 import { join, resolve as resolvePath } from "node:path";
+import { watchFileIdentity } from "./file-identity.js";
 import { lockWithPipe } from "./windows.js";
 
 /** A held lock on a directory. */
 export interface DirectoryLock {
+  /** False once the path no longer leads to the locked directory, in which case another process can lock that path. */
+  isIntact(): boolean;
   release(done: () => void): void;
 }
 
@@ -124,9 +127,12 @@ async function claim(directory: string, sockets: string, number: number): Promis
   if (linked && highestLock(directory) === number && !(await isHeld(directory, sockets, number))) {
     for (const lower of lockNumbers(directory)) if (lower < number) removeQuietly(join(directory, `lock.${lower}`));
     for (const name of readdirSync(directory)) if (name.startsWith(TEMPORARY)) removeQuietly(join(directory, name));
+    const isIntact = watchFileIdentity(own);
     return {
+      isIntact,
       release(done) {
-        removeQuietly(own);
+        // In a replaced directory, this name can be another owner's lock.
+        if (isIntact()) removeQuietly(own);
         server.close(() => done());
       },
     };

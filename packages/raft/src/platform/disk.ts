@@ -95,10 +95,17 @@ class RealFile implements DiskFile {
     const done = (failure: DiskError | null): void => {
       const end = performance.now();
       this.#quick.took(end - begun, end);
-      callback(failure);
+      callback(failure ?? this.#checkLinked());
     };
     if (mayBlock && this.#quick.allows(bytes, begun)) done(this.#attempt("fdatasync", () => fs.fdatasyncSync(this.#descriptor)));
     else fs.fdatasync(this.#descriptor, ended("fdatasync", this.path, done));
+  }
+
+  /** A deleted file can still be written and synced, but no restart finds its data. */
+  #checkLinked(): DiskError | null {
+    return this.#attempt("fdatasync", () => {
+      if (fs.fstatSync(this.#descriptor).nlink === 0) throw new Error("the file was deleted while it was in use");
+    });
   }
 
   /** Runs a system call on this thread. */
@@ -126,6 +133,9 @@ class RealFile implements DiskFile {
   }
 }
 
+const LOCK_LOST =
+  "the data directory, or its lock file, was deleted, renamed or replaced while in use. Put the directory back and restart, or treat it as a lost disk";
+
 const FLAGS = { read: "r", write: "r+", create: "wx+" } as const;
 
 export function createDisk(directory: string): Disk {
@@ -134,9 +144,19 @@ export function createDisk(directory: string): Disk {
   let lock: DirectoryLock | null = null;
   const quick = new QuickSyncs();
   const at = (path: string): string => join(location, path);
+  const checkLock = (): DiskError | null =>
+    lock === null || lock.isIntact() ? null : new DiskError("OTHER", "lock", location, LOCK_LOST);
+  /** Once the lock is lost, the paths can lead to another node's files, which must be neither read nor changed. */
+  const isRefused = (callback: (error: DiskError, result: null) => void): boolean => {
+    const error = checkLock();
+    if (error !== null) callback(error, null);
+    return error !== null;
+  };
   return {
     location,
+    checkLock,
     open(path, mode, callback) {
+      if (isRefused(callback)) return;
       fs.open(at(path), FLAGS[mode], 0o600, (error, descriptor) => {
         if (error !== null) callback(diskError(error, "open", at(path)), null);
         else callback(null, new RealFile(at(path), descriptor, quick));
@@ -148,15 +168,19 @@ export function createDisk(directory: string): Disk {
       );
     },
     makeDirectory(path, callback) {
+      if (isRefused(callback)) return;
       makeDurably(at(path), ended("mkdir", at(path), callback));
     },
     rename(from, to, callback) {
+      if (isRefused(callback)) return;
       changeName((done) => fs.rename(at(from), at(to), done), ended("rename", at(to), callback));
     },
     remove(path, callback) {
+      if (isRefused(callback)) return;
       changeName((done) => fs.unlink(at(path), done), ended("unlink", at(path), callback));
     },
     syncDirectory(path, callback) {
+      if (isRefused(callback)) return;
       syncFolder(at(path), ended("fsync", at(path), callback));
     },
     lock(callback) {

@@ -8,7 +8,14 @@ import { connect, isIP, type Socket } from "node:net";
 import { DecodeError, decoding } from "../core/bytes.js";
 import type { Channel, PeerAddress, PeerHello } from "../runtime/ports.js";
 import { FRAME_HEADER_BYTES } from "../runtime/wire/frame.js";
-import { decodeAnswer, encodeOpening, HandshakeReader } from "../runtime/wire/handshake.js";
+import {
+  decodeAnswer,
+  decodeCopyRefusal,
+  type Envelope,
+  encodeOpening,
+  HandshakeReader,
+  isRepeatRequest,
+} from "../runtime/wire/handshake.js";
 import { connectionErrorText, isRefusal, parseAddress } from "./tcp-address.js";
 import { joinFrames } from "./tcp-frames.js";
 import { KEEP_ALIVE_DELAY_MS, type TcpContext } from "./tcp-options.js";
@@ -133,7 +140,21 @@ export class TcpLink {
       const fault = this.#receipts === null ? this.#heard(reader, chunk) : this.#receipts.take(chunk);
       if (fault !== null) this.#fault(fault);
     });
-    socket.write(encodeOpening(this.#channel, this.#context.handler.hello()));
+    socket.write(encodeOpening(this.#channel, this.#context.hello()));
+  }
+
+  /** Returns the peer's hello, or null if the handshake continues. Throws a DecodeError if the peer refuses this node. */
+  #helloIn(envelope: Envelope, reader: HandshakeReader): PeerHello | null {
+    if (isRepeatRequest(envelope)) {
+      reader.reset();
+      this.#socket?.write(encodeOpening(this.#channel, this.#context.hello(), envelope.versions));
+      return null;
+    }
+    const copy = decodeCopyRefusal(envelope);
+    if (copy === null) return decodeAnswer(envelope);
+    // Any other node at this address could be a copy itself, and must not be able to stop the original.
+    if (copy.by === this.#peer.name) this.#context.handler.foundToBeCopy?.(copy.reason);
+    throw new DecodeError(`it refused this node and says: ${copy.reason}`);
   }
 
   /** Reads the handshake response. Returns an error message, or null if there is no error. */
@@ -143,7 +164,7 @@ export class TcpLink {
     const answer = decoding(() => {
       const envelope = reader.push(chunk);
       if (envelope?.isFollowed === true) throw new DecodeError("it sent more than an answer");
-      return envelope === null ? null : decodeAnswer(envelope);
+      return envelope === null ? null : this.#helloIn(envelope, reader);
     });
     if (!answer.ok) return answer.reason;
     const hello = answer.value;
@@ -155,7 +176,12 @@ export class TcpLink {
       this.#end(`its address now belongs to ${hello.name}`);
       return null;
     }
-    const refusal = this.#context.handler.greet(hello, "dialled");
+    const objection = this.#context.handler.vet?.(hello, address) ?? null;
+    if (objection?.kind === "wait") {
+      this.#end(objection.reason);
+      return null;
+    }
+    const refusal = objection?.reason ?? this.#context.handler.greet(hello, "dialled");
     if (refusal === null && this.#state === "dialling") this.#open(hello);
     return refusal;
   }

@@ -10,9 +10,13 @@ import { FrameDecoder } from "../runtime/wire/frame.js";
 import {
   decodeOpening,
   encodeAccepted,
+  encodeCopyRefusal,
+  encodeIdentity,
   encodeProbe,
   encodeRefused,
+  encodeRepeat,
   HandshakeReader,
+  IDENTIFY,
   isProbe,
 } from "../runtime/wire/handshake.js";
 import { formatAddress, type HostAndPort, listenErrorText } from "./tcp-address.js";
@@ -176,6 +180,12 @@ export class TcpListener {
     if (envelope.isFollowed) return this.#turnAway(connection, "it went on before its handshake was answered");
     const { hello, channel } = opening.value;
     const { handler, settings } = this.#context;
+    const repeat = objection === null ? encodeRepeat(hello) : null;
+    if (repeat !== null) {
+      reader.reset();
+      return void socket.write(repeat);
+    }
+    if (objection === null && !this.#passesVetting(connection, hello)) return;
     const reason = objection ?? handler.greet(hello, "accepted") ?? this.#reasonAgainst(hello, channel);
     if (isClosed(connection)) return;
     if (reason !== null) return this.#refuse(connection, reason, hello.name);
@@ -185,14 +195,26 @@ export class TcpListener {
       decoder: new FrameDecoder(settings.maxFrameBytes),
       receipts: hello.version >= RECEIPTS_SINCE_VERSION ? new ReceiptWriter(socket) : null,
     });
-    socket.write(encodeAccepted(hello.version, handler.hello()));
+    socket.write(encodeAccepted(hello.version, this.#context.hello()));
     this.#context.accepted(hello);
+  }
+
+  /** Closes the connection and returns false if the caller may be a copy of a member. */
+  #passesVetting(connection: Connection, hello: PeerHello): boolean {
+    const objection = this.#context.handler.vet?.(hello, null) ?? null;
+    if (objection === null) return true;
+    const { kind, reason } = objection;
+    if (kind === "wait") this.#drop(connection);
+    else if (kind === "refuse") this.#refuse(connection, reason, hello.name);
+    else this.#refuse(connection, reason, hello.name, encodeCopyRefusal(this.#context.hello().name, reason));
+    return false;
   }
 
   #serveProbe(connection: Connection, request: Uint8Array): void {
     const { handler } = this.#context;
     if (connection.objection !== null) return this.#refuse(connection, connection.objection);
     if (request.length === 0) return this.#tellClusterId(connection);
+    if (request.length === IDENTIFY.length) return this.#identify(connection);
     if (handler.probed === undefined) return this.#refuse(connection, USES_DISCOVERY);
     // The handshake timer stays set, and closes the connection if the caller does not.
     connection.state = "probed";
@@ -200,6 +222,12 @@ export class TcpListener {
       if (response === null) this.#drop(connection);
       else if (!isClosed(connection)) connection.socket.end(encodeProbe(response));
     });
+  }
+
+  #identify(connection: Connection): void {
+    if (this.#context.handler.acceptsPeers?.() === false) return this.#drop(connection);
+    connection.state = "probed";
+    connection.socket.end(encodeIdentity(this.#context.hello()));
   }
 
   #tellClusterId(connection: Connection): void {
@@ -215,7 +243,8 @@ export class TcpListener {
     const before = this.#greeted.get(key(channel, hello.name));
     const earlier = before?.greeted?.hello;
     if (earlier !== undefined) {
-      const isStale = earlier.incarnation === hello.incarnation && earlier.boot > hello.boot;
+      // A caller that has repeated its opening is alive. If its boot counter is lower, the other process runs on a copy.
+      const isStale = hello.processId === undefined && earlier.incarnation === hello.incarnation && earlier.boot > hello.boot;
       return isStale ? `${hello.name} has restarted since: boot ${earlier.boot} is connected, this is ${hello.boot}` : null;
     }
     const { maxAccepted } = this.#context.settings;
@@ -266,13 +295,13 @@ export class TcpListener {
   }
 
   /** Rejects another node and sends it the reason. `name` is the name that it claims, if known. */
-  #refuse(connection: Connection, objection: string, name?: string): void {
+  #refuse(connection: Connection, objection: string, name?: string, response = encodeRefused(toCaller(objection))): void {
     const reason = name === undefined ? objection : `${name} is refused: ${objection}`;
     this.#context.warn(`refused ${connection.remote} ${reason}`, `a connection from ${connection.remote} was refused: ${reason}`);
     clearTimeout(connection.timer);
     connection.state = "refused";
     connection.timer = setTimeout(() => this.#drop(connection), REFUSAL_LINGER_MS);
-    connection.socket.end(encodeRefused(toCaller(objection)));
+    connection.socket.end(response);
   }
 
   #drop(connection: Connection): void {

@@ -1,6 +1,6 @@
 /** The settings of the TCP transport, and the context that its components share. */
 import type { PeerTlsOptions } from "../runtime/api/node-options.js";
-import type { PeerHello, TransportHandler } from "../runtime/ports.js";
+import type { Hello, PeerHello, TransportHandler } from "../runtime/ports.js";
 import { DEFAULT_MAX_FRAME_BYTES } from "../runtime/wire/frame.js";
 import type { HostAndPort } from "./tcp-address.js";
 import type { PeerSecurity } from "./tls/peer-security.js";
@@ -54,6 +54,8 @@ export interface TcpContext {
   readonly handler: TransportHandler;
   /** Null if there are neither certificates nor a secret. */
   readonly tls: PeerSecurity | null;
+  /** The node's hello, with this transport's process ID. */
+  hello(): Hello;
   /** Records that data was read from a connection. */
   noteRead(): void;
   /** Emits a warning, unless there was one with the same key within the last minute. */

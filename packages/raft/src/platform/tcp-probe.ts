@@ -1,8 +1,9 @@
 /** Sends one discovery probe: connects to a peer port, authenticates like a peer, writes a request and reads the response. */
 import { connect, type Socket } from "node:net";
 import { decoding } from "../core/bytes.js";
+import { ProbeRefused } from "../runtime/ports.js";
 import { decodeAnswer, encodeProbe, HandshakeReader, isProbe } from "../runtime/wire/handshake.js";
-import { connectionErrorText, parseAddress } from "./tcp-address.js";
+import { connectionErrorText, isRefusal, parseAddress } from "./tcp-address.js";
 import type { TcpSettings } from "./tcp-options.js";
 import type { PeerSecurity } from "./tls/peer-security.js";
 
@@ -56,6 +57,11 @@ export function sendProbe(
     socket.write(encodeProbe(request));
   };
 
+  socket.once("error", (error) => {
+    if (isOver || !isRefusal(error)) return;
+    cancel();
+    done(new ProbeRefused(connectionErrorText(error)), null);
+  });
   watch(socket);
   socket.once("connect", () => {
     clearTimeout(timer);

@@ -9,7 +9,10 @@
  * transport watches for inbound traffic from them instead (see `silenceTimeoutMs`). An inbound handshake also reveals when a peer
  * has restarted.
  */
-import type { Channel, PeerAddress, PeerHello, Transport, TransportHandler } from "../runtime/ports.js";
+import { randomBytes } from "node:crypto";
+import type { Channel, Occupant, PeerAddress, PeerHello, Transport, TransportHandler } from "../runtime/ports.js";
+import { ProbeRefused } from "../runtime/ports.js";
+import { decodeIdentity, IDENTIFY } from "../runtime/wire/handshake.js";
 import { TcpLink } from "./tcp-link.js";
 import { checkListening, TcpListener } from "./tcp-listener.js";
 import { DEFAULT_SETTINGS, type TcpContext, type TcpSettings, type TcpTransportOptions } from "./tcp-options.js";
@@ -78,10 +81,12 @@ export class TcpTransport implements Transport {
   }
 
   start(handler: TransportHandler): void {
+    const processId = randomBytes(8).readBigUInt64LE();
     const context: TcpContext = {
       settings: this.#settings,
       handler,
       tls: this.#tls,
+      hello: () => ({ ...handler.hello(), processId }),
       noteRead: () => {
         this.#readActivity = true;
       },
@@ -151,7 +156,9 @@ export class TcpTransport implements Transport {
   #accepted(hello: PeerHello): void {
     for (const link of this.#peersCalled(hello.name).flatMap(({ main, bulk }) => [main, bulk])) {
       const known = link.hello;
-      const isNewLife = known !== null && (known.incarnation !== hello.incarnation || known.boot < hello.boot);
+      const isNewLife =
+        known !== null &&
+        (known.incarnation !== hello.incarnation || known.boot < hello.boot || known.processId !== hello.processId);
       if (isNewLife) link.reset(`${hello.name} has restarted`);
       else link.dialNow();
     }
@@ -188,6 +195,13 @@ export class TcpTransport implements Transport {
       callback(error, response);
     });
     this.#probes.add(cancel);
+  }
+
+  identify(address: string, callback: (occupant: Occupant) => void): void {
+    this.probe(address, IDENTIFY, (error, response) => {
+      if (response !== null) callback(decodeIdentity(response) ?? "unknown");
+      else callback(error instanceof ProbeRefused ? "nobody" : "unknown");
+    });
   }
 
   // ---- Silence of peers that send no receipts ----

@@ -4,6 +4,7 @@ import { once } from "node:events";
 import * as fs from "node:fs";
 import { createServer } from "node:net";
 import type { DirectoryLock } from "./directory-lock.js";
+import { watchFileIdentity } from "./file-identity.js";
 
 type Done = (error: NodeJS.ErrnoException | null) => void;
 
@@ -14,6 +15,7 @@ type Done = (error: NodeJS.ErrnoException | null) => void;
 export async function lockWithPipe(directory: string): Promise<DirectoryLock | null> {
   // The native call resolves junctions, substituted drives, short names and case, so all paths to a directory give one name.
   const hash = createHash("sha256").update(fs.realpathSync.native(directory)).digest("hex");
+  const isIntact = watchFileIdentity(directory);
   const server = createServer((socket) => socket.destroy());
   try {
     await once(server.listen({ path: `\\\\.\\pipe\\quorate-lock-${hash}`, exclusive: true }), "listening");
@@ -22,7 +24,7 @@ export async function lockWithPipe(directory: string): Promise<DirectoryLock | n
     throw error;
   }
   server.unref();
-  return { release: (done) => void server.close(() => done()) };
+  return { isIntact, release: (done) => void server.close(() => done()) };
 }
 
 /** The errors of a file system that cannot flush a directory, or of a directory that this user may not open for writing. */

@@ -93,6 +93,11 @@ export interface Disk {
    * exit.
    */
   lock(callback: DiskCallback): void;
+  /**
+   * Returns an error if the locked directory has been deleted, renamed or replaced. Open files remain writable after that, so no
+   * other operation need fail. It is called after every sync of the log, and must be cheap. If it is absent, the check passes.
+   */
+  checkLock?(): DiskError | null;
   unlock(callback: DiskCallback): void;
 }
 
@@ -124,11 +129,30 @@ export interface Hello {
   readonly boot: number;
   /** During bootstrap, the incarnation recorded for each initial member, sorted by name. Empty later. */
   readonly founders: readonly { readonly name: string; readonly incarnation: bigint }[];
+  /** The node's own peer address. Peers before protocol version 8 send neither this nor the following fields. */
+  readonly address?: string;
+  /** The node's failure domain, or "" if it has none. */
+  readonly zone?: string;
+  /** A random number, added by the transport, that distinguishes two processes running on copies of one data directory. */
+  readonly processId?: bigint;
 }
 
 /** A peer's hello, and the negotiated protocol version. */
 export interface PeerHello extends Hello {
   readonly version: number;
+}
+
+/** The error of a probe if nothing listens at the address. Unlike silence, this shows that no node runs there. */
+export class ProbeRefused extends Error {}
+
+/** What answers at an address: a node, `"nobody"` if the connection is refused, or `"unknown"` after any other failure. */
+export type Occupant = Hello | "nobody" | "unknown";
+
+/** Why a process is not accepted as the member that it claims to be. */
+export interface Objection {
+  /** `wait` closes the connection without a warning. `refuse` tells the peer why, and `copy` also tells it to stop. */
+  readonly kind: "wait" | "refuse" | "copy";
+  readonly reason: string;
 }
 
 /**
@@ -159,6 +183,8 @@ export interface Transport {
    * most 4,000 bytes. Only discovery needs this. The callback is not called once the transport is closed.
    */
   probe?(address: string, request: Uint8Array, callback: (error: Error | null, response: Uint8Array | null) => void): void;
+  /** Asks who runs at an address, on a connection of its own. The callback is not called once the transport is closed. */
+  identify?(address: string, callback: (occupant: Occupant) => void): void;
   close(callback: () => void): void;
 }
 
@@ -168,6 +194,13 @@ export interface TransportHandler {
   listening(): void;
   /** Returns this node's hello. Called for each handshake. */
   hello(): Hello;
+  /**
+   * Checks that a peer is not a copy of a member. It is called before `greet`, and before the peer's connection replaces another.
+   * `dialledAt` is the address that this node dialed, or null if the peer dialed.
+   */
+  vet?(hello: PeerHello, dialledAt: string | null): Objection | null;
+  /** A peer that was dialed by its name has raised a `copy` objection against this node. */
+  foundToBeCopy?(reason: string): void;
   /** Checks a peer's hello. Returns null to accept it, or a human-readable reason, which is sent to the peer. */
   greet(hello: PeerHello, direction: "dialled" | "accepted"): string | null;
   /** A dialed connection has completed its handshake, and is ready for `send`. */

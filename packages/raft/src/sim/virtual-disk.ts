@@ -34,6 +34,8 @@ export type OperationKind =
   | "lock"
   | "unlock";
 
+const BY_PATH: ReadonlySet<OperationKind> = new Set(["open", "makeDirectory", "rename", "remove", "syncDirectory"]);
+
 /** In simulated clusters, a disk whose syncs are this fast also completes operations synchronously. */
 export const QUICK_SYNC_MICROS = 500;
 
@@ -49,6 +51,8 @@ export interface VirtualDiskOptions {
   readonly syncMicros?: number;
   /** Completes writes, and syncs that may block, synchronously, as the real disk does. Default false. */
   readonly answersAtOnce?: boolean;
+  /** Offers `checkLock`, which makes a node poll for `isDetached`. Default false. */
+  readonly canDetach?: boolean;
 }
 
 /** The currently injected faults. Each count decreases when its fault occurs. */
@@ -90,6 +94,8 @@ export class VirtualDisk {
   /** Called for every file that a process removes. */
   onRemoved: ((path: string) => void) | null = null;
   faults: DiskFaults = { ...NO_FAULTS };
+  /** True while the directory is deleted or renamed. As in POSIX, open files keep working. */
+  isDetached = false;
   /** How many operations were requested. */
   operations = 0;
 
@@ -117,6 +123,18 @@ export class VirtualDisk {
     const content = this.#names.get(path);
     if (content === undefined) throw new Error(`${this.#options.location} has no file ${path}`);
     content.damage(change);
+  }
+
+  /** Fills this empty disk with a snapshot of another. */
+  copyFrom(original: VirtualDisk): void {
+    this.#folders = new Set(original.#folders);
+    for (const [path, bytes] of original.files) {
+      const content = new VirtualFile();
+      content.write(0, bytes);
+      content.sync();
+      this.#names.set(path, content);
+    }
+    this.#durableNames = new Map(this.#names);
   }
 
   /** Replaces the disk by an empty one. */
@@ -156,7 +174,7 @@ export class VirtualDisk {
   mount(asNode: (body: () => void) => void = (body) => body()): Disk {
     this.#mount += 1;
     const mount = this.#mount;
-    const { location, scheduler, random, answersAtOnce = false } = this.#options;
+    const { location, scheduler, random, answersAtOnce = false, canDetach = false } = this.#options;
 
     /** Runs `body` later if this mount is still alive then. `body` returns an error code or null. */
     const later = (
@@ -260,8 +278,12 @@ export class VirtualDisk {
       };
     };
 
+    const checkLock = (): DiskError | null =>
+      this.isDetached ? new DiskError("OTHER", "lock", location, "the data directory was deleted or renamed") : null;
+
     return {
       location,
+      ...(canDetach && { checkLock }),
       open: (path, mode, done: DiskResult<DiskFile>) => {
         let file: DiskFile | null = null;
         const body = (): DiskErrorCode | null => {
@@ -354,6 +376,7 @@ export class VirtualDisk {
   #strike(kind: OperationKind, path: string): DiskErrorCode | null {
     const early = this.before?.(kind, path) ?? null;
     if (early !== null) return early;
+    if (this.isDetached && BY_PATH.has(kind)) return "OTHER";
     const { faults } = this;
     const spend = (what: "failingSyncs" | "failingWrites" | "failingReads"): DiskErrorCode | null => {
       if (faults[what] <= 0) return null;

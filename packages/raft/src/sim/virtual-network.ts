@@ -7,11 +7,19 @@
  * back. They arrive when it heals, possibly much later, or are lost with the connection.
  */
 import type { Micros } from "../core/types.js";
-import type { Channel, PeerAddress, PeerHello, Transport, TransportHandler } from "../runtime/ports.js";
-import { PROTOCOL_VERSIONS } from "../runtime/wire/handshake.js";
+import {
+  type Channel,
+  type Objection,
+  type Occupant,
+  type PeerAddress,
+  type PeerHello,
+  ProbeRefused,
+  type Transport,
+} from "../runtime/ports.js";
 import type { SeededRandom } from "./random.js";
 import type { Scheduler } from "./scheduler.js";
 import type { VirtualClock } from "./virtual-clock.js";
+import { type Connection, Endpoint, type Parcel } from "./virtual-endpoint.js";
 
 /** How slow and how unreliable the network is. */
 export interface NetworkWeather {
@@ -54,52 +62,8 @@ export interface WatchedTransport<Note> extends Transport {
   sendNoted(peer: string, channel: Channel, payload: Uint8Array, note: Note | null): boolean;
 }
 
-interface Parcel<Note> {
-  readonly payload: Uint8Array;
-  readonly note: Note | null;
-}
-
-/** One connection, seen from the node that dialled it. */
-interface Connection<Note> {
-  readonly from: Endpoint<Note>;
-  readonly to: Endpoint<Note>;
-  readonly peer: string;
-  readonly channel: Channel;
-  /** The hello of the node that dialled. */
-  readonly hello: PeerHello;
-  open: boolean;
-  queue: Parcel<Note>[];
-  /** Bytes that wait or are on their way. */
-  queuedBytes: number;
-  /** Nothing arrives before this time, so that the order is kept. */
-  lastArrival: Micros;
-  /** Messages held back by a partition, in order. */
-  stalled: Parcel<Note>[];
-}
-
-type ProbeArguments = [request: Uint8Array, done: (error: Error | null, response: Uint8Array | null) => void];
-
 const CHANNELS: readonly Channel[] = ["main", "bulk"];
 const REDIAL_MICROS = 50_000;
-
-class Endpoint<Note> {
-  readonly address: string;
-  readonly clock: VirtualClock;
-  handler: TransportHandler | null = null;
-  /** Connections that are open or being dialled, by peer and channel. */
-  readonly dialled = new Map<string, Connection<Note>>();
-  readonly accepted = new Set<Connection<Note>>();
-  /** Peers and channels that are dialled again after a pause. */
-  readonly pausing = new Set<string>();
-  peers: readonly PeerAddress[] = [];
-  alive = true;
-  readActivity = false;
-
-  constructor(address: string, clock: VirtualClock) {
-    this.address = address;
-    this.clock = clock;
-  }
-}
 
 /** The network of a simulated cluster. */
 export class VirtualNetwork<Note = never> {
@@ -113,6 +77,7 @@ export class VirtualNetwork<Note = never> {
   readonly #refusals = new Map<string, number>();
   /** Pairs of hosts between which everything takes longer, and by how much. */
   readonly #slowness = new Map<string, Micros>();
+  #processes = 0n;
   /** Payloads that arrived. */
   delivered = 0;
   /** Called with the note of each payload that reaches a node, before the node handles it. */
@@ -134,7 +99,8 @@ export class VirtualNetwork<Note = never> {
 
   /** A transport for one process of a node. */
   attach(address: string, clock: VirtualClock): WatchedTransport<Note> {
-    const endpoint = new Endpoint<Note>(address, clock);
+    this.#processes += 1n;
+    const endpoint = new Endpoint<Note>(address, clock, this.#processes);
     const sendNoted = (peer: string, channel: Channel, payload: Uint8Array, note: Note | null): boolean => {
       const connection = endpoint.dialled.get(keyOf(peer, channel));
       if (connection === undefined || !connection.open) return false;
@@ -174,7 +140,15 @@ export class VirtualNetwork<Note = never> {
         endpoint.readActivity = false;
         return was;
       },
-      probe: (to, request, done) => this.#probe(endpoint, to, request, done),
+      probe: (to, request, done) =>
+        this.#exchange<Uint8Array>(endpoint, to, (peer, respond) => peer.handler?.probed?.(request, respond), done),
+      identify: (to, done) =>
+        this.#exchange<Occupant>(
+          endpoint,
+          to,
+          (peer, respond) => respond(peer.handler?.acceptsPeers?.() === false ? "unknown" : (peer.hello() ?? null)),
+          (error, occupant) => done(occupant ?? (error instanceof ProbeRefused ? "nobody" : "unknown")),
+        ),
       close: (done) => {
         this.#end(endpoint);
         this.#later(endpoint, 1, done);
@@ -264,9 +238,8 @@ export class VirtualNetwork<Note = never> {
       return again("nobody listens there", true);
     if (this.isCut(from.address, peer.address) || this.isCut(peer.address, from.address)) return again("no answer", false);
     if (to.handler?.acceptsPeers?.() === false) return again("it closed the connection", false);
-    const own = from.handler?.hello();
-    if (own === undefined) return;
-    const hello: PeerHello = { ...own, version: PROTOCOL_VERSIONS.max };
+    const hello = from.hello();
+    if (hello === undefined) return;
     const connection: Connection<Note> = {
       from,
       to,
@@ -282,10 +255,9 @@ export class VirtualNetwork<Note = never> {
     from.dialled.set(key, connection);
     // The handshake takes one round trip, after which each side has checked the other's hello.
     this.#later(to, this.#delay(), () => {
-      const refusal = to.handler?.greet(hello, "accepted") ?? null;
+      const refusal = to.objectionTo(hello, null);
       // As over TCP: a node that refuses does not send a hello, and one that is closing can't.
-      const said = refusal === null ? to.handler?.hello() : undefined;
-      const answer = said === undefined ? undefined : { ...said, version: PROTOCOL_VERSIONS.max };
+      const answer = refusal === null ? to.hello() : undefined;
       if (refusal === null && to.alive) to.accepted.add(connection);
       this.#later(from, this.#delay(), () => this.#answered(connection, key, refusal, answer, again));
     });
@@ -315,23 +287,24 @@ export class VirtualNetwork<Note = never> {
   #answered(
     connection: Connection<Note>,
     key: string,
-    refusal: string | null,
+    refusal: Objection | null,
     hello: PeerHello | undefined,
     again: (reason: string, refused: boolean) => void,
   ): void {
     const { from, to, peer, channel } = connection;
     if (!from.alive || from.dialled.get(key) !== connection) return;
     const isOther = hello !== undefined && hello.name !== peer && peer !== to.address;
-    const own = isOther
-      ? `it calls itself ${hello.name}`
+    const objection: Objection | null = isOther
+      ? { kind: "refuse", reason: `it calls itself ${hello.name}` }
       : hello === undefined
-        ? null
-        : (from.handler?.greet(hello, "dialled") ?? null);
-    if (!to.alive || refusal !== null || own !== null || hello === undefined) {
+        ? refusal
+        : from.objectionTo(hello, to.address);
+    if (!to.alive || objection !== null || hello === undefined) {
       from.dialled.delete(key);
       to.accepted.delete(connection);
-      if (refusal !== null || own !== null) from.handler?.warning(`${peer}: ${refusal ?? own ?? ""}`);
-      again(refusal ?? own ?? "the connection was closed", false);
+      if (refusal?.kind === "copy" && to.hello()?.name === peer) from.handler?.foundToBeCopy?.(refusal.reason);
+      if (objection !== null && objection.kind !== "wait") from.handler?.warning(`${peer}: ${objection.reason}`);
+      again(objection?.reason ?? "the connection was closed", false);
       return;
     }
     connection.open = true;
@@ -339,7 +312,12 @@ export class VirtualNetwork<Note = never> {
   }
 
   /** A probe's request or response can be lost to a partition or a crash. The caller then times out. */
-  #probe(from: Endpoint<Note>, address: string, ...[request, done]: ProbeArguments): void {
+  #exchange<Response>(
+    from: Endpoint<Note>,
+    address: string,
+    serve: (peer: Endpoint<Note>, respond: (response: Response | null) => void) => void,
+    done: (error: Error | null, response: Response | null) => void,
+  ): void {
     let isOver = false;
     const finish: typeof done = (error, response) => {
       if (!isOver && from.alive) done(error, response);
@@ -347,10 +325,10 @@ export class VirtualNetwork<Note = never> {
     };
     this.#later(from, 10 * REDIAL_MICROS, () => finish(new Error("no answer"), null));
     const to = this.#listening.get(address);
-    if (to === undefined) return this.#later(from, this.#delay(), () => finish(new Error("nobody listens there"), null));
+    if (to === undefined) return this.#later(from, this.#delay(), () => finish(new ProbeRefused("nobody listens there"), null));
     this.#later(to, this.#delay(), () => {
       if (!to.alive || this.isCut(from.address, address)) return;
-      to.handler?.probed?.(request, (response) => {
+      serve(to, (response) => {
         if (!this.isCut(address, from.address) && response !== null)
           this.#later(from, this.#delay(), () => finish(null, response));
       });

@@ -36,6 +36,7 @@ function meterDisk(disk: Disk, meters: PortMeters): Disk {
     remove: (path, callback) => disk.remove(path, callback),
     syncDirectory: (path, callback) => disk.syncDirectory(path, callback),
     lock: (callback) => disk.lock(callback),
+    checkLock: () => disk.checkLock?.() ?? null,
     unlock: (callback) => disk.unlock(callback),
   };
   return metered;
@@ -80,6 +81,8 @@ function meterTransport(transport: Transport, peers: Map<string, PeerTraffic>): 
     },
     flush: () => transport.flush(),
     takeReadActivity: () => transport.takeReadActivity(),
+    identify: (address, callback) =>
+      transport.identify === undefined ? callback("unknown") : transport.identify(address, callback),
     close: (callback) => transport.close(callback),
   };
   return metered;
@@ -90,6 +93,8 @@ function meterHandler(handler: TransportHandler, peers: Map<string, PeerTraffic>
     listening: () => handler.listening(),
     hello: () => handler.hello(),
     clusterIdForJoining: () => handler.clusterIdForJoining?.() ?? null,
+    vet: (hello, dialledAt) => handler.vet?.(hello, dialledAt) ?? null,
+    foundToBeCopy: (reason) => handler.foundToBeCopy?.(reason),
     greet: (hello, direction) => handler.greet(hello, direction),
     opened: (peer, channel, hello) => {
       if (channel === "main") trafficOf(peers, peer).isConnected = true;

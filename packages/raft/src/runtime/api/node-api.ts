@@ -29,6 +29,7 @@ import type {
   Membership,
   MembershipResult,
   NodeEvent,
+  NodeReadiness,
   OpenSessionOptions,
   ProposeOptions,
   ProposeResult,
@@ -44,6 +45,11 @@ const NO_OPTIONS: ProposeOptions = {};
 /** Wraps a `Group` in the promise-based `RaftNode` interface. */
 export function createNodeApi<Machine extends StateMachine>(node: Group<Machine>): RaftNode<Machine> {
   let closing: Promise<void> | null = null;
+
+  function readiness(): NodeReadiness {
+    const check = node.readiness;
+    return check.isReady ? { ready: true, reason: null } : { ready: false, reason: check.obstacle };
+  }
 
   function propose(
     command: Uint8Array,
@@ -125,6 +131,7 @@ export function createNodeApi<Machine extends StateMachine>(node: Group<Machine>
     stepDown: () => node.stepDown(),
     backup: (takenAt = "") => backup(node, takenAt),
     status: () => node.status(),
+    readiness,
     events: (): AsyncIterableIterator<NodeEvent> => node.events.listen(),
     close,
     [Symbol.asyncDispose]: () => close(),

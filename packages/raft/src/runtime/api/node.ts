@@ -280,6 +280,13 @@ export interface SessionStatus {
   readonly refused: number;
 }
 
+/** The result of `RaftNode.readiness`. */
+export interface NodeReadiness {
+  readonly ready: boolean;
+  /** What the node is waiting for, or null if it is ready. */
+  readonly reason: string | null;
+}
+
 /** A node's current view of itself and its cluster. */
 export interface NodeStatus {
   readonly id: string;
@@ -407,6 +414,15 @@ export interface RaftNode<Machine extends StateMachine = StateMachine> extends A
    */
   backup(takenAt?: string): AsyncIterableIterator<Uint8Array>;
   status(): NodeStatus;
+  /**
+   * Whether calls through this node succeed now, for a readiness probe. An ordinary election does not change the result. The first
+   * call starts a background check, and reports that the node is not ready until that check has succeeded.
+   *
+   * ```ts
+   * const { ready, reason } = node.readiness();
+   * ```
+   */
+  readiness(): NodeReadiness;
   /**
    * Streams events from now on. Up to 1,024 events are buffered for a slow listener. Further events are replaced by one `dropped`
    * event that gives their count.

@@ -57,6 +57,8 @@ export interface NodeOptions extends NumberOptions {
 export interface DiscoveredCluster {
   /** 32 hexadecimal digits. */
   readonly clusterId: string;
+  /** The failure domain that the node announces to its peers. */
+  readonly zone?: string;
   readonly incarnation: bigint;
   /** Configuration 0 as this node knows it. Null if the cluster was bootstrapped from a static list of members. */
   readonly founding: Configuration | null;

@@ -12,7 +12,7 @@ import { areNamesakes, type ClusterSeed, idOf, type Report } from "./probe.js";
 import type { ReplicaState } from "./replica-file.js";
 
 export const RECOVERY_ADVICE =
-  "If a majority of the voters has lost its disks for good, copy the data directory with the latest data before you stop its replica, and run `quorate recover` on the copy (docs/guides/disaster.md)";
+  "Discovery lists empty replicas, and too few voters for a quorum. If their disks are lost for good, copy the data directory with the latest data before you stop its replica, and run `quorate recover` on the copy (docs/guides/disaster.md)";
 
 /** The replica with the lowest name proposes at once. The others wait this many election timeouts or more, to avoid duels. */
 const DEFERENCE_TIMEOUTS = 2;
@@ -92,7 +92,8 @@ export class Applicant {
     }
     if (clusterIds.size > 1)
       return `discovery shows ${clusterIds.size} separate clusters (${listOf(working)}): stop the replicas of all but one, and empty their directories`;
-    if (members.length > 0) return `waiting for the cluster of ${listOf(members)} to elect a leader. ${RECOVERY_ADVICE}`;
+    const advice = members.some(({ details }) => details?.needsRecovery === true) ? `. ${RECOVERY_ADVICE}` : "";
+    if (members.length > 0) return `waiting for the cluster of ${listOf(members)} to elect a leader${advice}`;
     return `waiting for ${listOf([witness])}, which belongs to a cluster but no longer responds. To give up that cluster and its data, restart all replicas`;
   }
 
@@ -120,9 +121,8 @@ export class Applicant {
 
   #bootstrapObstacle(): string | null {
     const { settings, neighbors, state } = this.#parts;
-    const { discovered, lookupFailure, reports } = neighbors;
+    const { discovered, lookupFailure, silent } = neighbors;
     if (lookupFailure !== null) return `discovery failed: ${lookupFailure}`;
-    const silent = discovered.filter((address) => !reports.has(address));
     if (silent.length > 0) {
       const shown = silent.slice(0, 5);
       const failures = new Set(shown.map((address) => neighbors.failureAt(address)));
@@ -135,9 +135,10 @@ export class Applicant {
     const replicas = this.#discoveredReplicas;
     if (!replicas.some(({ name }) => name === state.name))
       return `discovery does not list this replica yet (it lists ${discovered.slice(0, 5).join(", ") || "nothing"})`;
-    if (replicas.length < settings.expect)
-      return `discovered ${replicas.length} of the ${settings.expect} replicas that a new cluster needs (expect)`;
-    return null;
+    if (replicas.length >= settings.expect) return null;
+    const foreign = discovered.filter((address) => neighbors.outcomeAt(address) === "foreign").length;
+    const ignored = foreign === 0 ? "" : `, and ignored ${foreign} with another clusterToken`;
+    return `discovered ${replicas.length} of the ${settings.expect} replicas that a new cluster needs (expect)${ignored}`;
   }
 
   get #discoveredReplicas() {

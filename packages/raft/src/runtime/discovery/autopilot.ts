@@ -17,10 +17,13 @@ export interface AutopilotParts extends Pick<StartedGroup<StateMachine>, "raft" 
   readonly policy: MembershipPolicy;
   readonly electionMicros: Micros;
   readonly candidates: () => readonly MemberRecord[];
+  /** A member's zone, or "" if it has none. Undefined while there is no connection to it. */
+  readonly zoneOf: (id: MemberId) => string | undefined;
   readonly info: (message: string) => void;
 }
 
 interface History {
+  zone: string;
   healthySince: Micros | null;
   silentSince: Micros | null;
   leaving: { readonly since: Micros; readonly renewedAt: Micros } | null;
@@ -86,7 +89,8 @@ export class Autopilot {
     const now = clock.now();
     const requiredIndex = this.#committedATimeoutAgo(now);
     const health = new Map(configuration.members.map(({ id }) => [id, this.#observe(id, now, requiredIndex)]));
-    return { configuration, health, candidates: candidates() };
+    const zones = new Map(configuration.members.map(({ id }) => [id, this.#histories.get(id)?.zone ?? ""]));
+    return { configuration, health, candidates: candidates(), zones, leader: raft.id };
   }
 
   /** A member is caught up if it lags by less than an election timeout, which also holds under continuous writes. */
@@ -101,8 +105,9 @@ export class Autopilot {
 
   #observe(id: MemberId, now: Micros, requiredIndex: Index): MemberHealth {
     const { raft, electionMicros } = this.#parts;
-    const history = this.#histories.get(id) ?? { healthySince: null, silentSince: null, leaving: null };
+    const history = this.#histories.get(id) ?? { zone: "", healthySince: null, silentSince: null, leaving: null };
     this.#histories.set(id, history);
+    history.zone = this.#parts.zoneOf(id) ?? history.zone;
     if (history.leaving !== null && now - history.leaving.renewedAt > NOTICE_TIMEOUTS * electionMicros) history.leaving = null;
 
     const progress = raft.progress.get(id);
@@ -125,7 +130,11 @@ export class Autopilot {
 function describe(change: MembershipChange, { health }: ClusterView): string {
   if (change.kind === "readdress") return `recording the new address ${change.address} of ${memberName(change.id)}`;
   if (change.kind !== "members") return "canceling a promotion, because the new voter is unavailable";
-  const cause = (id: MemberId): string => ((health.get(id)?.leavingMs ?? null) === null ? "unresponsive" : "shutting down");
+  const cause = (id: MemberId): string => {
+    const { leavingMs = null, silentMs = null } = health.get(id) ?? {};
+    if (leavingMs !== null) return "shutting down";
+    return silentMs === null ? "to spread the voters across zones" : "unresponsive";
+  };
   return [
     ...change.addLearners.map(({ name, address }) => `adding ${name} at ${address} as a standby`),
     ...change.promote.map((id) => `promoting ${memberName(id)} to voter`),

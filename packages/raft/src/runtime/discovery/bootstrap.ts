@@ -23,6 +23,9 @@ import {
 
 export type BootstrapStep = Pick<ProbeRequest, "prepare" | "accept">;
 
+/** Null if the probe failed. `"foreign"` if the replica has another `clusterToken`, and so has no part in this cluster. */
+export type StepResult = ProbeResponse | "foreign" | null;
+
 export const UNPROMISED: AcceptorState = { promised: null, accepted: null };
 
 /** The acceptor. The returned state must be durable before the response is sent. */
@@ -43,8 +46,8 @@ export interface ProposerParts {
   readonly expect: number;
   readonly voters: number;
   readonly random: Random;
-  /** Sends a step to one address. The response is null if the probe failed. */
-  readonly ask: (address: string, step: BootstrapStep, done: (response: ProbeResponse | null) => void) => void;
+  /** Sends a step to one address. */
+  readonly ask: (address: string, step: BootstrapStep, done: (response: StepResult) => void) => void;
 }
 
 type AcceptorResponse = ProbeResponse & { readonly acceptor: AcceptorState };
@@ -73,19 +76,20 @@ export class Proposer {
     const cluster = latestAccepted(promises)?.cluster ?? this.#newCluster(quorum);
     const acceptances = yield* this.#askAll(addresses, ballot, { prepare: null, accept: { ballot, cluster } });
     // A replica that was replaced between the phases has the same address, but has promised nothing.
-    const isSameQuorum = acceptances?.every(({ from }, place) => from.name === promises[place]?.from.name) === true;
+    const isSameQuorum =
+      acceptances?.length === promises.length && acceptances.every(({ from }, place) => from.name === promises[place]?.from.name);
     return isSameQuorum ? cluster : null;
   }
 
-  /** Returns null unless every address has responded and holds this ballot as its promise. */
+  /** Returns null unless every address has responded, and is foreign or holds this ballot as its promise. */
   *#askAll(addresses: readonly string[], ballot: Ballot, step: BootstrapStep): Task<readonly AcceptorResponse[] | null> {
     const { ask } = this.#parts;
-    const askOne = (address: string) => () => call<ProbeResponse | null>((done) => ask(address, step, (got) => done(null, got)));
-    const responses = yield* together(addresses.map(askOne));
+    const askOne = (address: string) => () => call<StepResult>((done) => ask(address, step, (got) => done(null, got)));
+    const responses = (yield* together(addresses.map(askOne))).filter((response) => response !== "foreign");
     const acceptors = responses.filter((response): response is AcceptorResponse => (response?.acceptor ?? null) !== null);
     this.#round = Math.max(this.#round, ...acceptors.map(({ acceptor }) => acceptor.promised?.round ?? 0));
     const agreeing = acceptors.filter(({ acceptor }) => compare(acceptor.promised, ballot) === 0);
-    return agreeing.length === addresses.length ? agreeing : null;
+    return agreeing.length === responses.length ? agreeing : null;
   }
 
   #newCluster(quorum: readonly Contact[]): ClusterSeed {

@@ -1,20 +1,22 @@
 /**
  * A replica whose node is running. It finds peers that have moved, asks to be admitted, tracks its readiness, and gives up its
- * vote before it stops. While it leads, it also runs the autopilot. A follower that is ready sends no probes and makes no lookups.
+ * vote before it stops. While it leads, it also runs the autopilot. A follower that is ready makes no routine probes or lookups.
  */
 import type { MemberRecord } from "../../core/membership/configuration.js";
 import { MAX_MEMBERS } from "../../core/membership/configuration-codec.js";
-import { isJoint, majority, quorumValue } from "../../core/membership/quorum.js";
+import { isJoint, isVoter, majority, quorumValue } from "../../core/membership/quorum.js";
 import type { Micros } from "../../core/types.js";
 import type { StateMachine } from "../api/state-machine.js";
 import type { Group } from "../group/group.js";
-import { submitQuery } from "../group/requests.js";
+import type { Readiness } from "../group/readiness.js";
 import type { StartedGroup } from "../group/start-group.js";
 import { listOf, RECOVERY_ADVICE } from "./applicant.js";
 import { Autopilot } from "./autopilot.js";
 import type { Neighbors } from "./neighbors.js";
 import type { MembershipPolicy } from "./policy.js";
 import { areNamesakes, type ClusterSeed, idOf, type Report, type Verdict } from "./probe.js";
+import { isTwin } from "./relocation.js";
+import type { DiscoveredWhereabouts } from "./whereabouts.js";
 
 /** The following durations are in election timeouts. A leader that has been silent for this long counts as gone. */
 const LEADER_TIMEOUTS = 2;
@@ -33,6 +35,8 @@ export interface MemberParts {
   readonly cluster: ClusterSeed;
   readonly policy: MembershipPolicy;
   readonly neighbors: Neighbors;
+  readonly whereabouts: DiscoveredWhereabouts;
+  readonly ownReport: () => Report;
   readonly info: (message: string) => void;
 }
 
@@ -40,7 +44,7 @@ export class Member {
   readonly #parts: MemberParts;
   readonly #electionMicros: Micros;
   readonly #autopilot: Autopilot;
-  #catchUp: "pending" | "reading" | "done" = "pending";
+  readonly #readiness: Readiness;
   /** True from the first moment at which a rollout could continue past this member. */
   #isAdmitted = false;
   #departure: { readonly deadline: Micros; isReleased: boolean } | null = null;
@@ -51,13 +55,15 @@ export class Member {
     const { group, running, policy, info } = parts;
     this.#parts = parts;
     this.#electionMicros = group.options.electionTimeoutMs * 1000;
+    this.#readiness = group.readiness;
     this.#autopilot = new Autopilot({
       raft: running.raft,
       driver: running.driver,
       clock: group.clock,
       policy,
       electionMicros: this.#electionMicros,
-      candidates: () => this.#candidates.filter((candidate) => !this.#isCopy(candidate)),
+      candidates: () => this.#candidates.filter((candidate) => !this.#mayBeCopy(candidate)),
+      zoneOf: (id) => (id === running.raft.id ? group.options.discovered?.zone : group.hostProcess.peers.helloOf(id)?.zone),
       info,
     });
   }
@@ -87,7 +93,8 @@ export class Member {
       if (running.raft.role === "leader" && !this.#hasResponded(from)) neighbors.refresh(from.address, this.#electionMicros / 10);
     }
     if (from.cluster?.id !== clusterId) return null;
-    if (from.isLeaving) {
+    // A copy that shuts down must not cost its original the vote.
+    if (from.isLeaving && isInPlace) {
       this.#autopilot.noteLeaving(id);
       this.#autopilot.steer();
     }
@@ -101,7 +108,6 @@ export class Member {
   tick(): void {
     const { neighbors, running } = this.#parts;
     const { leader } = this;
-    this.#catchUpOnce();
     if (running.raft.role === "leader") this.#lead();
     else if (leader === null) this.#search();
     else if (this.isLeaving || !this.#isAdmitted) {
@@ -125,11 +131,8 @@ export class Member {
 
   /** Looks for a leader. Probing it announces this replica, and the leader then admits it or records its new address. */
   #search(): void {
-    const { neighbors, running, group } = this.#parts;
+    const { neighbors } = this.#parts;
     neighbors.lookUp(this.#electionMicros);
-    // If this replica runs on a copied directory, the original is still at the recorded address.
-    const recorded = running.raft.configuration.members.find(({ id }) => id === running.raft.id)?.address;
-    if (recorded !== undefined && recorded !== group.options.address) neighbors.refresh(recorded, 2 * this.#electionMicros);
     const leader = this.#rumoredLeader;
     if (leader !== null) neighbors.refresh(leader, this.#leaderProbeInterval);
     if (leader === null || neighbors.reports.get(leader)?.leader !== leader) neighbors.sweep();
@@ -166,7 +169,7 @@ export class Member {
   }
 
   #judged(verdict: Verdict | null, knewOfDeparture: boolean): void {
-    if (verdict?.isReady === true && this.#catchUp === "done") this.#isAdmitted = true;
+    if (verdict?.isReady === true && this.#readiness.hasServed) this.#isAdmitted = true;
     if (verdict?.mustStay === false && knewOfDeparture && this.#departure !== null) this.#departure.isReleased = true;
   }
 
@@ -174,18 +177,7 @@ export class Member {
   #admitVoter(): void {
     const { id, configuration, configurationIndex, commitIndex } = this.#parts.running.raft;
     const votes = configuration.voters.includes(id) && !isJoint(configuration) && configurationIndex <= commitIndex;
-    if (votes && this.#catchUp === "done") this.#isAdmitted = true;
-  }
-
-  /** A linearizable read proves that the node has applied everything that was committed when it started. */
-  #catchUpOnce(): void {
-    if (this.#catchUp !== "pending" || this.leader === null) return;
-    this.#catchUp = "reading";
-    const { group } = this.#parts;
-    const settle = (error: Error | null): void => {
-      this.#catchUp = error === null ? "done" : "pending";
-    };
-    submitQuery(group, "linearizable", 2 * group.options.electionTimeoutMs, () => null, settle);
+    if (votes && this.#readiness.hasServed) this.#isAdmitted = true;
   }
 
   /** The replicas of this cluster that have responded at the address that they give for themselves. */
@@ -193,17 +185,22 @@ export class Member {
     const { neighbors, clusterId } = this.#parts;
     return [...neighbors.reports]
       .filter(([address, report]) => report.address === address && report.cluster?.id === clusterId && !report.isLeaving)
-      .filter(([, report]) => !areNamesakes(report.cluster, this.#parts.cluster))
+      .filter(([, report]) => !areNamesakes(report.cluster, this.#parts.cluster) && report.details?.isRelocating !== true)
       .map(([address, report]) => ({ id: idOf(report), name: report.name, address }))
       .sort((one, other) => (one.address < other.address ? -1 : 1));
   }
 
-  /** A member that is still running at its recorded address has not moved. Following its copy would flap between the two. */
-  #isCopy({ id, address }: MemberRecord): boolean {
-    const { group, running } = this.#parts;
+  /** Peers accept whatever address the log records, so the leader must apply the rules of a move before it records one. */
+  #mayBeCopy({ id, address }: MemberRecord): boolean {
+    const { group, running, whereabouts, neighbors } = this.#parts;
     if (id === running.raft.id) return address !== group.options.address;
     const recorded = running.raft.configuration.members.find((member) => member.id === id)?.address;
-    return address !== recorded && group.hostProcess.peers.reachedAt(id) === recorded;
+    if (address === recorded) return false;
+    // A new replica need not be listed yet. One that has a leader of its own belongs to a copy of the whole cluster.
+    if (recorded === undefined) return !whereabouts.lists(address) && neighbors.reports.get(address)?.leader !== null;
+    const reachedAt = group.hostProcess.peers.reachedAt(id);
+    if (reachedAt !== null) return reachedAt !== address;
+    return whereabouts.objectionToMove(id, recorded, address, false) !== null;
   }
 
   // ---- Leaving ----
@@ -228,22 +225,43 @@ export class Member {
 
   /** Why the member is not ready, or null if it is. */
   get reason(): string | null {
+    const { group } = this.#parts;
+    if (this.isLeaving) return "the replica is shutting down";
+    if (this.#isAdmitted && this.#readiness.isReady) return null;
+    if (this.leader !== null)
+      return this.#readiness.isReady ? "waiting to be promoted, or confirmed as a standby" : this.#readiness.obstacle;
+    const leader = this.#rumoredLeader;
+    if (leader !== null) {
+      const refusal = group.obstacle === null ? "" : ` (${group.obstacle})`;
+      return `waiting to be contacted by the leader at ${leader}, which must be able to reach ${group.options.address} and admits at most ${MAX_MEMBERS} members${refusal}`;
+    }
+    const missing = this.#missingVoters.map(({ name, address }) => `${name} at ${address}`);
+    if (missing.length === 0) return group.obstacle ?? "no leader is known";
+    const advice = this.needsRecovery ? RECOVERY_ADVICE : "Check that they are running with their data, and can be reached";
+    return `no leader: waiting for the voters ${missing.join(", ")}. ${advice}`;
+  }
+
+  get #missingVoters(): readonly MemberRecord[] {
     const { group, running } = this.#parts;
     const { id, configuration } = running.raft;
-    if (this.isLeaving) return "the replica is shutting down";
-    if (this.leader !== null) {
-      if (this.#isAdmitted) return null;
-      return this.#catchUp === "done" ? "waiting to be promoted, or confirmed as a standby" : "catching up with the leader";
-    }
-    const leader = this.#rumoredLeader;
-    if (leader !== null)
-      return `waiting to be contacted by the leader at ${leader}, which must be able to reach ${group.options.address} and admits at most ${MAX_MEMBERS} members`;
-    const { voters, votersOutgoing, members } = configuration;
     const isMissing = (member: MemberRecord): boolean =>
-      member.id !== id && [...voters, ...votersOutgoing].includes(member.id) && !group.hostProcess.peers.reaches(member.id);
-    const missing = members.filter(isMissing).map(({ name, address }) => `${name} at ${address}`);
-    if (missing.length === 0) return group.obstacle ?? "no leader is known";
-    return `no leader: waiting for the voters ${missing.join(", ")}. ${RECOVERY_ADVICE}`;
+      member.id !== id && isVoter(configuration, member.id) && !group.hostProcess.peers.reaches(member.id);
+    return configuration.members.filter(isMissing);
+  }
+
+  /**
+   * Recovering a cluster that is only partitioned would split it in two. It is suggested only if every discovered replica has
+   * responded, some of them are empty, and they include no quorum of the voters.
+   */
+  get needsRecovery(): boolean {
+    const { neighbors, running } = this.#parts;
+    if (this.leader !== null || neighbors.lookupFailure !== null || neighbors.silent.length > 0) return false;
+    const reports = [...neighbors.reports.values()];
+    const { id, configuration } = running.raft;
+    const exists = (voter: string): boolean => voter === id || reports.some((report) => idOf(report) === voter);
+    return (
+      reports.some(({ cluster }) => cluster === null) && quorumValue(configuration, (voter) => (exists(voter) ? 1 : 0)) === 0
+    );
   }
 
   #isForeign({ cluster }: Report): boolean {
@@ -253,7 +271,7 @@ export class Member {
 
   /** Conditions that need an operator although the cluster may be serving. Mostly the leader knows of them. */
   get alarms(): readonly Alarm[] {
-    const { neighbors, policy, running, group } = this.#parts;
+    const { neighbors, policy, ownReport } = this.#parts;
     const alarms: Alarm[] = [];
     const reports = [...neighbors.reports.values()];
     const foreign = reports.filter((report) => this.#isForeign(report));
@@ -262,12 +280,12 @@ export class Member {
         type: "secondCluster",
         message: `discovery shows a second cluster: ${listOf(foreign)}. Locks and data are not shared with it, and the clusters never merge. Stop the replicas of one cluster and empty their directories`,
       });
-    const { id } = running.raft;
-    const copies = reports.filter((report) => idOf(report) === id && report.address !== group.options.address);
+    const own = ownReport();
+    const copies = reports.filter((report) => isTwin(report, own));
     if (copies.length > 0)
       alarms.push({
         type: "copiedDirectory",
-        message: `${listOf(copies)} runs on a copy of this replica's data directory, which lets one member vote twice. Stop it and empty its directory`,
+        message: `${listOf(copies)} runs on a copy of this replica's data directory, and cannot take part in the cluster. Stop it and empty its directory`,
       });
     const view = this.#autopilot.view();
     const healthy =

@@ -3,8 +3,8 @@
  * Nothing here is durable or authoritative. Discovery only says where to look.
  */
 import type { Micros } from "../../core/types.js";
-import type { Clock, Transport } from "../ports.js";
-import type { BootstrapStep } from "./bootstrap.js";
+import { type Clock, ProbeRefused, type Transport } from "../ports.js";
+import type { BootstrapStep, StepResult } from "./bootstrap.js";
 import { type ProbeResponse, type Report, requestCodec, responseCodec } from "./probe.js";
 
 /** The maximum number of discovered addresses, and of further addresses that other replicas have mentioned. */
@@ -38,7 +38,13 @@ export interface NeighborsParts {
 interface Outcome {
   readonly at: Micros;
   readonly took: Micros;
-  readonly result: Report | { readonly failure: string };
+  readonly result: Report | Failure;
+}
+
+interface Failure {
+  readonly failure: string;
+  /** `refused`: nothing listens there. `foreign`: the replica there has another `clusterToken`. */
+  readonly kind: "refused" | "foreign" | "other";
 }
 
 const NO_STEP: BootstrapStep = { prepare: null, accept: null };
@@ -49,6 +55,8 @@ export class Neighbors {
   discovered: readonly string[] = [];
   /** Why `discovered` is not current, or null if it is. */
   lookupFailure: string | null = "the first lookup has not finished";
+  /** When `discovered` was obtained. */
+  discoveredAt = Number.NEGATIVE_INFINITY;
   hasLookedUp = false;
   #lookedUpAt = Number.NEGATIVE_INFINITY;
   #isLookingUp = false;
@@ -74,7 +82,7 @@ export class Neighbors {
       const excess =
         found.length > MAX_ADDRESSES ? `it returned ${found.length} addresses, and the limit is ${MAX_ADDRESSES}` : null;
       this.lookupFailure = error?.message ?? excess;
-      if (this.lookupFailure === null) this.discovered = found;
+      if (this.lookupFailure === null) Object.assign(this, { discovered: found, discoveredAt: clock.now() });
       changed();
     });
   }
@@ -95,6 +103,19 @@ export class Neighbors {
   failureAt(address: string): string {
     const result = this.#outcomes.get(address)?.result;
     return result !== undefined && "failure" in result ? result.failure : "no response yet";
+  }
+
+  /** How the latest probe of this address ended, or null if there is no current outcome. */
+  outcomeAt(address: string): "report" | Failure["kind"] | null {
+    const result = this.#outcomes.get(address)?.result;
+    if (result === undefined) return null;
+    return "failure" in result ? result.kind : "report";
+  }
+
+  /** The discovered addresses that have not responded, and may therefore belong to replicas of this cluster. */
+  get silent(): readonly string[] {
+    const { reports } = this;
+    return this.discovered.filter((address) => !reports.has(address) && this.outcomeAt(address) !== "foreign");
   }
 
   mention(address: string): void {
@@ -123,22 +144,25 @@ export class Neighbors {
     this.#inFlight.add(address);
     this.ask(address, NO_STEP, (response) => {
       this.#inFlight.delete(address);
-      if (response !== null) responded?.(response);
+      if (response !== null && response !== "foreign") responded?.(response);
     });
   }
 
-  /** Sends one probe. The response is null if it failed, or came from a replica with incompatible settings. */
-  ask(address: string, step: BootstrapStep, done: (response: ProbeResponse | null) => void): void {
+  /** Sends one probe. */
+  ask(address: string, step: BootstrapStep, done: (response: StepResult) => void): void {
     const { clock, ownReport, probe, changed } = this.#parts;
     const from = ownReport();
     const sentAt = clock.now();
     probe(address, requestCodec.encode({ from, ...step }), (error, bytes) => {
       const response = bytes === null ? null : responseCodec.decode(bytes);
-      const failure = error?.message ?? objectionTo(response, from);
-      const result = failure === null && response !== null ? response.from : { failure: failure ?? "" };
+      const result = resultOf(error, response, from);
       this.#outcomes.set(address, { at: clock.now(), took: clock.now() - sentAt, result });
-      if (!("failure" in result)) this.#follow(address, result);
-      done(failure === null ? response : null);
+      if ("failure" in result) {
+        done(result.kind === "foreign" ? "foreign" : null);
+      } else {
+        this.#follow(address, result);
+        done(response);
+      }
       changed();
     });
   }
@@ -158,7 +182,14 @@ export class Neighbors {
   }
 }
 
-function objectionTo(response: ProbeResponse | null, own: Report): string | null {
-  if (response === null) return "its response is malformed";
-  return response.from.settings === own.settings ? null : "it has another clusterToken or other lease settings";
+function resultOf(error: Error | null, response: ProbeResponse | null, own: Report): Report | Failure {
+  if (error !== null) return { failure: error.message, kind: error instanceof ProbeRefused ? "refused" : "other" };
+  if (response === null) return { failure: "its response is malformed", kind: "other" };
+  const { settings, details } = response.from;
+  if (settings === own.settings) return response.from;
+  if (details === undefined) return { failure: "it has another clusterToken or other lease settings", kind: "other" };
+  // With the same token, the replica is a misconfigured one of this cluster, and may hold its data.
+  if (details.token === own.details?.token)
+    return { failure: "it has other lease settings (leases, and with it electionTimeoutMs)", kind: "other" };
+  return { failure: "it has another clusterToken", kind: "foreign" };
 }

@@ -33,6 +33,11 @@ export interface DiscoveryOptions {
    * for it. Set it to `voters` if the replica count is fixed and the disks are persistent.
    */
   readonly minVoters?: number | undefined;
+  /**
+   * This replica's failure domain, such as an availability zone or a rack: at most 64 bytes. The leader spreads the voters evenly
+   * across the zones. Unlike the other options, it differs between replicas.
+   */
+  readonly zone?: string | undefined;
   /** How long a voter must be unresponsive before a standby replaces it. Default: 10 election timeouts. */
   readonly replaceAfterMs?: number | undefined;
   /** Allows discovery without `secret` or peer TLS. Anyone who can reach the peer port can then join and read or change all data. */
@@ -57,12 +62,14 @@ const NAMES = Object.keys({
   bootstrap: true,
   voters: true,
   minVoters: true,
+  zone: true,
   replaceAfterMs: true,
   insecure: true,
 } satisfies { readonly [Name in keyof DiscoveryOptions | "name"]-?: true });
 
 /** Leaves space for the suffix within a member name's 64 bytes. */
 export const MAX_NAME_PREFIX_BYTES = 55;
+const MAX_ZONE_BYTES = 64;
 const STABILIZATION_TIMEOUTS = 2;
 const REPLACE_AFTER_TIMEOUTS = 10;
 const DAY_MS = 86_400_000;
@@ -71,6 +78,8 @@ const NEEDED = '{ directory: "data", discover: "dns:app-peers:2380", secret, sta
 
 /** The validated options of a replica. */
 export interface ReplicaSettings {
+  /** Describes the options that were ignored. */
+  readonly warnings: readonly string[];
   readonly namePrefix: string;
   /** Null if the replica must find its own address among the discovered ones. */
   readonly address: string | null;
@@ -79,6 +88,10 @@ export interface ReplicaSettings {
   readonly policy: MembershipPolicy;
   /** A hash of the options that a static cluster's ID would cover. Replicas with different hashes ignore each other. */
   readonly fingerprint: string;
+  /** A hash of `clusterToken` alone, which tells another cluster from a misconfigured replica of this one. */
+  readonly token: string;
+  /** Empty if the replica has no zone. */
+  readonly zone: string;
   /** The options of the node, apart from its identity. */
   readonly node: Omit<NodeOptions, "id" | "address">;
 }
@@ -94,6 +107,7 @@ export function checkReplicaOptions(options: ReplicaOptions, defaultName = "repl
     voters = expect >= 5 ? 5 : 3,
     minVoters = 1,
     replaceAfterMs,
+    zone = "",
     ...own
   } = rest;
   for (const field of ["cluster", "join", "id"])
@@ -120,7 +134,11 @@ export function checkReplicaOptions(options: ReplicaOptions, defaultName = "repl
     );
   const { electionTimeoutMs, clusterToken, leases } = node;
   if (replaceAfterMs !== undefined) checkRange("replaceAfterMs", replaceAfterMs, electionTimeoutMs, DAY_MS);
+  // Earlier releases ignored this key, so a program may pass one of its own.
+  const isZone = typeof zone === "string" && (encodeUtf8(zone)?.length ?? Number.POSITIVE_INFINITY) <= MAX_ZONE_BYTES;
+  const wrongZone = `zone is ${shown(zone)}, and is ignored: it must be a string of at most ${MAX_ZONE_BYTES} bytes, such as "eu-west-1a"`;
   return {
+    warnings: isZone ? [] : [wrongZone],
     namePrefix: name,
     address,
     expect,
@@ -132,6 +150,8 @@ export function checkReplicaOptions(options: ReplicaOptions, defaultName = "repl
       replaceAfterMs: replaceAfterMs ?? REPLACE_AFTER_TIMEOUTS * electionTimeoutMs,
     },
     fingerprint: hexadecimal(clusterIdOf([], clusterToken, leases ? electionTimeoutMs : 0)),
+    token: hexadecimal(clusterIdOf([], clusterToken, 0)),
+    zone: isZone ? zone : "",
     node: { ...node, cluster: [], join: true },
   };
 }

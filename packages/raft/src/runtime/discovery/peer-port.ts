@@ -29,6 +29,8 @@ export class PeerPort {
       acceptsPeers: () => this.#node !== null,
       warning: (message) => (this.#node ?? this.#replica).warning(message),
       hello: () => this.#node?.hello() ?? NO_HELLO,
+      vet: (hello, dialledAt) => this.#node?.vet?.(hello, dialledAt) ?? null,
+      foundToBeCopy: (reason) => this.#node?.foundToBeCopy?.(reason),
       greet: (hello, direction) => (this.#node === null ? "its node is not running" : this.#node.greet(hello, direction)),
       opened: (peer, channel, hello) => this.#node?.opened(peer, channel, hello),
       closed: (peer, channel, reason, refused) => this.#node?.closed(peer, channel, reason, refused),
@@ -59,6 +61,7 @@ export class PeerPort {
       send: transport.send.bind(transport),
       flush: transport.flush.bind(transport),
       takeReadActivity: transport.takeReadActivity.bind(transport),
+      ...(transport.identify !== undefined && { identify: transport.identify.bind(transport) }),
       close: (done) => this.close(done),
     };
   }

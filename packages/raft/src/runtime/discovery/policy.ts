@@ -6,6 +6,7 @@
  * - A new replica joins as a *standby* (a learner), and votes only after it has caught up and stayed healthy.
  * - A failed voter is swapped for a standby in one joint change. Failures alone never shrink the voter set.
  * - A voter that announces its departure is swapped for a standby too. Without one, the voter set shrinks, down to `minVoters`.
+ * - Voters are spread evenly across zones, by choosing which standby to promote and by swapping a healthy voter for one.
  * - A voter is only ever demoted. It keeps its data and can vote again.
  *
  * The stabilization period and the cleanup of dead members follow Consul's autopilot.
@@ -33,6 +34,10 @@ export interface ClusterView {
   readonly health: ReadonlyMap<MemberId, MemberHealth>;
   /** The replicas of this cluster that recently responded to the leader, each with the address at which it responded. */
   readonly candidates: readonly MemberRecord[];
+  /** Each member's zone. A member whose zone is missing or empty never causes a swap. */
+  readonly zones?: ReadonlyMap<MemberId, string>;
+  /** The leader, which keeps its vote if another voter in its zone can be swapped instead. */
+  readonly leader?: MemberId;
 }
 
 /** The settings of the membership policy. */
@@ -68,7 +73,7 @@ export function planMembership(view: ClusterView, policy: MembershipPolicy): Mem
     const isStuck = configuration.staged.promote.some((id) => !isResponsive(view, id) || isLeaving(view, id));
     return isStuck ? { kind: "cancel" } : null;
   }
-  return planVoters(view, policy) ?? planAddress(view) ?? planStandbys(view, policy);
+  return planVoters(view, policy) ?? planAddress(view) ?? planStandbys(view, policy) ?? planZones(view, policy);
 }
 
 /**
@@ -102,7 +107,8 @@ function planVoters(view: ClusterView, policy: MembershipPolicy): MembersChange 
   const leaving = voters.filter((id) => isLeaving(view, id));
   const failed = voters.filter((id) => !isLeaving(view, id) && hasFailed(view, policy, id));
   const vacancies = Math.max(policy.voters - (voters.length - leaving.length - failed.length), failed.length);
-  const promote = learners.filter((id) => isStable(view, policy, id)).slice(0, vacancies);
+  const stable = learners.filter((id) => isStable(view, policy, id));
+  const promote = spread(view, without(voters, [...failed, ...leaving]), stable, vacancies);
   const replaced = [...failed, ...leaving].slice(0, promote.length);
   const swapped = [...without(voters, replaced), ...promote];
 
@@ -133,6 +139,47 @@ function shrunk(
     if (hasResponsiveMajority(view, result)) return result;
   }
   return voters;
+}
+
+/** Chooses up to `count` standbys, each from the zone that has the fewest voters so far. */
+function spread(
+  view: ClusterView,
+  voters: readonly MemberId[],
+  standbys: readonly MemberId[],
+  count: number,
+): readonly MemberId[] {
+  const chosen: MemberId[] = [];
+  while (chosen.length < count) {
+    const crowd = (id: MemberId): number => votersInZoneOf(view, [...voters, ...chosen], id);
+    const [best] = without(standbys, chosen).toSorted((one, other) => crowd(one) - crowd(other));
+    if (best === undefined) break;
+    chosen.push(best);
+  }
+  return chosen;
+}
+
+/**
+ * Swaps one voter for a standby whose zone has at least two voters fewer, so that every swap is an improvement and swapping ends.
+ * It waits until all voters are stable, because the swap is optional and must not delay the response to a failure.
+ */
+function planZones(view: ClusterView, policy: MembershipPolicy): MembersChange | null {
+  const { voters, learners } = view.configuration;
+  if (!voters.every((id) => isStable(view, policy, id))) return null;
+  const crowd = (id: MemberId): number => votersInZoneOf(view, voters, id);
+  const standbys = learners.filter((id) => isStable(view, policy, id) && zoneOf(view, id) !== "");
+  const [standby] = spread(view, voters, standbys, 1);
+  const [voter] = voters.filter((id) => id !== view.leader).toSorted((one, other) => crowd(other) - crowd(one));
+  if (standby === undefined || voter === undefined || crowd(voter) < crowd(standby) + 2) return null;
+  return { ...NO_MEMBERS, promote: [standby], demote: [voter] };
+}
+
+function votersInZoneOf(view: ClusterView, voters: readonly MemberId[], id: MemberId): number {
+  const zone = zoneOf(view, id);
+  return zone === "" ? 0 : voters.filter((voter) => zoneOf(view, voter) === zone).length;
+}
+
+function zoneOf({ zones }: ClusterView, id: MemberId): string {
+  return zones?.get(id) ?? "";
 }
 
 function planAddress({ configuration, candidates }: ClusterView): MembershipChange | null {

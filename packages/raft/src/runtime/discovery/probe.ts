@@ -62,6 +62,19 @@ export interface Report extends Contact {
   /** The address of a leader that the replica has recently heard from. */
   readonly leader: string | null;
   readonly isLeaving: boolean;
+  /** Absent in reports from earlier versions. It is encoded at the end of the probe, where those versions ignore it. */
+  readonly details?: ReportDetails;
+}
+
+export interface ReportDetails {
+  /** A random number that distinguishes two processes running on copies of one data directory. */
+  readonly processId: bigint;
+  /** A hash of `clusterToken` alone. */
+  readonly token: string;
+  /** True while the replica checks that it has moved, and is not a copy (relocation.ts). */
+  readonly isRelocating: boolean;
+  /** True if the replica has evidence that a majority of the voters has lost its disks. */
+  readonly needsRecovery: boolean;
 }
 
 export interface ProbeRequest {
@@ -102,7 +115,8 @@ export const clusterSeed = struct<ClusterSeed>({
 const proposal = struct<Proposal>({ ballot, cluster: clusterSeed });
 export const acceptorState = struct<AcceptorState>({ promised: optional(ballot), accepted: optional(proposal) });
 
-const report = struct<Report>({
+const details = struct<ReportDetails>({ processId: big64, token: hash, isRelocating: flag, needsRecovery: flag });
+const report = struct<Omit<Report, "details">>({
   ...contact,
   settings: hash,
   cluster: optional(clusterSeed),
@@ -116,15 +130,20 @@ interface Codec<T> {
   decode(bytes: Uint8Array): T | null;
 }
 
-function codecOf<T>(field: Field<T>): Codec<T> {
+function codecOf<T extends { readonly from: Report }>(field: Field<T>): Codec<T> {
   return {
     encode(value) {
       const writer = new ByteWriter();
       field.write(writer, value);
+      if (value.from.details !== undefined) details.write(writer, value.from.details);
       return writer.finish();
     },
     decode(bytes) {
-      const decoded = decoding(() => field.read(new ByteReader(bytes)));
+      const decoded = decoding(() => {
+        const reader = new ByteReader(bytes);
+        const value = field.read(reader);
+        return reader.remaining === 0 ? value : { ...value, from: { ...value.from, details: details.read(reader) } };
+      });
       return decoded.ok ? decoded.value : null;
     },
   };

@@ -8,19 +8,23 @@ import type { Raft } from "../../core/raft.js";
 import type { RaftStart } from "../../core/start.js";
 import { RaftError } from "../api/errors.js";
 import type { StateMachine } from "../api/state-machine.js";
+import { newIncarnation } from "../member-id.js";
 import type { Disk, Ports, TimerHandle, Transport } from "../ports.js";
+import { blockCopy } from "../process/block.js";
 import { foundingConfiguration } from "../process/founding.js";
 import { NodeHost } from "../process/host.js";
 import { asError, OneByOne, perform, runTask, type Task } from "../task.js";
 import { Applicant } from "./applicant.js";
 import { afterStep, UNPROMISED } from "./bootstrap.js";
 import { type Alarm, Member } from "./member.js";
-import { type Lookup, Neighbors } from "./neighbors.js";
+import { type Lookup, Neighbors, type NeighborsParts } from "./neighbors.js";
 import { Notices } from "./notices.js";
 import type { ReplicaSettings } from "./options.js";
 import { PeerPort } from "./peer-port.js";
 import { type ClusterSeed, idOf, type ProbeResponse, type Report, requestCodec, responseCodec } from "./probe.js";
+import { Relocation } from "./relocation.js";
 import { openReplicaFile, type ReplicaState, writeReplicaFile } from "./replica-file.js";
+import { DiscoveredWhereabouts } from "./whereabouts.js";
 
 /** The I/O of a replica. Its transport is created later than the other ports, because its address may have to be discovered. */
 export interface ReplicaPorts extends Omit<Ports, "transport"> {
@@ -39,7 +43,7 @@ export interface ReplicaStatus {
   readonly name: string;
   /** The peer address, or null until it is known. */
   readonly address: string | null;
-  /** Whether a rollout may continue: the replica has caught up, knows a leader, and votes if its vote is needed. */
+  /** Whether calls through this replica succeed now, and a rollout may continue: it also votes if its vote is needed. */
   readonly ready: boolean;
   /** What the replica is waiting for, or null if it is ready. */
   readonly reason: string | null;
@@ -71,7 +75,9 @@ export class ReplicaHost<Machine extends StateMachine> {
   readonly #ports: ReplicaPorts;
   readonly #newNode: (options: NodeHost<Machine>["options"], ports: Ports) => NodeHost<Machine>;
   readonly #listener: ReplicaListener<Machine>;
+  readonly #neighborsParts: NeighborsParts;
   readonly #neighbors: Neighbors;
+  readonly #processId: bigint;
   readonly #notices: Notices;
   /** Serializes the updates of the replica file. */
   readonly #updates = new OneByOne();
@@ -79,6 +85,8 @@ export class ReplicaHost<Machine extends StateMachine> {
   #state: ReplicaState | null = null;
   #port: PeerPort | null = null;
   #isBinding = false;
+  /** Set while the replica checks a change of its address. `check` is null once the result is being recorded. */
+  #relocation: { check: Relocation | null; reason: string } | null = null;
   #applicant: Applicant | null = null;
   #isDecided = false;
   #isOpeningNode = false;
@@ -106,14 +114,16 @@ export class ReplicaHost<Machine extends StateMachine> {
       new NodeHost(options, ports.wrapNodePorts?.(nodePorts) ?? nodePorts, newMachine, newRaft);
     const electionMicros = settings.node.electionTimeoutMs * 1000;
     this.#notices = new Notices(ports.clock, electionMicros, (level, message) => listener.log?.(level, message));
-    this.#neighbors = new Neighbors({
+    this.#processId = newIncarnation(ports.random);
+    this.#neighborsParts = {
       clock: ports.clock,
       lookup: ports.lookup,
       electionMicros,
       ownReport: () => this.#report,
       probe: (address, request, done) => this.#port?.probe(address, request, done),
       changed: () => this.#consider(),
-    });
+    };
+    this.#neighbors = new Neighbors(this.#neighborsParts);
   }
 
   /** Locks and reads the directory, and listens if the address is known. Everything else continues in the background. */
@@ -151,6 +161,7 @@ export class ReplicaHost<Machine extends StateMachine> {
   get #reason(): string | null {
     if (this.#isStopped) return this.#failure ?? "the replica is closed";
     if (this.#member !== null) return this.#member.reason;
+    if (this.#relocation !== null) return this.#relocation.reason;
     if (this.#isDecided) return "the node is starting";
     if (this.#applicant !== null) return this.#applicant.reason;
     const { lookupFailure, discovered } = this.#neighbors;
@@ -160,7 +171,7 @@ export class ReplicaHost<Machine extends StateMachine> {
 
   get #report(): Report {
     const { name = "", incarnation = 0n, cluster = null } = this.#state ?? {};
-    const { leader = null, isLeaving = false } = this.#member ?? {};
+    const { leader = null, isLeaving = false, needsRecovery = false } = this.#member ?? {};
     return {
       name,
       incarnation,
@@ -169,6 +180,12 @@ export class ReplicaHost<Machine extends StateMachine> {
       cluster,
       leader,
       isLeaving,
+      details: {
+        processId: this.#processId,
+        token: this.#settings.token,
+        isRelocating: this.#relocation !== null,
+        needsRecovery,
+      },
     };
   }
 
@@ -176,7 +193,10 @@ export class ReplicaHost<Machine extends StateMachine> {
 
   #tick(): void {
     if (this.#isStopped) return;
-    const { clock } = this.#ports;
+    const { clock, disk } = this.#ports;
+    // A node watches the directory itself.
+    const lost = this.node === null ? (disk.checkLock?.() ?? null) : null;
+    if (lost !== null) return this.#fail(asRaftError("dataDirectory", lost));
     const electionMicros = this.#settings.node.electionTimeoutMs * 1000;
     if (this.#timer !== null) clock.clearTimer(this.#timer);
     const interval = Math.ceil(electionMicros / (this.#member?.isLeaving === true ? LEAVING_TICKS : TICKS));
@@ -192,6 +212,7 @@ export class ReplicaHost<Machine extends StateMachine> {
   #consider(): void {
     if (this.#isStopped) return;
     if (this.#port === null) this.#findAddress();
+    this.#considerRelocation();
     this.#applicant?.consider();
     if (this.node?.isUp === true) this.#member?.consider();
     if (!this.#wasReady && this.#member?.reason === null) {
@@ -235,9 +256,27 @@ export class ReplicaHost<Machine extends StateMachine> {
     port.listen((error) => {
       if (error !== null || this.#isStopped) return port.close(() => done(error === null ? null : asRaftError("address", error)));
       this.#port = port;
+      const previous = this.#state?.address ?? address;
+      if (previous !== address) this.#relocation = { check: new Relocation(previous, this.#neighborsParts), reason: "" };
       done(null);
-      this.#begin();
+      if (this.#relocation === null) this.#begin();
+      else this.#considerRelocation();
     });
+  }
+
+  #considerRelocation(): void {
+    const relocation = this.#relocation;
+    const verdict = relocation?.check?.consider();
+    if (relocation === null || verdict === undefined) return;
+    if (verdict.kind === "waiting") {
+      relocation.reason = verdict.reason;
+    } else if (verdict.kind === "copy") {
+      relocation.check = null;
+      blockCopy(this.#ports.disk, verdict.evidence, (reason) => this.#fail(asRaftError("dataDirectory", new Error(reason))));
+    } else {
+      this.#relocation = null;
+      this.#begin();
+    }
   }
 
   #begin(): void {
@@ -261,7 +300,7 @@ export class ReplicaHost<Machine extends StateMachine> {
     if (request === null || this.#isStopped || this.#port === null) return respond(null);
     const reply = (extra: Partial<ProbeResponse>): void =>
       respond(responseCodec.encode({ from: this.#report, acceptor: null, verdict: null, ...extra }));
-    if (request.from.settings !== this.#settings.fingerprint) return reply({});
+    if (request.from.settings !== this.#settings.fingerprint || request.from.details?.isRelocating === true) return reply({});
     if (this.#member !== null && this.node?.isUp === true) return reply({ verdict: this.#member.heard(request.from) });
     this.#applicant?.heard(request.from);
     if ((request.prepare ?? request.accept) === null || this.#applicant?.isAcceptor !== true) return reply({});
@@ -308,12 +347,12 @@ export class ReplicaHost<Machine extends StateMachine> {
     if (state?.cluster == null || port === null) return;
     this.#isDecided = true;
     const { name, incarnation, cluster } = state;
-    const { node: options, policy } = this.#settings;
+    const { node: options, policy, zone } = this.#settings;
     const { clock, random, disk } = this.#ports;
     const { initialVoters } = cluster;
     const isInitialVoter = initialVoters.some((voter) => idOf(voter) === idOf(state));
     const founding = isInitialVoter ? foundingConfiguration(initialVoters, initialVoters, options.leases) : NO_CONFIGURATION;
-    const discovered = { clusterId: cluster.id, incarnation, founding: initialVoters.length === 0 ? null : founding };
+    const discovered = { clusterId: cluster.id, incarnation, zone, founding: initialVoters.length === 0 ? null : founding };
     // The node takes part in Raft only after the file says that its log exists.
     const transport = port.lend((proceed) => this.#update(() => ({ hasNode: true }), proceed));
     const node = this.#newNode(
@@ -321,6 +360,8 @@ export class ReplicaHost<Machine extends StateMachine> {
       { clock, random, transport, disk: lent(disk) },
     );
     this.node = node;
+    const whereabouts = new DiscoveredWhereabouts(this.#neighbors, clock, options.electionTimeoutMs * 1000);
+    node.hostProcess.vetting.whereabouts = whereabouts;
     node.onFailure = (reason) => this.#fail(new RaftError("failed", reason, { outcome: "not-executed", retry: "never" }));
     this.#listener.created?.(node);
     this.#isOpeningNode = true;
@@ -337,6 +378,8 @@ export class ReplicaHost<Machine extends StateMachine> {
         cluster,
         policy,
         neighbors: this.#neighbors,
+        whereabouts,
+        ownReport: () => this.#report,
         info,
       });
       this.#listener.started?.(node);
@@ -398,6 +441,7 @@ function lent(disk: Disk): Disk {
     remove: disk.remove.bind(disk),
     syncDirectory: disk.syncDirectory.bind(disk),
     lock: (done) => done(null),
+    checkLock: () => disk.checkLock?.() ?? null,
     unlock: (done) => done(null),
   };
 }

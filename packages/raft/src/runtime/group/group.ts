@@ -26,6 +26,7 @@ import type { GroupPayload, PeerLog } from "../wire/payload.js";
 import { handOver } from "./hand-over.js";
 import type { MembershipWork } from "./membership.js";
 import { Proposals } from "./proposals.js";
+import { Readiness } from "./readiness.js";
 import { Reads } from "./reads.js";
 import { type BackupSource, openBackup } from "./snapshots/online-backup.js";
 import { canLeadAlone, firstRequestOf, type StartedGroup, startGroup } from "./start-group.js";
@@ -92,6 +93,7 @@ export class Group<Machine extends StateMachine = StateMachine> {
   #started: StartedGroup<Machine> | null = null;
   #state: NodeStatus["state"] = "founding";
   #loaded: LoadedState<Machine> | null = null;
+  #readiness: Readiness | null = null;
   #opened: ((error: Error | null) => void) | null = null;
   /**
    * The warnings since this node last knew a leader, oldest first. They explain why it cannot serve and what to do. They are kept
@@ -249,6 +251,12 @@ export class Group<Machine extends StateMachine = StateMachine> {
 
   status(): NodeStatus {
     return statusOf(this);
+  }
+
+  /** @internal The check starts with its first use, because it costs a timer and an occasional read. */
+  get readiness(): Readiness {
+    this.#readiness ??= new Readiness(this);
+    return this.#readiness;
   }
 
   /** @internal */

@@ -4,7 +4,7 @@
  */
 import { isPlaceholder, type MemberRecord } from "../../core/membership/configuration.js";
 import { isLearner, isVoter } from "../../core/membership/quorum.js";
-import type { Entry, MemberId } from "../../core/types.js";
+import type { Entry, Index, MemberId } from "../../core/types.js";
 import type { StateMachine } from "../api/state-machine.js";
 import { memberOf } from "../member-id.js";
 import type { PeerHello } from "../ports.js";
@@ -26,6 +26,8 @@ export class PeerNotes {
   readonly #differing = new Set<string>();
   /** Checksums of applied blocks that have not been sent to the leader yet. */
   #untold: readonly AppliedBlock[] = [];
+  /** The commit index that a leader last reported, which can be far beyond this node's log. */
+  leaderCommit: Index = 0;
 
   constructor(parts: PeerNotesParts) {
     this.#parts = parts;
@@ -88,6 +90,8 @@ export class PeerNotes {
     switch (payload.kind) {
       case "message":
         driver.received(from, payload.message);
+        if (payload.message.type === "AppendEntries") this.leaderCommit = payload.message.leaderCommit;
+        if (payload.message.type === "InstallSnapshot") this.leaderCommit = payload.message.lastIncludedIndex;
         if (payload.message.type === "RequestPreVote" && !raft.reachable.some(({ id }) => id === from)) this.#tellStranger(from);
         break;
       case "peerLog":

@@ -268,6 +268,9 @@ export class WriteAheadLog {
       // Retry later with the same bytes at the same position, which overwrites any partial write.
       if (writeError !== null) return this.#notWritten(writeError, () => this.#put(active, bytes, taken));
       active.file.sync((syncError) => {
+        // A write to a directory that is gone must not be acknowledged, because no restart would find it.
+        const lost = this.#disk.checkLock?.() ?? null;
+        if (lost !== null) return this.#fail(lost);
         // Never retry, because the kernel may have dropped the pages and would report the next sync as a success (rule: a failed
         // sync is final).
         if (syncError !== null) return this.#fail(syncError);

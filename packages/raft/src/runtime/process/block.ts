@@ -1,12 +1,12 @@
 /**
- * A marker file that prevents nodes from starting in a data directory, because the directory is incomplete or its cluster was
- * recovered elsewhere. The file gives the reason as text, and an operator can remove it to override the block.
+ * A marker file that prevents nodes from starting in a data directory, because the directory is incomplete, is a copy, or its
+ * cluster was recovered elsewhere. The file gives the reason as text, and an operator can remove it to override the block.
  */
 import { decodeUtf8, encodeUtf8 } from "../../core/utf8.js";
 import { ifThere, readWhole } from "../log/read.js";
 import { replaceFile } from "../log/replace-file.js";
 import type { Disk } from "../ports.js";
-import { perform, type Task } from "../task.js";
+import { perform, runTask, type Task } from "../task.js";
 
 /** The file that keeps a node from starting in a directory. */
 export const BLOCK_PATH = "do-not-start";
@@ -25,6 +25,18 @@ export function* readBlock(disk: Disk): Task<{ readonly reason: string; readonly
 /** Durable when it returns. */
 export function* writeBlock(disk: Disk, reason: string): Task<void> {
   yield* replaceFile(disk, BLOCK_PATH, encodeUtf8(`${reason}\n`) ?? new Uint8Array(0));
+}
+
+/**
+ * Marks a directory that has been running at the same time as its original, and returns the reason to stop. The marker keeps the
+ * stale copy from taking the original's place during a later restart or partition.
+ */
+export function blockCopy(disk: Disk, evidence: string, done: (reason: string) => void): void {
+  const reason = `it is a copy of another member's data directory: ${evidence}. Empty it to join as a new member, or run \`quorate recover\` on it to fork the cluster (docs/guides/disaster.md)`;
+  runTask(
+    () => writeBlock(disk, reason),
+    () => done(`${disk.location} must not be used, because ${reason}`),
+  );
 }
 
 export function* blockUnfinished(disk: Disk, what: string): Task<void> {

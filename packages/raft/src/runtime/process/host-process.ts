@@ -17,15 +17,18 @@ import type { Group } from "../group/group.js";
 import type { LoadedState } from "../group/state-loader.js";
 import { GROUP, type RecoveredGroup } from "../log/group-log.js";
 import { memberId, memberOf } from "../member-id.js";
-import type { Channel, Clock, Hello, PeerAddress, PeerHello, Ports, Random, TransportHandler } from "../ports.js";
+import type { Channel, Clock, Hello, Objection, PeerAddress, PeerHello, Ports, Random, TransportHandler } from "../ports.js";
 import { runTask, type Task } from "../task.js";
 import { isRequestToLeader } from "../wire/messages.js";
 import { decodePayload, encodeNote } from "../wire/payload.js";
+import { blockCopy } from "./block.js";
 import { type Directory, type NodeStorage, openDirectory, type StoredGroup } from "./data-directory.js";
 import { type FounderRecord, Founding, foundingConfiguration } from "./founding.js";
 import { type ImportedState, isJustImported, storeWithFounders } from "./imported.js";
+import { watchLock } from "./lock-watch.js";
 import { Peers } from "./peers.js";
 import { SilenceWatch } from "./silence-watch.js";
+import { Vetting } from "./vetting.js";
 
 /** For a process with many groups. */
 export interface ManyGroups {
@@ -39,6 +42,7 @@ export class HostProcess implements TransportHandler {
   readonly options: NodeOptions;
   readonly clusterId: Uint8Array;
   readonly peers: Peers;
+  readonly vetting: Vetting;
   /** Addresses to try while there is no leader, in addition to those in the log. */
   places: readonly PeerAddress[];
   /** Null until it is open. */
@@ -51,8 +55,10 @@ export class HostProcess implements TransportHandler {
   #founding: Founding | null = null;
   /** Set from the start of a member that was just imported until it has stored the IDs of the other members. */
   #imported: { readonly state: ImportedState; isStoring: boolean } | null = null;
+  #endLockWatch: (() => void) | null = null;
   #isTransportStarted = false;
   #isFlushing = false;
+  #isCopy = false;
   /** Counts the reads from the network. */
   #reads = 0;
   /**
@@ -72,6 +78,7 @@ export class HostProcess implements TransportHandler {
       known === undefined ? clusterIdOf(names, clusterToken, leases ? electionTimeoutMs : 0) : fromHexadecimal(known);
     this.places = cluster;
     this.peers = new Peers(options, ports.clock, ports.transport, (member) => this.lost(member));
+    this.vetting = new Vetting(this, ports.transport);
     this.#watch = many === null ? null : new SilenceWatch(this);
   }
 
@@ -189,6 +196,7 @@ export class HostProcess implements TransportHandler {
     if (isJustImported(loaded)) this.#beginImported(storage, loaded);
     else this.#beginOrResume(root, storage, loaded);
     this.peers.renew();
+    this.#endLockWatch = watchLock(this.#ports, ({ message }) => this.#failAll(message));
     this.#isTransportStarted = true;
     this.#ports.transport.start(this);
     // A transport that cannot listen calls `failed`, in this turn or a later one.
@@ -311,12 +319,27 @@ export class HostProcess implements TransportHandler {
       incarnation: storage?.incarnation ?? 0n,
       boot: storage?.boot ?? 0,
       founders: this.#founding?.records ?? [],
+      address: this.options.address,
+      zone: this.options.discovered?.zone ?? "",
     };
   }
 
   /** With leases, a node must derive the ID itself, which proves that it has the same election timeout (cluster-id.ts). */
   clusterIdForJoining(): Uint8Array | null {
     return this.options.leases ? null : this.clusterId;
+  }
+
+  vet(hello: PeerHello, dialledAt: string | null): Objection | null {
+    const raft = this.#root?.running?.raft;
+    // `greet` refuses these peers, with a better reason.
+    const isForeign = hexadecimal(hello.clusterId) !== hexadecimal(this.clusterId) || hello.name === this.options.id;
+    return raft === undefined || isForeign ? null : this.vetting.vet(raft, hello, dialledAt);
+  }
+
+  foundToBeCopy(evidence: string): void {
+    if (this.#isCopy) return;
+    this.#isCopy = true;
+    blockCopy(this.#ports.disk, evidence, (reason) => this.#failAll(reason));
   }
 
   greet(hello: Hello): string | null {
@@ -434,6 +457,10 @@ export class HostProcess implements TransportHandler {
 
   // ---- Ending ----
 
+  #failAll(reason: string): void {
+    for (const group of this.#allGroups) group.fail(reason);
+  }
+
   /** A group has stopped, and sends no more messages. */
   end({ number }: Group, done: () => void): void {
     if (number !== GROUP) {
@@ -445,6 +472,7 @@ export class HostProcess implements TransportHandler {
       return done();
     }
     this.peers.end();
+    this.#endLockWatch?.();
     this.#watch?.end();
     if (!this.#isTransportStarted) return done();
     // Flush the final messages of other groups.

@@ -38,9 +38,8 @@ interface Link {
    * listening.
    */
   lost: MemberId | null;
-  /** The peer's boot counter and the negotiated protocol version, from the main connection. */
-  boot: number;
-  version: number;
+  /** From the main connection, once there is one. */
+  hello: PeerHello;
 }
 
 interface Caller extends PeerAddress {
@@ -245,10 +244,9 @@ export class Peers {
 
   opened(name: string, channel: Channel, hello: PeerHello): MemberId {
     const member = memberOf(hello);
-    const { boot, version } = hello;
-    const link = this.#links.get(name) ?? { name, main: null, bulk: null, lost: null, boot, version };
+    const link = this.#links.get(name) ?? { name, main: null, bulk: null, lost: null, hello };
     link[channel] = member;
-    if (channel === "main") Object.assign(link, { lost: null, boot, version });
+    if (channel === "main") Object.assign(link, { lost: null, hello });
     this.#links.set(name, link);
     this.#index();
     // One of several connections to the same member is enough.
@@ -322,12 +320,19 @@ export class Peers {
 
   /** All connections, by the name under which they were dialled. */
   get connected(): readonly { readonly name: string; readonly member: MemberId; readonly boot: number }[] {
-    return [...this.#links.values()].flatMap(({ name, main, boot }) => (main === null ? [] : [{ name, member: main, boot }]));
+    return [...this.#links.values()].flatMap(({ name, main, hello }) =>
+      main === null ? [] : [{ name, member: main, boot: hello.boot }],
+    );
   }
 
   /** Whether a message to this member can be sent now. */
   reaches(id: MemberId): boolean {
     return this.#linkTo.has(id);
+  }
+
+  /** The hello of the process that receives this member's messages, or null if there is no connection. */
+  helloOf(id: MemberId): PeerHello | null {
+    return this.#linkTo.get(id)?.hello ?? null;
   }
 
   /** The address of the connection used for this member, or null if there is none. */
@@ -338,7 +343,7 @@ export class Peers {
 
   /** Whether the peer supports this protocol version. */
   speaks(name: string, version: number): boolean {
-    return (this.#links.get(name)?.version ?? 0) >= version;
+    return (this.#links.get(name)?.hello.version ?? 0) >= version;
   }
 
   /** The name of the connection used for this member, or null if there is none. */

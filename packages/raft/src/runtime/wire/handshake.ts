@@ -5,7 +5,8 @@
  *
  * This envelope and the text body of a refusal are fixed for all future versions, so that two nodes without a common version can
  * still report the mismatch. An opening's body uses the layout of the *lowest* version that its sender offers, and an acceptance
- * uses that of the chosen version.
+ * uses that of the chosen version. Since version 8, the accepting node needs more than the version 5 layout holds, so it asks the
+ * dialing node to repeat its opening in the chosen version.
  *
  * A handshake is at most 4 KiB, and is not trusted until its checksum has been verified. A problem is thrown as a `DecodeError`
  * whose message is a clause about the sender, such as "it speaks …" or "its handshake is …".
@@ -14,7 +15,7 @@ import { ByteReader, ByteWriter, DecodeError, decoding } from "../../core/bytes.
 import { decodeUtf8, encodeUtf8 } from "../../core/utf8.js";
 import { crc32c } from "../crc32c.js";
 import type { Channel, Hello, PeerHello } from "../ports.js";
-import { big64, type Field, listOf, notEmpty, raw, struct, u64 } from "./fields.js";
+import { big64, type Field, listOf, notEmpty, raw, struct, text, u64 } from "./fields.js";
 
 export interface VersionRange {
   readonly min: number;
@@ -22,7 +23,9 @@ export interface VersionRange {
 }
 
 /** The protocol versions that this build supports. */
-export const PROTOCOL_VERSIONS: VersionRange = { min: 5, max: 7 };
+export const PROTOCOL_VERSIONS: VersionRange = { min: 5, max: 8 };
+/** The first version whose hello has the address, the zone and the process ID. */
+const PROCESS_ID_SINCE = 8;
 
 export const MAX_HANDSHAKE_BYTES = 4096;
 const MAX_REFUSAL_BYTES = 1024;
@@ -37,6 +40,13 @@ const ACCEPTED = 2;
 const REFUSED = 3;
 /** A discovery request or response (../discovery/probe.ts). The connection is closed after the response. */
 const PROBE = 4;
+/** Asks for another opening, in the version that this envelope names. */
+const REPEAT = 5;
+/** A refusal which tells the dialing node that it runs on a copy of a data directory. */
+const COPY = 6;
+
+/** The body of the probe that asks a node for its hello. */
+export const IDENTIFY = Uint8Array.of(0);
 
 /** A complete handshake envelope with a valid checksum. Its body has not been decoded yet. */
 export interface Envelope {
@@ -62,7 +72,17 @@ export const founders: Field<Hello["founders"]> = {
   },
 };
 
-const hello: Field<Hello> = struct({ clusterId: raw(16), name, incarnation: big64, boot: u64, founders });
+const shortFields = { clusterId: raw(16), name, incarnation: big64, boot: u64, founders };
+const shortHello: Field<Hello> = struct(shortFields);
+const fullFields = struct<Required<Hello>>({ ...shortFields, address: text(256), zone: text(64), processId: big64 });
+const fullHello: Field<Hello> = {
+  write: (writer, value) => fullFields.write(writer, { address: "", zone: "", processId: 0n, ...value }),
+  read: (reader) => fullFields.read(reader),
+};
+
+function helloIn(version: number): Field<Hello> {
+  return version >= PROCESS_ID_SINCE ? fullHello : shortHello;
+}
 
 const channel: Field<Channel> = {
   write: (writer, value) => writer.u8(value === "main" ? 1 : 2),
@@ -72,17 +92,38 @@ const channel: Field<Channel> = {
     return number === 1 ? "main" : "bulk";
   },
 };
-const opening = struct<{ readonly channel: Channel; readonly hello: Hello }>({ channel, hello });
+
+function openingIn(version: number): Field<{ readonly channel: Channel; readonly hello: Hello }> {
+  return struct({ channel, hello: helloIn(version) });
+}
+
+/** `by` is the name of the refusing node. */
+const copyRefusal = struct<{ readonly by: string; readonly reason: string }>({ by: name, reason: text(MAX_REFUSAL_BYTES) });
 
 // ---- Encoding ----
 
 /** Encodes the dialing side's handshake. */
 export function encodeOpening(channel: Channel, own: Hello, versions: VersionRange = PROTOCOL_VERSIONS): Uint8Array {
-  return envelope(OPENING, versions, (body) => opening.write(body, { channel, hello: own }));
+  return envelope(OPENING, versions, (body) => openingIn(versions.min).write(body, { channel, hello: own }));
 }
 
 export function encodeAccepted(version: number, own: Hello): Uint8Array {
-  return envelope(ACCEPTED, { min: version, max: version }, (body) => hello.write(body, own));
+  return envelope(ACCEPTED, { min: version, max: version }, (body) => helloIn(version).write(body, own));
+}
+
+/** Returns the request to repeat an opening, or null if the opening already has every field of the negotiated version. */
+export function encodeRepeat({ version, processId }: PeerHello): Uint8Array | null {
+  if (version < PROCESS_ID_SINCE || processId !== undefined) return null;
+  return envelope(REPEAT, { min: version, max: version }, () => undefined);
+}
+
+export function encodeCopyRefusal(by: string, reason: string): Uint8Array {
+  return envelope(COPY, PROTOCOL_VERSIONS, (body) => copyRefusal.write(body, { by, reason }));
+}
+
+/** The response to an `IDENTIFY` probe. */
+export function encodeIdentity(own: Hello): Uint8Array {
+  return envelope(PROBE, PROTOCOL_VERSIONS, (body) => fullHello.write(body, own));
 }
 
 /** The reason is cut to 1 KiB, and never in the middle of a character. */
@@ -157,6 +198,11 @@ export class HandshakeReader {
     return { kind: this.#view.getUint8(8), versions, body: this.#bytes.slice(HEADER_BYTES, end), isFollowed };
   }
 
+  /** Prepares for the next handshake on the same connection. */
+  reset(): void {
+    this.length = 0;
+  }
+
   /** Identifies common foreign protocols, so that the error can point to the misconfiguration. */
   get #strangeness(): string {
     const start = this.#bytes.subarray(0, Math.min(this.length, 8));
@@ -182,7 +228,7 @@ export function decodeOpening(
       `it speaks peer protocol version ${rangeText(versions)}, this node speaks ${rangeText(ours)}: upgrade ${older} first`,
     );
   }
-  const said = readBody(body, opening, "its handshake can't be understood: it ");
+  const said = readBody(body, openingIn(versions.min), "its handshake can't be understood: it ");
   return { channel: said.channel, hello: { ...said.hello, version: Math.min(ours.max, versions.max) } };
 }
 
@@ -191,15 +237,37 @@ export function decodeAnswer({ kind, versions, body }: Envelope, ours: VersionRa
   if (kind === REFUSED) {
     const reason = body.length <= MAX_REFUSAL_BYTES ? decodeUtf8(body) : null;
     if (reason === null) throw new DecodeError("its refusal can't be read: it is not a text, or too long");
-    // Control characters could rewrite what a terminal shows.
-    throw new DecodeError(`it refused this node and says: ${reason.replace(/[\p{Cc}\p{Cf}\p{Zl}\p{Zp}]/gu, " ")}`);
+    throw new DecodeError(`it refused this node and says: ${printable(reason)}`);
   }
   if (kind === OPENING) throw new DecodeError("it answers with an opening: it only echoes, or dials a port that dials");
   if (kind !== ACCEPTED) throw new DecodeError(`its answer is of kind ${kind}, which is unknown here`);
   const { min: version, max } = versions;
   if (version !== max || version < ours.min || version > ours.max)
     throw new DecodeError(`it chose version ${rangeText(versions)}, which was not offered`);
-  return { ...readBody(body, hello, "its answer "), version };
+  return { ...readBody(body, helloIn(version), "its answer "), version };
+}
+
+/** Whether the peer asks for the opening again, in a version that was offered. */
+export function isRepeatRequest({ kind, versions }: Envelope): boolean {
+  return kind === REPEAT && versions.min >= PROCESS_ID_SINCE && versions.max <= PROTOCOL_VERSIONS.max;
+}
+
+/** Returns null for any other kind of response. */
+export function decodeCopyRefusal({ kind, body }: Envelope): { readonly by: string; readonly reason: string } | null {
+  if (kind !== COPY) return null;
+  const { by, reason } = readBody(body, copyRefusal, "its refusal ");
+  return { by, reason: printable(reason) };
+}
+
+/** Returns null if the response to an `IDENTIFY` probe is malformed. Later versions may append fields. */
+export function decodeIdentity(body: Uint8Array): Hello | null {
+  const decoded = decoding(() => fullHello.read(new ByteReader(body)));
+  return decoded.ok ? decoded.value : null;
+}
+
+/** Control characters could rewrite what a terminal shows. */
+function printable(reason: string): string {
+  return reason.replace(/[\p{Cc}\p{Cf}\p{Zl}\p{Zp}]/gu, " ");
 }
 
 function readBody<T>(body: Uint8Array, field: Field<T>, what: string): T {

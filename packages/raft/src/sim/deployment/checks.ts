@@ -6,6 +6,8 @@
  * - Stable Promotion: a member is promoted only after it has been a standby for the stabilization period, and has caught up.
  * - No Silent Shrink: the voter set shrinks only when a voter is shutting down, and never below `minVoters`.
  * - Honest Readiness: a replica is ready only after it has applied everything that was committed when it started.
+ * - No Displacement: no member receives a message from a copy, and no configuration records a copy's address.
+ * - Owned Directory: once a directory is deleted or renamed, no further entry counts as durable in it.
  */
 import type { Configuration } from "../../core/membership/configuration.js";
 import { joint } from "../../core/membership/membership-change.js";
@@ -13,7 +15,7 @@ import { isJoint, quorumValue } from "../../core/membership/quorum.js";
 import type { Raft } from "../../core/raft.js";
 import type { ConfigurationAt } from "../../core/state.js";
 import type { Index, MemberId, Micros } from "../../core/types.js";
-import { type MembershipPolicy, memberName, type NodeEvent } from "../../runtime/index.js";
+import { type Hello, type MembershipPolicy, memberName, type NodeEvent } from "../../runtime/index.js";
 import { RaftRules } from "../raft-rules.js";
 import { Reference, type TraceRecord } from "../reference/index.js";
 import type { Scheduler } from "../scheduler.js";
@@ -33,6 +35,10 @@ export class DeploymentChecks implements FleetObserver {
   readonly #terminatedAt = new Map<Pod, Micros>();
   /** When each member was first added, and what had been committed by then. */
   readonly #added = new Map<MemberId, { readonly at: Micros; readonly committed: Index }>();
+  /** The addresses of all copies that have ever existed. */
+  readonly copyAddresses = new Set<string>();
+  /** The durable index of each running core while its directory was last in place. */
+  readonly #durable = new WeakMap<Raft, Index>();
   clusterId: string | null = null;
   committed: ConfigurationAt | null = null;
   changes = 0;
@@ -66,6 +72,14 @@ export class DeploymentChecks implements FleetObserver {
 
   stepped(raft: Raft): void {
     this.#rules.stepped(memberName(raft.id));
+    const pod = this.#pods.get(raft.id);
+    if (pod?.disk.isDetached !== true) this.#durable.set(raft, raft.durableIndex);
+    else if (raft.durableIndex > (this.#durable.get(raft) ?? raft.durableIndex))
+      this.complain(`pod ${pod.number} counts entry ${raft.durableIndex} as durable in a directory that is gone`);
+  }
+
+  received(pod: Pod, { name, address = "" }: Hello): void {
+    if (this.copyAddresses.has(address)) this.complain(`pod ${pod.number} has received a message from a copy of ${name}`);
   }
 
   trace(record: TraceRecord): void {
@@ -95,6 +109,8 @@ export class DeploymentChecks implements FleetObserver {
 
   #appended(before: Configuration, after: Configuration): void {
     const now = this.#scheduler.now();
+    for (const { name, address } of after.members)
+      if (this.copyAddresses.has(address)) this.complain(`the configuration records a copy of ${name} at ${address}`);
     for (const id of after.learners)
       if (!this.#added.has(id) && !before.members.some((member) => member.id === id))
         this.#added.set(id, { at: now, committed: this.#rules.highestCommitted });

@@ -23,6 +23,8 @@ export class DeploymentFaults {
   isStormy = false;
   /** Whether lookups fail, and return stale or partial results. */
   isDiscoveryFlaky = false;
+  /** Addresses that every successful lookup includes. */
+  pinned: readonly string[] = [];
   count = 0;
 
   constructor(parts: FaultParts) {
@@ -37,12 +39,27 @@ export class DeploymentFaults {
     for (const undo of [...this.#active]) undo();
   }
 
+  /** Runs `body` without crashes, pauses or partitions other than its own, and heals those afterwards. */
+  withoutStorm(body: () => void): void {
+    const { isStormy, isDiscoveryFlaky } = this;
+    this.heal();
+    this.isDiscoveryFlaky = isDiscoveryFlaky;
+    body();
+    this.heal();
+    Object.assign(this, { isStormy, isDiscoveryFlaky });
+  }
+
+  lookup(): readonly string[] | null {
+    const result = this.#unreliableLookup();
+    return result === null ? null : [...result, ...this.pinned];
+  }
+
   /**
    * Returns a stale, partial or failed result, within the one assumption that bootstrap makes: discovery never shows two disjoint
    * groups of `expect` empty replicas. That is impossible while fewer than twice `expect` pods have ever existed. Later, a result
    * that is large enough to bootstrap from also lists the pods that have data, whether or not they are reachable.
    */
-  lookup(): readonly string[] | null {
+  #unreliableLookup(): readonly string[] | null {
     const { random, expect } = this.#parts;
     const fleet = this.#parts.fleet();
     const current = fleet.pods.map(({ address }) => address);
@@ -84,15 +101,15 @@ export class DeploymentFaults {
       clock?.pause();
       this.#hold(Math.min(duration, 5 * SECOND), () => clock?.resume());
     } else {
-      this.#partition([victim, ...running.filter(() => kind >= 8 && random.chance(400))], kind === 5, duration);
+      this.partition([victim, ...running.filter(() => kind >= 8 && random.chance(400))], kind === 5, duration);
     }
   }
 
-  #partition(side: readonly Pod[], isOneWay: boolean, duration: Micros): void {
-    const { network, pods } = this.#parts.fleet();
+  partition(side: readonly Pod[], isOneWay: boolean, duration: Micros): void {
+    const { network, pods, copies } = this.#parts.fleet();
     const names = `pods ${side.map(({ number }) => number).join(", ")}`;
     this.#parts.log(`${names} are partitioned from the others${isOneWay ? ", in one direction" : ""}`);
-    const others = pods.filter((pod) => !side.includes(pod));
+    const others = [...pods, ...copies].filter((pod) => !side.includes(pod));
     const heals = side.flatMap(({ address }) =>
       others.flatMap((other) => [
         network.cut(address, other.address),

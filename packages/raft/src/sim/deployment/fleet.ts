@@ -1,7 +1,14 @@
 /** The simulated platform: pods with disks and addresses, which run real `ReplicaHost`s on virtual ports, and its discovery service. */
 import type { Raft } from "../../core/raft.js";
 import type { Micros } from "../../core/types.js";
-import { checkReplicaOptions, type NodeEvent, ReplicaHost, type ReplicaOptions } from "../../runtime/index.js";
+import {
+  checkReplicaOptions,
+  type Hello,
+  type NodeEvent,
+  ReplicaHost,
+  type ReplicaOptions,
+  type Transport,
+} from "../../runtime/index.js";
 import { SeededRandom } from "../random.js";
 import { TracedRaft, type TraceRecord } from "../reference/index.js";
 import type { Scheduler } from "../scheduler.js";
@@ -24,6 +31,12 @@ export interface PodInstance {
 export interface Pod {
   readonly number: number;
   address: string;
+  /** Empty if the pod has none. */
+  readonly zone: string;
+  /** Set if the pod runs on a copy of another pod's disk. It has a discovery service of its own. */
+  readonly copy: { readonly lookup: () => readonly string[] } | null;
+  /** Why the latest process stopped by itself, or could not start. */
+  failure: string | null;
   readonly disk: VirtualDisk;
   instance: PodInstance | null;
   /** The core of the latest process that had one. It outlives the process, as the disk does. */
@@ -41,15 +54,33 @@ export interface FleetObserver {
   event(pod: Pod, raft: Raft, event: NodeEvent): void;
   stepped(raft: Raft): void;
   ready(pod: Pod): void;
+  received(pod: Pod, from: Hello): void;
   trace(record: TraceRecord): void;
   complain(text: string): never;
 }
+
+const ignore = (): void => undefined;
+
+/** For copies, which are outside the cluster and its invariants. */
+export const UNOBSERVED: Omit<FleetObserver, "complain"> = {
+  processStarted: ignore,
+  terminating: ignore,
+  nodeCreated: ignore,
+  coreStarted: ignore,
+  event: ignore,
+  stepped: ignore,
+  ready: ignore,
+  received: ignore,
+  trace: ignore,
+};
 
 export interface FleetOptions {
   readonly seed: number;
   readonly scheduler: Scheduler;
   readonly replica: Omit<ReplicaOptions, "directory" | "discover" | "stateMachine">;
   readonly observer: FleetObserver;
+  /** Each pod runs in a random one of these zones. */
+  readonly zones?: readonly string[];
   /** Returns the result of one lookup, or null if it fails. */
   readonly lookup: () => readonly string[] | null;
   readonly log: (text: string) => void;
@@ -69,9 +100,13 @@ export class Fleet {
     this.network = new VirtualNetwork({ scheduler: options.scheduler, random: new SeededRandom(options.seed, 3) });
   }
 
-  /** The pods whose disks exist. */
+  /** The pods whose disks exist, apart from copies. */
   get pods(): readonly Pod[] {
-    return this.#pods.filter(({ isDeleted }) => !isDeleted);
+    return this.#pods.filter(({ isDeleted, copy }) => !isDeleted && copy === null);
+  }
+
+  get copies(): readonly Pod[] {
+    return this.#pods.filter(({ isDeleted, copy }) => !isDeleted && copy !== null);
   }
 
   get podsEverCreated(): number {
@@ -83,18 +118,64 @@ export class Fleet {
     return `host${this.#addresses}:7000`;
   }
 
-  create(address = this.newAddress()): Pod {
+  create(address = this.newAddress(), zone = this.#random.pick(this.#options.zones ?? []) ?? ""): Pod {
+    return this.#add(address, zone, null);
+  }
+
+  /** Creates a pod on a snapshot of another pod's disk. */
+  createCopy(original: Pod, lookup: () => readonly string[]): Pod {
+    const pod = this.#add(this.newAddress(), original.zone, { lookup });
+    pod.disk.copyFrom(original.disk);
+    this.#options.log(`pod ${pod.number} gets a copy of the disk of pod ${original.number}`);
+    return pod;
+  }
+
+  #add(address: string, zone: string, copy: Pod["copy"]): Pod {
     const { seed, scheduler } = this.#options;
     const number = this.#pods.length;
-    const disk = new VirtualDisk({ scheduler, random: new SeededRandom(seed, 100 + number), location: `/pod${number}` });
-    const pod: Pod = { number, address, disk, instance: null, raft: null, isWanted: true, isDeleted: false };
+    const random = new SeededRandom(seed, 100 + number);
+    const disk = new VirtualDisk({ scheduler, random, location: `/pod${number}`, canDetach: true });
+    const state = { failure: null, instance: null, raft: null, isWanted: true, isDeleted: false };
+    const pod: Pod = { number, address, zone, copy, disk, ...state };
     this.#pods.push(pod);
     return pod;
   }
 
+  #observerOf({ copy }: Pod): Omit<FleetObserver, "complain"> {
+    return copy === null ? this.#options.observer : UNOBSERVED;
+  }
+
+  #transport(pod: Pod, address: string, clock: VirtualClock): Transport {
+    const transport = this.network.attach(address, clock);
+    return {
+      ...transport,
+      start: (handler) =>
+        transport.start({
+          ...handler,
+          received: (hello, channel, payload) => {
+            this.#observerOf(pod).received(pod, hello);
+            handler.received(hello, channel, payload);
+          },
+        }),
+    };
+  }
+
+  /** Only a copy, or a pod that has lost its directory, may stop by itself. */
+  #failed(pod: Pod, instance: PodInstance, { message }: Error): void {
+    const { observer, scheduler, log } = this.#options;
+    if (pod.copy === null && !pod.disk.isDetached) observer.complain(`pod ${pod.number} has failed: ${message}`);
+    log(`pod ${pod.number} has failed: ${message}`);
+    pod.failure = message;
+    scheduler.schedule(0, () => pod.instance === instance && this.kill(pod));
+  }
+
   start(pod: Pod): void {
     if (pod.instance !== null || pod.isDeleted || !pod.isWanted) return;
-    const { seed, scheduler, replica, observer, lookup, log } = this.#options;
+    const { seed, scheduler, log } = this.#options;
+    const replica = { ...this.#options.replica, zone: pod.zone };
+    const observer = this.#observerOf(pod);
+    const { lookup } = pod.copy ?? this.#options;
+    pod.failure = null;
     log(`pod ${pod.number} starts at ${pod.address}`);
     this.#starts += 1;
     const clock = new VirtualClock(scheduler);
@@ -122,7 +203,7 @@ export class Fleet {
           later(() => done(addresses === null ? new Error("the lookup failed") : null, addresses));
         },
         findOwnAddress: (addresses, done) => later(() => done(addresses.includes(pod.address) ? pod.address : null)),
-        transportAt: (address) => this.network.attach(address, clock),
+        transportAt: (address) => this.#transport(pod, address, clock),
       },
       newLedger,
       {
@@ -138,7 +219,7 @@ export class Fleet {
           log(`pod ${pod.number} is ready`);
           observer.ready(pod);
         },
-        failed: (error) => observer.complain(`pod ${pod.number} has failed: ${error.message}`),
+        failed: (error) => this.#failed(pod, instance, error),
         log: (level, message) => log(`pod ${pod.number} (${host.status().name}) ${level}: ${message}`),
       },
       (start) => new TracedRaft(start, (record) => observer.trace(record)),
@@ -151,21 +232,21 @@ export class Fleet {
     };
     observer.processStarted(pod);
     host.open((error) => {
-      if (error !== null) observer.complain(`pod ${pod.number} could not be opened: ${error.message}`);
-      instance.isOpen = true;
+      if (error === null) instance.isOpen = true;
+      else this.#failed(pod, instance, error);
     });
   }
 
   /** Sends SIGTERM. The process exits by itself. */
   terminate(pod: Pod): void {
     const { instance } = pod;
-    const { scheduler, observer, log } = this.#options;
+    const { scheduler, log } = this.#options;
     pod.isWanted = false;
     if (instance === null || instance.isTerminating) return;
     if (!instance.isOpen) return this.kill(pod);
     log(`pod ${pod.number} gets SIGTERM`);
     instance.isTerminating = true;
-    observer.terminating(pod);
+    this.#observerOf(pod).terminating(pod);
     const exit = (): void => void scheduler.schedule(0, () => pod.instance === instance && this.kill(pod));
     instance.clock.asNode(() => instance.host.close(exit));
   }
@@ -176,7 +257,7 @@ export class Fleet {
     this.#options.log(`pod ${pod.number} ${losesPower ? "loses power" : "exits"}`);
     pod.instance = null;
     const raft = instance.host.node?.running?.raft;
-    if (raft !== undefined) this.#options.observer.trace({ type: "stop", node: raft.id });
+    if (raft !== undefined) this.#observerOf(pod).trace({ type: "stop", node: raft.id });
     instance.clock.kill();
     this.network.crash(pod.address);
     if (losesPower) pod.disk.powerLoss(this.#random);

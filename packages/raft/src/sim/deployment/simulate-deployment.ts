@@ -1,6 +1,6 @@
 /**
- * Simulates the life of a self-managing cluster: a bootstrap, followed by random rolling deploys, scaling, lost disks and full
- * restarts. Afterwards, membership must converge and every acknowledged write must be there.
+ * Simulates the life of a self-managing cluster: a bootstrap, followed by random rolling deploys, scaling, lost disks, full
+ * restarts, and copied or deleted directories. Afterwards, membership must converge and every acknowledged write must be there.
  */
 import { majority } from "../../core/membership/quorum.js";
 import { submitQuery } from "../../runtime/group/requests.js";
@@ -11,6 +11,7 @@ import { DeploymentChecks } from "./checks.js";
 import { DeploymentFaults } from "./faults.js";
 import { Fleet, type Pod, SECOND } from "./fleet.js";
 import { Ledger } from "./ledger.js";
+import { Mistakes } from "./mistakes.js";
 import { Platform } from "./platform.js";
 import { Writers } from "./writers.js";
 
@@ -40,7 +41,7 @@ export function simulateDeployment(seed: number): DeploymentReport {
 
 class Violation extends Error {}
 
-const OPERATIONS_PER_RUN = 3;
+const OPERATIONS_PER_RUN = 4;
 const MAX_PODS = 7;
 const ELECTION_TIMEOUT = SECOND;
 
@@ -57,6 +58,7 @@ class DeploymentRun {
   readonly #fleet: Fleet;
   readonly #platform: Platform;
   readonly #writers: Writers;
+  readonly #mistakes: Mistakes;
   /** Remembered, because the runtime may catch the exception and report it as a failure of its own. */
   #violation: string | null = null;
 
@@ -90,10 +92,14 @@ class DeploymentRun {
     this.#checks = checks;
     const faults = new DeploymentFaults({ scheduler, random: new SeededRandom(seed, 4), fleet: () => this.#fleet, expect, log });
     this.#faults = faults;
-    const fleet = new Fleet({ seed, scheduler, replica, observer: checks, lookup: () => faults.lookup(), log });
+    const zones = random.chance(400) ? ["east", "north", "west"] : [];
+    const fleet = new Fleet({ seed, scheduler, replica, zones, observer: checks, lookup: () => faults.lookup(), log });
     this.#fleet = fleet;
-    this.#platform = new Platform({ scheduler, random, fleet, faults, checks, isStormy: this.#isStormy });
+    const parts = { scheduler, random, fleet, faults, checks, isStormy: this.#isStormy };
+    this.#platform = new Platform(parts);
     this.#writers = new Writers(scheduler, new SeededRandom(seed, 5), fleet);
+    const begin = (operation: string): void => this.#begin(operation);
+    this.#mistakes = new Mistakes({ ...parts, platform: this.#platform, writers: this.#writers, begin });
   }
 
   run(): DeploymentReport {
@@ -122,6 +128,9 @@ class DeploymentRun {
       () => this.#scale(),
       () => this.#loseDisk(),
       () => this.#restartAll(),
+      () => this.#mistakes.cloneVolumes(),
+      () => this.#mistakes.copyOneDisk(),
+      () => this.#mistakes.removeDirectory(this.#isRedundant && random.chance(700)),
     ];
     for (let count = 0; count < OPERATIONS_PER_RUN; count += 1) {
       this.#platform.wait(random.below(3 * SECOND));
@@ -282,7 +291,11 @@ class DeploymentRun {
         members.some((member) => member.id === raft?.id && member.address === address);
       if (staged !== null || votersOutgoing.length > 0 || !pods.every(isListed) || !learners.every(isLive)) return false;
       // A dead voter stays until there is a substitute.
-      return learners.length === 0 || (voters.length === this.#policy.voters && voters.every(isLive));
+      if (learners.length === 0) return true;
+      const zoneOf = (id: string): string | undefined => pods.find(({ raft }) => raft?.id === id)?.zone;
+      const crowd = (id: string): number => voters.filter((voter) => zoneOf(voter) === zoneOf(id)).length;
+      const isSpread = Math.max(...voters.map(crowd)) - Math.min(...learners.map(crowd)) < 2;
+      return voters.length === this.#policy.voters && voters.every(isLive) && isSpread;
     };
     platform.untilReady(pods);
     // Faults that have just healed can still cause a change. After that, nothing may change.

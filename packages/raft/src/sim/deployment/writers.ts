@@ -14,6 +14,7 @@ export class Writers {
   readonly #fleet: Fleet;
   /** The number of the latest write that was submitted. */
   submitted = 0;
+  isPaused = false;
   readonly acknowledged: number[] = [];
   #acknowledgedAt: Micros = 0;
   #longestPause: Micros = 0;
@@ -46,7 +47,7 @@ export class Writers {
     );
     const instance = this.#random.pick(serving);
     const node = instance?.host.node ?? null;
-    if (instance === undefined || node === null) return;
+    if (instance === undefined || node === null || this.isPaused) return;
     this.submitted += 1;
     const number = this.submitted;
     instance.clock.asNode(() =>

@@ -4,7 +4,7 @@ import type { ReplicaOptions } from "../../../src/runtime/index.js";
 import { readWhole } from "../../../src/runtime/log/read.js";
 import { replaceFile } from "../../../src/runtime/log/replace-file.js";
 import { perform, runTask, type Task } from "../../../src/runtime/task.js";
-import { Fleet, type FleetObserver, type Pod, SECOND } from "../../../src/sim/deployment/fleet.js";
+import { Fleet, type FleetObserver, type Pod, SECOND, UNOBSERVED } from "../../../src/sim/deployment/fleet.js";
 import { Scheduler } from "../../../src/sim/scheduler.js";
 
 class Replicas {
@@ -19,12 +19,7 @@ class Replicas {
 
   constructor(options: Partial<ReplicaOptions> = {}) {
     this.options = { name: "app", insecure: true, segmentBytes: 65_536, ...options };
-    const ignore = (): void => undefined;
-    const observer: FleetObserver = {
-      ...{ processStarted: ignore, terminating: ignore, nodeCreated: ignore, coreStarted: ignore },
-      ...{ event: ignore, stepped: ignore, ready: ignore, trace: ignore },
-      complain: (text) => expect.fail(text),
-    };
+    const observer: FleetObserver = { ...UNOBSERVED, complain: (text) => expect.fail(text) };
     const lookup = () => {
       this.lookups += 1;
       return this.lookup === null ? this.fleet.pods.map(({ address }) => address) : this.lookup();

@@ -1,0 +1,70 @@
+/**
+ * A replica that starts at another address than last time has either moved, or runs on a copy of a data directory. It takes no
+ * part in its cluster until it has looked for its original, at the previous address and at every discovered one. The other members
+ * check it too (whereabouts.ts), but only this check keeps a set of copies from electing a leader among themselves.
+ */
+import type { Micros } from "../../core/types.js";
+import { listOf } from "./applicant.js";
+import { Neighbors, type NeighborsParts } from "./neighbors.js";
+import { idOf, type Report } from "./probe.js";
+
+/** A listed address must refuse connections for this many election timeouts, in case the original is only restarting. */
+const RESTART_TIMEOUTS = 5;
+
+export type RelocationVerdict =
+  | { readonly kind: "moved" }
+  | { readonly kind: "copy"; readonly evidence: string }
+  | { readonly kind: "waiting"; readonly reason: string };
+
+export class Relocation {
+  readonly #parts: NeighborsParts;
+  readonly #previous: string;
+  readonly #startedAt: Micros;
+  /** Not shared with the member, which must not follow what a replica of another deployment says at the previous address. */
+  readonly #neighbors: Neighbors;
+
+  constructor(previous: string, parts: NeighborsParts) {
+    this.#parts = parts;
+    this.#previous = previous;
+    this.#startedAt = parts.clock.now();
+    this.#neighbors = new Neighbors(parts);
+  }
+
+  /** Continues the search, and returns what it has shown so far. */
+  consider(): RelocationVerdict {
+    const neighbors = this.#neighbors;
+    const { electionMicros } = this.#parts;
+    neighbors.lookUp(electionMicros);
+    neighbors.sweep([this.#previous, ...neighbors.discovered]);
+
+    const own = this.#parts.ownReport();
+    const twins = [...neighbors.reports.values()].filter((report) => isTwin(report, own));
+    const original = twins.find(({ details }) => details?.isRelocating !== true);
+    if (original !== undefined) return { kind: "copy", evidence: `${original.name} is already running at ${original.address}` };
+    const reason = twins.length > 0 ? undecidable(twins) : this.#obstacle();
+    return reason === null ? { kind: "moved" } : { kind: "waiting", reason };
+  }
+
+  #obstacle(): string | null {
+    const neighbors = this.#neighbors;
+    const { clock, electionMicros } = this.#parts;
+    const previous = this.#previous;
+    const { discovered, lookupFailure } = neighbors;
+    if (lookupFailure !== null) return `discovery failed: ${lookupFailure}`;
+    if ([previous, ...discovered].some((address) => neighbors.outcomeAt(address) === null))
+      return `checking that this replica has moved from ${previous}, and is not a copy`;
+    if (!neighbors.silent.includes(previous)) return null;
+    const hasWaited = clock.now() - this.#startedAt >= RESTART_TIMEOUTS * electionMicros;
+    if (hasWaited && neighbors.outcomeAt(previous) === "refused") return null;
+    return `discovery still lists this replica's previous address ${previous} (${neighbors.failureAt(previous)}), so its data directory may be a copy. If the replica has moved, remove that address from discovery`;
+  }
+}
+
+/** Whether the report comes from another process with this replica's identity. */
+export function isTwin(report: Report, own: Report): boolean {
+  return idOf(report) === idOf(own) && report.details?.processId !== own.details?.processId;
+}
+
+function undecidable(twins: readonly Report[]): string {
+  return `${listOf(twins)} has started on a copy of the same data directory. Keep the replica that has the original, and empty the directories of the others`;
+}

@@ -1,0 +1,119 @@
+/**
+ * Decides whether calls through this node succeed now. The proof is a linearizable read, which needs a leader with a quorum, working
+ * connections in both directions, and a state machine that has caught up.
+ *
+ * Each read costs the leader a round of heartbeats, so a healthy node reads rarely. It watches for signs of trouble instead, and
+ * after any sign, it keeps reading until a read succeeds. It remains ready meanwhile for as long as an election can take, because
+ * calls wait for the new leader and then succeed.
+ */
+import type { Index, Micros } from "../../core/types.js";
+import type { RaftError } from "../api/errors.js";
+import type { TimerHandle } from "../ports.js";
+import type { Group } from "./group.js";
+import { submitQuery } from "./requests.js";
+
+/** The following durations are in election timeouts. An election starts at most two timeouts after the leader's last message. */
+const GRACE_TIMEOUTS = 3;
+const READ_TIMEOUTS = 2;
+/** The interval between reads without a sign of trouble. In a large cluster, it is one timeout per member. */
+const ROUTINE_TIMEOUTS = 5;
+
+export class Readiness {
+  readonly #group: Group;
+  readonly #electionMicros: Micros;
+  #timer: TimerHandle | null = null;
+  /** When a read last succeeded, or null if none has. */
+  #readAt: Micros | null = null;
+  /** When the node last showed no sign of trouble. */
+  #soundAt: Micros;
+  #isInDoubt = true;
+  #isReading = false;
+  /** What was known to be committed at the previous tick, and should have been applied by the next. */
+  #dueIndex: Index = 0;
+
+  constructor(group: Group) {
+    this.#group = group;
+    this.#electionMicros = group.options.electionTimeoutMs * 1000;
+    this.#soundAt = group.clock.now();
+    group.whenStopped.add(() => this.#timer !== null && group.clock.clearTimer(this.#timer));
+    this.#tick();
+  }
+
+  /** True once the node has applied everything that was committed when this check started. */
+  get hasServed(): boolean {
+    return this.#readAt !== null;
+  }
+
+  get isReady(): boolean {
+    this.#look();
+    const isOverdue = this.#group.clock.now() - this.#soundAt > GRACE_TIMEOUTS * this.#electionMicros;
+    return this.#group.isUp && this.hasServed && !isOverdue;
+  }
+
+  /** Why a node that is not ready cannot serve. */
+  get obstacle(): string {
+    const { state, failure, obstacle, obstacles, running, hostProcess } = this.#group;
+    if (state === "closed" || failure !== null) return failure ?? "the member is closed";
+    const leader = this.#group.leader();
+    if (leader !== null && running !== null) {
+      const { role, leaderId } = running.raft;
+      if (role === "leader" || hostProcess.peers.reaches(leaderId ?? ""))
+        return obstacle ?? "the member is catching up with the leader";
+      return `no connection to the leader, ${leader.name} at ${leader.address}`;
+    }
+    if (obstacles.length > 0) return obstacles.join("; ");
+    if (state === "joining") return "an existing member must add it with node.membership.add";
+    const missing = this.#group.status().peers.filter(({ connected }) => !connected);
+    if (missing.length === 0) return "no leader is known";
+    return `no connection to ${missing.map(({ name, address }) => `${name} at ${address}`).join(", ")}`;
+  }
+
+  #tick(): void {
+    const { clock, running, state } = this.#group;
+    if (state === "closed" || state === "failed" || state === "removed") return;
+    this.#timer = clock.setTimer(clock.now() + this.#electionMicros, () => this.#tick());
+    if (running !== null) {
+      const { raft, notes } = running;
+      if (raft.lastApplied < this.#dueIndex) this.#isInDoubt = true;
+      this.#dueIndex = Math.max(raft.commitIndex, notes.leaderCommit);
+    }
+    this.#look();
+    this.#read();
+  }
+
+  #look(): void {
+    this.#isInDoubt ||= this.#showsTrouble();
+    if (!this.#isInDoubt) this.#soundAt = this.#group.clock.now();
+  }
+
+  #showsTrouble(): boolean {
+    const { running, clock, hostProcess } = this.#group;
+    if (running === null) return true;
+    const { role, leaderId, leaderHeardAt, quiescent, configuration } = running.raft;
+    if (leaderId === null) return true;
+    if (role === "leader" && configuration.voters.length === 1) return false;
+    const now = clock.now();
+    // After a long pause of this process, the latest message from the leader can be an old one.
+    if (now - this.#soundAt > GRACE_TIMEOUTS * this.#electionMicros) return true;
+    if (!quiescent && now - (leaderHeardAt ?? 0) > this.#electionMicros) return true;
+    return role !== "leader" && !hostProcess.peers.reaches(leaderId);
+  }
+
+  #read(): void {
+    const group = this.#group;
+    const { clock, options, running } = group;
+    const interval = Math.max(ROUTINE_TIMEOUTS, running?.raft.configuration.members.length ?? 0) * this.#electionMicros;
+    if (this.#isReading || (!this.#isInDoubt && clock.now() - (this.#readAt ?? 0) < interval)) return;
+    this.#isReading = true;
+    this.#isInDoubt = true;
+    const settle = (error: RaftError | null): void => {
+      this.#isReading = false;
+      // Other errors can be immediate, so the next tick retries after them.
+      if (error !== null) return void (error.code === "timeout" && this.#read());
+      this.#isInDoubt = false;
+      this.#readAt = clock.now();
+      this.#soundAt = this.#readAt;
+    };
+    submitQuery(group, "linearizable", READ_TIMEOUTS * options.electionTimeoutMs, () => null, settle);
+  }
+}

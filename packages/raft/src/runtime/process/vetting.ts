@@ -1,0 +1,158 @@
+/**
+ * Tells a member that has restarted or moved from a process that runs on a copy of its data directory. Both have the same member
+ * ID, and Raft is safe only while one process holds each member's vote and log. The check runs in every handshake, in both
+ * directions, before the peer can have any effect.
+ *
+ * A process that claims its member's recorded address is accepted, unless another process is connected as that member. In every
+ * other case, this node first asks who runs at the member's known address:
+ *
+ * - The caller itself: the two addresses lead to one process, which is accepted.
+ * - Another process with the same member ID: both ran at the same time, which proves that the caller is a copy. It is told to stop.
+ * - Anything else: the member has moved, or it is partitioned and the caller is a copy. `#objectionToMove` weighs the evidence.
+ */
+import { quorumValue } from "../../core/membership/quorum.js";
+import type { Raft } from "../../core/raft.js";
+import type { MemberId, Micros } from "../../core/types.js";
+import { isEveryAddress } from "../api/reachable-address.js";
+import { memberOf } from "../member-id.js";
+import type { Objection, Occupant, PeerHello, Transport } from "../ports.js";
+import { encodeNote } from "../wire/payload.js";
+import type { HostProcess } from "./host-process.js";
+
+/** For this many election timeouts, doubts about a caller are not reported, and silence does not show that a member has moved. */
+const PATIENCE_TIMEOUTS = 5;
+/** The oldest inquiry is forgotten beyond this number. */
+const MAX_INQUIRIES = 256;
+
+/** What discovery says about a caller. Each method returns null if the caller is plausible, and otherwise the reason. */
+export interface Whereabouts {
+  /** `isVacant` is true if the member is known not to run at `from`. */
+  objectionToMove(id: MemberId, from: string, to: string, isVacant: boolean): string | null;
+  /** For a caller that is missing from this node's configuration, which may be out of date. */
+  objectionToStranger(address: string): string | null;
+}
+
+/** The state of the checks on one process. */
+interface Inquiry {
+  readonly since: Micros;
+  /** The member's known address, and what was last found there. */
+  home: string | null;
+  finding: "pending" | "caller" | "original" | "vacant" | "silent";
+  isAsking: boolean;
+}
+
+export class Vetting {
+  readonly #host: HostProcess;
+  readonly #transport: Transport;
+  /** By process ID. */
+  readonly #inquiries = new Map<bigint, Inquiry>();
+  /** Null in a cluster with a static list of members. */
+  whereabouts: Whereabouts | null = null;
+
+  constructor(host: HostProcess, transport: Transport) {
+    this.#host = host;
+    this.#transport = transport;
+  }
+
+  /** `raft` is the core of the first group, whose configuration lists every process. */
+  vet(raft: Raft, hello: PeerHello, dialledAt: string | null): Objection | null {
+    const { processId, address } = hello;
+    // A peer of an earlier version cannot be told from its copies.
+    if (processId === undefined || address === undefined) return null;
+    const { peers } = this.#host;
+    const id = memberOf(hello);
+    if (peers.helloOf(id)?.processId === processId) return null;
+
+    const recorded = this.#recordedAddress(raft, id);
+    const isInPlace = recorded !== null && (recorded === address || recorded === dialledAt);
+    const isKnownCopy = this.#inquiries.get(processId)?.finding === "original";
+    if (isInPlace && !peers.reaches(id) && !isKnownCopy) return null;
+
+    const inquiry = this.#inquiryInto(processId);
+    const home = peers.reachedAt(id) ?? recorded;
+    if (!isKnownCopy) {
+      if (home === null) return this.#doubt(inquiry, this.whereabouts?.objectionToStranger(address) ?? null);
+      this.#ask(inquiry, home, hello);
+    }
+    if (inquiry.finding === "caller") return null;
+    if (inquiry.finding === "original") return { kind: "copy", reason: `${hello.name} is already running at ${inquiry.home}` };
+    return this.#doubt(inquiry, this.#objectionToMove(raft, id, address, inquiry));
+  }
+
+  #recordedAddress(raft: Raft, id: MemberId): string | null {
+    const { address: own, discovered } = this.#host.options;
+    const recorded = raft.reachable.find((member) => member.id === id)?.address ?? null;
+    // In a static cluster that was converted to discovery, this node's address stands in for those that it does not know.
+    return discovered?.founding === null && recorded === own ? null : recorded;
+  }
+
+  #inquiryInto(processId: bigint): Inquiry {
+    const inquiries = this.#inquiries;
+    const inquiry = inquiries.get(processId) ?? {
+      since: this.#host.clock.now(),
+      home: null,
+      finding: "pending",
+      isAsking: false,
+    };
+    inquiries.delete(processId);
+    inquiries.set(processId, inquiry);
+    const [oldest] = inquiries.keys();
+    if (oldest !== undefined && inquiries.size > MAX_INQUIRIES) inquiries.delete(oldest);
+    return inquiry;
+  }
+
+  /** Refreshes the finding in the background. The caller redials, and the next handshake uses the result. */
+  #ask(inquiry: Inquiry, home: string, caller: PeerHello): void {
+    if (inquiry.home !== home) Object.assign(inquiry, { home, finding: "pending" });
+    if (inquiry.isAsking || inquiry.finding === "caller") return;
+    inquiry.isAsking = true;
+    const found = (occupant: Occupant): void => {
+      inquiry.isAsking = false;
+      if (inquiry.home === home) inquiry.finding = findingOf(occupant, caller);
+    };
+    if (this.#transport.identify === undefined) found("unknown");
+    else this.#transport.identify(home, found);
+  }
+
+  /** Returns null if the evidence shows that the member has left its known address for the caller's. */
+  #objectionToMove(raft: Raft, id: MemberId, address: string, inquiry: Inquiry): string | null {
+    const { peers, options } = this.#host;
+    const { home, finding } = inquiry;
+    if (home === null || finding === "pending") return `its address ${home} is being checked`;
+    const link = peers.wayTo(id, "main");
+    if (finding === "silent" && link !== null) {
+      // A connection that carries no data can stay open long after its peer has gone.
+      peers.send(link, encodeNote(0, { kind: "alive" }));
+      this.#host.flush();
+      return `the member is still connected at ${home}`;
+    }
+    if (address === home) return null;
+    if (this.whereabouts !== null) return this.whereabouts.objectionToMove(id, home, address, finding === "vacant");
+
+    if (finding === "vacant" || options.cluster.some((founder) => founder.address === address)) return null;
+    // When all members move, the old addresses are all silent.
+    const own = raft.configuration.members.find((member) => member.id === raft.id)?.address ?? options.address;
+    if (own !== options.address && !isEveryAddress(options.address)) return null;
+    // Only a quorum may give up on a silent member. A node without one may be the partitioned side itself.
+    const hasQuorum = quorumValue(raft.configuration, (voter) => (voter === raft.id || peers.reaches(voter) ? 1 : 0)) === 1;
+    if (hasQuorum && this.#isOverdue(inquiry)) return null;
+    return `the member's address ${home} does not respond. If it has moved, restart ${options.id} with ${address} in its cluster option (--cluster)`;
+  }
+
+  #isOverdue({ since }: Inquiry): boolean {
+    const { clock, options } = this.#host;
+    return clock.now() - since >= PATIENCE_TIMEOUTS * options.electionTimeoutMs * 1000;
+  }
+
+  #doubt(inquiry: Inquiry, reason: string | null): Objection | null {
+    if (reason === null) return null;
+    const kind = this.#isOverdue(inquiry) ? "refuse" : "wait";
+    return { kind, reason: `it may run on a copy of a data directory: ${reason}` };
+  }
+}
+
+function findingOf(occupant: Occupant, caller: PeerHello): Inquiry["finding"] {
+  if (occupant === "unknown") return "silent";
+  if (occupant === "nobody" || memberOf(occupant) !== memberOf(caller)) return "vacant";
+  return occupant.processId === caller.processId ? "caller" : "original";
+}
