@@ -325,6 +325,7 @@ export class VirtualNetwork<Note = never> {
     };
     this.#later(from, 10 * REDIAL_MICROS, () => finish(new Error("no answer"), null));
     const to = this.#listening.get(address);
+    if (to === undefined && this.isCut(from.address, address)) return;
     if (to === undefined) return this.#later(from, this.#delay(), () => finish(new ProbeRefused("nobody listens there"), null));
     this.#later(to, this.#delay(), () => {
       if (!to.alive || this.isCut(from.address, address)) return;

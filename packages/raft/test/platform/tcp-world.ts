@@ -184,9 +184,9 @@ export class RawClient {
     return this;
   }
 
-  /** Says hello and waits for the answer. */
+  /** Says hello in protocol version 7, which needs only one opening, and waits for the answer. */
   async greet(hello: Hello, channel: Channel = "main"): Promise<Answer> {
-    this.socket.write(encodeOpening(channel, hello));
+    this.socket.write(encodeOpening(channel, hello, { min: PROTOCOL_VERSIONS.min, max: 7 }));
     return await this.answer();
   }
 

@@ -251,7 +251,7 @@ export class Member {
 
   /**
    * Recovering a cluster that is only partitioned would split it in two. It is suggested only if every discovered replica has
-   * responded, some of them are empty, and they include no quorum of the voters.
+   * responded, some of them are new, and they include no quorum of the voters.
    */
   get needsRecovery(): boolean {
     const { neighbors, running } = this.#parts;
@@ -259,9 +259,8 @@ export class Member {
     const reports = [...neighbors.reports.values()];
     const { id, configuration } = running.raft;
     const exists = (voter: string): boolean => voter === id || reports.some((report) => idOf(report) === voter);
-    return (
-      reports.some(({ cluster }) => cluster === null) && quorumValue(configuration, (voter) => (exists(voter) ? 1 : 0)) === 0
-    );
+    const isNew = (report: Report): boolean => !configuration.members.some((member) => member.id === idOf(report));
+    return reports.some(isNew) && quorumValue(configuration, (voter) => (exists(voter) ? 1 : 0)) === 0;
   }
 
   #isForeign({ cluster }: Report): boolean {

@@ -12,7 +12,7 @@ function leader() {
   const configuration = { ...NO_CONFIGURATION, voters: ["a"], learners: ["b"], members };
   const raft = { id: "a", role: "leader", currentTerm: 1, commitIndex: 1000, configuration, progress: new Map([["b", standby]]) };
   let now = 0;
-  const parts = { raft, clock: { now: () => now }, electionMicros: TIMEOUT, candidates: () => [] };
+  const parts = { raft, clock: { now: () => now }, electionMicros: TIMEOUT, candidates: () => [], zoneOf: () => "" };
   const autopilot = new Autopilot(parts as unknown as AutopilotParts);
   /** Returns how long the standby has been healthy, after this many election timeouts at this lag. */
   const run = (timeouts: number, lag: number): number | null | undefined => {

@@ -1,69 +1,7 @@
 /** Replicas on virtual ports, in situations that the deployment simulation does not produce or cannot judge. */
 import { expect, test } from "vitest";
-import type { ReplicaOptions } from "../../../src/runtime/index.js";
-import { readWhole } from "../../../src/runtime/log/read.js";
-import { replaceFile } from "../../../src/runtime/log/replace-file.js";
-import { perform, runTask, type Task } from "../../../src/runtime/task.js";
-import { Fleet, type FleetObserver, type Pod, SECOND, UNOBSERVED } from "../../../src/sim/deployment/fleet.js";
-import { Scheduler } from "../../../src/sim/scheduler.js";
-
-class Replicas {
-  readonly scheduler = new Scheduler();
-  readonly log: string[] = [];
-  readonly fleet: Fleet;
-  /** The options of the replicas that start next. */
-  readonly options: { -readonly [Name in keyof ReplicaOptions]?: ReplicaOptions[Name] };
-  /** Replaces the complete discovery result. */
-  lookup: (() => readonly string[] | null) | null = null;
-  lookups = 0;
-
-  constructor(options: Partial<ReplicaOptions> = {}) {
-    this.options = { name: "app", insecure: true, segmentBytes: 65_536, ...options };
-    const observer: FleetObserver = { ...UNOBSERVED, complain: (text) => expect.fail(text) };
-    const lookup = () => {
-      this.lookups += 1;
-      return this.lookup === null ? this.fleet.pods.map(({ address }) => address) : this.lookup();
-    };
-    this.fleet = new Fleet({
-      seed: 1,
-      scheduler: this.scheduler,
-      replica: this.options,
-      observer,
-      lookup,
-      log: (text) => this.log.push(text),
-    });
-  }
-
-  start(count: number): [Pod, Pod, Pod, ...Pod[]] {
-    const pods = Array.from({ length: count }, () => this.fleet.create());
-    for (const pod of pods) this.fleet.start(pod);
-    return pods as [Pod, Pod, Pod, ...Pod[]];
-  }
-
-  wait(seconds: number): void {
-    this.scheduler.runUntil(() => false, seconds * SECOND);
-  }
-
-  untilReady(pods = this.fleet.pods): void {
-    this.scheduler.runUntil(() => pods.every(({ instance }) => instance?.wasReady), 30 * SECOND);
-    expectReady(pods);
-  }
-
-  get leader(): Pod {
-    return this.fleet.pods.find(({ instance, raft }) => instance !== null && raft?.role === "leader") ?? expect.fail("no leader");
-  }
-
-  get clusterIds(): ReadonlySet<string> {
-    return new Set(this.fleet.pods.flatMap(({ instance }) => instance?.host.node?.status().clusterId ?? []));
-  }
-}
-
-const reasonOf = ({ instance }: Pod) => instance?.host.status().reason;
-const alarmsOf = ({ instance }: Pod) => instance?.host.status().alarms.map(({ type }) => type);
-
-function expectReady(pods: readonly Pod[]): void {
-  expect(pods.map(reasonOf)).toEqual(pods.map(() => null));
-}
+import { SECOND } from "../../../src/sim/deployment/fleet.js";
+import { alarmsOf, expectReady, Replicas, reasonOf } from "./replicas.js";
 
 test("replicas wait, and say for what, until enough are discovered and every address has responded", () => {
   const replicas = new Replicas();
@@ -141,14 +79,77 @@ test("two clusters that discover each other raise an alarm and never merge", () 
   expect(replicas.clusterIds.size).toBe(2);
 });
 
-test("replicas with another clusterToken are not admitted", () => {
+test("replicas with another clusterToken form their own cluster behind the same discovery name", () => {
+  const replicas = new Replicas();
+  const production = replicas.start(3);
+  replicas.untilReady();
+  replicas.options.clusterToken = "staging";
+  const [first] = replicas.start(2);
+  replicas.wait(5);
+  expect(reasonOf(first)).toBe(
+    "discovered 2 of the 3 replicas that a new cluster needs (expect), and ignored 3 with another clusterToken",
+  );
+  replicas.start(1);
+  replicas.untilReady();
+  replicas.wait(10);
+  expect(replicas.clusterIds.size).toBe(2);
+  expect(replicas.fleet.pods.map(({ raft }) => raft?.configuration.members.length)).toEqual([3, 3, 3, 3, 3, 3]);
+  expect(replicas.fleet.pods.flatMap(alarmsOf)).toEqual([]);
+  expectReady(production);
+});
+
+test("replicas with the same clusterToken but other lease settings do not form a second cluster", () => {
   const replicas = new Replicas({ expect: 1 });
   replicas.untilReady(replicas.start(1));
-  replicas.options.clusterToken = "other";
-  const [stranger] = replicas.start(1);
+  replicas.options.leases = true;
+  const [misconfigured] = replicas.start(1);
   replicas.wait(10);
-  expect(reasonOf(stranger)).toMatch("it has another clusterToken or other lease settings");
-  expect(replicas.leader.raft?.configuration.members).toHaveLength(1);
+  expect(reasonOf(misconfigured)).toMatch("it has other lease settings");
+  expect(replicas.clusterIds.size).toBe(1);
+});
+
+test("recovery is suggested when the voters have come back empty, and not during a partition or an outage", () => {
+  const replicas = new Replicas();
+  const [survivor, ...lost] = replicas.start(3);
+  replicas.untilReady();
+  replicas.partition([survivor], lost);
+  replicas.wait(5);
+  const [empty] = replicas.start(1);
+  replicas.partition([empty], lost);
+  replicas.wait(10);
+  expect(reasonOf(survivor)).toMatch(/^no leader: waiting for the voters .*can be reached$/);
+  expect(reasonOf(empty)).toMatch(/to elect a leader$/);
+  for (const pod of lost) replicas.fleet.kill(pod);
+  replicas.wait(10);
+  expect(replicas.log.join("\n")).not.toMatch("recover");
+
+  for (const pod of lost) replicas.fleet.delete(pod);
+  replicas.wait(10);
+  expect([survivor, empty].map(reasonOf)).toEqual(Array(2).fill(expect.stringContaining("quorate recover")));
+});
+
+test("voters are spread across zones, and stay spread when one is replaced", () => {
+  const replicas = new Replicas();
+  const start = (...zones: string[]) => {
+    const pods = zones.map((zone) => replicas.fleet.create(undefined, zone));
+    for (const pod of pods) replicas.fleet.start(pod);
+    replicas.untilReady();
+  };
+  const voters = () =>
+    replicas.fleet.pods.filter(({ raft }) => replicas.leader.raft?.configuration.voters.includes(raft?.id ?? ""));
+  start("a", "a", "a");
+  const { leader } = replicas;
+  start("b", "b", "c", "c");
+  replicas.wait(5);
+  expect(voters().map(({ zone }) => zone)).toEqual(["a", "b", "c"]);
+  expect(replicas.leader).toBe(leader);
+  expect(replicas.log.join("\n")).toMatch("(to spread the voters across zones)");
+
+  const changes = replicas.log.filter((line) => line.includes("promoting")).length;
+  replicas.fleet.delete(voters()[2] ?? leader);
+  replicas.wait(20);
+  expect(voters().map(({ zone }) => zone)).toEqual(["a", "b", "c"]);
+  expect(replicas.log.filter((line) => line.includes("promoting"))).toHaveLength(changes + 1);
 });
 
 test("a replica that has lost its log but not its identity refuses to start", () => {
@@ -220,29 +221,6 @@ test("a departing voter waits for a standby that is still catching up", () => {
   replicas.fleet.delete(old);
   replicas.untilReady();
   expect(added.raft?.configuration.voters).toEqual([added.raft?.id]);
-});
-
-test.each(["follower", "leader"])("a replica on a copy of the %s's directory raises an alarm, and evicts nobody", (role) => {
-  const replicas = new Replicas();
-  const pods = replicas.start(3);
-  replicas.untilReady();
-  const original = pods.find(({ raft }) => raft?.role === role) ?? pods[0];
-  const copy = replicas.fleet.create();
-  const [from, to] = [original.disk.mount((body) => body()), copy.disk.mount((body) => body())];
-  const copyFiles = function* (): Task<void> {
-    for (const path of original.disk.paths) {
-      if (path.includes("/")) yield* perform((done) => to.makeDirectory(path.slice(0, path.indexOf("/")), done));
-      const bytes = yield* readWhole(from, path, 1 << 20);
-      yield* replaceFile(to, path, bytes);
-    }
-  };
-  runTask(copyFiles, (error) => expect(error).toBeNull());
-  replicas.wait(1);
-  replicas.fleet.start(copy);
-  replicas.wait(20);
-  expect(alarmsOf(copy)).toEqual(["copiedDirectory"]);
-  expect(copy.instance?.wasReady).toBe(false);
-  expect(replicas.leader.raft?.configurationIndex).toBe(0);
 });
 
 test("a proposal that was accepted under one clusterToken is not carried over to another", () => {

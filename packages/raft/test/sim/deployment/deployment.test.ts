@@ -16,6 +16,7 @@ test.each(Array.from({ length: COUNT }, (_, place) => FIRST + place))("seed %i",
 
 test.skipIf(FIRST !== 1 || COUNT < 20)("the runs cover every kind of operation", () => {
   const kinds = ["one at a time", "replacement", "deploy", "scale up", "scale down", "lose a disk", "restart all", "majority"];
+  kinds.push("clone volumes", "copy one disk", "delete a directory", "rename a directory");
   expect(kinds.filter((kind) => ![...operations].some((operation) => operation.includes(kind)))).toEqual([]);
 });
 

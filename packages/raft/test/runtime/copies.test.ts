@@ -1,0 +1,131 @@
+/** A static cluster must tell a member that has moved from a process that runs on a copy of its data directory. */
+import { expect, test } from "vitest";
+import { checkNodeOptions, type Founder, NodeHost } from "../../src/runtime/index.js";
+import { SeededRandom } from "../../src/sim/random.js";
+import { VirtualClock } from "../../src/sim/virtual-clock.js";
+import { VirtualDisk } from "../../src/sim/virtual-disk.js";
+import { Tally, VirtualNodes } from "./virtual-nodes.js";
+
+const NAMES = ["a", "b", "c"];
+
+function founders(moved: readonly string[]): Founder[] {
+  return NAMES.map((name) => ({ name, address: moved.includes(name) ? `${name}2:7000` : `${name}:7000` }));
+}
+
+class World {
+  readonly nodes = new VirtualNodes(NAMES, { snapshotLogEntries: 5, trailingEntries: 0 });
+  readonly leader = this.nodes.lead();
+  readonly followers = NAMES.filter((name) => name !== this.leader) as [string, string];
+
+  constructor() {
+    // A snapshot records the addresses, which until then come only from the options.
+    for (let count = 0; count < 10; count += 1) this.write();
+  }
+
+  write(): void {
+    const outcome = this.nodes.propose(this.leader);
+    this.nodes.until("a write", () => outcome.settled !== null);
+    expect(outcome.settled?.error).toBeNull();
+  }
+
+  /** Starts a node at `${name}2`, on a copy of the member's disk. It announces the address that `cluster` gives for it. */
+  startElsewhere(name: string, cluster: readonly Founder[]): { host: NodeHost<Tally>; disk: VirtualDisk } {
+    const { scheduler, network } = this.nodes;
+    const random = new SeededRandom(7, name.charCodeAt(0));
+    const disk = new VirtualDisk({ scheduler, random, location: `/${name}2` });
+    disk.copyFrom(this.nodes.node(name).virtualDisk);
+    const clock = new VirtualClock(scheduler);
+    const stateMachine = () => new Tally();
+    const options = checkNodeOptions({ id: name, cluster, directory: name, stateMachine, segmentBytes: 65_536 });
+    const transport = network.attach(`${name}2:7000`, clock);
+    const host = new NodeHost(
+      options,
+      { clock, random, disk: disk.mount((body) => clock.asNode(body)), transport },
+      stateMachine,
+    );
+    host.open(() => undefined);
+    return { host, disk };
+  }
+
+  partition(one: readonly string[], other: readonly string[]): void {
+    for (const from of one)
+      for (const to of other) {
+        this.nodes.network.cut(`${from}:7000`, `${to}:7000`);
+        this.nodes.network.cut(`${to}:7000`, `${from}:7000`);
+      }
+  }
+
+  addressOf(name: string): string | undefined {
+    return this.nodes
+      .node(this.leader)
+      .host.status()
+      .members.find((member) => member.name === name)?.address;
+  }
+}
+
+test.each([
+  ["at a new address", (world: World) => [world.followers[0]], true],
+  ["of the leader", (world: World) => [world.leader], true],
+  ["with the original's command line", (world: World) => [world.leader], false],
+  ["of every member", () => NAMES, true],
+])("a copy %s is told to stop, and causes no election or disconnection", (_title, choose, hasOwnAddress) => {
+  const world = new World();
+  const names = choose(world);
+  for (const node of world.nodes.nodes) node.events.length = 0;
+  const copies = names.map((name) => world.startElsewhere(name, founders(hasOwnAddress ? names : [])));
+  world.nodes.run(20_000);
+  for (const [place, { host, disk }] of copies.entries()) {
+    expect(host.failure).toMatch(`it is a copy of another member's data directory: ${names[place]} is already running at`);
+    expect(disk.paths).toContain("do-not-start");
+  }
+  const disturbances = ["leaderChanged", "peerDisconnected", "configurationChanged"];
+  expect(world.nodes.nodes.flatMap(({ events }) => events.filter(({ type }) => disturbances.includes(type)))).toEqual([]);
+  world.write();
+});
+
+test("a member without a quorum does not take copies for the members that it cannot reach", () => {
+  const world = new World();
+  const [isolated, other] = world.followers;
+  const copied = [world.leader, other];
+  world.partition([isolated, ...copied.map((name) => `${name}2`)], copied);
+  world.nodes.run(5000);
+  const { host } = world.nodes.node(isolated);
+  const { currentTerm, lastLogIndex } = host.status();
+  const copies = copied.map((name) => world.startElsewhere(name, founders(copied)));
+  world.nodes.run(30_000);
+  expect(copies.map((copy) => copy.host.status().role)).toContain("leader");
+  expect(host.status()).toMatchObject({ currentTerm, lastLogIndex, leader: null });
+});
+
+test("a quorum accepts a move from a silent address, but only after five election timeouts", () => {
+  const world = new World();
+  const [mover] = world.followers;
+  world.nodes.kill(mover);
+  world.partition([mover], [...NAMES, `${mover}2`]);
+  world.startElsewhere(mover, founders([mover]));
+  world.nodes.run(4500);
+  expect(world.addressOf(mover)).toBe(`${mover}:7000`);
+  world.nodes.run(2500);
+  expect(world.addressOf(mover)).toBe(`${mover}2:7000`);
+});
+
+test("all members can move although their old addresses are silent", () => {
+  const world = new World();
+  for (const name of NAMES) world.nodes.kill(name);
+  world.partition(NAMES, ["a2", "b2", "c2"]);
+  const moved = NAMES.map((name) => world.startElsewhere(name, founders(NAMES)).host);
+  world.nodes.run(8000);
+  for (const host of moved) expect(host.status().members).toMatchObject(founders(NAMES));
+});
+
+test("members that reach each other under other addresses than they announce connect", () => {
+  const aliases = (own: string) =>
+    NAMES.map((name) => ({ name, address: name === own ? `${name}.internal:7000` : `${name}:7000` }));
+  const nodes = new VirtualNodes(NAMES, {}, (name) => ({ cluster: aliases(name) }));
+  nodes.lead();
+  for (const name of NAMES) nodes.kill(name);
+  for (const name of NAMES) nodes.start(name);
+  const outcome = nodes.propose(nodes.lead());
+  nodes.until("a write", () => outcome.settled !== null);
+  expect(outcome.settled?.error).toBeNull();
+});
