@@ -96,8 +96,8 @@ test("a node that has lost its directory leaves the next owner's lock and files 
 });
 
 test("a replica that is still looking for its cluster stops when its directory is deleted", async () => {
-  const discover = await addresses(3);
-  const replica = await openReplica({ directory: data, discover, address: discover[0], insecure: true, stateMachine });
+  const [address = "", ...others] = await addresses(3);
+  const replica = await openReplica({ directory: data, discover: [address, ...others], address, insecure: true, stateMachine });
   opened.push(replica);
   rmSync(data, { recursive: true });
   expect((await replica.failed).message).toMatch("was deleted, renamed or replaced");
