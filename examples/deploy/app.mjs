@@ -76,7 +76,7 @@ async function work() {
 const failure = await Promise.race([stopRequested.then(() => null), store.failed, work().catch(String)]);
 if (failure !== null) console.error("the store failed:", failure);
 
-// Requests in flight still need the store. Closing it then releases this process's locks and hands over its vote.
+// Requests in flight still need the store. Closing it then stops the worker, releases its locks and hands over its vote.
 setTimeout(() => server.closeAllConnections(), DRAIN_MS);
 await new Promise((resolve) => server.close(resolve));
 await store.close();

@@ -17,7 +17,7 @@ x-replica: &replica
     interval: 5s
     start_period: 60s
   restart: unless-stopped
-  stop_grace_period: 30s
+  stop_grace_period: 45s
 
 services:
   app-1:

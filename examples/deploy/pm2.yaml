@@ -8,7 +8,7 @@ apps:
     wait_ready: true
     listen_timeout: 60000
     # The default of 1.6 seconds is too short to finish requests and close the store.
-    kill_timeout: 30000
+    kill_timeout: 45000
     env:
       PORT: "8080"
       # Keep the data outside the release directory. PM2's user must be able to write here.

@@ -17,7 +17,7 @@ spec:
       labels: { app: app, quorate-cluster: app }
     spec:
       # Covers the preStop hook, requests in flight, and closing the store.
-      terminationGracePeriodSeconds: 30
+      terminationGracePeriodSeconds: 45
       # Losing one node must not lose two voters.
       topologySpreadConstraints:
         - topologyKey: kubernetes.io/hostname

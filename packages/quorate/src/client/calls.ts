@@ -10,6 +10,7 @@ import { SESSION_METHODS } from "../protocol/session.js";
 import { MAX_TOKENS } from "./auth/login-channel.js";
 import { needsNewToken } from "./auth/rejections.js";
 import { CallCode, CallError, type Channel, RecordedRefusal } from "./channel.js";
+import { Drain } from "./drain.js";
 import { fromCallError, StoreError } from "./errors.js";
 import { type Log, PROCESS_LOG } from "./log.js";
 import { isSessionEnded, isUnimplemented, verdictOf } from "./outcomes.js";
@@ -56,18 +57,20 @@ export const MAX_TIMER_MS = 2 ** 31 - 1;
 export class Calls {
   readonly channel: Channel;
   readonly log: Log;
+  readonly drain: Drain;
   readonly waitWarning: WaitWarning;
   readonly #closing = createController();
   readonly #sessions: Sessions;
 
-  constructor(channel: Channel, log = PROCESS_LOG) {
+  constructor(channel: Channel, log = PROCESS_LOG, drainTimeoutMs?: number) {
     this.channel = channel;
     this.log = log;
+    this.drain = new Drain(log, drainTimeoutMs);
     this.#sessions = new Sessions(channel);
     this.waitWarning = new WaitWarning(log.warn);
   }
 
-  /** Aborted when the store is closed. */
+  /** Aborted after the drain, when the store stops serving calls. */
   get closing(): AbortSignal {
     return this.#closing.signal;
   }
@@ -197,6 +200,7 @@ export class Calls {
 
   /** Rejects all further calls except cleanup calls. `close` cancels those too. */
   beginToClose(): void {
+    this.drain.begin();
     this.#closing.abort();
   }
 

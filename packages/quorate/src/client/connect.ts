@@ -28,6 +28,8 @@ export interface ConnectOptions<Value = string> {
   readonly codec?: Codec<Value> | undefined;
   /** Receives the store's warnings, and the errors of its jobs. By default, they go to `process.emitWarning`. */
   readonly logger?: Logger | undefined;
+  /** How long `close` waits for running jobs, leaders and lock holders to stop. Default 10,000. */
+  readonly drainTimeoutMs?: number | undefined;
 }
 
 const NEEDED = '{ endpoints: "10.0.0.1:2379,10.0.0.2:2379" }';
@@ -45,7 +47,7 @@ export function connect(options: ConnectOptions<unknown>): Store<unknown> {
     const auth = readAuthOptions(options.auth, log);
     const addresses = parseEndpoints(options.endpoints, options.tls !== undefined);
     const channel = withLogin(RemoteChannel.to(addresses, clientCredentials(options.tls), log), auth);
-    return Store.over(channel, options.codec ?? (text as Codec<unknown>), { log });
+    return Store.over(channel, options.codec ?? (text as Codec<unknown>), { log, drainTimeoutMs: options.drainTimeoutMs });
   } catch (error) {
     throw fromRaftError(error);
   }

@@ -2,7 +2,7 @@
  * The store's errors, discriminated by `code`. As in @quorate/raft, `outcome` says whether the request was executed (after
  * "unknown", only a read can tell), and `retry` says whether the same request may succeed later ("now") or not ("never").
  */
-import { inspect } from "node:util";
+import { inspect, types } from "node:util";
 import { type Outcome, RaftError, type RaftErrorCode, type Retry } from "@quorate/raft/runtime";
 import { isPermissionDenied, isTokenMissing } from "./auth/rejections.js";
 import type { CallError } from "./channel.js";
@@ -85,7 +85,9 @@ export function describeValue(value: unknown): string {
 }
 
 export function messageOf(error: unknown): string {
-  return error instanceof Error ? error.message : String(error);
+  if (error instanceof Error || types.isNativeError(error)) return error.message;
+  // `String` throws for an object without a prototype.
+  return typeof error === "object" ? describeValue(error) : String(error);
 }
 
 /** Converts the errors of opening a member or checking its options. */

@@ -31,12 +31,12 @@ export { createLog, createLogger, type Log, type Logger, type LogLevel, logOf } 
 export { MemberClient, type MemberSettings } from "./member-client.js";
 export { verdictOf } from "./outcomes.js";
 export { type JobStatus, listJobs, listLocks } from "./recipes/inspect.js";
-export type { JobRun } from "./recipes/job-run.js";
+export type { JobRun } from "./recipes/jobs/job.js";
+export type { ScheduledJob, ScheduleOptions } from "./recipes/jobs/schedule.js";
 export type { Leadership, LeadOptions } from "./recipes/lead.js";
 export type { Leader, ObserveOptions } from "./recipes/leader.js";
 export type { Lock, LockOptions, TryLockOptions } from "./recipes/lock.js";
 export type { Mirror, MirrorOptions } from "./recipes/mirror.js";
-export type { ScheduledJob, ScheduleOptions } from "./recipes/schedule.js";
 export { Store, type WriteOptions } from "./store.js";
 export { type ConnectTlsOptions, clientCredentials } from "./tls.js";
 export type { CallTrace } from "./tracing.js";

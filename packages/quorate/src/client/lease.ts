@@ -66,12 +66,23 @@ export class Leases {
     for (const lease of this.#open) lease.lose("closed", "the store was closed");
   }
 
+  /** Aborts the signals of all leases, and leaves the leases to expire, because no request can revoke them anymore. */
+  abandon(reason: string): void {
+    for (const lease of this.#open) lease.abandon(reason);
+  }
+
+  /** A revocation that began before the store started to close may keep trying for a whole TTL, so it needs the timer. */
   async releaseAll(): Promise<void> {
-    await Promise.all([...this.#open].map((lease) => lease.release()));
+    let timer: NodeJS.Timeout | undefined;
+    await new Promise((resolve) => {
+      timer = setTimeout(resolve, CLOSE_TIMEOUT_MS);
+      void Promise.all([...this.#open].map((lease) => lease.release())).then(resolve);
+    });
+    clearTimeout(timer);
   }
 
   async #revoke(lease: Lease): Promise<void> {
-    const isClosing = this.#calls.closing.aborted;
+    const isClosing = this.#calls.drain.signal.aborted;
     const options = { timeoutMs: isClosing ? CLOSE_TIMEOUT_MS : lease.ttlMs, whileClosing: true };
     // A lease that could not be revoked expires by itself.
     await this.#calls.rpc(LeaseService.method.leaseRevoke, { ID: lease.id }, "repeatable", options).catch(() => undefined);
@@ -156,6 +167,13 @@ export class Lease implements AsyncDisposable, RenewedLease {
     this.#keepAlive.remove(this);
     // The error interrupts the holder's work at an unknown point.
     this.#lost.abort(new StoreError(code, reason, { outcome: "unknown" }));
+  }
+
+  /** @internal */
+  abandon(reason: string): void {
+    this.#released ??= Promise.resolve();
+    this.#forget();
+    this.lose("lost", reason);
   }
 
   /** @internal */

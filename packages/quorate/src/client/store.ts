@@ -22,14 +22,14 @@ import type { Lease, LeaseOptions } from "./lease.js";
 import type { Log } from "./log.js";
 import { createLockContext, type LockContext } from "./recipes/context.js";
 import { Counters } from "./recipes/counter.js";
-import type { JobRun } from "./recipes/job-run.js";
+import type { JobRun } from "./recipes/jobs/job.js";
+import { type ScheduledJob, type ScheduleOptions, schedule } from "./recipes/jobs/schedule.js";
 import { type Leadership, type LeadOptions, lead } from "./recipes/lead.js";
 import { type Leader, type ObserveOptions, observeLeader, readLeader } from "./recipes/leader.js";
 import { type Lock, type LockOptions, type TryLockOptions, workLocked } from "./recipes/lock.js";
 import { acquireLock, tryLock } from "./recipes/lock-queue.js";
 import { type Mirror, type MirrorOptions, openMirror } from "./recipes/mirror.js";
 import { once } from "./recipes/once.js";
-import { type ScheduledJob, type ScheduleOptions, schedule } from "./recipes/schedule.js";
 import { acquirePermit } from "./recipes/semaphore.js";
 import { type Transaction, transact } from "./transaction.js";
 import { type Change, type WatchOptions, watchChanges } from "./watch/changes.js";
@@ -39,22 +39,25 @@ export interface WriteOptions extends RequestOptions, LifetimeOptions {}
 
 type Work<Held, Result> = (held: Held) => Result | Promise<Result>;
 
-/** How long `close` waits for the functions passed to `lock`, `lead` and similar calls to finish. */
-const WORK_END_MS = 10_000;
+/** What the store needs to know about a cluster member that was opened for it. */
+interface EmbeddedMember {
+  readonly failed: Promise<Error>;
+  /** Called when the store starts to close. The member must keep serving until `close`. */
+  drain(): void;
+  close(): Promise<void>;
+}
 
 interface StoreSettings {
   readonly log?: Log;
-  readonly closeRest?: () => Promise<void>;
+  readonly drainTimeoutMs?: number | undefined;
+  readonly member?: EmbeddedMember;
 }
 
 /** Shared by all views of a store. */
 interface Shared extends LockContext {
   readonly counters: Counters;
   readonly expiring: ExpiringKeys;
-  /** The pending calls that were given a function, and the scheduled jobs. */
-  readonly working: Set<Promise<unknown>>;
-  /** Releases the resources that the store was opened with, such as an embedded server. */
-  readonly closeRest: () => Promise<void>;
+  readonly member: EmbeddedMember | undefined;
   closed: Promise<void> | null;
 }
 
@@ -69,14 +72,12 @@ export class Store<Value = string> implements AsyncDisposable {
   }
 
   /** @internal Programs use `openStore` and `connect`. */
-  static over<Value>(
-    channel: Channel,
-    codec: Codec<Value>,
-    { log, closeRest = async () => {} }: StoreSettings = {},
-  ): Store<Value> {
-    const calls = new Calls(channel, log);
+  static over<Value>(channel: Channel, codec: Codec<Value>, { log, drainTimeoutMs, member }: StoreSettings = {}): Store<Value> {
+    const calls = new Calls(channel, log, drainTimeoutMs);
     const context = { ...createLockContext(calls), counters: new Counters(calls), expiring: new ExpiringKeys(calls) };
-    return new Store({ ...context, working: new Set(), closeRest, closed: null }, codec);
+    // The holders must not work on until their TTL has passed. If the directory was deleted, a new cluster may already be using it.
+    void member?.failed.then(({ message }) => context.leases.abandon(`the lease is lost, because the member failed: ${message}`));
+    return new Store({ ...context, member, closed: null }, codec);
   }
 
   /** Returns a view of the same store that encodes values with another codec. Closing either one closes both. */
@@ -265,7 +266,8 @@ export class Store<Value = string> implements AsyncDisposable {
 
   /**
    * Acquires the named lock, waiting for other holders if necessary. If you pass a function, `lock` runs it, releases the lock,
-   * and resolves with its result. It rejects with code `lost` if the lock was lost before the function finished.
+   * and resolves with its result. It rejects with code `lost` if the lock was lost before the function finished, and with
+   * code `closed` if `close` has asked the function to stop.
    */
   lock(name: string, options?: LockOptions): Promise<Lock>;
   lock<Result>(name: string, options: LockOptions | undefined, work: (lock: Lock) => Result | Promise<Result>): Promise<Result>;
@@ -331,7 +333,7 @@ export class Store<Value = string> implements AsyncDisposable {
   }
 
   #holding<Result>(acquired: Promise<Lock>, work: Work<Lock, Result> | undefined): Promise<Lock | Result> {
-    return work === undefined ? acquired : this.#following(acquired.then((lock) => workLocked(lock, work)));
+    return work === undefined ? acquired : acquired.then((lock) => workLocked(lock, work));
   }
 
   /**
@@ -346,7 +348,7 @@ export class Store<Value = string> implements AsyncDisposable {
   async once(name: string, work: (lock: Lock) => unknown, options: LockOptions = {}): Promise<boolean> {
     this.#checkOptions("once", options);
     checkTask("once", name, work);
-    return await this.#following(once(this.#shared, name, work, options));
+    return await once(this.#shared, name, work, options);
   }
 
   /**
@@ -354,7 +356,8 @@ export class Store<Value = string> implements AsyncDisposable {
    * as soon as the job is scheduled.
    *
    * A tick never runs twice, even if clocks differ or its process dies. A tick is skipped if the previous run is still in
-   * progress. If several ticks are overdue, only the latest runs. An error in the function becomes a warning, and the job goes on.
+   * progress. If several ticks are overdue, only the latest runs. Failed, dead and blocked runs are reported to the `logger`
+   * option or as process warnings, and the job goes on.
    *
    * ```ts
    * const job = await store.schedule("report", "0 3 * * *", ({ tick }) => console.log("report for", tick), {
@@ -371,7 +374,7 @@ export class Store<Value = string> implements AsyncDisposable {
   ): Promise<ScheduledJob> {
     this.#checkOptions("schedule", options);
     checkTask("schedule", name, work);
-    return await schedule(this.#shared, { name, cron, work }, options, (ended) => this.#following(ended));
+    return await schedule(this.#shared, { name, cron, work }, options);
   }
 
   /**
@@ -399,7 +402,7 @@ export class Store<Value = string> implements AsyncDisposable {
     const { work, options } = inEitherOrder(first, second);
     this.#checkOptions("lead", options);
     if (work === undefined) return Promise.reject(invalid(`lead("${name}") needs a function to run while this process leads`));
-    return this.#following(lead(this.#shared, name, work, options));
+    return lead(this.#shared, name, work, options);
   }
 
   /**
@@ -436,22 +439,19 @@ export class Store<Value = string> implements AsyncDisposable {
     warnAboutOptions(this.#shared.calls.log, method, options);
   }
 
-  /** Registers work that `close` waits for. */
-  #following<Result>(result: Promise<Result>): Promise<Result> {
-    const { working } = this.#shared;
-    const settled = result.then(ignore, ignore);
-    working.add(settled);
-    void settled.then(() => working.delete(settled));
-    return result;
-  }
-
   /**
-   * Closes the store. Stops its jobs, aborts the signals of its locks and leaderships, waits up to 10 seconds for the functions
-   * that run under them to finish, and then releases the locks.
+   * Closes the store in phases. It rejects new locks and jobs, ends watches, and aborts the `signal` of running work. It then
+   * waits up to `drainTimeoutMs` for that work, while it keeps serving calls and renewing leases. Finally, it releases what is
+   * still held. Further calls return the same promise.
+   *
+   * A function that runs under a lock may call `close`, but must not await it, because it would wait for itself.
    */
   close(): Promise<void> {
     const shared = this.#shared;
-    shared.closed ??= closeAll(shared);
+    // The promise is stored first, because an abort listener may call `close` again.
+    shared.closed ??= Promise.resolve().then(() => closeAll(shared));
+    shared.member?.drain();
+    shared.calls.drain.begin();
     return shared.closed;
   }
 
@@ -459,8 +459,6 @@ export class Store<Value = string> implements AsyncDisposable {
     return this.close();
   }
 }
-
-function ignore(): void {}
 
 function checkTask(method: string, name: unknown, work: unknown): void {
   if (typeof name !== "string" || name === "")
@@ -478,16 +476,11 @@ function inEitherOrder<Held, Result>(
   return { work: typeof second === "function" ? second : undefined, options: first ?? {} };
 }
 
-async function closeAll({ calls, leases, working, closeRest }: Shared): Promise<void> {
+async function closeAll({ calls, leases, member }: Shared): Promise<void> {
+  await calls.drain.finish();
   calls.beginToClose();
   leases.lose();
-  let timer: NodeJS.Timeout | undefined;
-  const late = new Promise<void>((resolve) => {
-    timer = setTimeout(resolve, WORK_END_MS);
-  });
-  await Promise.race([Promise.all(working), late]);
-  clearTimeout(timer);
   await leases.releaseAll();
   await calls.close();
-  await closeRest();
+  await member?.close();
 }

@@ -11,7 +11,7 @@ import type { StoreOptions } from "./options.js";
 const SWITCHES = ["shared", "thread", "waitUntilReady", "metrics"];
 const DISCOVERY = ["discover", "expect", "bootstrap", "voters", "minVoters", "zone", "replaceAfterMs", "insecure"];
 /** The options that earlier releases ignored. */
-const NEWER = [...SWITCHES, ...DISCOVERY, "singleNode", "logger", "secret", "gateway", "console", "auth"];
+const NEWER = [...SWITCHES, ...DISCOVERY, "singleNode", "logger", "drainTimeoutMs", "secret", "gateway", "console", "auth"];
 const OLDER = [...SERVER_OPTION_NAMES.filter((name) => !NEWER.includes(name)), "codec", "signal"];
 const NEEDED = '{ directory: "data" }';
 

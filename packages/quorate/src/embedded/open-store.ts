@@ -17,8 +17,8 @@ export type EmbeddedStore<Value = string> = Store<Value> & {
   /** The host:port on which the member serves clients, or null if it has no client port. */
   readonly clientAddress: string | null;
   /**
-   * Resolves with the reason if the member fails or is removed from the cluster, and stays pending otherwise. Close the store
-   * when it resolves.
+   * Resolves with the reason if the member fails or is removed from the cluster, and stays pending otherwise. The store's
+   * leases and locks are lost at that moment. Close the store when it resolves.
    */
   readonly failed: Promise<string>;
   /** Resolves when the store is ready for the first time. Rejects if the member fails or the store is closed before that. */
@@ -59,10 +59,8 @@ export async function openStore(given: StoreOptions<unknown>): Promise<EmbeddedS
   const closed = new AbortController();
   const store = Store.over(member.channel, options.codec ?? (text as Codec<unknown>), {
     log,
-    closeRest() {
-      closed.abort();
-      return member.close();
-    },
+    drainTimeoutMs: options.drainTimeoutMs,
+    member: { failed: member.failed, drain: () => closed.abort(), close: () => member.close() },
   });
   const ready = untilReady(store, member, { signal: options.signal, closed: closed.signal, log });
   // An application that only polls `readiness()` must not get an unhandled rejection.

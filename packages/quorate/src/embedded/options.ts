@@ -45,6 +45,8 @@ export interface StoreOptions<Value = string> extends Partial<Omit<ServerOptions
    * `process.emitWarning`.
    */
   readonly logger?: Logger | undefined;
+  /** How long `close` waits for running jobs, leaders and lock holders to stop. Default 10,000. */
+  readonly drainTimeoutMs?: number | undefined;
   /** Collects metrics for `store.metrics()`. Default: true if `listenClient` is set. */
   readonly metrics?: boolean | undefined;
 }
@@ -52,7 +54,7 @@ export interface StoreOptions<Value = string> extends Partial<Omit<ServerOptions
 /** The options that configure the member, wherever it runs. */
 export type MemberOptions = Omit<
   StoreOptions,
-  "codec" | "signal" | "shared" | "thread" | "waitUntilReady" | "logger" | "singleNode"
+  "codec" | "signal" | "shared" | "thread" | "waitUntilReady" | "logger" | "singleNode" | "drainTimeoutMs"
 >;
 
 /** Rejects combinations of options that contradict each other. */
@@ -77,7 +79,7 @@ export function checkStoreOptions(options: StoreOptions<unknown>): void {
 }
 
 export function memberOptionsOf(options: StoreOptions<unknown>): MemberOptions {
-  const { codec: _codec, signal: _signal, logger: _logger, singleNode: _singleNode, ...rest } = options;
+  const { codec: _codec, signal: _signal, logger: _logger, singleNode: _singleNode, drainTimeoutMs: _drain, ...rest } = options;
   const { shared: _shared, thread: _thread, waitUntilReady: _waitUntilReady, ...member } = rest;
   return member;
 }

@@ -361,7 +361,9 @@ describe.concurrent.each(WAYS)("%s", (_, reach) => {
     const { store, other, calls } = reached;
     const ticks: string[] = [];
     const jobs = await Promise.all(
-      [store, other, store].map((each) => each.schedule("tick", "* * * * * *", ({ tick }) => ticks.push(tick.toISOString()))),
+      [...new Set([store, other])].map((each) =>
+        each.schedule("tick", "* * * * * *", ({ tick }) => ticks.push(tick.toISOString())),
+      ),
     );
     await expect.poll(() => ticks.length, { timeout: 60_000 }).toBeGreaterThanOrEqual(2);
     await expect.poll(() => listJobs(calls), { timeout: 60_000 }).toMatchObject([{ name: "tick", state: "succeeded" }]);

@@ -1,23 +1,33 @@
 /** The policies of `schedule`, on a fake clock. Each job stands for one process. */
+import { readFileSync } from "node:fs";
 import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
 import { CallCode, CallError } from "../../src/client/channel.js";
+import { logOf } from "../../src/client/log.js";
 import { createLockContext } from "../../src/client/recipes/context.js";
-import { latestTick, parseTicks } from "../../src/client/recipes/cron.js";
 import { listJobs } from "../../src/client/recipes/inspect.js";
-import { type JobRun, runTick } from "../../src/client/recipes/job-run.js";
-import { type ScheduledJob, type ScheduleOptions, schedule } from "../../src/client/recipes/schedule.js";
+import { claimTick } from "../../src/client/recipes/jobs/claim-tick.js";
+import { latestTick, parseTicks } from "../../src/client/recipes/jobs/cron.js";
+import type { JobRun } from "../../src/client/recipes/jobs/job.js";
+import { JobReports } from "../../src/client/recipes/jobs/reports.js";
+import { runClaimed } from "../../src/client/recipes/jobs/run.js";
+import { type ScheduledJob, type ScheduleOptions, schedule } from "../../src/client/recipes/jobs/schedule.js";
 import { ScriptedCluster, settle, TTL_MS, track } from "./scripted-cluster.js";
-import { collectWarnings } from "./warnings.js";
+import { recordingLogger } from "./warnings.js";
 
 const START = Date.parse("2030-01-01T00:00:00Z");
 const EVERY_SECOND = "* * * * * *";
+const HOUR = 3600;
+const DAY = 24 * HOUR;
+const RECORD_KEY = "_quorate/jobs/job";
 
 let cluster: ScriptedCluster;
 /** The ticks that have run, in seconds since START. */
 let runs: number[];
+let logger: ReturnType<typeof recordingLogger>;
 beforeEach(() => {
   vi.useFakeTimers({ now: START + 100 });
-  cluster = new ScriptedCluster();
+  logger = recordingLogger();
+  cluster = new ScriptedCluster(logOf(logger));
   runs = [];
 });
 afterEach(() => {
@@ -30,6 +40,8 @@ type Work = (run: JobRun) => unknown;
 const sleep = (ms: number): Promise<void> => new Promise((resolve) => setTimeout(resolve, ms));
 const forever = (): Promise<void> => new Promise(() => undefined);
 const state = async (): Promise<string | undefined> => (await listJobs(cluster.calls))[0]?.state;
+const messages = (): string[] => logger.lines.map(({ message }) => message);
+const setClock = (second: number): unknown => vi.setSystemTime(START + second * 1000);
 
 function recorded(work?: Work): Work {
   return (run) => {
@@ -39,7 +51,18 @@ function recorded(work?: Work): Work {
 }
 
 function start(work?: Work, options: ScheduleOptions = {}, cron = EVERY_SECOND): Promise<ScheduledJob> {
-  return schedule(cluster.context, { name: "job", cron, work: recorded(work) }, options, () => undefined);
+  return schedule({ ...cluster.context, jobTimers: new Map() }, { name: "job", cron, work: recorded(work) }, options);
+}
+
+/** Runs a process that catches up, for a moment at each of these times. */
+async function runProcess(cron: string, seconds: readonly number[], options: ScheduleOptions = {}): Promise<void> {
+  let job: ScheduledJob | undefined;
+  for (const second of seconds) {
+    setClock(second);
+    job ??= await start(undefined, { catchUp: true, ...options }, cron);
+    await settle();
+  }
+  await job?.stop();
 }
 
 /** Runs the action between the execution of the next write and its response. */
@@ -55,8 +78,11 @@ function afterNextWrite(action: () => unknown): void {
 async function attempt(second: number, work?: Work, context = cluster.context): Promise<boolean> {
   const ticks = await parseTicks(EVERY_SECOND, "UTC");
   const { signal } = new AbortController();
-  const job = { name: "job", ticks, ttlMs: undefined, work: recorded(work), signal, unstarted: [] };
-  return runTick(context, job, () => START + second * 1000);
+  const reports = new JobReports(cluster.calls.log, "job");
+  const job = { name: "job", ticks, catchUp: false, ttlMs: 10_000, work: recorded(work), signal, reports, unstarted: [] };
+  const result = await claimTick(context, job, () => START + second * 1000);
+  if (result.is === "claimed") await runClaimed(cluster.calls, job, result);
+  return result.is === "claimed";
 }
 
 test("three processes run each tick once, with increasing tokens", async () => {
@@ -90,11 +116,34 @@ describe("clocks", () => {
     expect(runs).toEqual([1, 2, 3, 4, 5]);
   });
 
-  test("a tick far in the future causes a warning with the remedy", async () => {
-    const warnings = collectWarnings();
-    await attempt(3600);
-    await attempt(1);
-    expect(warnings).toEqual([expect.stringContaining('delete the key "_quorate/jobs/job"')]);
+  test("a job resumes when its clock is corrected before its first tick", async () => {
+    await runProcess("* * * * *", [8 * HOUR + 5, 58]);
+    expect(runs).toEqual([60]);
+  });
+
+  test("a job that ran while its clock was ahead resumes, and later skips the ticks that have run", async () => {
+    const ahead = 8 * HOUR;
+    await runProcess("* * * * *", [58, ahead, ahead + 58, 58, 118, ahead - 62, ahead - 2, ahead + 58, ahead + 118]);
+    expect(runs).toEqual([60, ahead, ahead + 60, 120, ahead - 120, ahead - 60, ahead + 120]);
+    expect(messages()).toContainEqual(expect.stringContaining("skips ticks from 2030-01-01T08:00:00.000Z on"));
+  });
+
+  test("no tick runs twice, however the clock jumps", async () => {
+    for (let jump = 0; jump < 300; jump += 1) {
+      const second = ((jump * jump * 31 + jump * 7) % 101) * 45;
+      setClock(second);
+      await attempt(second);
+    }
+    expect(runs).toEqual([...new Set(runs)]);
+    expect(runs).not.toEqual(runs.toSorted((a, b) => a - b));
+    expect((await listJobs(cluster.calls))[0]?.claimed?.length).toBeLessThanOrEqual(8);
+  });
+
+  test("a tick that another machine ran far in the future pauses the job, with a warning that has the remedy", async () => {
+    await attempt(HOUR);
+    const [record] = await listJobs(cluster.calls);
+    cluster.store.put({ key: RECORD_KEY, value: JSON.stringify({ ...record, runner: "another-machine 7" }) });
+    expect([await attempt(1), messages()]).toEqual([false, [expect.stringContaining(`delete the key "${RECORD_KEY}"`)]]);
   });
 });
 
@@ -164,7 +213,6 @@ describe("missed ticks", () => {
     cluster.beforeRequest = () => {
       throw new CallError(CallCode.UNAVAILABLE, "connection refused", false);
     };
-    collectWarnings();
     await settle(35_000);
     cluster.beforeRequest = () => undefined;
     await settle(6000);
@@ -182,8 +230,8 @@ describe("missed ticks", () => {
     [false, [60]],
     [true, [60, 300]],
   ])("a process that starts later, with catchUp: %s", async (catchUp, expected) => {
-    await attempt(60);
-    vi.setSystemTime(START + 330_000);
+    await runProcess("* * * * *", [59], { catchUp });
+    setClock(330);
     await Promise.all([1, 2].map(() => start(undefined, { catchUp }, "* * * * *")));
     await settle();
     expect(runs).toEqual(expected);
@@ -210,7 +258,6 @@ describe("missed ticks", () => {
       cluster.beforeRequest = fail;
       fail();
     });
-    collectWarnings();
     await Promise.all([1, 2].map(() => start(undefined, {}, "0 * * * * *")));
     await settle(80_000);
     cluster.beforeRequest = () => undefined;
@@ -228,12 +275,176 @@ describe("missed ticks", () => {
   });
 });
 
-test("an error is recorded and reported, and the job goes on", async () => {
-  const warnings = collectWarnings();
-  await start(() => Promise.reject(new Error("no paper")));
-  await settle(2000);
-  expect([runs, await listJobs(cluster.calls)]).toMatchObject([[1, 2], [{ state: "failed", error: "no paper" }]]);
-  expect(warnings[0]).toContain('the run of job "job" for 2030-01-01T00:00:01.000Z failed: Error: no paper');
+describe("catching up", () => {
+  const [AT_THREE, AT_FIVE] = ["0 3 * * *", "0 5 * * *"];
+
+  test("runs a job's first tick", async () => {
+    await runProcess(AT_THREE, [0]);
+    await runProcess(AT_THREE, [4 * HOUR]);
+    expect(runs).toEqual([3 * HOUR]);
+  });
+
+  test.each<[string, string, ScheduleOptions]>([
+    ["pattern", AT_FIVE, {}],
+    ["time zone", AT_THREE, { timeZone: "Atlantic/South_Georgia" }],
+  ])("runs no extra tick after the %s was edited, nor after a restart at the old time", async (_, cron, options) => {
+    await runProcess(AT_THREE, [3 * HOUR - 1]);
+    await runProcess(cron, [14 * HOUR], options);
+    await runProcess(cron, [DAY + 4 * HOUR], options);
+    expect(runs).toEqual([3 * HOUR]);
+    await runProcess(cron, [DAY + 6 * HOUR], options);
+    expect(runs).toEqual([3 * HOUR, DAY + 5 * HOUR]);
+  });
+
+  test("runs a tick of the old pattern that was missed before the edit", async () => {
+    await runProcess(AT_THREE, [0]);
+    await runProcess(AT_FIVE, [4 * HOUR]);
+    expect(runs).toEqual([3 * HOUR]);
+  });
+
+  test("follows a pattern that a process without catchUp has introduced", async () => {
+    await runProcess(AT_THREE, [0]);
+    await runProcess(AT_FIVE, [5 * HOUR - 1], { catchUp: false });
+    await runProcess(AT_FIVE, [DAY + 4 * HOUR]);
+    expect(runs).toEqual([5 * HOUR]);
+  });
+
+  test("recovers from a schedule that was registered while the clock was ahead", async () => {
+    await runProcess(AT_THREE, [400 * DAY]);
+    await runProcess(AT_THREE, [0]);
+    await runProcess(AT_THREE, [4 * HOUR]);
+    expect(runs).toEqual([3 * HOUR]);
+  });
+
+  test("leaves out a tick that was skipped because of an overlap", async () => {
+    const job = await start(() => sleep(70_000), { catchUp: true }, "* * * * *");
+    await settle(135_000);
+    await job.stop();
+    await runProcess("* * * * *", [140]);
+    expect(runs).toEqual([60]);
+  });
+
+  test.each([
+    ["dies", [60, 120], () => cluster.revoke(1n)],
+    ["finishes", [60], () => undefined],
+  ])("a tick that is blocked by a run that then %s", async (_, expected, end) => {
+    const first = await start(() => sleep(90_000), {}, "* * * * *");
+    await settle(130_000);
+    void first.stop();
+    await start(undefined, { catchUp: true }, "* * * * *");
+    await settle();
+    expect(runs).toEqual([60]);
+    end();
+    await settle(30_000);
+    expect(runs).toEqual(expected);
+  });
+});
+
+describe("the records of release 9c846f3", () => {
+  /** Written by that release, for runs at 03:00 UTC on the day of START. */
+  const RECORDS = JSON.parse(readFileSync(new URL("../released/job-records.json", import.meta.url), "utf8")) as object;
+
+  test.each(Object.entries(RECORDS))("a %s run is not repeated, and the next tick is caught up", async (stored, value) => {
+    cluster.store.put({ key: RECORD_KEY, value });
+    expect(await state()).toBe(stored === "running" ? "interrupted" : stored);
+    expect([await attempt(3 * HOUR), await attempt(HOUR)]).toEqual([false, false]);
+    await runProcess("0 5 * * *", [DAY + 4 * HOUR]);
+    expect(runs).toEqual([DAY + 3 * HOUR]);
+  });
+
+  test("new records keep every field that it reads", async () => {
+    await attempt(1);
+    const fields = Object.keys(JSON.parse(Reflect.get(RECORDS, "succeeded")) as object);
+    expect(Object.keys((await listJobs(cluster.calls))[0] ?? {})).toEqual(expect.arrayContaining(fields));
+  });
+});
+
+describe("a name that is scheduled twice on one store", () => {
+  const again = (version: number, cron = EVERY_SECOND): Promise<ScheduledJob> =>
+    schedule(cluster.context, { name: "job", cron, work: () => runs.push(version) }, {});
+
+  test("runs the newest function that has not been stopped", async () => {
+    const [first, , third] = [await again(1), await again(2), await again(3)];
+    await settle(2000);
+    await first.stop();
+    await settle(1000);
+    await third.stop();
+    await settle(1000);
+    expect(runs).toEqual([3, 3, 3, 2]);
+    expect(messages()).toEqual([1, 2].map(() => expect.stringContaining("only the newest function runs")));
+  });
+
+  test("does not drop a tick that is due at that moment", async () => {
+    await again(1, "0 * * * *");
+    await settle();
+    setClock(HOUR + 0.1);
+    await again(2, "0 * * * *");
+    await settle();
+    expect(runs).toEqual([1]);
+  });
+
+  test("runs both functions if the patterns differ", async () => {
+    await Promise.all([again(1, "1 * * * * *"), again(2, "2 * * * * *")]);
+    await settle();
+    expect([runs, messages()]).toEqual([[1, 2], [expect.stringContaining("both patterns run")]]);
+  });
+
+  test("causes no warning if the first job was stopped", async () => {
+    void (await again(1)).stop();
+    await again(2);
+    await settle(1000);
+    expect([runs, messages()]).toEqual([[2], []]);
+  });
+});
+
+describe("reports", () => {
+  test.each([
+    [new Error("no paper", { cause: "tray 2" }), "no paper"],
+    [Object.create(null), "[Object: null prototype] {}"],
+  ])("an error is recorded and logged, and the job goes on", async (err, text) => {
+    await start(() => Promise.reject(err));
+    await settle(2000);
+    expect([runs, await listJobs(cluster.calls)]).toMatchObject([[1, 2], [{ state: "failed", error: text }]]);
+    const tick = "2030-01-01T00:00:01.000Z";
+    const message = `the run of job "job" for ${tick} failed: ${text}`;
+    expect(logger.lines[0]).toEqual({ level: "error", fields: { job: "job", tick, err }, message });
+  });
+
+  test("every process reports a hung run at the first blocked tick, and then once a minute", async () => {
+    await Promise.all([start(forever), start(forever)]);
+    await settle(90_000);
+    const ticks = messages().map((message) => /cannot run its tick \S+T(\S+)\.000Z, because the run/.exec(message)?.[1]);
+    expect(ticks).toEqual(["00:00:02", "00:00:02", "00:01:02", "00:01:02"]);
+  });
+
+  test("a run that dies is reported long before the next tick, and by a process that starts later", async () => {
+    void attempt(1, forever);
+    await settle(100);
+    await start(undefined, {}, "1 0 0 * * *");
+    await settle(30_000);
+    expect(messages()).toEqual([]);
+    cluster.revoke(1n);
+    await settle(30_000);
+    const dead = expect.stringContaining("for 2030-01-01T00:00:01.000Z never recorded its end");
+    expect(messages()).toEqual([dead]);
+    await start(undefined, {}, "1 0 0 * * *");
+    await settle();
+    expect(messages()).toEqual([dead, dead]);
+  });
+
+  test("a run that finishes in another process is not reported", async () => {
+    await Promise.all([1, 2].map(() => start(() => sleep(10_000), {}, "1 0 0 * * *")));
+    await settle(30_000);
+    expect([runs, messages()]).toEqual([[1], []]);
+  });
+
+  test("a run that lost its lease is reported and not recorded as successful", async () => {
+    await start(() => sleep(5000), {}, "1 0 0 * * *");
+    await settle();
+    cluster.revoke(1n);
+    await settle(6000);
+    expect([await state(), messages()]).toEqual(["interrupted", [expect.stringContaining("was interrupted: the lock was lost")]]);
+  });
 });
 
 test("stop aborts a run and waits for it", async () => {

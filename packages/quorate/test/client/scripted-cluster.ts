@@ -8,7 +8,8 @@ import type { Backend } from "../../src/api/backend.js";
 import { WatchService } from "../../src/api/watch/watch-service.js";
 import { Calls } from "../../src/client/calls.js";
 import { CallCode, type Channel, type ClientStream, RefusedCall, type StreamListener } from "../../src/client/channel.js";
-import { createLockContext } from "../../src/client/recipes/context.js";
+import type { Log } from "../../src/client/log.js";
+import { createLockContext, type LockContext } from "../../src/client/recipes/context.js";
 
 import {
   decodeRangeRequest,
@@ -57,21 +58,23 @@ export async function track<T>(promise: Promise<T>): Promise<Tracked<T>> {
 }
 
 /** `Calls.pause` uses node:timers/promises, which fake timers do not replace. */
+export function pauseOnFakeClock(ms: number, signal?: AbortSignal): Promise<void> {
+  return new Promise((resolve) => {
+    setTimeout(resolve, ms);
+    signal?.addEventListener("abort", () => resolve());
+    if (signal?.aborted === true) resolve();
+  });
+}
+
 class FakeClockCalls extends Calls {
-  override pause(ms: number, signal?: AbortSignal): Promise<void> {
-    return new Promise((resolve) => {
-      setTimeout(resolve, ms);
-      signal?.addEventListener("abort", () => resolve());
-      if (signal?.aborted === true) resolve();
-    });
-  }
+  override pause = pauseOnFakeClock;
 }
 
 export class ScriptedCluster implements Channel {
   readonly #watch = new WatchService(() => ({ ...ORIGIN, term: 1 }) as unknown as Backend, new Authority(DEFAULT_AUTH_SETTINGS));
   readonly store = new TestStore({ observer: this.#watch.hub });
-  readonly calls: Calls = new FakeClockCalls(this);
-  readonly context = createLockContext(this.calls);
+  readonly calls: Calls;
+  readonly context: LockContext;
   /** Responses to LeaseLeases that precede the true ones. */
   readonly staleLeaseLists: LeaseList[] = [];
   /** Runs between the execution of a request and its response. `Txn` is a write, and `ReadTxn` a read-only transaction. */
@@ -84,6 +87,11 @@ export class ScriptedCluster implements Channel {
   readonly #watchListeners = new Set<StreamListener>();
   readonly #leases = new Set<bigint>();
   #lastLease = 0n;
+
+  constructor(log?: Log) {
+    this.calls = new FakeClockCalls(this, log);
+    this.context = createLockContext(this.calls);
+  }
 
   /** Lease IDs count from 1, so the first candidate for "lock" has the key "lock/1". */
   grant(): bigint {

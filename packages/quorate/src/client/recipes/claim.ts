@@ -37,6 +37,7 @@ export class Claim {
   /** Set once this store has asked to delete the key. Resolves when the caller has had the chance to release the lock. */
   #ownDeletion: Promise<unknown> | null = null;
   #isReleased = false;
+  #closeDelay: Disposable | null = null;
   #reason: unknown = null;
   #released: Promise<void> | null = null;
 
@@ -84,6 +85,13 @@ export class Claim {
       this.#watchTimer = null;
       void followOwnKey(this.#context, this, confirmed);
     }, WATCH_AFTER_MS).unref();
+  }
+
+  /** Makes `close` wait until the claim is released or lost. */
+  delayClose(label: string): void {
+    if (this.isOver || this.#closeDelay !== null) return;
+    this.#closeDelay = this.#context.calls.drain.enter(label);
+    this.ended.addEventListener("abort", this.#closeDelay[Symbol.dispose]);
   }
 
   /**

@@ -4,6 +4,7 @@ import { Leases } from "../lease.js";
 import { Watches } from "../watch/watches.js";
 import { Batcher } from "./batcher.js";
 import type { Claim } from "./claim.js";
+import type { JobTimer } from "./jobs/timer.js";
 import { LeasePool } from "./lease-pool.js";
 import { QueueViews } from "./queue-views.js";
 
@@ -19,6 +20,8 @@ export interface LockContext {
   readonly entries: Batcher;
   readonly withdrawals: Batcher;
   readonly queueViews: QueueViews;
+  /** The timers of the scheduled jobs by name, oldest first. */
+  readonly jobTimers: Map<string, JobTimer[]>;
 }
 
 export function createLockContext(calls: Calls): LockContext {
@@ -34,5 +37,6 @@ export function createLockContext(calls: Calls): LockContext {
     entries: new Batcher(calls),
     withdrawals: new Batcher(calls),
     queueViews: new QueueViews(calls, watches),
+    jobTimers: new Map(),
   };
 }

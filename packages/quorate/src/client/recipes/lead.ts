@@ -1,18 +1,25 @@
 /** Leader election. The leader is the process that holds the lock with the election's name. */
+import type { Calls } from "../calls.js";
+import { isInterruption } from "../drain.js";
 import { hasCode, withOutcome } from "../errors.js";
 import { checkClockOnRead, exposeSignal } from "../expiry.js";
-import { link } from "../signals.js";
+import { linkUntilAborted } from "../signals.js";
 import type { LockContext } from "./context.js";
 import type { Lock, LockOptions } from "./lock.js";
 import { acquireLock } from "./lock-queue.js";
 
 /** The argument of the function passed to `store.lead`. */
 export interface Leadership {
-  /** Aborted before another process can become the leader, as measured by this process's clock. Stop working when it aborts. */
+  /**
+   * Stop working when it aborts. The `code` of its reason is `closed` if the store is closing, in which case this process leads
+   * until the function returns. The code is `lost` if `lost` was aborted first.
+   */
   readonly signal: AbortSignal;
+  /** Aborted before another process can become the leader, as measured by this process's clock. */
+  readonly lost: AbortSignal;
   /** A fencing token, greater than the token of every earlier leader. */
   readonly token: number;
-  /** Throws if leadership may have been lost. */
+  /** Throws if leadership may have been lost, or if the store is closing. */
   check(): void;
 }
 
@@ -34,44 +41,49 @@ export async function lead<Result>(
         throw hasRun ? withOutcome(error, "unknown") : error;
       });
       hasRun = true;
-      const term = await serve(lock, work, options.signal);
+      const term = await lock.runAndRelease(() => serve(context.calls, lock, work, options.signal));
       if (term !== null && !lock.claim.wasDeletedUnnoticed) return term.result;
     }
   } catch (error) {
-    if (context.calls.closing.aborted && hasCode(error, "closed")) return undefined;
+    if (context.calls.drain.signal.aborted && hasCode(error, "closed")) return undefined;
     throw error;
   }
 }
 
 /**
- * Runs one term of leadership. Returns null, discarding the result, if leadership was lost before the work finished. It always
- * waits for the work, so that two runs never overlap.
+ * Runs one term of leadership. Returns null, discarding the result, if leadership was lost or the store started to close before
+ * the work finished. It always waits for the work, so that two runs never overlap.
  */
 async function serve<Result>(
+  { drain, log }: Calls,
   lock: Lock,
   work: (leadership: Leadership) => Result | Promise<Result>,
   signal: AbortSignal | undefined,
 ): Promise<{ readonly result: Result } | null> {
-  using either = link(lock.ended, signal);
-  checkClockOnRead(either.signal);
+  const stop = linkUntilAborted(lock.ended, drain.signal, signal);
+  checkClockOnRead(stop);
   try {
     const result = await work({
       get signal() {
-        return exposeSignal(either.signal);
+        return exposeSignal(stop);
+      },
+      get lost() {
+        return lock.lost;
       },
       token: lock.token,
       check: () => lock.check(),
     });
-    return isLost(lock) ? null : { result };
+    return isOver(lock) ? null : { result };
   } catch (error) {
-    if (isLost(lock) || signal?.aborted === true) return null;
+    // `lead` does not reject after `close`, but a checkpoint that failed must not go unnoticed.
+    if (drain.signal.aborted && !isInterruption(error, stop))
+      log.failure(`the leader of "${lock.name}" failed while the store was closing`, error, { election: lock.name });
+    if (isOver(lock) || signal?.aborted === true) return null;
     throw error;
-  } finally {
-    await lock.release();
   }
 }
 
-function isLost(lock: Lock): boolean {
+function isOver(lock: Lock): boolean {
   try {
     lock.check();
     return false;

@@ -40,8 +40,10 @@ export async function* observeLeader(
 ): AsyncGenerator<Leader | undefined, void> {
   const nameBytes = keyBytes(name);
   let previous: Leader | undefined | null = null;
+  calls.drain.watchCount += 1;
   try {
     for (;;) {
+      calls.drain.check();
       const { header, holder } = await findHolder(calls, nameBytes, { signal, timeoutMs: Number.POSITIVE_INFINITY });
       const leader = toLeader(holder);
       if (previous === null || leader?.token !== previous?.token || leader?.value !== previous?.value) yield leader;
@@ -50,7 +52,7 @@ export async function* observeLeader(
       await untilChanged(watches, holder?.key ?? candidatesOf(nameBytes), header, signal, isDetached ? POLL_MS : undefined);
     }
   } catch (error) {
-    if (!(calls.closing.aborted && hasCode(error, "closed"))) throw error;
+    if (!(watches.closing.aborted && hasCode(error, "closed"))) throw error;
   }
 }
 

@@ -1,7 +1,9 @@
 /** A held lock. lock-queue.ts acquires it. */
+import type { Drain } from "../drain.js";
 import { StoreError, withOutcome } from "../errors.js";
-import { exposeSignal } from "../expiry.js";
+import { checkClockOnRead, exposeSignal } from "../expiry.js";
 import type { LeaseOptions } from "../lease.js";
+import { linkUntilAborted } from "../signals.js";
 import type { Claim } from "./claim.js";
 import { KEY_DELETED } from "./own-key.js";
 
@@ -28,16 +30,40 @@ export class Lock implements AsyncDisposable {
    */
   readonly token: number;
   readonly #claim: Claim;
+  readonly #drain: Drain;
+  readonly #label: string;
+  readonly #watchCountAtStart: number;
+  #signal: AbortSignal | null = null;
+  #hasCheckFailed = false;
 
   /** @internal Created by `store.lock()`. */
-  constructor(name: string, claim: Claim) {
+  constructor(name: string, claim: Claim, drain: Drain, label: string) {
     this.name = name;
     this.token = claim.token;
     this.#claim = claim;
+    this.#drain = drain;
+    this.#label = label;
+    this.#watchCountAtStart = drain.watchCount;
   }
 
-  /** Aborted before another process can acquire the lock, as measured by this process's clock. Also aborted on release. */
+  /**
+   * Aborted when the holder should stop. The `code` of its reason is `closed` if the store is closing, in which case the lock is
+   * held until `lost` is aborted. The code is `lost` if `lost` was aborted first.
+   */
   get signal(): AbortSignal {
+    if (this.#signal === null) {
+      this.#signal = checkClockOnRead(linkUntilAborted(this.#claim.ended, this.#drain.signal));
+      // Many programs hold a lock until they exit, and leave its release to `close`. Waiting for them would stall their shutdown.
+      if (this.#drain.isConfigured) this.#claim.delayClose(this.#label);
+    }
+    return exposeSignal(this.#signal);
+  }
+
+  /**
+   * Aborted before another process can acquire the lock, as measured by this process's clock, and on release. Use it for the work
+   * that you do after `signal` was aborted, such as saving a checkpoint.
+   */
+  get lost(): AbortSignal {
     return exposeSignal(this.#claim.ended);
   }
 
@@ -46,9 +72,35 @@ export class Lock implements AsyncDisposable {
     return this.#claim.ended;
   }
 
-  /** Throws a StoreError with code `lost` if the lock may have been lost. */
+  /** Throws a StoreError with code `lost` if the lock may have been lost, or with code `closed` if the store is closing. */
   check(): void {
     this.#claim.check();
+    this.#hasCheckFailed = this.#drain.signal.aborted;
+    this.#drain.signal.throwIfAborted();
+  }
+
+  /**
+   * @internal Throws unless a function that has just returned is known to have done all of its work under the lock. While the
+   * store is closing, that is only known of a function that had no way to hear of it.
+   */
+  checkCompletion(): void {
+    this.#claim.check();
+    const mayHaveHeard = this.#signal !== null || this.#hasCheckFailed || this.#drain.watchCount !== this.#watchCountAtStart;
+    if (mayHaveHeard) this.#drain.signal.throwIfAborted();
+  }
+
+  /**
+   * @internal Calls the function, releases the lock, and makes `close` wait for both. Rejects without calling the function if the
+   * store has started to close since the lock was acquired.
+   */
+  async runAndRelease<Result>(work: () => Promise<Result>): Promise<Result> {
+    using _running = this.#drain.enter(this.#label);
+    try {
+      this.#drain.check();
+      return await work();
+    } finally {
+      await this.release();
+    }
   }
 
   /** Releases the lock. It never rejects: if the cluster is unreachable, the lock is released when its lease expires. */
@@ -56,8 +108,10 @@ export class Lock implements AsyncDisposable {
     return this.#claim.release();
   }
 
-  [Symbol.asyncDispose](): Promise<void> {
-    return this.release();
+  /** `await using` reads this property at the start of its block, so `close` knows that it is worth waiting for the release. */
+  get [Symbol.asyncDispose](): () => Promise<void> {
+    this.#claim.delayClose(this.#label);
+    return () => this.release();
   }
 
   /** @internal */
@@ -67,18 +121,16 @@ export class Lock implements AsyncDisposable {
 }
 
 export async function workLocked<Result>(lock: Lock, work: (lock: Lock) => Result | Promise<Result>): Promise<Result> {
-  try {
+  const completed = await lock.runAndRelease(async () => {
     const result = await work(lock);
     try {
-      lock.check();
+      lock.checkCompletion();
     } catch (error) {
-      // The function has run to completion, although perhaps not exclusively.
+      // The function has returned, although perhaps early, or without exclusion.
       throw withOutcome(error, "executed");
     }
-    await lock.release();
-    if (lock.claim.wasDeletedUnnoticed) throw new StoreError("lost", KEY_DELETED, { outcome: "executed" });
     return result;
-  } finally {
-    await lock.release();
-  }
+  });
+  if (lock.claim.wasDeletedUnnoticed) throw new StoreError("lost", KEY_DELETED, { outcome: "executed" });
+  return completed;
 }

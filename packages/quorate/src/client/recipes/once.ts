@@ -28,8 +28,10 @@ export async function once(
     // The previous holder may have completed the work.
     if (await exists(calls, marker, reading())) break;
     if (lock.claim.isOver) continue;
-    await work(lock);
-    await recordCompletion(calls, marker, lock);
+    await lock.runAndRelease(async () => {
+      await work(lock);
+      await recordCompletion(calls, marker, lock);
+    });
     return true;
   }
   return false;
@@ -42,14 +44,15 @@ async function exists(calls: Calls, key: Uint8Array, options: RequestOptions): P
   return response.count > 0;
 }
 
-/** A function that lost its lock may have returned early, so its completion counts only while the lock is held. */
-async function recordCompletion(calls: Calls, marker: Uint8Array, { claim }: Lock): Promise<void> {
+/** A function that lost its lock or was asked to stop may have returned early. The next caller must then run it again. */
+async function recordCompletion(calls: Calls, marker: Uint8Array, lock: Lock): Promise<void> {
+  const { claim } = lock;
   const request = {
     compare: [wasCreatedAt(claim.key, claim.token)],
     success: [putOp({ key: marker, value: keyBytes(new Date().toISOString()) })],
   };
   try {
-    claim.check();
+    lock.checkCompletion();
     const { response } = await txn(calls, request, "repeatable", { signal: claim.ended, timeoutMs: Number.POSITIVE_INFINITY });
     if (!response.succeeded) throw new StoreError("lost", KEY_DELETED);
   } catch (error) {

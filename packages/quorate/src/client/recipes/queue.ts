@@ -67,19 +67,22 @@ export abstract class Queue {
     const { calls, pool } = this.context;
     const { ttlMs, signal } = this.#options;
     calls.check(signal);
+    calls.drain.check();
     const lease = pool.takeIdle(ttlMs) ?? (await this.request(signal, (options) => pool.grant({ ...options, ttlMs })));
     const claim = new Claim(this.context, this.name, this.keyName(), lease);
     try {
       const header = (await this.enter(claim)) ?? (await this.#wait(claim));
       claim.check();
+      calls.drain.check();
       if (header !== null) {
         claim.hold(header);
-        return new Lock(this.name, claim);
+        return new Lock(this.name, claim, calls.drain, this.label);
       }
     } catch (error) {
       const isPlaceLost = claim.isOver || hasCode(error, "lost");
-      if (!isPlaceLost || signal?.aborted === true || calls.closing.aborted) {
+      if (!isPlaceLost || signal?.aborted === true || calls.drain.signal.aborted) {
         const released = claim.release();
+        calls.drain.check();
         if (hasCode(error, "timeout") && claim.token !== 0)
           await Promise.race([released, calls.pause(WITHDRAW_MS, signal, true)]);
         throw withNeededPrefix(error, this.label, `${keyText(this.nameBytes)}/`);
@@ -91,7 +94,7 @@ export abstract class Queue {
   }
 
   async #wait(claim: Claim): Promise<ResponseHeader | null> {
-    using either = link(claim.ended, this.#options.signal);
+    using either = link(claim.ended, this.#options.signal, this.context.calls.drain.signal);
     return await this.waitForTurn(claim, either.signal);
   }
 

@@ -46,12 +46,15 @@ export async function* watchChanges<Value>(
   const { calls, watches, codec } = context;
   const { after, signal } = options;
   const lockKeys = omitsLockKeys(range, options) ? new LockKeyFilter(calls, after === undefined, signal) : null;
+  calls.drain.watchCount += 1;
   try {
+    calls.drain.check();
     const start =
       after === undefined ? yield* currentEntries(context, range, lockKeys, signal) : await startAfter(calls, after, signal);
     for await (const batch of watches.follow(range, start, signal)) {
       const events = lockKeys === null ? batch : await lockKeys.filter(batch);
       for (const [index, { isDelete, keyValue }] of events.entries()) {
+        calls.drain.check();
         calls.check(signal);
         const revision = keyValue.modRevision;
         const resumeAfter = events[index + 1]?.keyValue.modRevision === revision ? revision - 1 : revision;
@@ -60,7 +63,7 @@ export async function* watchChanges<Value>(
       }
     }
   } catch (error) {
-    if (!(calls.closing.aborted && hasCode(error, "closed"))) throw error;
+    if (!(watches.closing.aborted && hasCode(error, "closed"))) throw error;
   }
 }
 

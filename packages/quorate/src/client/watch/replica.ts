@@ -55,7 +55,7 @@ export async function replicate(
     await replica.reset(snapshot);
     return { revision: snapshot.revision, clusterId: snapshot.clusterId };
   };
-  for (let position = start; !signal.aborted && !calls.closing.aborted; position = undefined) {
+  for (let position = start; !signal.aborted && !watches.closing.aborted; position = undefined) {
     try {
       for await (const events of watches.follow(range, position ?? (await load()), signal)) replica.apply(events);
     } catch (error) {

@@ -20,6 +20,11 @@ const MAX_DEDICATED_STREAMS = 32;
 export class Watches {
   readonly #calls: Calls;
   readonly isBackground: boolean;
+  /**
+   * Ends the watches. Foreground watches bring new work, so they end when the store starts to close. Background watches serve
+   * running work, such as a holder that must notice the deletion of its key, so they last through the drain.
+   */
+  readonly closing: AbortSignal;
   readonly #restoreCheck: RestoreCheck;
   readonly #shared: WatchLane;
   readonly #watchers = new Set<Watcher>();
@@ -29,9 +34,10 @@ export class Watches {
   constructor(calls: Calls, isBackground = false) {
     this.#calls = calls;
     this.isBackground = isBackground;
+    this.closing = isBackground ? calls.closing : calls.drain.signal;
     this.#restoreCheck = new RestoreCheck(calls);
     this.#shared = new WatchLane(calls, this.#restoreCheck, { isBackground, isDedicated: false });
-    calls.closing.addEventListener("abort", () => {
+    this.closing.addEventListener("abort", () => {
       for (const watcher of this.#watchers) this.#remove(watcher);
     });
   }
@@ -42,7 +48,7 @@ export class Watches {
    * `permissionDenied` if the server rejects the watch.
    */
   async *follow(range: KeyRange, start: WatchStart, signal?: AbortSignal): AsyncGenerator<readonly WatchEvent[], void> {
-    if (this.#calls.closing.aborted) return;
+    if (this.closing.aborted) return;
     this.#calls.check(signal);
     const watcher = new Watcher(range, start);
     const remove = (): void => this.#remove(watcher);
@@ -53,7 +59,7 @@ export class Watches {
       this.#shared.serve(watcher);
       for (;;) {
         const events = await watcher.take();
-        if (this.#calls.closing.aborted) return;
+        if (this.closing.aborted) return;
         this.#calls.check(signal);
         if (events === null) return;
         if (watcher.hasOverflowed) this.#resume(watcher);

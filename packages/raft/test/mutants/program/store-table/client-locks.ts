@@ -91,7 +91,7 @@ export const CLIENT_LOCKS: readonly StoreMutant[] = [
     {
       id: "CL14",
       title: "a function that outlived its lock is reported as successful",
-      find: "lock.check();",
+      find: "lock.checkCompletion();",
       replace: "",
     },
     {
@@ -111,26 +111,26 @@ export const CLIENT_LOCKS: readonly StoreMutant[] = [
     {
       id: "CL17",
       title: "the result of a deposed leader counts",
-      find: "return isLost(lock) ? null : { result };",
+      find: "return isOver(lock) ? null : { result };",
       replace: "return { result };",
     },
     {
       id: "CL18",
       title: "the error of a deposed leader ends the campaign",
-      find: "if (isLost(lock) || signal?.aborted === true)",
+      find: "if (isOver(lock) || signal?.aborted === true)",
       replace: "if (signal?.aborted === true)",
     },
     {
       id: "CL19",
       title: "a leader's signal ignores the loss of the lock",
-      find: "link(lock.ended, signal)",
-      replace: "link(signal)",
+      find: "linkUntilAborted(lock.ended, drain.signal, signal)",
+      replace: "linkUntilAborted(drain.signal, signal)",
     },
     {
       id: "CL20",
       title: "reading a leader's signal does not check the clock",
-      find: "checkClockOnRead(either.signal)",
-      replace: "either.signal",
+      find: "checkClockOnRead(stop);",
+      replace: "",
     },
     {
       id: "CL21",

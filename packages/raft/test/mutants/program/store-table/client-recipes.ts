@@ -148,56 +148,6 @@ export const CLIENT_RECIPES: readonly StoreMutant[] = [
       replace: "compare: [],",
     },
   ]),
-  ...bugsIn("client/recipes/job-run.ts", "client/schedule.test.ts", [
-    {
-      id: "CX21",
-      title: "a process with a slow clock repeats a tick",
-      find: "Date.parse(last.tick) >= tick",
-      replace: "Date.parse(last.tick) === tick",
-    },
-    {
-      id: "CX22",
-      title: "two processes claim the same tick",
-      find: "compare: [isAtRevision(key, revision), ...noOverlap]",
-      replace: "compare: noOverlap",
-    },
-    {
-      id: "CX23",
-      title: "a run starts while the previous one is in progress",
-      find: "compare: [isAtRevision(key, revision), ...noOverlap]",
-      replace: "compare: [isAtRevision(key, revision)]",
-    },
-    {
-      id: "CX24",
-      title: "a tick is dropped if the response to its claim is lost",
-      find: "isOwn ? current.modRevision : 0",
-      replace: "0",
-    },
-    {
-      id: "CX25",
-      title: "a run starts although its lease expired after the claim",
-      find: "claimed?.claim.isOver === true",
-      replace: "claimed?.claim.token === 0",
-    },
-    {
-      id: "CX33",
-      title: "a tick that has run is claimed again",
-      find: "job.unstarted.includes(idOf(last))",
-      replace: "job.unstarted.length >= 0",
-    },
-    {
-      id: "CX34",
-      title: "a run misses a deletion of its key that preceded the repetition of its claim",
-      find: "claim.hold({ ...header, revision: claim.token });",
-      replace: "claim.hold(header);",
-    },
-    {
-      id: "CX26",
-      title: "the end of a lost run overwrites the record of a later one",
-      find: "compare: [isAtRevision(key, claim.token)],",
-      replace: "compare: [],",
-    },
-  ]),
   ...bugsIn("client/recipes/counter.ts", "client/counter.test.ts", [
     {
       id: "CX27",

@@ -17,16 +17,16 @@ export const EMBEDDED: readonly StoreMutant[] = [
     {
       id: "EM02",
       title: "a lock's signal gets no pause checks",
-      find: "return exposeSignal(this.#claim.ended);",
-      replace: "return void exposeSignal, this.#claim.ended;",
+      find: "return exposeSignal(this.#signal);",
+      replace: "return this.#signal;",
     },
   ]),
   ...bugsIn("client/recipes/lead.ts", PAUSE_CHECKS, [
     {
       id: "EM03",
       title: "a leader's signal gets no pause checks",
-      find: "return exposeSignal(either.signal);",
-      replace: "return void exposeSignal, either.signal;",
+      find: "return exposeSignal(stop);",
+      replace: "return void exposeSignal, stop;",
     },
   ]),
   ...bugsIn("embedded/local-socket.ts", "embedded/placements.test.ts", [

@@ -1,5 +1,7 @@
 /** The seeded bugs of packages/quorate. The store's simulation has others, in packages/quorate/test/sim/bugs.ts. */
 import type { StoreMutant } from "../mutant.js";
+import { CLIENT_DRAIN } from "./client-drain.js";
+import { CLIENT_JOBS } from "./client-jobs.js";
 import { CLIENT_LEASES } from "./client-leases.js";
 import { CLIENT_LOCKS } from "./client-locks.js";
 import { CLIENT_LOGIN } from "./client-login.js";
@@ -23,6 +25,8 @@ export const STORE_MUTANTS: readonly StoreMutant[] = [
   ...CLIENT_WATCHES,
   ...CLIENT_LOCKS,
   ...CLIENT_RECIPES,
+  ...CLIENT_JOBS,
+  ...CLIENT_DRAIN,
   ...SERVER_WATCHES,
   ...SERVER_LOCKS,
   ...EMBEDDED,

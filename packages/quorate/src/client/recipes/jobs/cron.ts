@@ -1,11 +1,18 @@
 /** The ticks of a cron pattern, as milliseconds since the epoch. */
-import { describeValue, invalid, messageOf } from "../errors.js";
+import { describeValue, invalid, messageOf } from "../../errors.js";
 
-export interface Ticks {
+export interface Pattern {
   readonly cron: string;
   readonly timeZone: string;
+}
+
+export interface Ticks extends Pattern {
   /** The first tick after this time, or null if there is none. */
   after(time: number): number | null;
+}
+
+export function isSamePattern(a: Pattern, b: Pattern): boolean {
+  return a.cron === b.cron && a.timeZone === b.timeZone;
 }
 
 /** Loads the cron library on first use, so that other programs do not pay for it. */

@@ -1,0 +1,53 @@
+/** Closing a store keeps running work exclusive, and never takes work that was cut short for complete. */
+import type { StoreMutant } from "../mutant.js";
+import { bugsIn } from "./bugs-in.js";
+
+export const CLIENT_DRAIN: readonly StoreMutant[] = [
+  ...bugsIn("client/store.ts", "client/drain.test.ts", [
+    {
+      id: "CD01",
+      title: "leases are given up before the work has stopped",
+      find: "await calls.drain.finish(",
+      replace: "leases.lose();\n  await calls.drain.finish(",
+    },
+  ]),
+  ...bugsIn("client/watch/watches.ts", "client/drain.test.ts", [
+    {
+      id: "CD02",
+      title: "a holder stops watching its key during the drain",
+      find: "isBackground ? calls.closing : calls.drain.signal",
+      replace: "calls.drain.signal",
+    },
+  ]),
+  ...bugsIn("client/recipes/lock.ts", "client/drain.test.ts", [
+    {
+      id: "CD03",
+      title: "a function that was asked to stop counts as complete",
+      find: "if (mayHaveHeard) this.#drain.signal.throwIfAborted();",
+      replace: "void mayHaveHeard;",
+    },
+    {
+      id: "CD04",
+      title: "a lock is released before its await using block has ended",
+      find: "    this.#claim.delayClose(this.#label);\n    return",
+      replace: "    return",
+    },
+  ]),
+  ...bugsIn("client/recipes/once.ts", "client/drain.test.ts", [
+    {
+      id: "CD05",
+      title: "once records work that returned early at shutdown",
+      find: "lock.checkCompletion();",
+      replace: "claim.check();",
+    },
+  ]),
+  ...bugsIn("client/lease.ts", "embedded/shutdown.test.ts", [
+    {
+      id: "CD06",
+      title: "holders work on after their member has failed",
+      find: "for (const lease of this.#open) lease.abandon(reason);",
+      replace: "void reason;",
+      caughtBy: { file: "embedded/shutdown.test.ts", test: "holders lose their locks" },
+    },
+  ]),
+];
