@@ -8,7 +8,8 @@
 import type { Configuration } from "../core/membership/configuration.js";
 import { joint } from "../core/membership/membership-change.js";
 import type { Message } from "../core/message.js";
-import type { Raft } from "../core/raft.js";
+import { Raft } from "../core/raft.js";
+import type { RaftStart } from "../core/start.js";
 import type { ConfigurationAt } from "../core/state.js";
 import type { MemberId, Micros } from "../core/types.js";
 import { checkNodeOptions } from "../runtime/api/options.js";
@@ -54,6 +55,8 @@ export interface Member<Machine extends StateMachine> {
   repaired: boolean;
   /** Its disk was damaged since its last start. */
   damagedSinceStart: boolean;
+  /** From now on it starts without the commit index on its disk. That index is only a hint, so safety must not depend on it. */
+  forgetsCommitIndex: boolean;
   /** Keeps the node down, regardless of the plan. */
   keptDown: boolean;
   /** Why the node is permanently out of service: it refused to start, or its disk was wiped. */
@@ -136,6 +139,7 @@ export class Cluster<Machine extends StateMachine> {
       damaged: false,
       repaired: false,
       damagedSinceStart: false,
+      forgetsCommitIndex: false,
       keptDown: false,
       outOfService: null,
       joins: place >= plan.nodes,
@@ -203,7 +207,7 @@ export class Cluster<Machine extends StateMachine> {
 
   start(member: Member<Machine>): void {
     if (member.instance !== null || member.keptDown || (member.outOfService !== null && member.outOfService !== "wiped")) return;
-    const { plan, scheduler, observers, coverage, trace } = this.#options;
+    const { plan, scheduler, observers, coverage } = this.#options;
     this.starts += 1;
     member.starts += 1;
     const clock = new VirtualClock(scheduler, plan.drift[member.place] ?? 0);
@@ -218,7 +222,7 @@ export class Cluster<Machine extends StateMachine> {
         transport: this.#transport(member, clock),
       },
       options.stateMachine,
-      trace === null ? undefined : (start) => new TracedRaft(start, trace),
+      (start) => this.#newRaft(member, start),
     );
     const instance: NodeInstance<Machine> = { clock, host, opened: false, hadDiskFault: false, failed: false };
     member.instance = instance;
@@ -271,6 +275,12 @@ export class Cluster<Machine extends StateMachine> {
       member.damagedSinceStart = false;
       for (const observer of observers) observer.opened?.(member.name, host.running?.raft ?? null);
     });
+  }
+
+  #newRaft(member: Member<Machine>, stored: RaftStart): Raft {
+    const { trace } = this.#options;
+    const start = member.forgetsCommitIndex ? { ...stored, hardState: { ...stored.hardState, commitIndex: 0 } } : stored;
+    return trace === null ? new Raft(start) : new TracedRaft(start, trace);
   }
 
   kill(member: Member<Machine>): void {

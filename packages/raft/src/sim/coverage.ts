@@ -99,6 +99,7 @@ export const SITUATIONS = {
   struckAtBeginning: "a leader was lost or cut off when it had begun a membership change",
   struckWhileJoint: "… when the configuration became joint",
   struckAtEnd: "… when it left the joint configuration",
+  commitIndexForgotten: "all nodes restarted without their commit index at the end of a membership change",
   wipedAddedAgain: "a node that had lost its disk was removed and added again",
   memberMoved: "a member moved to another address, and the configuration followed",
   memberMovedFirst: "… while the configuration still had the old one",

@@ -150,6 +150,7 @@ function withMembership(plan: Plan, limits: PlanLimits): Plan {
       choice: random.nextUint32(),
     });
   const ambushes = drawAmbushes(new SeededRandom(plan.seed, 43), changes, plan.options.electionTimeoutMs * 1000);
+  const forgetting = drawForgetting(new SeededRandom(plan.seed, 44), plan);
   const more = (values: readonly number[], draw: () => number): readonly number[] => [
     ...values,
     ...Array.from({ length: standby }, draw),
@@ -172,7 +173,7 @@ function withMembership(plan: Plan, limits: PlanLimits): Plan {
     drift: more(plan.drift, () => (plan.drift.some((drift) => drift !== 0) ? random.between(-50_000, 50_000) : 0)),
     patience: more(plan.patience ?? [], () => 100),
     priorities: more(plan.priorities, () => 1),
-    incidents: [...incidents, ...ambushes, ...changes].sort((one, other) => one.at - other.at),
+    incidents: [...incidents, ...ambushes, ...forgetting, ...changes].sort((one, other) => one.at - other.at),
   };
 }
 
@@ -190,6 +191,15 @@ function drawAmbushes(random: SeededRandom, changes: readonly Incident[], electi
       after: random.pick([1, 1, 500, 2000, 10_000]) ?? 1,
       lasts: random.between(electionMicros / 4, 5 * electionMicros),
     }));
+}
+
+/** In most runs where members change, the nodes forget their commit index at the end of one change of the voters. */
+function drawForgetting(random: SeededRandom, { options }: Plan): readonly Incident[] {
+  if (random.chance(300)) return [];
+  const electionMicros = options.electionTimeoutMs * 1000;
+  const after = random.pick([2000, 10_000, 50_000]) ?? 10_000;
+  const lasts = random.between(electionMicros / 4, 3 * electionMicros);
+  return [{ at: random.below(2 * SECOND), kind: "ambush", how: "forgetCommitIndex", spares: 0, after, lasts }];
 }
 
 type Change = Extract<Incident, { readonly kind: "members" }>["what"];

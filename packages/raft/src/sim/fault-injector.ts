@@ -192,7 +192,10 @@ export class FaultInjector<Machine extends StateMachine> {
   #changeStep(leader: Member<Machine>, { votersOutgoing, staged }: Configuration): void {
     const wasJoint = this.#isJoint;
     this.#isJoint = votersOutgoing.length > 0;
-    const ready = this.#changeFaults.findIndex((fault) => fault.spares === 0);
+    const leavesJoint = wasJoint && !this.#isJoint;
+    const ready = this.#changeFaults.findIndex(
+      ({ plan, spares }) => spares === 0 && (plan.how !== "forgetCommitIndex" || leavesJoint),
+    );
     for (const fault of this.#changeFaults) fault.spares = Math.max(0, fault.spares - 1);
     const [fault] = ready < 0 ? [] : this.#changeFaults.splice(ready, 1);
     if (fault === undefined || this.#over) return;
@@ -204,8 +207,18 @@ export class FaultInjector<Machine extends StateMachine> {
       const stage = isJoint ? "struckWhileJoint" : staged === null && wasJoint ? "struckAtEnd" : "struckAtBeginning";
       this.#options.coverage.note(stage);
       if (how === "isolate") this.#isolate(leader, true, true, lasts);
+      else if (how === "forgetCommitIndex") this.#forgetCommitIndex(lasts);
       else this.#takeDown(leader, how === "powerLoss", lasts);
     });
+  }
+
+  /** A node then holds several configurations that it does not know to be committed, and must count votes in the latest. */
+  #forgetCommitIndex(maxDown: Micros): void {
+    const { cluster, random, coverage, report } = this.#options;
+    report("all nodes forget their commit index");
+    coverage.note("commitIndexForgotten");
+    for (const member of cluster.members) member.forgetsCommitIndex = true;
+    this.#blackout(cluster.members.map(() => random.between(1, maxDown)));
   }
 
   // ---- Nodes ----

@@ -77,9 +77,12 @@ export type Incident = At &
         readonly choice: number;
       }
     | {
-        /** Injects a fault into the leader at, or shortly after, a step of a membership change. */
+        /**
+         * Injects a fault into the leader at, or shortly after, a step of a membership change. `forgetCommitIndex` waits for the
+         * step that leaves a joint configuration. All nodes then lose power, and restart without their commit index.
+         */
         readonly kind: "ambush";
-        readonly how: "kill" | "powerLoss" | "isolate";
+        readonly how: "kill" | "powerLoss" | "isolate" | "forgetCommitIndex";
         /** How many steps to let pass first. */
         readonly spares: number;
         readonly after: Micros;

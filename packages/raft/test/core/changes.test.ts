@@ -226,6 +226,23 @@ test("when several configurations are cut from the log the one before them is in
   expect(raft.configuration.voters).toEqual(["a", "b", "c"]);
 });
 
+test.each([1, 2, 3])("votes count in the latest configuration, although the commit index is %i", (commitIndex) => {
+  const raft = startCore({
+    hardState: { currentTerm: 1, votedFor: null, commitIndex },
+    entries: [noop(1, 1), configurationEntry(2, 1, ["a", "b", "c", "d"]), configurationEntry(3, 1, ["a", "b", "c", "d", "e"])],
+  });
+  const rolesAfter = (response: Message): readonly string[] =>
+    ["b", "e"].map((voter) => {
+      hears(raft, voter, response);
+      return raft.role;
+    });
+  raft.advance(raft.take().deadline ?? 0);
+  settle(raft);
+  const preVote = { type: "RequestPreVoteResponse", term: 1, proposedTerm: 2, voteGranted: true } as const;
+  expect(rolesAfter(preVote)).toEqual(["preCandidate", "candidate"]);
+  expect(rolesAfter({ type: "RequestVoteResponse", term: 2, voteGranted: true })).toEqual(["candidate", "leader"]);
+});
+
 test("a server that nobody has told who the members are votes for nobody", () => {
   const raft = startCore({ snapshot: snapshotAt(0, 0, configurationOf([])) });
   const question = { term: 1, lastLogIndex: 9, lastLogTerm: 1, leadershipTransfer: false } as const;

@@ -243,6 +243,10 @@ export class GoldenCluster {
         return this.#restart(first);
       case "lose":
         return this.#lose(first, plain.slice(1).map(Number), named);
+      // The commit index on the disk of a crashed server goes back to this index.
+      case "forget-commit":
+        this.#node(first).hardState = { ...this.#node(first).hardState, commitIndex: Number(plain[1]) };
+        return;
       case "went-back":
         return this.#wentBack(first, Number(plain[1]), named);
       case "snapshot":
