@@ -7,11 +7,11 @@ metadata:
 spec:
   replicas: 3
   serviceName: quorate-peers
-  # OrderedReady would wait forever for the first pod, which cannot become ready alone. Updates still go one pod at a time.
+  # OrderedReady would wait forever for the first pod, which cannot become ready alone.
   podManagementPolicy: Parallel
-  updateStrategy: { type: RollingUpdate }
-  # Gives clients time to reconnect before the next server stops.
-  minReadySeconds: 5
+  # With Parallel, a RollingUpdate can stop a server while another is down, and it ignores the disruption budget.
+  # After changing this file, run update-servers.sh to replace the pods.
+  updateStrategy: { type: OnDelete }
   selector:
     matchLabels: { app: quorate }
   template:
@@ -107,6 +107,7 @@ spec:
   ports:
     - { name: client, port: 2379, targetPort: client }
 ---
+# Protects the quorum during drains and updates.
 apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:

@@ -13,14 +13,20 @@ import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { bytes, connect } from "../../src/index.js";
 import { FOLDER, type Manifest, QUORATE, readManifests, SECRET } from "./files.js";
 
-function installed(program: string | undefined): string | undefined {
-  if (program !== undefined && spawnSync(program, ["--version"]).status === 0) return program;
+function installed(program: string | undefined, probe = "--version"): string | undefined {
+  if (program !== undefined && spawnSync(program, [probe]).status === 0) return program;
   console.log(`skipped: ${program === undefined ? "run npm run suite -- manifests" : `${program} is not installed`}`);
   return undefined;
 }
 
 const APISERVER = installed(process.env["MANIFESTS_APISERVER"]);
+const CONTROLLERS = installed(process.env["MANIFESTS_CONTROLLERS"]);
+const canUpdate = CONTROLLERS !== undefined && installed("kubectl", "--help") !== undefined;
 const COMPOSE = installed(process.env["MANIFESTS_COMPOSE"]);
+
+interface Pod {
+  readonly metadata: { readonly name: string; readonly annotations?: { readonly release?: string } };
+}
 
 const processes = new Processes();
 afterAll(() => processes.endAll());
@@ -31,15 +37,16 @@ describe.skipIf(APISERVER === undefined)("a kube-apiserver that stores its objec
 
   async function call(method: string, path: string, body?: object) {
     const ca = readFileSync(join(folder, "apiserver.crt"));
-    const headers = { authorization: `Bearer ${SECRET}`, "content-type": "application/json" };
+    const type = method === "PATCH" ? "application/merge-patch+json" : "application/json";
+    const headers = { authorization: `Bearer ${SECRET}`, "content-type": type };
     const sent = request({ host: "127.0.0.1", port: ports[2], method, path, ca, headers }).end(JSON.stringify(body));
     const [response] = (await once(sent, "response")) as [IncomingMessage];
     return { status: response.statusCode, warning: response.headers.warning, body: await text(response) };
   }
 
-  function create(manifest: Manifest) {
+  function create(manifest: Manifest, namespace = "example") {
     const group = manifest.apiVersion === "v1" ? "api" : "apis";
-    const path = `/${group}/${manifest.apiVersion}/namespaces/example/${manifest.kind.toLowerCase()}s`;
+    const path = `/${group}/${manifest.apiVersion}/namespaces/${namespace}/${manifest.kind.toLowerCase()}s`;
     return call("POST", `${path}?fieldValidation=Strict`, manifest);
   }
 
@@ -90,6 +97,61 @@ describe.skipIf(APISERVER === undefined)("a kube-apiserver that stores its objec
       expect({ status, warning }, body).toEqual({ status: 201, warning: undefined });
     }
     expect(await stored()).toBe(before + 4);
+  });
+
+  /** Runs the controllers for StatefulSets and disruption budgets, and returns the path of a kubeconfig. */
+  function startControllers(): string {
+    const cluster = { server: `https://127.0.0.1:${ports[2]}`, "certificate-authority": join(folder, "apiserver.crt") };
+    const config = {
+      clusters: [{ name: "test", cluster }],
+      users: [{ name: "test", user: { token: SECRET } }],
+      contexts: [{ name: "test", context: { cluster: "test", user: "test" } }],
+      "current-context": "test",
+    };
+    const path = join(folder, "kubeconfig");
+    writeFileSync(path, JSON.stringify(config));
+    processes.start("kube-controller-manager", CONTROLLERS ?? "", [
+      `--kubeconfig=${path}`,
+      "--controllers=statefulset,disruption,serviceaccount",
+      "--leader-elect=false",
+      "--secure-port=0",
+    ]);
+    return path;
+  }
+
+  test.skipIf(!canUpdate)("an update of the servers never stops one while another is unready", { timeout: 180_000 }, async () => {
+    const kubeconfig = startControllers();
+    for (const manifest of readManifests("servers.yaml")) await create(manifest, "default");
+    const PODS = "/api/v1/namespaces/default/pods";
+    const pods = async (): Promise<Pod[]> => (JSON.parse((await call("GET", PODS)).body) as { items: Pod[] }).items;
+    const updated = async (): Promise<string[]> =>
+      (await pods()).filter(({ metadata }) => metadata.annotations?.release === "2").map(({ metadata }) => metadata.name);
+    // No kubelet runs, so the test reports the status.
+    const report = (name: string, ready: "True" | "False") =>
+      call("PATCH", `${PODS}/${name}/status`, { status: { phase: "Running", conditions: [{ type: "Ready", status: ready }] } });
+
+    await expect.poll(pods, { timeout: 60_000 }).toHaveLength(3);
+    await report("quorate-0", "True");
+    await report("quorate-1", "False");
+    await report("quorate-2", "True");
+    const template = { metadata: { annotations: { release: "2" } } };
+    await call("PATCH", "/apis/apps/v1/namespaces/default/statefulsets/quorate", { spec: { template } });
+    const environment = { KUBECONFIG: kubeconfig, HOME: folder };
+    const script = processes.start("update", "sh", [join(FOLDER, "kubernetes/update-servers.sh")], environment);
+    const refusals = (): number => script.errors.split("disruption budget").length - 1;
+
+    // The unready pod goes first. The others stay until its replacement is ready, however often the script asks.
+    await expect.poll(updated, { timeout: 60_000 }).toEqual(["quorate-1"]);
+    await expect.poll(refusals, { timeout: 60_000 }).toBeGreaterThanOrEqual(4);
+    expect(script.lines.filter((line) => line.startsWith("evicted"))).toEqual(["evicted pod/quorate-1"]);
+    expect(await updated()).toEqual(["quorate-1"]);
+
+    for (const count of [2, 3]) {
+      for (const name of await updated()) await report(name, "True");
+      await expect.poll(updated, { timeout: 60_000 }).toHaveLength(count);
+    }
+    for (const name of await updated()) await report(name, "True");
+    expect(await script.ended).toMatchObject({ code: 0 });
   });
 
   test("rejects a misspelled field", async () => {
