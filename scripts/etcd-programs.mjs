@@ -1,8 +1,20 @@
-// What the migration suites share: etcd's programs, which are built with Go, and a way to run a test file with them.
+// What the suites that involve etcd share: its programs, which are built with Go, a stand-in for it, and a way to run a test file.
 import { spawnSync } from "node:child_process";
+import { writeFileSync } from "node:fs";
+import { resolve } from "node:path";
 import { buildGoProgramOrSkip } from "./go-program.mjs";
 
 export const NEWEST_ETCD = "3.7.5";
+export const QUORATE_ETCD = [process.execPath, resolve("packages/quorate/dist/cli/main.js"), "etcd"];
+
+/**
+ * Writes an executable that runs `command` with its own arguments appended, for tests that take only the path of a program.
+ * @param {string} path @param {readonly string[]} command
+ */
+export function writeWrapper(path, command) {
+  const words = command.map((word) => `'${word.replaceAll("'", "'\\''")}'`);
+  writeFileSync(path, `#!/bin/sh\nexec ${words.join(" ")} "$@"\n`, { mode: 0o755 });
+}
 
 /** @param {string} version 3.5 or newer */
 export function etcdPrograms(version) {

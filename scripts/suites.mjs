@@ -122,14 +122,23 @@ export const SUITES = {
   manifests: {
     about: "the example manifests are validated by kube-apiserver and Docker Compose",
     files: [`${QUORATE}/deploy/manifests.test.ts`],
-    executables: { apiserver: "MANIFESTS_APISERVER", compose: "MANIFESTS_COMPOSE" },
-    env: { MANIFESTS_APISERVER: "kube-apiserver", MANIFESTS_COMPOSE: "docker-compose" },
+    executables: { apiserver: "MANIFESTS_APISERVER", controllers: "MANIFESTS_CONTROLLERS", compose: "MANIFESTS_COMPOSE" },
+    env: {
+      MANIFESTS_APISERVER: "kube-apiserver",
+      MANIFESTS_CONTROLLERS: "kube-controller-manager",
+      MANIFESTS_COMPOSE: "docker-compose",
+    },
   },
   etcdctl: { about: "etcdctl 3.5 and 3.6, and etcd's Go client", program: "scripts/etcdctl.mjs", synopsis: "" },
   "etcd-common": {
     about: "etcd's own tests/common, against quorate etcd and against etcd",
     program: "scripts/etcd-common.mjs",
     synopsis: "[--run <regular expression>] [--only quorate|etcd]",
+  },
+  robustness: {
+    about: "etcd's robustness checker, against three quorate etcd members under faults",
+    program: "scripts/robustness.mjs",
+    synopsis: "[--rounds <regular expression for fault/workload>] [--count <n>] [--etcd <program>]",
   },
   grpc: {
     about: "gRPC clients in several languages, curl and h2load",

@@ -1,20 +1,10 @@
 // Builds etcd's tests/common, and the programs that it drives, in the user's cache directory.
 import { spawnSync } from "node:child_process";
-import {
-  chmodSync,
-  cpSync,
-  existsSync,
-  mkdirSync,
-  readdirSync,
-  readFileSync,
-  renameSync,
-  rmSync,
-  symlinkSync,
-  writeFileSync,
-} from "node:fs";
+import { chmodSync, cpSync, existsSync, mkdirSync, readdirSync, readFileSync, renameSync, rmSync, symlinkSync } from "node:fs";
 import { homedir } from "node:os";
-import { join, resolve } from "node:path";
+import { join } from "node:path";
 import { z } from "zod";
+import { QUORATE_ETCD, writeWrapper } from "../etcd-programs.mjs";
 import { buildGoProgramOrSkip } from "../go-program.mjs";
 
 export const ETCD_VERSION = "3.7.5";
@@ -73,8 +63,5 @@ export function installPrograms(directory, server) {
   mkdirSync(directory, { recursive: true });
   for (const name of ["etcdctl", "etcdutl"]) symlinkSync(etcdProgram(name, name), join(directory, name));
   if (server === "etcd") return symlinkSync(etcdProgram("etcd", "server"), join(directory, "etcd"));
-  const words = [process.execPath, resolve("packages/quorate/dist/cli/main.js")].map(
-    (word) => `'${word.replaceAll("'", "'\\''")}'`,
-  );
-  writeFileSync(join(directory, "etcd"), `#!/bin/sh\nexec ${words.join(" ")} etcd "$@"\n`, { mode: 0o755 });
+  writeWrapper(join(directory, "etcd"), QUORATE_ETCD);
 }
