@@ -43,7 +43,7 @@ export class Backend {
     this.term = currentTerm;
     this.space = new DataQuota(node, this.memberId, space);
     this.features = new FeatureGate(node, this.memberId);
-    this.leases = new LeaseHost(node, this.features);
+    this.leases = new LeaseHost(node, this.features, space.warn);
   }
 
   /** The fields of a response header other than the revision. */

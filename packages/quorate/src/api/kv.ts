@@ -66,6 +66,19 @@ function write(
   if (fault !== null) throw faultError(fault);
   if (request.length > backend.behavior.maxRequestBytes)
     throw new GrpcError(GrpcCode.INVALID_ARGUMENT, "etcdserver: request is too large");
+  // A write can compare or return a key, so it must not see an overdue one either.
+  const barrier = backend.leases.deadlines.barrier(timeoutOf(context));
+  if (barrier !== null) return barrier.then(() => admitAndPropose(backend, kind, request, context, takesSpace));
+  return admitAndPropose(backend, kind, request, context, takesSpace);
+}
+
+function admitAndPropose(
+  backend: Backend,
+  kind: CommandKind,
+  request: Uint8Array,
+  context: CallContext,
+  takesSpace: boolean,
+): Promise<Uint8Array> {
   const admitted = takesSpace ? backend.space.admit(request.length, timeoutOf(context)) : null;
   if (admitted === null) return propose(backend, kind, request, context);
   return admitted.then(() => propose(backend, kind, request, context));

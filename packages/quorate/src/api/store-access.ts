@@ -56,6 +56,8 @@ export async function readInSteps<T>(
   query: (machine: KvMachine) => Steps<T>,
 ): Promise<T> {
   const deadline = deadlineOf(context);
+  const barrier = serializable ? null : backend.leases.deadlines.barrier(timeoutOf(context));
+  if (barrier !== null) await barrier;
   const begun = await read(backend, context, serializable, (machine) => begin(query(machine)));
   if ("result" in begun) return begun.result;
   const result = await backend.longReads.finish(begun.rest, deadline);

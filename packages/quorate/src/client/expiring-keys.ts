@@ -16,7 +16,8 @@ export interface LifetimeOptions {
   readonly lease?: Lease | undefined;
   /**
    * Deletes the key after this long, even if this process has exited. It is rounded up to whole seconds, and servers grant at
-   * least two. From 20 seconds on, the key may live up to 5% longer, but at most a minute.
+   * least two. From 20 seconds on, the key may live up to 5% longer, but at most a minute. On Quorate, the time also
+   * runs while the cluster is down. On etcd, it starts again after a restart or a leader change.
    */
   readonly ttlMs?: number | undefined;
 }
@@ -118,7 +119,8 @@ export class ExpiringKeys {
 
   async #grant(seconds: number, options: RequestOptions): Promise<bigint> {
     try {
-      return (await this.#calls.rpc(LeaseService.method.leaseGrant, { TTL: BigInt(seconds) }, "repeatable", options)).ID;
+      const request = { TTL: BigInt(seconds), quorateRealTime: true };
+      return (await this.#calls.rpc(LeaseService.method.leaseGrant, request, "repeatable", options)).ID;
     } catch (error) {
       // Whatever became of the lease, the key was not written.
       throw withOutcome(error, "not-executed");

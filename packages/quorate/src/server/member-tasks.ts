@@ -31,6 +31,7 @@ export function follow(backend: Backend, leaders: LeaderWatch): Promise<string> 
       for await (const event of events) {
         leaders.follow(event, () => backend.status());
         backend.behavior.strictCheck?.follow(event);
+        if (event.type === "leaderChanged" || event.type === "dropped") backend.leases.deadlines.interrupt();
         if (event.type === "termChanged") backend.term = event.term;
         if (event.type === "dropped") backend.term = backend.status().currentTerm;
         if (event.type === "failed" || event.type === "removed") resolve(event.reason);

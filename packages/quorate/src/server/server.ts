@@ -254,7 +254,8 @@ export async function openServer(given: ServerOptions, extras: ServerExtras = {}
     endpoints: pipeline.endpoints,
     metrics,
     started,
-    ready: started.then(() => opened.ready),
+    // Stale reads do not wait for overdue keys to be deleted, so the first of them must come after that.
+    ready: started.then(() => opened.ready).then(() => backendNow().leases.deadlines.barrier() ?? undefined),
     failed: Promise.race([opened.failed, started.then(() => nodeFailed)]),
     readiness() {
       const reason = obstacle();

@@ -2,24 +2,30 @@
 import type { RaftNode } from "@quorate/raft";
 import { FeatureVersion, type KvMachine, type Lease, type LeaseKeeper, LeaseTimer, LOOK_EVERY_MS } from "../../store/index.js";
 import type { FeatureGate } from "../feature-gate.js";
+import { Deadlines } from "./deadlines.js";
 import { Renewals } from "./renewals.js";
 
 export class LeaseHost {
   readonly renewals: Renewals;
+  readonly deadlines: Deadlines;
   readonly #leaseTimer: LeaseTimer;
   readonly #features: FeatureGate;
   #timer: NodeJS.Timeout | undefined;
 
-  constructor(node: RaftNode<KvMachine>, features: FeatureGate) {
+  constructor(node: RaftNode<KvMachine>, features: FeatureGate, warn: (message: string) => void = ignore) {
     this.#features = features;
     this.renewals = new Renewals(node, (timeoutMs) => this.mayExist(timeoutMs));
+    this.deadlines = new Deadlines(node, warn);
     this.#leaseTimer = new LeaseTimer({
       nowMs: () => performance.now(),
       status: () => node.status(),
       read: (look, done) =>
         void node
-          .read(({ leases }) => look(leases), { consistency: "stale" })
-          .then(done)
+          .read(({ leases }) => ({ leases, seen: look(leases) }), { consistency: "stale" })
+          .then(({ leases, seen }) => {
+            done(seen);
+            this.deadlines.look(leases);
+          })
           .catch(ignore),
       propose: (command, onlyInTerm, settled) =>
         void node.propose(command, { caller: "lease-expiry", onlyInTerm }).catch(ignore).then(settled),
@@ -33,15 +39,21 @@ export class LeaseHost {
   start(): void {
     this.#timer = setInterval(() => this.#leaseTimer.look(), LOOK_EVERY_MS).unref();
     this.#leaseTimer.look();
+    this.deadlines.interrupt();
   }
 
   stop(): void {
     clearInterval(this.#timer);
+    this.deadlines.stop();
+  }
+
+  leftMs(lease: Lease): number {
+    return Math.min(this.keeper.leftMs(lease), this.deadlines.leftMs(lease));
   }
 
   /** Rounded down, as in etcd: a lease of 10 seconds has 9 left at once. */
   secondsLeft(lease: Lease): number {
-    return Math.max(0, Math.ceil(this.keeper.leftMs(lease) / 1000) - 1);
+    return Math.max(0, Math.ceil(this.leftMs(lease) / 1000) - 1);
   }
 
   /** False if no lease was ever granted and none can be granted now. Lease commands must not be proposed then. */

@@ -20,6 +20,7 @@ import {
   encodeLeaseIds,
   type KvMachine,
   type Lease,
+  MAX_LEASE_TTL,
   STEP_KEYS,
   type Steps,
   sorting,
@@ -59,7 +60,9 @@ async function grant(backend: Backend, bytes: Uint8Array, context: CallContext, 
   await backend.leases.usable(timeoutOf(context));
   const id = asked.id === 0n ? randomId() : asked.id;
   const ttl = Math.max(minTtl, asked.ttl);
-  return propose(backend, "leaseGrant", encodeLeaseGrant({ id, ttl }), context);
+  // The clock is read here and not when the grant is applied, so that every member and every replay finds the same deadline.
+  const deadlineMs = asked.isRealTime === true ? Date.now() + Math.min(ttl, MAX_LEASE_TTL) * 1000 : 0;
+  return propose(backend, "leaseGrant", encodeLeaseGrant({ id, ttl, deadlineMs }), context);
 }
 
 /** Positive, as clients print it. */
@@ -87,13 +90,12 @@ async function timeToLive(backend: Backend, bytes: Uint8Array, context: CallCont
 
 /** Sorted by expiry. */
 async function list(backend: Backend, context: CallContext): Promise<Reply> {
-  const { keeper } = backend.leases;
   const ordered = function* (leases: Iterable<Lease>): Steps<readonly Lease[]> {
     const all = yield* collecting(leases);
     const left = new Map<Lease, number>();
     for (const [place, lease] of all.entries()) {
       if (place % STEP_KEYS === STEP_KEYS - 1) yield;
-      left.set(lease, keeper.leftMs(lease));
+      left.set(lease, backend.leases.leftMs(lease));
     }
     return yield* sorting(all, (one, other) => (left.get(one) ?? 0) - (left.get(other) ?? 0));
   };

@@ -38,7 +38,7 @@ interface Scan {
  * Keys that the caller may not read affect neither the rows nor the totals.
  */
 export async function listHolders(backend: Backend, call: InnerCall, readable: Readable, filter: string): Promise<Holders> {
-  const leftMs = (lease: Lease): number => Math.round(backend.leases.keeper.leftMs(lease));
+  const leftMs = (lease: Lease): number => Math.round(backend.leases.leftMs(lease));
   const { begun, table } = await backend.node.read(
     (machine) => ({
       begun: begin(scanning(machine, readable, keyFromBytes(Buffer.from(filter)), leftMs)),

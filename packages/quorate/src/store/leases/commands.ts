@@ -2,7 +2,8 @@
  * The commands for leases: their encoding, and what they change. The member that proposes a grant chooses the id and the time to
  * live.
  *
- *     leaseGrant    etcdserverpb.LeaseGrantRequest, with both fields set
+ *     leaseGrant    etcdserverpb.LeaseGrantRequest, with TTL and ID set, and optionally a deadline (field 1001), which older
+ *                   builds skip
  *     leaseRevoke   etcdserverpb.LeaseRevokeRequest
  *     leaseRenew    ids (field 1, repeated); returns the TTL of each (field 1, repeated), 0 if there is no such lease
  *     leaseExpire   id (field 1), renewedAt (field 2): ends the lease if it was not renewed since
@@ -22,17 +23,25 @@ export const MAX_LEASE_TTL = 9_000_000_000;
 export interface LeaseGrant {
   readonly id: bigint;
   readonly ttl: number;
+  /** Only in a client's request: it asks for a deadline. */
+  readonly isRealTime?: boolean;
+  /** Only in the log; see `Lease.deadlineMs`. */
+  readonly deadlineMs?: number;
 }
+
+const REAL_TIME_FIELD = 1000;
+const DEADLINE_FIELD = 1001;
 
 export interface LeaseExpiry {
   readonly id: bigint;
   readonly renewedAt: number;
 }
 
-export function encodeLeaseGrant({ id, ttl }: LeaseGrant): Uint8Array {
-  const writer = new WireWriter(24);
+export function encodeLeaseGrant({ id, ttl, deadlineMs = 0 }: LeaseGrant): Uint8Array {
+  const writer = new WireWriter(32);
   writer.int64Field(1, ttl);
   writer.int64ExactField(2, id);
+  writer.int64Field(DEADLINE_FIELD, deadlineMs);
   return writer.finish();
 }
 
@@ -40,12 +49,16 @@ export function decodeLeaseGrant(bytes: Uint8Array, start = 0): LeaseGrant {
   const reader = new WireReader(bytes, start);
   let ttl = 0;
   let id = 0n;
+  let isRealTime = false;
+  let deadlineMs = 0;
   for (let tag = reader.tag(); tag !== 0; tag = reader.tag()) {
     if (tag === 0x08) ttl = reader.int64();
     else if (tag === 0x10) id = reader.int64Exact();
+    else if (tag === REAL_TIME_FIELD << 3) isRealTime = reader.bool();
+    else if (tag === DEADLINE_FIELD << 3) deadlineMs = reader.int64();
     else reader.unknown(tag, 2);
   }
-  return { id, ttl };
+  return { id, ttl, isRealTime, deadlineMs };
 }
 
 export function encodeLeaseExpiry({ id, renewedAt }: LeaseExpiry): Uint8Array {
@@ -99,10 +112,10 @@ export function decodeRenewedTtls(body: Uint8Array): number[] {
 }
 
 export function applyLeaseGrant(store: MvccStore, command: Uint8Array, index: number): Uint8Array {
-  const { id, ttl } = decodeLeaseGrant(command, 1);
+  const { id, ttl, deadlineMs } = decodeLeaseGrant(command, 1);
   const fault = grantFault(store, id, ttl);
   if (fault !== null) return encodeFault(fault);
-  store.leases.grant(id, Math.max(1, ttl), index);
+  store.leases.grant(id, Math.max(1, ttl), index, deadlineMs);
   const writer = beginDone(store.currentRevision, 24);
   writer.int64ExactField(2, id);
   writer.int64Field(3, Math.max(1, ttl));

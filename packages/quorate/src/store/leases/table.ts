@@ -1,6 +1,6 @@
 /**
  * The table of leases, which is part of the replicated state. Each lease has its time to live, its keys, and the index of the log
- * entry that granted or last renewed it (`renewedAt`). The table contains no clock time. The leader measures the time
+ * entry that granted or last renewed it (`renewedAt`). No command depends on a clock. The leader measures the time
  * (keeper.ts) and proposes to end a lease. The proposal has no effect if the lease was renewed in the meantime.
  *
  * A lease needs about 400 bytes, and each of its keys about 70 besides its text. Both count towards the store's size, and so
@@ -28,6 +28,11 @@ export interface Lease {
   readonly ttl: number;
   /** The index of the log entry that granted or last renewed it. */
   readonly renewedAt: number;
+  /**
+   * When the lease expires even if the cluster was down, in milliseconds since the Unix epoch. 0 if it has no deadline, and after
+   * any renewal. No command depends on it, so a member that lacks it cannot diverge: it only expires the lease later.
+   */
+  readonly deadlineMs: number;
   /** How many keys are attached to it. */
   readonly keyCount: number;
   /** Bounds on the attached keys, if there are any. They do not shrink when a key is detached. */
@@ -50,6 +55,7 @@ class Held implements Lease {
   readonly id: bigint;
   readonly ttl: number;
   renewedAt: number;
+  deadlineMs: number;
   /** The memory of its keys, estimated. */
   keyBytes = 0;
   lowestKey = "";
@@ -58,10 +64,11 @@ class Held implements Lease {
   /** Recent tests, each with a key that failed it, or with null if all keys pass. Only a cache: members may differ in it. */
   private tested: Map<KeyTest, string | null> | null = null;
 
-  constructor(id: bigint, ttl: number, renewedAt: number) {
+  constructor(id: bigint, ttl: number, renewedAt: number, deadlineMs: number) {
     this.id = id;
     this.ttl = ttl;
     this.renewedAt = renewedAt;
+    this.deadlineMs = deadlineMs;
   }
 
   get keyCount(): number {
@@ -121,6 +128,8 @@ export class LeaseTable {
   private keyBytes = 0;
   /** The highest `renewedAt` so far. */
   newestRenewal = 0;
+  /** How many leases have a deadline. */
+  deadlineCount = 0;
   /** The newest checkpoint in the log. Only the keeper reads it; no command depends on it. */
   checkpoint: LeaseCheckpoint | null = null;
   /** Its lease may have ended. */
@@ -150,8 +159,9 @@ export class LeaseTable {
   }
 
   /** The id must be free. */
-  grant(id: bigint, ttl: number, index: number): void {
-    const lease = new Held(id, ttl, index);
+  grant(id: bigint, ttl: number, index: number, deadlineMs = 0): void {
+    const lease = new Held(id, ttl, index, deadlineMs);
+    if (deadlineMs !== 0) this.deadlineCount += 1;
     this.byId.set(id, lease);
     this.lastGrant.next = { lease, next: null };
     this.lastGrant = this.lastGrant.next;
@@ -162,6 +172,7 @@ export class LeaseTable {
   renew(id: bigint, index: number): number {
     const lease = this.byId.get(id);
     if (lease === undefined) return 0;
+    this.dropDeadline(lease);
     lease.renewedAt = index;
     this.newestRenewal = Math.max(this.newestRenewal, index);
     return lease.ttl;
@@ -171,6 +182,7 @@ export class LeaseTable {
   end(id: bigint): void {
     const lease = this.byId.get(id);
     this.keyBytes -= lease?.keyBytes ?? 0;
+    if (lease !== undefined) this.dropDeadline(lease);
     lease?.release();
     this.byId.delete(id);
   }
@@ -180,6 +192,11 @@ export class LeaseTable {
     if (from === to) return;
     this.change(from, (lease) => lease.detach(key));
     this.change(to, (lease) => lease.attach(key));
+  }
+
+  private dropDeadline(lease: Held): void {
+    if (lease.deadlineMs !== 0) this.deadlineCount -= 1;
+    lease.deadlineMs = 0;
   }
 
   private change(id: bigint, how: (lease: Held) => void): void {

@@ -8,7 +8,7 @@ import { restoreAuthRecord } from "../auth/snapshot.js";
 import { FeatureVersion, SUPPORTED_FEATURE_VERSION } from "../cluster/feature-version.js";
 import type { ClusterState } from "../cluster/state.js";
 import { decodeAttributes, type MemberAttributes } from "../commands.js";
-import { LEASE_BYTES, LEASE_RECORD, restoreLease } from "../leases/records.js";
+import { decodeDeadlines, LEASE_BYTES, LEASE_RECORD, restoreLease } from "../leases/records.js";
 import type { MvccStore } from "../mvcc/mvcc.js";
 import { isValidRecord } from "../mvcc/valid-record.js";
 import {
@@ -37,6 +37,7 @@ export class SnapshotReader {
   private end = 0;
   private stage: "head" | "records" | "ended" = "head";
   private hasLeases = false;
+  private deadlines: DataView | null = null;
   private count = 0;
   private lastRevision = 0;
   private lastSub = 0;
@@ -105,7 +106,9 @@ export class SnapshotReader {
       if (this.end - at < 4) return;
       const length = this.view.getUint32(at);
       if (this.end - at - 4 < length) return;
-      found.push(protobufOf(() => decodeAttributes(this.buffer.slice(at + 4, at + 4 + length))));
+      const body = this.buffer.slice(at + 4, at + 4 + length);
+      found.push(protobufOf(() => decodeAttributes(body)));
+      if (member === 0) this.deadlines = decodeDeadlines(body);
       at += 4 + length;
     }
     for (const attributes of found) this.cluster.put(attributes);
@@ -147,7 +150,8 @@ export class SnapshotReader {
 
   private readLease(left: number): boolean {
     if (left < LEASE_BYTES) return false;
-    if (!restoreLease(this.store.leases, this.view, this.start)) throw new SnapshotError("the snapshot has an impossible lease");
+    if (!restoreLease(this.store.leases, this.view, this.start, this.deadlines))
+      throw new SnapshotError("the snapshot has an impossible lease");
     this.start += LEASE_BYTES;
     return true;
   }

@@ -9,7 +9,7 @@
  *     chunk     CRC-32C of the rest (4 bytes), sequence number from 0 (4), then up to 256 KiB of the stream
  *     stream    head, auth records, leases in grant order, records in revision order, end
  *     head      "quorate-kv", format (1), current revision (8), compacted revision + 1 (8), number of cluster records (4),
- *               and for each: length (4), the body of an `attributes` command
+ *               and for each: length (4), the body of an `attributes` command; the first also has the leases' deadlines
  *     auth      4, length (4), a record of auth/records.ts
  *     lease     3, id (8), TTL in seconds (8), renewedAt (8); its keys are recovered from the records
  *     record    1 (a version) or 2 (a tombstone), revision (8), sub (4), length of the body (4), body: mvccpb.KeyValue
@@ -25,7 +25,7 @@ import { WireWriter } from "../../protocol/wire-format.js";
 import { type AuthRecordFields, encodeAuthRecord } from "../auth/records.js";
 import type { ClusterState, FrozenCluster } from "../cluster/state.js";
 import { encodeAttributes } from "../commands.js";
-import { type FrozenLeases, freezeLeases, leaseRecord } from "../leases/records.js";
+import { encodeDeadlines, type FrozenLeases, freezeLeases, leaseRecord } from "../leases/records.js";
 import type { MvccStore } from "../mvcc/mvcc.js";
 import { RecordCursor, type RecordView, recordBytes } from "../mvcc/records.js";
 
@@ -105,10 +105,12 @@ function encodeHead(state: FrozenState): Uint8Array {
   writer.uint64(state.currentRevision);
   writer.uint64(state.compactedRevision + 1);
   writer.uint32(state.cluster.attributes.length);
-  for (const attributes of state.cluster.attributes) {
+  for (const [place, attributes] of state.cluster.attributes.entries()) {
     const body = encodeAttributes(attributes);
-    writer.uint32(body.length);
+    const deadlines = place === 0 ? encodeDeadlines(state.leases) : new Uint8Array(0);
+    writer.uint32(body.length + deadlines.length);
     writer.raw(body);
+    writer.raw(deadlines);
   }
   return writer.finish();
 }

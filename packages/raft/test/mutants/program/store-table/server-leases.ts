@@ -139,4 +139,28 @@ export const SERVER_LEASES: readonly StoreMutant[] = [
       replace: ": []);\n  };\n  return readInSteps(backend, context, true",
     },
   ]),
+  ...bugsIn("api/leases/routes.ts", "server/deadlines.test.ts", [
+    {
+      id: "SX23",
+      title: "downtime counts against the lease of a lock",
+      find: "asked.isRealTime === true ?",
+      replace: "asked.ttl > 0 ?",
+    },
+  ]),
+  ...bugsIn("store/leases/table.ts", "server/deadlines.test.ts", [
+    {
+      id: "SX24",
+      title: "a renewed lease expires at its original deadline",
+      find: "return 0;\n    this.dropDeadline(lease);",
+      replace: "return 0;",
+    },
+  ]),
+  ...bugsIn("api/kv.ts", "server/deadlines.test.ts", [
+    {
+      id: "SX25",
+      title: "a write sees a key that expired during downtime",
+      find: "if (barrier !== null) return barrier.then(() => admitAndPropose(backend, kind, request, context, takesSpace));",
+      replace: "void barrier?.catch(() => undefined);",
+    },
+  ]),
 ];
