@@ -9,7 +9,8 @@ import { MAX_ADDRESSES } from "../runtime/discovery/neighbors.js";
 import { type Discover, MAX_NAME_PREFIX_BYTES } from "../runtime/discovery/options.js";
 import type { ReplicaPorts } from "../runtime/discovery/replica-host.js";
 import { asError } from "../runtime/task.js";
-import { formatAddress, parseAddress } from "./tcp-address.js";
+import { completed, searchedNames } from "./dns-complete.js";
+import { formatAddress, isLocalhost, parseAddress } from "./tcp-address.js";
 import { checkListening } from "./tcp-listener.js";
 
 const LOOKUP_TIMEOUT_MS = 5000;
@@ -81,18 +82,35 @@ function dnsSource(target: string): () => Promise<readonly string[]> {
   } catch {
     throw invalid(`discover names the DNS server ${shown(server)}: give its IP address, as in "dns://10.0.0.2:53/${name}"`);
   }
-  // Only the system's resolver applies search domains and the hosts file, which short names such as "app-peers" need.
-  const hostsOf = (host: string): Promise<readonly string[]> =>
-    server === "" ? systemHosts(host) : queriedHosts(resolver, host);
-  const addressesOf = async (host: string, port: number): Promise<readonly string[]> =>
-    (await hostsOf(host)).map((found) => formatAddress({ host: found, port }));
-  if (port !== undefined) return () => addressesOf(name, Number(port));
+  const withPort = (hosts: readonly string[], port: number): readonly string[] =>
+    hosts.map((host) => formatAddress({ host, port }));
+  if (port !== undefined)
+    return async () =>
+      withPort(await (server === "" ? allSystemHosts(resolver, name) : allQueriedHosts(resolver, name)), Number(port));
   return async () => {
-    const records = await resolver.resolveSrv(name);
+    const records = (await resolver.resolveSrv(name)).map((record) => `${record.name}:${record.port}`);
+    const targets = await completed(records, resolver.getServers(), [name], "SRV");
     // Target names are kept where peers can resolve them too, because certificates list names rather than IP addresses.
-    if (server === "") return records.map((record) => `${record.name}:${record.port}`);
-    return (await Promise.all(records.map((record) => addressesOf(record.name, record.port)))).flat();
+    if (server === "") return targets;
+    const resolved = checkAddresses(targets, "the result").flatMap((target) => parseAddress(target) ?? []);
+    return (await Promise.all(resolved.map(async ({ host, port }) => withPort(await queriedHosts(resolver, host), port)))).flat();
   };
+}
+
+/** Only the system's resolver applies search domains and the hosts file, which short names such as "app-peers" need. */
+async function allSystemHosts(resolver: Resolver, name: string): Promise<readonly string[]> {
+  const hosts = await systemHosts(name);
+  if (isIP(name) !== 0 || isLocalhost(name)) return hosts;
+  return completed(hosts, resolver.getServers(), await searchedNames(name), typeOf(hosts));
+}
+
+async function allQueriedHosts(resolver: Resolver, name: string): Promise<readonly string[]> {
+  const hosts = await queriedHosts(resolver, name);
+  return completed(hosts, resolver.getServers(), [name], typeOf(hosts));
+}
+
+function typeOf([host = ""]: readonly string[]): "A" | "AAAA" {
+  return isIP(host) === 6 ? "AAAA" : "A";
 }
 
 /**

@@ -1,4 +1,5 @@
 /** Parses addresses, and turns socket errors into readable messages. */
+import type { ListenOptions } from "node:net";
 
 export interface HostAndPort {
   readonly host: string;
@@ -15,6 +16,20 @@ export function parseAddress(address: string): HostAndPort | null {
 
 export function formatAddress({ host, port }: HostAndPort): string {
   return host.includes(":") ? `[${host}]:${port}` : `${host}:${port}`;
+}
+
+/** Without a host, Node.js listens on "::" and falls back to 0.0.0.0 if the machine has no IPv6. With that host, it would fail. */
+export function listenOptions({ host, port }: HostAndPort): ListenOptions {
+  return host === "::" ? { port } : { host, port };
+}
+
+export function isLoopback(ip: string): boolean {
+  return ip === "::1" || /^(::ffff:)?127\./.test(ip);
+}
+
+/** Whether the name is meant to resolve to a loopback address (RFC 6761, section 6.3, and the usual entries of a hosts file). */
+export function isLocalhost(name: string): boolean {
+  return /(^|\.|^ip6-)(localhost|loopback)(\.localdomain)?\.?$/i.test(name);
 }
 
 /** The codes of a system error: one per attempt if the connection was tried at several addresses. */

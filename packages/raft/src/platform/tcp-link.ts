@@ -20,12 +20,11 @@ import { connectionErrorText, isRefusal, parseAddress } from "./tcp-address.js";
 import { joinFrames } from "./tcp-frames.js";
 import { KEEP_ALIVE_DELAY_MS, type TcpContext } from "./tcp-options.js";
 import { RECEIPTS_SINCE_VERSION, ReceiptWatch } from "./tcp-receipts.js";
-import { NO_TLS } from "./tls/error-texts.js";
+import { HANDSHAKE_CUT, NO_TLS } from "./tls/error-texts.js";
 import type { PeerSecurity } from "./tls/peer-security.js";
 
 /** A connection attempt that takes longer than this suggests a lost packet or a distant peer. */
 const QUICK_CONNECT_MS = 20;
-const NO_WORD = "it ended the TLS handshake without a word: does it run without TLS?";
 
 export class TcpLink {
   readonly #context: TcpContext;
@@ -123,13 +122,13 @@ export class TcpLink {
     });
     const ended = (reason: string): void => {
       if (this.#socket !== inner) return;
-      const isWithout = !isSecure && (reason === NO_TLS || reason === NO_WORD);
+      const isWithout = !isSecure && (reason === NO_TLS || reason === HANDSHAKE_CUT);
       if (isSecure || (isWithout && tls.isOptional)) this.#end(reason);
       else this.#fault(reason);
       this.#goesPlain = !isSecure && tls.isOptional;
     };
-    inner.on("error", (error: Error) => ended(tls.errorText(error) ?? (isSecure ? connectionErrorText(error) : NO_WORD)));
-    inner.on("close", () => ended(isSecure ? "it closed the connection" : NO_WORD));
+    inner.on("error", (error: Error) => ended(tls.errorText(error) ?? (isSecure ? connectionErrorText(error) : HANDSHAKE_CUT)));
+    inner.on("close", () => ended(isSecure ? "it closed the connection" : HANDSHAKE_CUT));
   }
 
   /** Starts the peer handshake, after the TLS handshake if there is one. */

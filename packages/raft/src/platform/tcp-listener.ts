@@ -3,7 +3,7 @@
  * handshake response and receipts (tcp-receipts.ts). A connection is untrusted until its handshake completes, so it is allowed
  * few resources until then.
  */
-import { createServer, type Server, type Socket } from "node:net";
+import { type AddressInfo, createServer, type Server, type Socket } from "node:net";
 import { decoding } from "../core/bytes.js";
 import type { Channel, PeerHello } from "../runtime/ports.js";
 import { FrameDecoder } from "../runtime/wire/frame.js";
@@ -19,7 +19,8 @@ import {
   IDENTIFY,
   isProbe,
 } from "../runtime/wire/handshake.js";
-import { formatAddress, type HostAndPort, listenErrorText } from "./tcp-address.js";
+import { formatAddress, type HostAndPort, listenErrorText, listenOptions } from "./tcp-address.js";
+import { externalAddresses, isLoopbackByName, isRemote } from "./tcp-loopback-name.js";
 import { KEEP_ALIVE_DELAY_MS, type TcpContext } from "./tcp-options.js";
 import { RECEIPTS_SINCE_VERSION, ReceiptWriter } from "./tcp-receipts.js";
 import { TLS_FIRST_BYTE } from "./tls/handshakes.js";
@@ -32,7 +33,7 @@ const REFUSAL_LINGER_MS = 1000;
 export function checkListening(listen: HostAndPort, done: (error: Error | null) => void): void {
   const server = createServer((socket) => socket.destroy());
   server.once("error", (error) => done(new Error(listenErrorText(error, listen), { cause: error })));
-  server.listen({ ...listen, exclusive: true }, () => server.close(() => done(null)));
+  server.listen({ ...listenOptions(listen), exclusive: true }, () => server.close(() => done(null)));
 }
 
 interface Greeted {
@@ -60,6 +61,9 @@ export class TcpListener {
   readonly #context: TcpContext;
   readonly #listen: HostAndPort;
   readonly #server: Server;
+  /** The loopback address that the node's name resolved to, while it is the only one. See tcp-loopback-name.ts. */
+  #onlyLoopback: string | null = null;
+  readonly #externalServers: Server[] = [];
   #isStarting = true;
   #closing: (() => void) | null = null;
   /** Connections that have not completed the handshake, oldest first. Rejected connections stay here until they close. */
@@ -70,7 +74,11 @@ export class TcpListener {
   constructor(context: TcpContext, listen: HostAndPort) {
     this.#context = context;
     this.#listen = listen;
-    this.#server = createServer({ noDelay: true, keepAlive: true, keepAliveInitialDelay: KEEP_ALIVE_DELAY_MS }, (socket) =>
+    this.#server = this.#createServer();
+  }
+
+  #createServer(): Server {
+    return createServer({ noDelay: true, keepAlive: true, keepAliveInitialDelay: KEEP_ALIVE_DELAY_MS }, (socket) =>
       this.#connected(socket),
     );
   }
@@ -91,10 +99,41 @@ export class TcpListener {
         this.#context.warn("accept", `a connection to ${formatAddress(this.#listen)} could not be accepted: ${error.message}`);
       }
     });
-    this.#server.listen({ ...this.#listen, exclusive: true }, () => {
+    this.#server.listen({ ...listenOptions(this.#listen), exclusive: true }, () => {
       this.#isStarting = false;
-      if (this.#closing !== null) this.#server.close(this.#closing);
-      else listening();
+      if (this.#closing !== null) return void this.#server.close(this.#closing);
+      const { address } = this.#server.address() as AddressInfo;
+      if (isLoopbackByName(this.#listen.host, address)) this.#onlyLoopback = address;
+      listening();
+    });
+  }
+
+  /** Makes sure that the peer at this address can connect to this node. */
+  expect(peerAddress: string): void {
+    if (this.#onlyLoopback === null) return;
+    void isRemote(peerAddress).then((isElsewhere) => {
+      const loopback = this.#onlyLoopback;
+      if (!isElsewhere || loopback === null || this.#closing !== null) return;
+      this.#onlyLoopback = null;
+      const hosts = externalAddresses();
+      for (const host of hosts) this.#listenAlsoOn(host);
+      const action =
+        hosts.length === 0 ? "but this machine has no other address" : `so this node also listens on ${hosts.join(", ")}`;
+      this.#context.warn(
+        "loopback name",
+        `${this.#listen.host} resolves to the loopback address ${loopback}, which ${peerAddress} cannot reach, ${action}: ` +
+          "to choose the address yourself, correct the hosts file or set the address to listen on",
+      );
+    });
+  }
+
+  #listenAlsoOn(host: string): void {
+    const listen = { host, port: this.port ?? this.#listen.port };
+    const server = this.#createServer();
+    server.on("error", (error) => this.#context.warn(`listen ${host}`, listenErrorText(error, listen)));
+    server.listen({ ...listen, exclusive: true }, () => {
+      if (this.#closing === null) this.#externalServers.push(server);
+      else server.close();
     });
   }
 
@@ -102,6 +141,7 @@ export class TcpListener {
   close(done: () => void): void {
     this.#closing = done;
     for (const connection of [...this.#pending, ...this.#greeted.values()]) this.#drop(connection);
+    for (const server of this.#externalServers) server.close();
     // A DNS lookup cannot be canceled, so if the server is still starting, its first event completes the close.
     if (!this.#isStarting) this.#server.close(() => done());
   }

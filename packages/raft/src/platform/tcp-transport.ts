@@ -129,6 +129,7 @@ export class TcpTransport implements Transport {
     }
     for (const address of wanted.values()) {
       if (this.#peers.has(address.name)) continue;
+      this.#listener?.expect(address.address);
       const peer: Peer = {
         address,
         main: new TcpLink(context, address, "main"),
@@ -190,6 +191,7 @@ export class TcpTransport implements Transport {
 
   probe(address: string, request: Uint8Array, callback: (error: Error | null, response: Uint8Array | null) => void): void {
     if (this.#isClosed) return;
+    this.#listener?.expect(address);
     const cancel = sendProbe(address, request, this.#tls, this.#settings, (error, response) => {
       this.#probes.delete(cancel);
       callback(error, response);

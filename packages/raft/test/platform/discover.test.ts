@@ -1,8 +1,9 @@
 /** The sources of `discover`, and `openReplica` on real sockets and disks. */
-import { freePorts, Processes, startDnsServer, until } from "@quorate/test-support";
+import { type DnsServerOptions, freePorts, Processes, startDnsServer, until } from "@quorate/test-support";
 import { afterAll, describe, expect, onTestFinished, test, vi } from "vitest";
 import { openReplica, type Replica, type ReplicaOptions } from "../../src/index.js";
 import { createLookup, findOwnAddress } from "../../src/platform/discover.js";
+import { completed } from "../../src/platform/dns-complete.js";
 import type { Discover } from "../../src/runtime/discovery/options.js";
 import { Ledger, ledgerCommand } from "../../src/sim/deployment/ledger.js";
 
@@ -67,6 +68,47 @@ describe("lookups", () => {
     [["one:1", "two"], "host:port"],
   ])("%j is rejected at once", (discover, message) => {
     expect(() => createLookup(discover as Discover)).toThrow(message);
+  });
+});
+
+describe("a DNS server that omits records without saying so", () => {
+  const numbers = [1, 2, 3, 4, 5, 6];
+
+  async function startServer(options: DnsServerOptions): Promise<string> {
+    const server = await startDnsServer(options);
+    onTestFinished(() => server.close());
+    server.records.set("four.test", { A: numbers.map((each) => `127.0.0.${each}`) });
+    server.records.set("six.test", { AAAA: numbers.map((each) => `fd00:0:0:0:0:0:0:${each}`) });
+    server.records.set("node.test", { A: ["127.0.1.1"] });
+    server.records.set("_peer._tcp.test", { SRV: numbers.map((port) => ({ target: "node.test", port })) });
+    return server.address;
+  }
+
+  test.each<[string, DnsServerOptions]>([
+    ["over TCP", { udpLimits: [3, 4] }],
+    ["with EDNS if TCP fails", { udpLimits: [3, 100], tcp: "closes" }],
+    ["with EDNS if TCP hangs", { udpLimits: [3, 100], tcp: "hangs" }],
+  ])("gives all records %s", async (_how, options) => {
+    const server = await startServer(options);
+    const found = await Promise.all(
+      ["four.test:1", "six.test:1", "_peer._tcp.test"].map((name) => lookUp(`dns://${server}/${name}`)),
+    );
+    expect(found).toEqual([
+      numbers.map((each) => `127.0.0.${each}:1`),
+      numbers.map((each) => `[fd00::${each}]:1`),
+      numbers.map((each) => `127.0.1.1:${each}`),
+    ]);
+  });
+
+  test("a short name is completed from the search domain that the resolver used", async () => {
+    const server = await startServer({});
+    expect(await completed(["127.0.0.2"], [server], ["missing.test", "node.test", "four.test"], "A")).toHaveLength(6);
+    expect(await completed(["127.0.0.9"], [server], ["four.test"], "A")).toEqual(["127.0.0.9"]);
+  });
+
+  test("the resolver's answer stands if the server cannot be queried", async () => {
+    const [closedPort] = await freePorts(1);
+    expect(await completed(["127.0.0.2"], [`127.0.0.1:${closedPort}`], ["four.test"], "A")).toEqual(["127.0.0.2"]);
   });
 });
 

@@ -74,6 +74,27 @@ describe("peers", () => {
     await warned(a, "it did not prove that it knows the secret");
   });
 
+  test("suggest no cause if a connection breaks during the handshake", async () => {
+    const [a, b] = await Promise.all([endpoint("a", { secret: OLD }), endpoint("b", { secret: OLD })]);
+    // Forwards the first message, and then closes both connections.
+    const proxy = createPlainServer((caller) =>
+      caller
+        .on("error", () => undefined)
+        .once("data", (hello) => {
+          const callee = connectPlain(b.transport.port ?? 0, "127.0.0.1").on("error", () => undefined);
+          callee.write(hello);
+          callee.once("data", () => [caller.destroy(), callee.resetAndDestroy()]);
+        }),
+    );
+    things.push(proxy);
+    await once(proxy.listen(0, "127.0.0.1"), "listening");
+    a.transport.setPeers([{ name: "b", address: `127.0.0.1:${(proxy.address() as AddressInfo).port}` }]);
+    for (const each of [a, b]) {
+      await each.until("a warning", () => each.warnings.length > 0);
+      expect(each.warnings[0]).toMatch(/: the connection was closed during the TLS handshake$/);
+    }
+  });
+
   test.skipIf(!hasOpenssl)("send nothing to a server that presents a certificate, even with verification disabled", async () => {
     vi.stubEnv("NODE_TLS_REJECT_UNAUTHORIZED", "0");
     const { certFile, keyFile } = folder.authority("ca").issue("b");

@@ -6,7 +6,7 @@ import type { X509Certificate } from "node:crypto";
 import type { Socket } from "node:net";
 import { createSecureContext, createServer, type Server, type TLSSocket } from "node:tls";
 import type { TlsCredentials } from "./credentials.js";
-import { tlsErrorText } from "./error-texts.js";
+import { HANDSHAKE_CUT, tlsErrorText } from "./error-texts.js";
 import { Handshakes } from "./handshakes.js";
 
 export interface AcceptorOptions {
@@ -38,8 +38,6 @@ export interface Accepted {
 /** The objection to a caller without a certificate, if one is required. */
 export const NO_CERTIFICATE = "it showed no certificate";
 
-const ENDED = "its TLS handshake came to no end; it may not trust this node's certificate";
-
 /** Negotiates TLS on connections that were accepted elsewhere. */
 export class TlsAcceptor {
   readonly #credentials: TlsCredentials;
@@ -65,7 +63,7 @@ export class TlsAcceptor {
     this.#handshakes = new Handshakes(this.#server, {
       prepare: () => this.#applyCredentials(),
       objection: (inner) => this.#objection(inner),
-      failure: (error) => (error === null ? null : tlsErrorText(error)) ?? ENDED,
+      failure: (error) => (error === null ? null : tlsErrorText(error)) ?? HANDSHAKE_CUT,
     });
   }
 

@@ -27,10 +27,13 @@ const WORDS: Readonly<Record<string, string>> = {
   ERR_SSL_SSLV3_ALERT_CERTIFICATE_UNKNOWN: REFUSED,
   ERR_SSL_SSLV3_ALERT_UNSUPPORTED_CERTIFICATE: REFUSED,
   ERR_SSL_SSLV3_ALERT_CERTIFICATE_EXPIRED: "it says that this side's certificate has expired: replace it",
-  ERR_SSL_SSLV3_ALERT_HANDSHAKE_FAILURE: "it aborted the TLS handshake, possibly because it requires a client certificate",
+  ERR_SSL_SSLV3_ALERT_HANDSHAKE_FAILURE: "it aborted the TLS handshake without giving a cause: check its log",
   ERR_SSL_TLSV1_ALERT_PROTOCOL_VERSION: "it does not support TLS 1.2 or newer",
   ERR_SSL_UNSUPPORTED_PROTOCOL: "it does not support TLS 1.2 or newer",
 };
+
+/** A crash, a restart, a timeout, a proxy and a rejected certificate all look like this, so the message suggests no cause. */
+export const HANDSHAKE_CUT = "the connection was closed during the TLS handshake";
 
 /** The message for a remote side that does not use TLS. */
 export const NO_TLS = "it does not speak TLS";

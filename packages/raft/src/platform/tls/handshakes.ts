@@ -16,16 +16,10 @@ export interface HandshakePolicy {
   failure(error: Error | null, socket: Socket): string;
 }
 
-interface Handshake {
-  readonly socket: Socket;
-  readonly accepted: Accepted;
-}
-
 export class Handshakes {
   readonly #server: Server;
   readonly #policy: HandshakePolicy;
-  /** Keyed by remote address and port, because a TLS server's events do not identify the underlying socket. */
-  readonly #pending = new Map<string, Handshake>();
+  readonly #pending = new Map<Socket, Accepted>();
 
   constructor(server: Server, policy: HandshakePolicy) {
     this.#server = server;
@@ -44,46 +38,43 @@ export class Handshakes {
     });
   }
 
-  /** Returns the accepted socket that carries a handshake in progress. */
+  /**
+   * Returns the accepted socket that carries a handshake in progress. A TLS server's events do not identify it, and Unix sockets
+   * have no address to tell them apart, so this uses Node's undocumented `_parent`. Other runtimes fall back on the address.
+   */
   socketOf(inner: TLSSocket): Socket | undefined {
-    return this.#pending.get(callerOf(inner))?.socket;
+    const { _parent: parent } = inner as { readonly _parent?: Socket | null };
+    if (parent && this.#pending.has(parent)) return parent;
+    const { remoteAddress, remotePort } = inner;
+    if (remotePort === undefined) return undefined;
+    return [...this.#pending.keys()].find((each) => each.remotePort === remotePort && each.remoteAddress === remoteAddress);
   }
 
   #shakeHands(socket: Socket, accepted: Accepted): void {
-    const caller = callerOf(socket);
-    this.#pending.set(caller, { socket, accepted });
-    socket.once("close", () => {
-      if (this.#take(caller, socket)) accepted.failed(this.#policy.failure(null, socket));
-    });
+    this.#pending.set(socket, accepted);
+    socket.once("close", () => this.#take(socket)?.failed(this.#policy.failure(null, socket)));
     this.#policy.prepare?.();
     this.#server.emit("connection", socket);
   }
 
   #secured(inner: TLSSocket): void {
-    const caller = callerOf(inner);
-    const handshake = this.#pending.get(caller);
-    this.#pending.delete(caller);
+    const socket = this.socketOf(inner);
     inner.on("error", () => undefined);
-    if (handshake === undefined) inner.destroy();
-    else handshake.accepted.secured(inner, this.#policy.objection(inner));
+    if (socket === undefined) inner.destroy();
+    else this.#take(socket)?.secured(inner, this.#policy.objection(inner));
   }
 
+  /** If the socket cannot be identified, its close event reports the failure. */
   #failed(error: Error, inner: TLSSocket): void {
-    const all = [...this.#pending];
-    // A destroyed socket has no address, so fall back to a pending handshake whose socket was destroyed.
-    const found = all.find(([caller]) => caller === callerOf(inner)) ?? all.find(([, { socket }]) => socket.destroyed);
-    if (found === undefined) return;
-    const [caller, { socket, accepted }] = found;
-    this.#take(caller, socket);
-    accepted.failed(this.#policy.failure(error, socket));
+    const socket = this.socketOf(inner);
+    if (socket === undefined) return;
+    this.#take(socket)?.failed(this.#policy.failure(error, socket));
     socket.destroy();
   }
 
-  #take(caller: string, socket: Socket): boolean {
-    return this.#pending.get(caller)?.socket === socket && this.#pending.delete(caller);
+  #take(socket: Socket): Accepted | undefined {
+    const accepted = this.#pending.get(socket);
+    this.#pending.delete(socket);
+    return accepted;
   }
-}
-
-function callerOf({ remoteAddress, remotePort }: Socket): string {
-  return `${remoteAddress} ${remotePort}`;
 }

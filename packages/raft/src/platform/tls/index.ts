@@ -3,6 +3,8 @@
  * client use this module. To enable TLS on a node, you only need the `tls` option of `openRaftNode`.
  */
 
+export { listenOptions } from "../tcp-address.js";
+export { isLoopbackByName } from "../tcp-loopback-name.js";
 export { WarningLimiter } from "../tcp-warnings.js";
 export { type Accepted, NO_CERTIFICATE, TlsAcceptor } from "./acceptor.js";
 export { TlsCredentials } from "./credentials.js";

@@ -13,7 +13,7 @@ import {
   type TLSSocket,
 } from "node:tls";
 import { invalid } from "../../runtime/api/given-options.js";
-import { tlsErrorText } from "./error-texts.js";
+import { HANDSHAKE_CUT, tlsErrorText } from "./error-texts.js";
 import { Handshakes } from "./handshakes.js";
 import type { PeerSecurity } from "./peer-security.js";
 
@@ -29,7 +29,8 @@ const CONTEXT: SecureContextOptions = {
 
 const SAME_SECRET = "give all members the same secret (docs/guides/security.md)";
 const WRONG_SECRET = `it uses a different secret: ${SAME_SECRET}`;
-const NO_SECRET = `it did not prove that it knows the secret: ${SAME_SECRET}`;
+/** The caller need not be a member at all, so there is no advice. */
+const NO_SECRET = "it did not prove that it knows the secret";
 const REJECTED = `it rejected this node's secret: ${SAME_SECRET}`;
 const CERTIFICATE = `it presented a certificate, but this node uses a secret: ${SAME_SECRET}`;
 
@@ -62,18 +63,23 @@ export class PeerSecret implements PeerSecurity {
     this.#own = keyOf(secrets[0]);
     this.#context = createSecureContext(CONTEXT);
     const keys = new Map(secrets.map(keyOf).map(({ identity, psk }) => [identity, psk]));
-    const withUnknownKey = new WeakSet<Socket>();
+    const offers = new WeakMap<Socket, "known" | "unknown">();
     const server = createServer({
       ...CONTEXT,
       pskCallback: (inner, identity) => {
         const socket = this.acceptor.socketOf(inner);
-        if (socket !== undefined && !keys.has(identity)) withUnknownKey.add(socket);
+        if (socket !== undefined) offers.set(socket, keys.has(identity) ? "known" : "unknown");
         return keys.get(identity) ?? null;
       },
     });
     this.acceptor = new Handshakes(server, {
       objection: (inner) => (usedKey(inner) ? null : NO_SECRET),
-      failure: (_error, socket) => (withUnknownKey.has(socket) ? WRONG_SECRET : NO_SECRET),
+      failure(error, socket) {
+        if (offers.get(socket) === "unknown") return WRONG_SECRET;
+        const text = error === null ? null : tlsErrorText(error);
+        if (text === null) return HANDSHAKE_CUT;
+        return offers.has(socket) ? text : `${NO_SECRET} (${text})`;
+      },
     });
   }
 

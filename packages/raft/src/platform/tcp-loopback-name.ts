@@ -1,0 +1,30 @@
+/**
+ * Debian and Ubuntu map a machine's own name to 127.0.1.1 in the hosts file. A node whose address has that name then listens on
+ * loopback, while its peers resolve the same name to the machine's real address.
+ *
+ * The same setup is deliberate when a whole cluster runs on one machine, and such a cluster must not be exposed. The node therefore
+ * listens on the machine's other addresses only once it has a peer that is not on loopback.
+ */
+import { lookup } from "node:dns/promises";
+import { isIP } from "node:net";
+import { networkInterfaces } from "node:os";
+import { isLocalhost, isLoopback, parseAddress } from "./tcp-address.js";
+
+/** Whether listening on `host` has bound a loopback address, although the host does not ask for one. */
+export function isLoopbackByName(host: string, boundIp: string): boolean {
+  return isIP(host) === 0 && !isLocalhost(host) && isLoopback(boundIp);
+}
+
+/** A name that does not resolve yet counts as remote, because names for loopback come from the hosts file. */
+export async function isRemote(address: string): Promise<boolean> {
+  const target = parseAddress(address);
+  if (target === null) return false;
+  const found = await lookup(target.host).catch(() => null);
+  return found === null || !isLoopback(found.address);
+}
+
+/** Link-local IPv6 addresses are left out, because a name does not resolve to them. */
+export function externalAddresses(): readonly string[] {
+  const all = Object.values(networkInterfaces()).flatMap((each) => each ?? []);
+  return [...new Set(all.filter(({ internal, scopeid }) => !internal && !scopeid).map(({ address }) => address))];
+}

@@ -1,0 +1,76 @@
+/** A node whose own name resolves to loopback. Names and interfaces are faked, and 127.0.0.9 stands for the external address. */
+import dns from "node:dns";
+import { once } from "node:events";
+import { connect } from "node:net";
+import { afterEach, beforeEach, expect, onTestFinished, test, vi } from "vitest";
+import { isLoopbackByName, isRemote } from "../../src/platform/tcp-loopback-name.js";
+import { Endpoint, helloOf } from "./tcp-world.js";
+
+const EXTERNAL = "127.0.0.9";
+
+vi.mock("node:os", () => ({ networkInterfaces: () => ({ eth0: [{ address: "127.0.0.9", internal: false }] }) }));
+vi.mock("node:dns/promises", () => ({
+  async lookup(name: string) {
+    if (name === "unknown.test") throw new Error("ENOTFOUND");
+    return { address: name === "remote.test" ? "192.0.2.1" : "127.0.1.1" };
+  },
+}));
+
+// Sockets use this function, so whatever the code under test believes, they stay on loopback.
+beforeEach(() => {
+  const real = dns.lookup as (...all: unknown[]) => void;
+  const fake = (name: string, ...rest: unknown[]): void => real(name.endsWith(".test") ? "127.0.0.1" : name, ...rest);
+  vi.spyOn(dns, "lookup").mockImplementation(fake as typeof dns.lookup);
+});
+afterEach(() => vi.restoreAllMocks());
+
+async function start(name: string, host: string): Promise<Endpoint> {
+  const endpoint = new Endpoint(helloOf(name), { listen: { host, port: 0 } });
+  onTestFinished(() => endpoint.close());
+  return await endpoint.start();
+}
+
+async function acceptsExternally(port: number | null): Promise<boolean> {
+  const socket = connect(port ?? 0, EXTERNAL);
+  const [result] = await Promise.allSettled([once(socket, "connect")]);
+  socket.destroy();
+  return result.status === "fulfilled";
+}
+
+const onLinux = test.runIf(process.platform === "linux");
+
+onLinux.each(["member", "discovered address"])("a remote %s makes it listen on the external address too", async (kind) => {
+  const [a, b] = await Promise.all([start("a", "own.test"), start("b", "127.0.0.1")]);
+  const { port } = a.transport;
+  const address = `remote.test:${b.transport.port}`;
+  expect(await acceptsExternally(port)).toBe(false);
+  if (kind === "member") a.transport.setPeers([{ name: "b", address }]);
+  else a.transport.probe(address, new Uint8Array(), () => undefined);
+  await a.until("a warning", () => a.warnings.length > 0);
+  expect(a.warnings).toEqual([
+    expect.stringMatching(/^own\.test resolves to the loopback address .* also listens on 127\.0\.0\.9/),
+  ]);
+  b.transport.setPeers([{ name: "a", address: `${EXTERNAL}:${port}` }]);
+  await b.connected("a");
+  await a.close();
+  expect(await acceptsExternally(port)).toBe(false);
+});
+
+onLinux.each([
+  ["its peers are on loopback too", "own.test", "alias.test"],
+  ["it was told to listen on loopback", "127.0.0.1", "remote.test"],
+])("it stays on loopback if %s", async (_why, host, peerHost) => {
+  const [a, b] = await Promise.all([start("a", host), start("b", "127.0.0.1")]);
+  a.transport.setPeers([{ name: "b", address: `${peerHost}:${b.transport.port}` }]);
+  await a.connected("b");
+  expect([await acceptsExternally(a.transport.port), a.warnings]).toEqual([false, []]);
+});
+
+test("a name that does not resolve counts as remote", async () => {
+  expect(await isRemote("unknown.test:1")).toBe(true);
+});
+
+test("names for localhost ask for loopback", () => {
+  const names = ["localhost", "LOCALHOST.", "a.localhost", "localhost.localdomain", "ip6-localhost", "notlocalhost"];
+  expect(names.filter((name) => isLoopbackByName(name, "::1"))).toEqual(["notlocalhost"]);
+});
