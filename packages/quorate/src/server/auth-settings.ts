@@ -6,7 +6,7 @@ import { checkOptionNames, invalid } from "@quorate/raft/runtime";
 import { type AuthSettings, DEFAULT_AUTH_SETTINGS, type JwtKeys } from "../api/index.js";
 import type { AuthOptions, JwtOptions } from "./auth-options.js";
 
-const MAX_TOKEN_TTL_MS = 100 * 365 * 24 * 3_600_000;
+export const MAX_TOKEN_TTL_MS = 100 * 365 * 24 * 3_600_000;
 const MIN_RSA_BITS = 2048;
 
 /** The key that each algorithm needs, as `describeKey` names it. */

@@ -169,6 +169,7 @@ export async function openServer(given: ServerOptions, extras: ServerExtras = {}
     guard,
     ready,
     connections,
+    warn,
   });
   const clientAddress = hasOneAddress
     ? await listen(port, listenClient)

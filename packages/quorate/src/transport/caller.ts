@@ -18,6 +18,13 @@ export function recordCertificate(socket: Socket): void {
   if (name !== undefined) certificateNames.set(socket, name);
 }
 
+/** Makes a connection that relays the requests of a TLS socket report that socket's caller. */
+export function shareCaller(socket: Socket, relayed: Duplex): void {
+  Object.assign(relayed, { remoteAddress: socket.remoteAddress, encrypted: true });
+  const name = certificateNames.get(socket);
+  if (name !== undefined) certificateNames.set(relayed, name);
+}
+
 function isVerified(socket: Socket): socket is TLSSocket {
   return "authorized" in socket && socket.authorized === true;
 }

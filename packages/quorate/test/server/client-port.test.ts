@@ -1,8 +1,9 @@
 /** Where the client port listens, and when it answers. */
+import dns from "node:dns";
 import { connect } from "node:net";
 import { networkInterfaces } from "node:os";
 import { until } from "@quorate/test-support";
-import { afterEach, expect, test } from "vitest";
+import { afterEach, expect, onTestFinished, test, vi } from "vitest";
 import { GrpcServer } from "../../src/transport/grpc/server.js";
 import { ClientPort, type ClientPortOptions } from "../../src/transport/port/client-port.js";
 import { ConnectionLimit } from "../../src/transport/port/connection-limit.js";
@@ -82,4 +83,18 @@ test.each([
   const socket = connect(port, "127.0.0.1", () => socket.write(bytes));
   socket.resume();
   await new Promise((resolve) => socket.once("close", resolve));
+});
+
+test("warns if the name to listen on resolves to loopback", async () => {
+  const real = dns.lookup as (...all: unknown[]) => void;
+  const fake = (_name: string, ...rest: unknown[]): void => real("127.0.0.1", ...rest);
+  const lookup = vi.spyOn(dns, "lookup").mockImplementation(fake as typeof dns.lookup);
+  onTestFinished(() => lookup.mockRestore());
+  const warnings: string[] = [];
+  const grpc = new GrpcServer({ routes: new Map() });
+  const named = new ClientPort({ grpc, http: () => undefined, warn: (text) => warnings.push(text) });
+  onTestFinished(() => named.stop(0));
+  await named.listen("127.0.0.1", 0);
+  await named.listen("own.test", 0);
+  expect(warnings).toEqual([expect.stringMatching(/^own\.test resolves to the loopback address 127\.0\.0\.1/)]);
 });

@@ -241,7 +241,7 @@ describe("the rest of the client port", () => {
     expect((await post({ "content-type": "text/plain" })).status).toBe(403);
     expect((await post({ "content-type": "application/json", origin: "http://rebound.example" })).status).toBe(403);
     const asked = await fetch(`http://127.0.0.1:${single.port}/quorate/v1/members/change`, { method: "OPTIONS" });
-    expect([asked.status, asked.headers.get("access-control-allow-origin")]).toEqual([405, null]);
+    expect([asked.status, asked.headers.get("access-control-allow-origin")]).toEqual([200, null]);
     expect(single.server.node.status().members).toHaveLength(1);
   });
 

@@ -270,7 +270,7 @@ test.skipIf(!hasOpenssl)("a connection that does not finish the handshake is clo
     () => warnings.length > 0,
     () => "a warning",
   );
-  expect(warnings).toEqual([expect.stringMatching(/^a client at 127\.0\.0\.1 was not served: its TLS handshake came to no end/)]);
+  expect(warnings).toEqual(["a client at 127.0.0.1 was not served: the connection was closed during the TLS handshake"]);
   guard.stop();
   await port.stop(0);
 });

@@ -70,6 +70,17 @@ export class GivenFlags {
     return value;
   }
 
+  /** Like `number`, for a flag whose range is wider in etcd. Such a value must not prevent the start. */
+  clamped(name: string, min: number, max: number): number | undefined {
+    const wanted = this.number(name, Math.min(min, 1));
+    if (wanted === undefined || (wanted >= min && wanted <= max)) return wanted;
+    const [relation, limit] = wanted < min ? ["less", min] : ["more", max];
+    this.warnings.push(
+      `${this.origin(name)} is ${wanted}, which is ${relation} than this member supports: the limit is ${limit}`,
+    );
+    return limit;
+  }
+
   choice<Choice extends string>(name: string, choices: readonly Choice[]): Choice | undefined {
     const text = this.text(name);
     const chosen = choices.find((choice) => choice === text);

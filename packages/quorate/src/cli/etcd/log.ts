@@ -3,7 +3,7 @@ import { appendFileSync } from "node:fs";
 import type { EventLine } from "../../server/index.js";
 import type { GivenFlags } from "./given.js";
 
-const LEVELS = ["debug", "info", "warn", "error", "panic", "fatal"] as const;
+const LEVELS = ["debug", "info", "warn", "error", "dpanic", "panic", "fatal"] as const;
 export type Level = (typeof LEVELS)[number];
 
 export interface LogStreams {
@@ -17,7 +17,7 @@ export class EtcdLog {
   readonly #outputs: readonly ((line: string) => void)[];
 
   constructor(given: GivenFlags, streams: LogStreams) {
-    this.#threshold = LEVELS.indexOf(given.choice("log-level", LEVELS) ?? "info");
+    this.#threshold = thresholdOf(given);
     this.#isJson = given.choice("log-format", ["json", "console"]) !== "console";
     const targets = given.list("log-outputs");
     this.#outputs = (targets.length === 0 ? ["default"] : targets).map((target) => outputTo(target, given, streams));
@@ -37,6 +37,14 @@ export class EtcdLog {
   event({ level, text }: EventLine): void {
     this.write(level === "warning" ? "warn" : level, text);
   }
+}
+
+/** Like zap, ignores case and accepts "warning". */
+function thresholdOf(given: GivenFlags): number {
+  const name = (given.text("log-level") ?? "info").toLowerCase().replace(/^warning$/, "warn");
+  const threshold = (LEVELS as readonly string[]).indexOf(name);
+  if (threshold === -1) throw given.invalid("log-level", `it must be ${LEVELS.join(" or ")}`);
+  return threshold;
 }
 
 function outputTo(target: string, given: GivenFlags, streams: LogStreams): (line: string) => void {

@@ -76,7 +76,9 @@ export function initialCluster(
 ): { readonly own: Member; readonly members: readonly Member[] } {
   const origin = given.origin("initial-cluster");
   const addresses = new Map<string, string[]>();
-  for (const part of given.list("initial-cluster")) {
+  // etcd cannot tell its default value from an unset flag, and replaces it for a member with another name.
+  const isDefault = name !== "default" && given.text("initial-cluster") === `default=${DEFAULT_PEER_URL}`;
+  for (const part of isDefault ? [] : given.list("initial-cluster")) {
     const [, member, text] = /^([^=]+)=(.*)$/s.exec(part) ?? [];
     if (member === undefined || text === undefined)
       throw misconfigured(`${origin} contains ${shown(part)}: write each member as name=URL, like a=http://10.0.0.1:2380`);

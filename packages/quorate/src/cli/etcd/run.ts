@@ -5,6 +5,7 @@ import { allowV8Flags, type Listener, openServer, type QuorateServer } from "../
 import { describeFailure, type ExitCode, withoutCodes } from "../failure.js";
 import { type OpenServer, serve } from "../serve.js";
 import type { Environment } from "../sources/environment.js";
+import { dualStackAddress, dualStackListeners } from "./dual-stack.js";
 import { refuseEtcdDirectory } from "./etcd-directory.js";
 import { finishForcing, forceNewCluster } from "./force-new-cluster.js";
 import type { GivenFlags } from "./given.js";
@@ -63,7 +64,7 @@ async function prepareDirectory(given: GivenFlags, settings: EtcdSettings, log: 
   if (forced !== null) log.write("warn", forced);
   if (clientTls === undefined || !usesAutoTls(given)) return;
   const hosts = settings.extras.listeners.map(({ address }) => (typeof address === "string" ? "localhost" : address.host));
-  ensureSelfSigned(clientTls, hosts, given.number("self-signed-cert-validity", 1, 1000) ?? 1);
+  ensureSelfSigned(clientTls, hosts, given.clamped("self-signed-cert-validity", 1, 1000) ?? 1);
 }
 
 async function runMember(
@@ -75,9 +76,14 @@ async function runMember(
   const membership = await findMembership(given, settings);
   const { clusterId, listedAddress: _listed, ...members } = membership;
   const { listeners, clientUrls } = settings.extras;
-  const options = { ...settings.options, ...members };
+  const options = { ...settings.options, ...members, listenPeer: dualStackAddress(settings.peer.listen.address) };
   const open: OpenServer = async (_settings, extras) => {
-    const server = await openServer(options, { ...extras, ...settings.extras, clusterId });
+    const server = await openServer(options, {
+      ...extras,
+      ...settings.extras,
+      listeners: dualStackListeners(listeners),
+      clusterId,
+    });
     try {
       recordMembership(settings, membership);
     } catch (error) {

@@ -1,7 +1,8 @@
 /** Turns etcd's flags into the server's options. It reads certificates and revocation lists, but changes nothing. */
 import { HIGHEST_MAX_TXN_OPS } from "../../protocol/kv/checks.js";
 import { availableMemory, type EtcdExtras, type Listener, planMemory, type ServerOptions } from "../../server/index.js";
-import { spaceSettings } from "../space-options.js";
+import { parseDuration } from "../duration.js";
+import { type SpaceSettings, spaceSettings } from "../space-options.js";
 import { authOf, gatewayOf } from "./access.js";
 import { type GivenFlags, misconfigured } from "./given.js";
 import { type PeerFlags, peerFlags, shortened } from "./peers.js";
@@ -33,7 +34,7 @@ export function etcdSettings(given: GivenFlags): EtcdSettings {
   const clientTls = clientTlsOf(given, listeners, directory);
   const peerTls = peerTlsOf(given, peer.listen);
   const memory = planMemory(availableMemory());
-  const progressMs = given.number("watch-progress-notify-interval", 0, 500 * 3_600_000);
+  const progressMs = given.clamped("watch-progress-notify-interval", 0, 500 * 3_600_000);
   const maxStreams = given.number("max-concurrent-streams");
   return {
     name,
@@ -45,15 +46,12 @@ export function etcdSettings(given: GivenFlags): EtcdSettings {
       ...(clientTls !== undefined && { clientTls }),
       ...(typeof peerTls === "object" && { peerTls }),
       ...timing(given),
-      ...optional("snapshotLogEntries", given.number("snapshot-count", 1, MAX_ENTRIES)),
-      ...optional("trailingEntries", given.number("snapshot-catchup-entries", 1, MAX_ENTRIES)),
+      ...optional("snapshotLogEntries", given.clamped("snapshot-count", 1, MAX_ENTRIES)),
+      ...optional("trailingEntries", given.clamped("snapshot-catchup-entries", 1, MAX_ENTRIES)),
       ...optional("quotaBytes", quota(given, memory.maxQuotaBytes)),
       // As in etcd, a shorter interval is raised to the minimum.
       ...optional("watchProgressNotifyIntervalMs", progressMs && Math.max(100, Math.round(progressMs))),
-      ...spaceSettings({
-        autoCompactionMode: given.text("auto-compaction-mode") ?? "periodic",
-        autoCompactionRetention: given.text("auto-compaction-retention") ?? "0",
-      }),
+      ...compaction(given),
       auth: authOf(given),
       gateway: gatewayOf(given),
       snapshotFormat: "etcd",
@@ -65,8 +63,8 @@ export function etcdSettings(given: GivenFlags): EtcdSettings {
       peerAutoTls: peerTls === "auto",
       maxConcurrentStreams: maxStreams && Math.min(maxStreams, MAX_STREAMS),
       // Requests must fit into the memory that the server sets aside for pending proposals.
-      maxRequestBytes: capped(given, "max-request-bytes", Math.min(MAX_REQUEST_BYTES, Math.floor(memory.maxPendingBytes / 2))),
-      maxTxnOps: capped(given, "max-txn-ops", HIGHEST_MAX_TXN_OPS),
+      maxRequestBytes: given.clamped("max-request-bytes", 1, Math.min(MAX_REQUEST_BYTES, Math.floor(memory.maxPendingBytes / 2))),
+      maxTxnOps: given.clamped("max-txn-ops", 1, HIGHEST_MAX_TXN_OPS),
       strictReconfiguration: given.isOn("strict-reconfig-check", true),
       healthNeedsLeader: false,
     },
@@ -86,17 +84,28 @@ function optional<Field extends string>(field: Field, value: number | undefined)
   return (value === undefined ? {} : { [field]: value }) as { readonly [Name in Field]?: number };
 }
 
-/** Operators often set a limit far above what they use, so a value that is too high must not prevent the start. */
-function capped(given: GivenFlags, flag: string, max: number): number | undefined {
-  const wanted = given.number(flag);
-  if (wanted === undefined || wanted <= max) return wanted;
-  given.warnings.push(`${given.origin(flag)} is ${wanted}, which is more than this member supports: the limit is ${max}`);
-  return max;
+function compaction(given: GivenFlags): SpaceSettings {
+  const autoCompactionMode = given.text("auto-compaction-mode") ?? "periodic";
+  const retention = given.text("auto-compaction-retention") ?? "0";
+  const replaced = (autoCompactionRetention: string, reason: string): SpaceSettings => {
+    given.warnings.push(`${given.origin("auto-compaction-retention")} is ${retention}, ${reason}`);
+    return spaceSettings({ autoCompactionMode, autoCompactionRetention });
+  };
+  const ms = /^\d+$/.test(retention) ? null : parseDuration(retention);
+  if (ms !== null && ms >= 0 && autoCompactionMode === "revision") {
+    const revisions = Math.min(Math.round(ms * 1e6), Number.MAX_SAFE_INTEGER);
+    return replaced(
+      String(revisions),
+      `which etcd reads as ${revisions} revisions, one per nanosecond: give a number of revisions, or use the periodic mode`,
+    );
+  }
+  if (ms !== null && ms > 0 && ms < 1000) return replaced("1s", "which is less than this member supports: the limit is 1s");
+  return spaceSettings({ autoCompactionMode, autoCompactionRetention: retention });
 }
 
 function timing(given: GivenFlags): Pick<ServerOptions, "heartbeatIntervalMs" | "electionTimeoutMs"> {
-  const heartbeatIntervalMs = given.number("heartbeat-interval", 5, 10_000) ?? 100;
-  const electionTimeoutMs = given.number("election-timeout", 25, 50_000) ?? 1000;
+  const heartbeatIntervalMs = given.clamped("heartbeat-interval", 5, 10_000) ?? 100;
+  const electionTimeoutMs = Math.max(25, given.number("election-timeout", 5, 50_000) ?? 1000);
   if (5 * heartbeatIntervalMs > electionTimeoutMs)
     throw misconfigured(
       `${given.origin("election-timeout")} is ${electionTimeoutMs}: it must be at least 5 times ${given.origin("heartbeat-interval")}, which is ${heartbeatIntervalMs}`,

@@ -29,7 +29,7 @@ export function httpRoutes(
 }
 
 function monitoringRoute(path: string, handle: HttpHandler): HttpEndpoint {
-  return { kind: "http", method: "GET", path, handle, servesWhileStarting: true };
+  return { kind: "http", method: "GET", path, handle, servesHead: true, servesWhileStarting: true };
 }
 
 function membersRoute(method: HttpEndpoint["method"], path: string, handle: HttpHandler): HttpEndpoint {

@@ -7,7 +7,7 @@ import { invalid } from "@quorate/raft/runtime";
 import { NO_CERTIFICATE, TLS_FIRST_BYTE, TlsAcceptor, type TlsCredentials, WarningLimiter } from "@quorate/raft/tls";
 import type { Routes } from "../../transport/grpc/router.js";
 import { GrpcCode, GrpcError } from "../../transport/grpc/status.js";
-import type { PortGuard, ProtocolServers } from "../../transport/port/client-port.js";
+import type { PortGuard, Protocol, ProtocolServers } from "../../transport/port/client-port.js";
 import { type ClientTlsOptions, readCredentials } from "./options.js";
 import { refusalOf } from "./refusal.js";
 
@@ -21,12 +21,6 @@ export interface Guard extends PortGuard {
   forAddress(accepts: Accepts): PortGuard;
   stop(): void;
 }
-
-/**
- * In order of preference. gRPC clients offer only h2. Clients that offer both, such as browsers, curl and Prometheus, want the
- * HTTP routes, which are served over HTTP/1.1.
- */
-const PROTOCOLS = ["http/1.1", "h2"];
 
 /** Enough time to send a request and read the response. */
 const REFUSED_FOR_MS = 5000;
@@ -98,7 +92,9 @@ interface Parts {
 }
 
 function withTls({ credentials, tls, routes, say, warn, refusedForMs }: Parts): Guard {
-  const acceptor = new TlsAcceptor({ credentials, asksForCertificate: tls.trustedCaFile !== undefined, protocols: PROTOCOLS });
+  const acceptorOf = (...protocols: readonly Protocol[]): TlsAcceptor =>
+    new TlsAcceptor({ credentials, asksForCertificate: tls.trustedCaFile !== undefined, protocols });
+  const acceptors = { h2: acceptorOf("h2", "http/1.1"), "http/1.1": acceptorOf("http/1.1", "h2") };
   if (tls.optional === true)
     warn(
       "clients without TLS are accepted too: once all clients use TLS, restart this server without that option (clientTls.optional)",
@@ -115,8 +111,8 @@ function withTls({ credentials, tls, routes, say, warn, refusedForMs }: Parts): 
     return made;
   };
   const guardFor = (acceptsPlaintext: boolean): PortGuard => ({
-    accept(socket, speak) {
-      acceptor.accept(socket, {
+    accept(socket, speak, preferred) {
+      acceptors[preferred].accept(socket, {
         secured(inner, objection) {
           if (objection !== null) say(socket, `is refused: ${objection}`);
           if (objection === null) return speak(inner, null);

@@ -107,7 +107,7 @@ export function serviceOf(path: string): string {
 }
 
 /** "application/grpc", "application/grpc+proto", "application/grpc;charset=utf-8", but not "application/grpc-web". */
-function isGrpc(contentType: string | null): boolean {
+export function isGrpc(contentType: string | null): boolean {
   if (contentType === null || !contentType.startsWith("application/grpc")) return false;
   const next = contentType[16];
   return next === undefined || next === "+" || next === ";";

@@ -13,7 +13,7 @@ import { Deadlines } from "./deadlines.js";
 import { ReceiveBudget } from "./frame.js";
 import { type GrpcRequest, serviceOf } from "./request.js";
 import type { Method, Routes } from "./router.js";
-import { type CallHost, Session } from "./session.js";
+import { type CallHost, type Fallback, Session } from "./session.js";
 import { GrpcCode, GrpcError } from "./status.js";
 import type { OpenStream } from "./stream-call.js";
 import { UnreadResponses } from "./unread.js";
@@ -117,11 +117,12 @@ export class GrpcServer {
   }
 
   /** Takes over a socket that speaks HTTP/2 from its first byte (which may have been unshifted). */
-  adopt(socket: Duplex): void {
-    const session = new Session(this.#host, this.#caller ?? callerOf("grpc", socket), () => {
+  adopt(socket: Duplex, fallback?: Fallback): void {
+    const onClosed = (): void => {
       this.#connections.delete(connection);
       if (this.#connections.size === 0) this.#onLastClosed?.();
-    });
+    };
+    const session = new Session(this.#host, this.#caller ?? callerOf("grpc", socket), onClosed, fallback);
     const connection = new Connection(socket, session, {
       maxConcurrentStreams: this.#limits.maxConcurrentStreams,
       streamWindowBytes: STREAM_WINDOW_BYTES,

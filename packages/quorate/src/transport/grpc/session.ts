@@ -1,6 +1,6 @@
 /** The calls of one connection. */
 
-import type { Caller } from "../context.js";
+import type { Caller, Metadata } from "../context.js";
 import type { PreparedHeaders, RequestHeaders, RequestListener, Stream } from "../index.js";
 import type { Deadlines } from "./deadlines.js";
 import type { ReceiveBudget } from "./frame.js";
@@ -32,17 +32,22 @@ export interface CallHost {
   refusal(): GrpcError | null;
 }
 
+/** Takes over a request that is not gRPC. `metadata` includes the pseudo-headers. */
+export type Fallback = (stream: Stream, metadata: Metadata) => void;
+
 export class Session implements RequestListener<GrpcRequest> {
   readonly host: CallHost;
   readonly #caller: Caller;
   readonly #onClosed: () => void;
+  readonly #fallback: Fallback | undefined;
   /** Open calls, and cancelled ones that the server still works on. */
   #calls = 0;
 
-  constructor(host: CallHost, caller: Caller, onClosed: () => void) {
+  constructor(host: CallHost, caller: Caller, onClosed: () => void, fallback?: Fallback) {
     this.host = host;
     this.#caller = caller;
     this.#onClosed = onClosed;
+    this.#fallback = fallback;
   }
 
   head(headers: RequestHeaders): GrpcRequest {
@@ -51,6 +56,7 @@ export class Session implements RequestListener<GrpcRequest> {
 
   request(stream: Stream, request: GrpcRequest): void {
     const { served, refusal } = request;
+    if (refusal?.code === null && this.#fallback !== undefined) return this.#fallback(stream, request.metadata);
     if (refusal !== null) {
       if (refusal.code !== null) served?.counts.refuse(refusal.code);
       stream.respondOnly(refusal.headers);

@@ -35,6 +35,8 @@ export interface HttpTakeover {
 export interface HttpRoute {
   readonly kind: "http";
   readonly method: "GET" | "POST" | "OPTIONS";
+  /** A GET route that also responds to HEAD. */
+  readonly servesHead?: true;
   /** Matched exactly. */
   readonly path: string;
   readonly handle: (request: HttpRequest, context: CallContext) => ReturnType<HttpHandler> | HttpTakeover;

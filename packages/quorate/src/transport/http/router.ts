@@ -8,6 +8,11 @@ import { GrpcCode, GrpcError } from "../grpc/status.js";
 import { type HttpResponse, type HttpRoute, httpStatusOf, textResponse } from "./route.js";
 
 const NOT_FOUND = textResponse(404, "404 page not found");
+/**
+ * As in etcd, OPTIONS succeeds for every path, because HAProxy's health checks use it by default. Without CORS headers, the
+ * response grants a web page nothing.
+ */
+const OPTIONS_RESPONSE = { ...textResponse(200, ""), body: "" };
 
 /** `fallback` may replace the 404 response for a path that has no route. */
 export function httpRouter(routes: readonly HttpRoute[], fallback: (path: string) => HttpResponse | null): RequestListener {
@@ -17,10 +22,13 @@ export function httpRouter(routes: readonly HttpRoute[], fallback: (path: string
   const dispatch = async (request: IncomingMessage, response: ServerResponse): Promise<void> => {
     const { pathname, query } = targetOf(request.url ?? "/");
     const candidates = byPath.get(pathname) ?? [];
-    const route = candidates.find(({ method }) => method === request.method);
+    const route = candidates.find(
+      ({ method, servesHead }) => method === request.method || (servesHead === true && request.method === "HEAD"),
+    );
     // A request that is never read to its end would hit the request timeout.
     if (route?.method !== "POST") request.resume();
     if (route !== undefined) return serve(route, query, request, response);
+    if (request.method === "OPTIONS") return send(response, OPTIONS_RESPONSE);
     const [other] = candidates;
     if (other === undefined) return send(response, fallback(pathname) ?? NOT_FOUND);
     response.setHeader("allow", candidates.map(({ method }) => method).join(", "));

@@ -87,6 +87,11 @@ export class Sender {
     return end;
   }
 
+  /** Ends a stream with an empty DATA frame. */
+  end(stream: Stream): void {
+    this.control(FrameType.DATA, Flag.END_STREAM, stream.id, new Uint8Array(0));
+  }
+
   /** The stream has data or trailers to send. */
   add(stream: Stream): void {
     this.#waiting.add(stream);
@@ -138,7 +143,7 @@ export class Sender {
     return length;
   }
 
-  /** Sends a short frame other than DATA. */
+  /** Sends a short frame that is not subject to flow control. */
   control(type: number, flags: number, streamId: number, payload: Uint8Array): void {
     const { output } = this;
     output.reserve(FRAME_HEADER_BYTES + payload.length);

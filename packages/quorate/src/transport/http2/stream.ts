@@ -47,7 +47,7 @@ export class Stream {
   /** Data that waits to be sent. */
   waitingBytes = 0;
   #unsent: UnsentData | null = null;
-  #trailers: PreparedHeaders | null = null;
+  #trailers: PreparedHeaders | "no trailers" | null = null;
   #mustTellDrained = false;
   #isPaused = false;
   #mustTellCompleted = false;
@@ -100,8 +100,8 @@ export class Stream {
     return false;
   }
 
-  /** Sends trailers after all data. */
-  finish(trailers: PreparedHeaders): void {
+  /** Ends the response after all data. */
+  finish(trailers: PreparedHeaders | "no trailers"): void {
     if (this.hasResponded) return;
     this.#trailers = trailers;
     if (this.waitingBytes === 0) this.allSent();
@@ -141,7 +141,8 @@ export class Stream {
   /** For the sender: no data is waiting. */
   allSent(): void {
     if (this.#trailers === null || this.hasResponded) return;
-    this.connection.sender.headers(this, this.#trailers, true);
+    if (this.#trailers === "no trailers") this.connection.sender.end(this);
+    else this.connection.sender.headers(this, this.#trailers, true);
     this.#responded();
   }
 

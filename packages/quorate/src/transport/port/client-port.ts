@@ -1,14 +1,20 @@
 /**
  * The client port: one TCP port for gRPC (HTTP/2 with prior knowledge) and plain HTTP/1.1. The first three bytes show which
- * protocol a connection speaks: the HTTP/2 preface begins with "PRI", which is not a method of HTTP/1.1.
+ * protocol a connection speaks: the HTTP/2 preface begins with "PRI", which is not a method of HTTP/1.1. With TLS, the
+ * HTTP routes are also served over HTTP/2 (http2-relay.ts).
  */
 import { createServer as createHttpServer, type Server as HttpServer, type RequestListener } from "node:http";
 import { createServer, type ListenOptions, type Server, type Socket } from "node:net";
+import type { Duplex } from "node:stream";
+import { isLoopbackByName, listenOptions } from "@quorate/raft/tls";
 import { recordCertificate } from "../caller.js";
+import { isGrpc } from "../grpc/request.js";
 import type { GrpcServer } from "../grpc/server.js";
+import type { Fallback } from "../grpc/session.js";
 import { limitRequestTime } from "../http/slow-requests.js";
 import { ConnectionLimit } from "./connection-limit.js";
 import { holdUntil } from "./early-clients.js";
+import { CAN_RELAY, relay } from "./http2-relay.js";
 
 /** The handlers of a connection. */
 export interface ProtocolServers {
@@ -16,13 +22,16 @@ export interface ProtocolServers {
   readonly http: HttpServer;
 }
 
+/** As ALPN names them. */
+export type Protocol = "h2" | "http/1.1";
+
 /** Sees each new connection before the port does. */
 export interface PortGuard {
   /**
    * Calls `speak` with the socket to serve, which may be a TLS socket. If the caller is rejected, `refusal` has the servers that
-   * respond to it.
+   * respond to it. `preferred` is the protocol to select for a TLS client that offers both.
    */
-  accept(socket: Socket, speak: (inner: Socket, refusal: ProtocolServers | null) => void): void;
+  accept(socket: Socket, speak: (inner: Socket, refusal: ProtocolServers | null) => void, preferred: Protocol): void;
   /**
    * Inspects the first bytes of a connection given to `speak`. Returns true if the guard has rejected it, so the port must ignore
    * it.
@@ -46,6 +55,7 @@ export interface ClientPortOptions {
   readonly requestTimeoutMs?: number;
   /** Default: all connections are served. */
   readonly guard?: PortGuard;
+  readonly warn?: (message: string) => void;
 }
 
 /** How one address differs from the port's own options. All addresses share the connection limit. */
@@ -83,9 +93,10 @@ export class ClientPort {
   readonly #servers: Server[] = [];
   readonly #connections: ConnectionLimit;
   /** HTTP/1.1 connections beyond the limit. Each is closed after one response. */
-  readonly #probes = new WeakSet<Socket>();
+  readonly #probes = new WeakSet<Duplex>();
   readonly #firstBytesTimeoutMs: number;
   readonly #ready: Promise<void>;
+  #isReady = false;
 
   constructor(options: ClientPortOptions) {
     this.#grpc = options.grpc;
@@ -93,12 +104,18 @@ export class ClientPort {
     this.#firstBytesTimeoutMs = options.firstBytesTimeoutMs ?? 10_000;
     this.#connections = options.connections ?? new ConnectionLimit(1000);
     this.#ready = options.ready ?? Promise.resolve();
+    void this.#ready.then(() => {
+      this.#isReady = true;
+    });
   }
 
   #entranceOf({ guard = this.#options.guard, http: serve = this.#options.http, servesGrpc = true }: AddressOptions): Entrance {
     const http = createHttpServer({ maxHeaderSize: 16 * 1024 }, (request, response) => {
       if (this.#probes.has(request.socket)) response.setHeader("connection", "close");
-      serve(request, response);
+      // This client was given HTTP/1.1 while gRPC was not available. It must reconnect to get HTTP/2.
+      if (servesGrpc && "encrypted" in request.socket && isGrpc(request.headers["content-type"] ?? null))
+        response.writeHead(503, { connection: "close" }).end();
+      else serve(request, response);
     });
     limitRequestTime(http, this.#options.requestTimeoutMs ?? 30_000);
     http.on("clientError", (_error, socket) => socket.destroy());
@@ -112,7 +129,7 @@ export class ClientPort {
    */
   async listen(host: string, port: number, options: AddressOptions = {}): Promise<number> {
     const entrance = this.#entranceOf(options);
-    if (host !== "localhost") return this.#listenAt({ host, port }, entrance);
+    if (host !== "localhost") return this.#listenAt(listenOptions({ host, port }), entrance);
     const before = this.#servers.length;
     for (let attempt = 1; ; attempt += 1) {
       try {
@@ -157,9 +174,22 @@ export class ClientPort {
         this.#servers.push(server);
         const address = server.address();
         if (address === null) reject(new Error("the client port has no address"));
-        else resolve(typeof address === "string" ? 0 : address.port);
+        else if (typeof address === "string") resolve(0);
+        else {
+          this.#warnOfLoopback(place.host ?? "::", address.address);
+          resolve(address.port);
+        }
       });
     });
+  }
+
+  /** Unlike the peer port, this port is not opened any wider, because nothing shows that remote clients are wanted. */
+  #warnOfLoopback(host: string, boundIp: string): void {
+    if (!isLoopbackByName(host, boundIp)) return;
+    this.#options.warn?.(
+      `${host} resolves to the loopback address ${boundIp}, so only clients on this machine can connect: ` +
+        "to accept others, listen on this machine's IP address or on 0.0.0.0, or correct the hosts file",
+    );
   }
 
   async #stopListening(kept = 0): Promise<void> {
@@ -181,7 +211,9 @@ export class ClientPort {
     // Until a protocol takes over, an error only means that the connection is gone. Later each protocol has its own listener.
     socket.on("error", () => socket.destroy());
     socket.setTimeout(this.#firstBytesTimeoutMs, () => socket.destroy());
-    entrance.guard.accept(socket, (inner, refusal) => this.#recognize(socket, inner, entrance, refusal, isAdmitted));
+    // Health checks must be answered while HTTP/2 connections are held back or rejected.
+    const preferred = CAN_RELAY && entrance.servesGrpc && isAdmitted && this.#isReady ? "h2" : "http/1.1";
+    entrance.guard.accept(socket, (inner, refusal) => this.#recognize(socket, inner, entrance, refusal, isAdmitted), preferred);
   }
 
   #recognize(connection: Socket, socket: Socket, entrance: Entrance, refusal: ProtocolServers | null, isAdmitted: boolean): void {
@@ -209,7 +241,7 @@ export class ClientPort {
       if (start === PREFACE_START) {
         // A gRPC client that is disconnected before the HTTP/2 handshake backs off and uses another member.
         if (!entrance.servesGrpc) socket.destroy();
-        else if (isAdmitted) holdUntil(this.#ready, socket, first, () => grpc.adopt(socket));
+        else if (isAdmitted) holdUntil(this.#ready, socket, first, () => grpc.adopt(socket, this.#fallbackFor(socket, http)));
         else this.#connections.reject(connection);
       } else {
         if (!isAdmitted) {
@@ -225,6 +257,19 @@ export class ClientPort {
     const endedEarly = () => socket.destroy();
     socket.on("readable", peek);
     socket.on("end", endedEarly);
+  }
+
+  /** A relayed request needs about as much memory as a connection, so it counts as one. */
+  #fallbackFor(socket: Socket, http: HttpServer): Fallback | undefined {
+    if (!CAN_RELAY || !("encrypted" in socket)) return undefined;
+    return (stream, metadata) =>
+      relay(stream, metadata, socket, (relayed) => {
+        if (!this.#connections.admit(relayed)) {
+          this.#connections.serveProbe(relayed);
+          this.#probes.add(relayed);
+        }
+        http.emit("connection", relayed);
+      });
   }
 }
 

@@ -3,7 +3,7 @@
  * orchestrator's probes succeed and it does not restart a member that is merely full.
  */
 import { readFileSync } from "node:fs";
-import type { Socket } from "node:net";
+import type { Duplex } from "node:stream";
 import { WarningLimiter } from "@quorate/raft/tls";
 
 /** How many connections may be open beyond the limit. */
@@ -51,11 +51,11 @@ export class ConnectionLimit {
   rejected = 0;
   readonly #warn: (message: string) => void;
   readonly #warnings = new WarningLimiter(() => performance.now());
-  readonly #admitted = new Set<Socket>();
+  readonly #admitted = new Set<Duplex>();
   /** Oldest first. */
-  readonly #reserved = new Set<Socket>();
+  readonly #reserved = new Set<Duplex>();
   /** Reserved connections that have turned out to speak HTTP/1.1. */
-  readonly #probes = new WeakSet<Socket>();
+  readonly #probes = new WeakSet<Duplex>();
 
   constructor(max: number, warn: (message: string) => void = () => {}) {
     this.max = max;
@@ -68,7 +68,7 @@ export class ConnectionLimit {
   }
 
   /** Counts a new connection. False: it is beyond the limit, and the caller must pass it to `serveProbe` or `reject`. */
-  admit(socket: Socket): boolean {
+  admit(socket: Duplex): boolean {
     if (this.#admitted.size < this.max) {
       this.#admitted.add(socket);
       socket.once("close", () => this.#admitted.delete(socket));
@@ -93,12 +93,12 @@ export class ConnectionLimit {
     return false;
   }
 
-  serveProbe(socket: Socket): void {
+  serveProbe(socket: Duplex): void {
     this.#probes.add(socket);
   }
 
   /** Closes a connection that is beyond the limit. */
-  reject(socket: Socket): void {
+  reject(socket: Duplex): void {
     if (this.#reserved.delete(socket) && !this.#probes.has(socket)) this.rejected += 1;
     socket.destroy();
   }

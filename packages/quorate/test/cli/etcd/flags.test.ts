@@ -5,6 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, describe, expect, it } from "vitest";
 import { FLAGS, flagNamed } from "../../../src/cli/etcd/flags.js";
+import { EtcdLog } from "../../../src/cli/etcd/log.js";
 import { initialCluster, shortened } from "../../../src/cli/etcd/peers.js";
 import { run } from "../../../src/cli/program.js";
 import { NO_ACTIONS } from "../no-actions.js";
@@ -88,6 +89,40 @@ describe("the command line", () => {
   });
 
   it.each([
+    ["--bcrypt-cost=3", { auth: { certificateUsers: false } }, "the default cost is used"],
+    ["--auth-token=jwt,sign-method=RS256,ttl=,key=k", { auth: { jwt: { algorithm: "RS256" } } }, "unknown option key"],
+    ["--auth-token-ttl=99999999999", { auth: { tokenTtlMs: 3_153_600_000_000 } }, "the limit is"],
+    ["--auto-compaction-mode=revision --auto-compaction-retention=1h", { autoCompaction: { revisions: 3.6e12 } }, "nanosecond"],
+    ["--auto-compaction-retention=500ms", { autoCompaction: { periodMs: 1000 } }, "the limit is 1s"],
+    ["--snapshot-count=9999999999", { snapshotLogEntries: 1e9 }, "the limit is"],
+    ["--heartbeat-interval=1 --election-timeout=10", { heartbeatIntervalMs: 5, electionTimeoutMs: 25 }, "the limit is 5"],
+  ])("starts with %s, as etcd does, and warns", async (line, expected, warning) => {
+    const { given, options } = await settingsOf(line);
+    expect(options).toMatchObject(expected);
+    expect(options.auth?.bcryptCost).toBeUndefined();
+    expect(given.warnings).toEqual([expect.stringContaining(warning)]);
+  });
+
+  it.each([
+    ["INFO", 3],
+    ["Warning", 2],
+    ["dpanic", 1],
+  ])("accepts the log level %s", async (name, count) => {
+    const lines: string[] = [];
+    const log = new EtcdLog((await settingsOf(`--log-level=${name}`)).given, {
+      out: () => {},
+      error: (line) => lines.push(line),
+    });
+    for (const level of ["debug", "info", "warn", "fatal"] as const) log.write(level, "text");
+    expect(lines).toHaveLength(count);
+  });
+
+  it("treats etcd's default --initial-cluster as unset", async () => {
+    const { given, peer } = await settingsOf("--initial-cluster=default=http://localhost:2380 --listen-peer-urls=http://a:1");
+    expect(initialCluster(given, "a", peer).members).toEqual([{ name: "a", address: "a:1" }]);
+  });
+
+  it.each([
     ["--listen-client-url=x", 2, "flag provided but not defined: -listen-client-url; did you mean --listen-client-urls?"],
     ["--name", 2, "flag needs an argument: -name"],
     ["--snapshot-count=1k", 2, '--snapshot-count is "1k": it must be an integer'],
@@ -103,7 +138,7 @@ describe("the command line", () => {
     ["--listen-metrics-urls=http://localhost:2379", 1, "give them different ports"],
     ["--heartbeat-interval=500", 1, "at least 5 times --heartbeat-interval"],
     ["--max-request-bytes=-1", 1, "--max-request-bytes is -1: it must be at least 1"],
-    ["--auth-token=jwt,sign-method=RS256,key=k", 1, "write it as simple, or as jwt"],
+    ["--auth-token=jwt,sign-method=RS256,key", 1, "write it as simple, or as jwt"],
     ["--cipher-suites=TLS_RSA_WITH_ROT13", 1, 'unknown suite "TLS_RSA_WITH_ROT13"'],
     ["--tls-min-version=TLS1.1", 1, "it must be TLS1.2 or TLS1.3"],
     ["--enable-grpc-gateway=false --host-whitelist=a", 1, "enforced only together with"],
@@ -174,7 +209,7 @@ describe("the environment", () => {
 
   it("rejects a variable that a flag shadows, and names the variable in errors", async () => {
     await expect(settingsOf("--name=a", { ETCD_NAME: "a" })).rejects.toThrow("ETCD_NAME is shadowed by --name");
-    await expect(settingsOf("", { ETCD_BCRYPT_COST: "99" })).rejects.toThrow("ETCD_BCRYPT_COST is 99");
+    await expect(settingsOf("", { ETCD_ELECTION_TIMEOUT: "99999" })).rejects.toThrow("ETCD_ELECTION_TIMEOUT is 99999");
   });
 });
 

@@ -8,6 +8,7 @@ import { join } from "node:path";
 import { askClusterId } from "@quorate/raft";
 import { type Certificate, CertificateFolder, freePorts, hasOpenssl, Processes } from "@quorate/test-support";
 import { afterAll, afterEach, beforeEach, describe, expect, it, onTestFinished } from "vitest";
+import { dualStackAddress, dualStackListeners } from "../../../src/cli/etcd/dual-stack.js";
 import { ensureSelfSigned, selfSignedFiles } from "../../../src/cli/etcd/self-signed.js";
 import { openServer } from "../../../src/server/index.js";
 import { flags, get, put } from "./members.js";
@@ -65,6 +66,36 @@ describe("listeners", () => {
     const results = await Promise.all(requests.map((request) => health({ port: otherPort, ...request })));
     expect(results.map((result) => result.slice(0, 3))).toEqual(["200", "200", "404"]);
     await expect(get({ port: otherPort }, "k")).rejects.toThrow();
+  });
+
+  it("responds to OPTIONS for any path, and to HEAD for the monitoring routes", async () => {
+    await open({ "listen-client-urls": `http://127.0.0.1:${port}` });
+    for (const path of ["/", "*", "/health"]) expect(await health({ port, method: "OPTIONS", path })).toBe("200 ");
+    for (const path of ["/metrics", "/readyz"]) expect(await health({ port, method: "HEAD", path })).toBe("200 ");
+    expect(await health({ port, method: "HEAD", path: "/v3/kv/put" })).toBe("405 ");
+  });
+
+  it.skipIf(!hasOpenssl)("serves concurrent TLS clients on a Unix socket, each according to its own certificate", async () => {
+    const certificates = new CertificateFolder();
+    onTestFinished(() => certificates.remove());
+    const { certFile, keyFile, trustedCaFile } = certificates.authority("ca").issue("member");
+    const socketPath = join(folder, "socket");
+    const files = { "cert-file": certFile, "key-file": keyFile, "trusted-ca-file": trustedCaFile };
+    await open({ "listen-client-urls": `unixs://${socketPath}`, ...files });
+    const identity = { cert: readFileSync(certFile), key: readFileSync(keyFile) };
+    const expected = Array.from({ length: 20 }, (_, place) => (place % 2 === 0 ? "200" : "403"));
+    const results = expected.map((status) =>
+      health({ socketPath, ca: readFileSync(trustedCaFile), ...(status === "200" && identity) }, httpsRequest),
+    );
+    expect((await Promise.all(results)).map((result) => result.slice(0, 3))).toEqual(expected);
+  });
+
+  it("accepts IPv6 on 0.0.0.0, unless an IPv6 address has the same port", async () => {
+    const urls = "http://0.0.0.0:1,http://0.0.0.0:2,http://[::1]:2,http://127.0.0.1:3";
+    const { extras } = await settingsOf(flags({ "listen-client-urls": urls, "advertise-client-urls": "http://a:1" }));
+    const hosts = ["::", "0.0.0.0", "::1", "127.0.0.1"];
+    expect(dualStackListeners(extras.listeners)).toMatchObject(hosts.map((host) => ({ address: { host } })));
+    expect(["0.0.0.0:1", "10.0.0.0:1"].map(dualStackAddress)).toEqual(["[::]:1", "10.0.0.0:1"]);
   });
 
   it("releases the other addresses and keeps the file if a socket's path is taken", async () => {

@@ -82,7 +82,7 @@ describe("by default", () => {
     ["another port of localhost", "POST", { origin: "http://127.0.0.1:8080" }, 403],
     ["a page that has rebound its name", "POST", { origin: "http://page.test:2379", host: "page.test:2379" }, 403],
     ["a browser that hides the origin", "POST", { "sec-fetch-site": "cross-site" }, 403],
-    ["a preflight", "OPTIONS", { origin: PAGE, "access-control-request-method": "POST" }, 405],
+    ["a preflight", "OPTIONS", { origin: PAGE, "access-control-request-method": "POST" }, 200],
     ["a link", "GET", { "x-http-method-override": "POST" }, 405],
     ["a WebSocket", "GET", { origin: PAGE, connection: "Upgrade", upgrade: "websocket", "sec-websocket-version": "13" }, 405],
   ])("%s reaches no method", async (_name, method, headers, expected) => {
