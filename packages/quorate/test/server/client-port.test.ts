@@ -88,7 +88,7 @@ test.each([
 test("warns if the name to listen on resolves to loopback", async () => {
   const real = dns.lookup as (...all: unknown[]) => void;
   const fake = (_name: string, ...rest: unknown[]): void => real("127.0.0.1", ...rest);
-  const lookup = vi.spyOn(dns, "lookup").mockImplementation(fake as typeof dns.lookup);
+  const lookup = vi.spyOn(dns, "lookup").mockImplementation(fake);
   onTestFinished(() => lookup.mockRestore());
   const warnings: string[] = [];
   const grpc = new GrpcServer({ routes: new Map() });

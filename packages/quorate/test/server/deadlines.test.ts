@@ -94,11 +94,14 @@ test("a key that outlasts the downtime expires at its deadline", async () => {
   expect(Date.now()).toBeLessThan(deadline + 8000);
 });
 
-test("time during which the machine was suspended counts", async () => {
+test.each([
+  ["get", undefined],
+  ["delete", false],
+] as const)("the first %s after the machine was suspended does not see an overdue key", async (method, expected) => {
   const { store } = await startCluster(1);
   await store().put("code", "481516", { ttlMs: HOUR_MS });
   moveWallClock(2 * HOUR_MS);
-  expect(await Promise.all([store().get("code"), store().delete("code")])).toEqual([undefined, false]);
+  expect(await store()[method]("code")).toBe(expected);
 });
 
 test("a clock that was set back does not extend a TTL", async () => {

@@ -20,7 +20,7 @@ vi.mock("node:dns/promises", () => ({
 beforeEach(() => {
   const real = dns.lookup as (...all: unknown[]) => void;
   const fake = (name: string, ...rest: unknown[]): void => real(name.endsWith(".test") ? "127.0.0.1" : name, ...rest);
-  vi.spyOn(dns, "lookup").mockImplementation(fake as typeof dns.lookup);
+  vi.spyOn(dns, "lookup").mockImplementation(fake);
 });
 afterEach(() => vi.restoreAllMocks());
 
@@ -37,26 +37,30 @@ async function acceptsExternally(port: number | null): Promise<boolean> {
   return result.status === "fulfilled";
 }
 
-const onLinux = test.runIf(process.platform === "linux");
+/** Other systems have only 127.0.0.1. */
+const isLinux = process.platform === "linux";
 
-onLinux.each(["member", "discovered address"])("a remote %s makes it listen on the external address too", async (kind) => {
-  const [a, b] = await Promise.all([start("a", "own.test"), start("b", "127.0.0.1")]);
-  const { port } = a.transport;
-  const address = `remote.test:${b.transport.port}`;
-  expect(await acceptsExternally(port)).toBe(false);
-  if (kind === "member") a.transport.setPeers([{ name: "b", address }]);
-  else a.transport.probe(address, new Uint8Array(), () => undefined);
-  await a.until("a warning", () => a.warnings.length > 0);
-  expect(a.warnings).toEqual([
-    expect.stringMatching(/^own\.test resolves to the loopback address .* also listens on 127\.0\.0\.9/),
-  ]);
-  b.transport.setPeers([{ name: "a", address: `${EXTERNAL}:${port}` }]);
-  await b.connected("a");
-  await a.close();
-  expect(await acceptsExternally(port)).toBe(false);
-});
+test.runIf(isLinux).each(["member", "discovered address"])(
+  "a remote %s makes it listen on the external address too",
+  async (kind) => {
+    const [a, b] = await Promise.all([start("a", "own.test"), start("b", "127.0.0.1")]);
+    const { port } = a.transport;
+    const address = `remote.test:${b.transport.port}`;
+    expect(await acceptsExternally(port)).toBe(false);
+    if (kind === "member") a.transport.setPeers([{ name: "b", address }]);
+    else a.transport.probe(address, new Uint8Array(), () => undefined);
+    await a.until("a warning", () => a.warnings.length > 0);
+    expect(a.warnings).toEqual([
+      expect.stringMatching(/^own\.test resolves to the loopback address .* also listens on 127\.0\.0\.9/),
+    ]);
+    b.transport.setPeers([{ name: "a", address: `${EXTERNAL}:${port}` }]);
+    await b.connected("a");
+    await a.close();
+    expect(await acceptsExternally(port)).toBe(false);
+  },
+);
 
-onLinux.each([
+test.runIf(isLinux).each([
   ["its peers are on loopback too", "own.test", "alias.test"],
   ["it was told to listen on loopback", "127.0.0.1", "remote.test"],
 ])("it stays on loopback if %s", async (_why, host, peerHost) => {

@@ -43,7 +43,8 @@ function outcomeOf<M extends DescMethod>(
     },
     backup: () => [bytes("all the data")],
   };
-  const backend = { node, clusterId: 1n, memberId: 2n, term: 3, origin: () => ({ clusterId: 1n, memberId: 2n, raftTerm: 3 }) };
+  const origin = () => ({ clusterId: 1n, memberId: 2n, raftTerm: 3 });
+  const backend = { node, clusterId: 1n, memberId: 2n, term: 3, origin, leases: { deadlines: { barrier: () => null } } };
   const { pipeline, authority } = createServices({
     backend: () => backend as unknown as Backend,
     leader: { hasLeader: true, onLost: () => undefined },
