@@ -112,7 +112,7 @@ test("a copy of a member is told to stop over TCP and cannot restart, and the me
   await vi.waitFor(() => expect(twin.status().failure).toMatch(`c is already running at ${c}`), PATIENCE);
   await twin.close();
   await nodes[2]?.close();
-  await expect(open(data, "c", [a, b, elsewhere])).rejects.toThrow(/must not be started \(it is a copy/);
+  await expect(open(data, "c", [a, b, elsewhere])).rejects.toThrow(/must not be started \(copy: /);
 
   const moved = await open(join(folder, "c"), "c", [a, b, elsewhere]);
   expect(await moved.read(({ count }) => count, { timeoutMs: 20_000 })).toBe(1);

@@ -75,7 +75,7 @@ test.each([
   const copies = names.map((name) => world.startElsewhere(name, founders(hasOwnAddress ? names : [])));
   world.nodes.run(20_000);
   for (const [place, { host, disk }] of copies.entries()) {
-    expect(host.failure).toMatch(`it is a copy of another member's data directory: ${names[place]} is already running at`);
+    expect(host.failure).toMatch(`(${names[place]} is already running at`);
     expect(disk.paths).toContain("do-not-start");
   }
   const disturbances = ["leaderChanged", "peerDisconnected", "configurationChanged"];

@@ -32,10 +32,10 @@ export function* writeBlock(disk: Disk, reason: string): Task<void> {
  * stale copy from taking the original's place during a later restart or partition.
  */
 export function blockCopy(disk: Disk, evidence: string, done: (reason: string) => void): void {
-  const reason = `it is a copy of another member's data directory: ${evidence}. Empty it to join as a new member, or run \`quorate recover\` on it to fork the cluster (docs/guides/disaster.md)`;
+  const reason = `another process has the same identity (${evidence}). Empty this directory to join as a new member, or run \`quorate recover\` on it to fork the cluster (docs/guides/data-directories.md)`;
   runTask(
-    () => writeBlock(disk, reason),
-    () => done(`${disk.location} must not be used, because ${reason}`),
+    () => writeBlock(disk, `copy: ${reason}`),
+    () => done(`${disk.location} is a copy of a member's data directory: ${reason}`),
   );
 }
 

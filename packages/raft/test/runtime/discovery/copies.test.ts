@@ -49,7 +49,7 @@ describe("cloned volumes", () => {
     for (const pod of pods) replicas.fleet.kill(pod);
     start(clones);
     replicas.wait(1);
-    expect(clones[0]?.failure).toMatch(/must not be started \(it is a copy .*quorate recover/);
+    expect(clones[0]?.failure).toMatch(/must not be started \(copy: .*quorate recover/);
   });
 
   test.each([1, 2, 3])("of %i members have no effect if they appear while the cluster is partitioned", (count) => {
@@ -117,7 +117,7 @@ describe("a copy in the same deployment", () => {
     expect(reasonOf(twin)).toMatch(`discovery still lists this replica's previous address ${original.address}`);
     heal();
     expectUnaffected();
-    expect(twin.failure).toMatch("it is a copy");
+    expect(twin.failure).toMatch("is a copy of");
   });
 
   test("does not take over while the original restarts", () => {
@@ -129,7 +129,7 @@ describe("a copy in the same deployment", () => {
     replicas.wait(3);
     start([original]);
     expectUnaffected();
-    expect(twin.failure).toMatch("it is a copy");
+    expect(twin.failure).toMatch("is a copy of");
   });
 
   test("is refused if the original has moved since, and is partitioned, even when the copy shuts down", () => {
@@ -154,7 +154,7 @@ describe("a copy in the same deployment", () => {
     const twin = copy(pods[0]);
     start([twin]);
     expectUnaffected();
-    expect(twin).toMatchObject({ raft: null, failure: expect.stringContaining("it is a copy") });
+    expect(twin).toMatchObject({ raft: null, failure: expect.stringContaining("is a copy of") });
     expect(alarmsOf(pods[0])).toEqual([]);
   });
 

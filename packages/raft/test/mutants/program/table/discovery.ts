@@ -176,7 +176,7 @@ const BUGS: readonly Bug[] = [
     "if (!neighbors.silent.includes(previous)) return null;",
     'if (neighbors.outcomeAt(previous) !== "refused") return null;',
   ],
-  ["DS26", "a known copy can restart", "../process/block", "() => writeBlock(disk, reason),", "() => readBlock(disk),"],
+  ["DS26", "a known copy can restart", "../process/block", "() => writeBlock(disk, `copy: ${reason}`),", "() => readBlock(disk),"],
   ["DS27", "a copy's shutdown demotes its original", "member", "if (from.isLeaving && isInPlace) {", "if (from.isLeaving) {"],
   [
     "DS28",
