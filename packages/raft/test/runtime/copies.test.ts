@@ -13,11 +13,14 @@ function founders(moved: readonly string[]): Founder[] {
 }
 
 class World {
-  readonly nodes = new VirtualNodes(NAMES, { snapshotLogEntries: 5, trailingEntries: 0 });
-  readonly leader = this.nodes.lead();
-  readonly followers = NAMES.filter((name) => name !== this.leader) as [string, string];
+  readonly nodes: VirtualNodes;
+  readonly leader: string;
+  readonly followers: [string, string];
 
-  constructor() {
+  constructor(names = NAMES) {
+    this.nodes = new VirtualNodes(names, { snapshotLogEntries: 5, trailingEntries: 0 });
+    this.leader = this.nodes.lead();
+    this.followers = names.filter((name) => name !== this.leader) as [string, string];
     // A snapshot records the addresses, which until then come only from the options.
     for (let count = 0; count < 10; count += 1) this.write();
   }
@@ -107,6 +110,39 @@ test("a quorum accepts a move from a silent address, but only after five electio
   expect(world.addressOf(mover)).toBe(`${mover}:7000`);
   world.nodes.run(2500);
   expect(world.addressOf(mover)).toBe(`${mover}2:7000`);
+});
+
+test("a follower that has missed a move does not stop the moved member when the old machine boots again", () => {
+  const world = new World();
+  const [mover, stale] = world.followers;
+  for (const name of world.followers) world.nodes.kill(name);
+  const { host } = world.startElsewhere(mover, founders([mover]));
+  world.nodes.run(5000);
+  const { network } = world.nodes;
+  // The two that return can connect, but cannot hold an election, and hear nothing from the leader.
+  for (const name of world.followers) network.slow(`${name}:7000`, `${name === mover ? stale : mover}:7000`, 60_000_000);
+  const heals = [mover, stale].map((name) => network.refuse(`${name}:7000`, `${world.leader}:7000`));
+  heals.push(network.refuse(`${world.leader}:7000`, `${stale}:7000`), network.refuse(`${stale}:7000`, `${mover}2:7000`));
+  const dial = network.refuse(`${mover}2:7000`, `${stale}:7000`);
+  for (const name of world.followers) world.nodes.start(name);
+  world.nodes.run(300);
+  dial();
+  world.nodes.run(3000);
+  for (const heal of heals) heal();
+  world.nodes.run(10_000);
+  expect(host.failure).toBeNull();
+  expect(world.nodes.node(mover).host.failure).toMatch("is a copy of");
+  expect(world.nodes.node(stale).host.status().members).toMatchObject(founders([mover]));
+});
+
+test("one of two voters can move from a silent address", () => {
+  const world = new World(["a", "b"]);
+  const [mover] = world.followers;
+  world.nodes.kill(mover);
+  world.partition([mover], [...NAMES, `${mover}2`]);
+  const { host } = world.startElsewhere(mover, founders([mover]).slice(0, 2));
+  world.nodes.until("a leader", () => host.leader() !== null);
+  expect(host.failure).toBeNull();
 });
 
 test("all members can move although their old addresses are silent", () => {

@@ -200,7 +200,7 @@ export class Member {
     if (recorded === undefined) return !whereabouts.lists(address) && neighbors.reports.get(address)?.leader !== null;
     const reachedAt = group.hostProcess.peers.reachedAt(id);
     if (reachedAt !== null) return reachedAt !== address;
-    return whereabouts.objectionToMove(id, recorded, address, false) !== null;
+    return whereabouts.objectionToMove(id, recorded, address) !== null;
   }
 
   // ---- Leaving ----
@@ -237,7 +237,9 @@ export class Member {
     }
     const missing = this.#missingVoters.map(({ name, address }) => `${name} at ${address}`);
     if (missing.length === 0) return group.obstacle ?? "no leader is known";
-    const advice = this.needsRecovery ? RECOVERY_ADVICE : "Check that they are running with their data, and can be reached";
+    const advice = this.needsRecovery
+      ? RECOVERY_ADVICE
+      : (group.obstacle ?? "Check that they are running with their data, and can be reached");
     return `no leader: waiting for the voters ${missing.join(", ")}. ${advice}`;
   }
 

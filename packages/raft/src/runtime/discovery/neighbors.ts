@@ -2,10 +2,10 @@
  * What a replica currently knows about the others: the latest discovery result, and the latest response from each address.
  * Nothing here is durable or authoritative. Discovery only says where to look.
  */
-import type { Micros } from "../../core/types.js";
+import type { MemberId, Micros } from "../../core/types.js";
 import { type Clock, ProbeRefused, type Transport } from "../ports.js";
 import type { BootstrapStep, StepResult } from "./bootstrap.js";
-import { type ProbeResponse, type Report, requestCodec, responseCodec } from "./probe.js";
+import { idOf, type ProbeResponse, type Report, requestCodec, responseCodec } from "./probe.js";
 
 /** The maximum number of discovered addresses, and of further addresses that other replicas have mentioned. */
 export const MAX_ADDRESSES = 256;
@@ -21,6 +21,9 @@ const SWEEP_PROBES_PER_TIMEOUT = 4;
 const MAX_SWEEP_PROBES_IN_FLIGHT = 4;
 /** A slow probe suggests overload, so the next probe of that address is delayed by this many times its duration. */
 const BACKOFF_FACTOR = 3;
+
+/** An address must refuse connections for this many election timeouts to count as vacated, because a restart takes time too. */
+const RESTART_TIMEOUTS = 5;
 
 export type Lookup = (done: (error: Error | null, addresses: readonly string[] | null) => void) => void;
 
@@ -39,12 +42,14 @@ interface Outcome {
   readonly at: Micros;
   readonly took: Micros;
   readonly result: Report | Failure;
+  /** When the current series of refusals began. Null unless the connection was refused. */
+  readonly refusedSince: Micros | null;
 }
 
 interface Failure {
   readonly failure: string;
-  /** `refused`: nothing listens there. `foreign`: the replica there has another `clusterToken`. */
-  readonly kind: "refused" | "foreign" | "other";
+  /** `foreign` if the replica there has another `clusterToken`. */
+  readonly kind: "foreign" | "other";
 }
 
 const NO_STEP: BootstrapStep = { prepare: null, accept: null };
@@ -118,6 +123,24 @@ export class Neighbors {
     return this.discovered.filter((address) => !reports.has(address) && this.outcomeAt(address) !== "foreign");
   }
 
+  /**
+   * Returns a discovered address at which a member may still be running although it claims to have moved, or null if there is
+   * none. Silence proves nothing, because the member may be partitioned.
+   */
+  unvacated(id: MemberId, from: string, to: string): string | null {
+    const { discovered } = this;
+    // If discovery lists replicas under other names than they announce, any listed address can be the old one.
+    const suspects = discovered.includes(from) ? [from] : discovered.includes(to) ? [] : discovered;
+    const isVacated = (address: string): boolean => {
+      const { result, at = 0, refusedSince = null } = this.#outcomes.get(address) ?? {};
+      if (refusedSince !== null) return at - refusedSince >= RESTART_TIMEOUTS * this.#parts.electionMicros;
+      if (result === undefined) return false;
+      return "failure" in result ? result.kind === "foreign" : idOf(result) !== id || result.address === to;
+    };
+    this.#expire();
+    return suspects.find((address) => !isVacated(address)) ?? null;
+  }
+
   mention(address: string): void {
     if (this.#mentioned.has(address) || this.#mentioned.size < MAX_ADDRESSES)
       this.#mentioned.set(address, this.#parts.clock.now());
@@ -156,7 +179,9 @@ export class Neighbors {
     probe(address, requestCodec.encode({ from, ...step }), (error, bytes) => {
       const response = bytes === null ? null : responseCodec.decode(bytes);
       const result = resultOf(error, response, from);
-      this.#outcomes.set(address, { at: clock.now(), took: clock.now() - sentAt, result });
+      const at = clock.now();
+      const refusedSince = error instanceof ProbeRefused ? (this.#outcomes.get(address)?.refusedSince ?? at) : null;
+      this.#outcomes.set(address, { at, took: at - sentAt, result, refusedSince });
       if ("failure" in result) {
         done(result.kind === "foreign" ? "foreign" : null);
       } else {
@@ -183,7 +208,7 @@ export class Neighbors {
 }
 
 function resultOf(error: Error | null, response: ProbeResponse | null, own: Report): Report | Failure {
-  if (error !== null) return { failure: error.message, kind: error instanceof ProbeRefused ? "refused" : "other" };
+  if (error !== null) return { failure: error.message, kind: "other" };
   if (response === null) return { failure: "its response is malformed", kind: "other" };
   const { settings, details } = response.from;
   if (settings === own.settings) return response.from;

@@ -3,13 +3,9 @@
  * part in its cluster until it has looked for its original, at the previous address and at every discovered one. The other members
  * check it too (whereabouts.ts), but only this check keeps a set of copies from electing a leader among themselves.
  */
-import type { Micros } from "../../core/types.js";
 import { listOf } from "./applicant.js";
 import { Neighbors, type NeighborsParts } from "./neighbors.js";
 import { idOf, type Report } from "./probe.js";
-
-/** A listed address must refuse connections for this many election timeouts, in case the original is only restarting. */
-const RESTART_TIMEOUTS = 5;
 
 export type RelocationVerdict =
   | { readonly kind: "moved" }
@@ -19,14 +15,12 @@ export type RelocationVerdict =
 export class Relocation {
   readonly #parts: NeighborsParts;
   readonly #previous: string;
-  readonly #startedAt: Micros;
   /** Not shared with the member, which must not follow what a replica of another deployment says at the previous address. */
   readonly #neighbors: Neighbors;
 
   constructor(previous: string, parts: NeighborsParts) {
     this.#parts = parts;
     this.#previous = previous;
-    this.#startedAt = parts.clock.now();
     this.#neighbors = new Neighbors(parts);
   }
 
@@ -39,24 +33,23 @@ export class Relocation {
 
     const own = this.#parts.ownReport();
     const twins = [...neighbors.reports.values()].filter((report) => isTwin(report, own));
-    const original = twins.find(({ details }) => details?.isRelocating !== true);
+    // Any other twin may be a copy that the cluster refuses, and then this replica is the original.
+    const original = twins.find((twin) => twin.leader !== null || twin === neighbors.reports.get(this.#previous));
     if (original !== undefined) return { kind: "copy", evidence: `${original.name} is already running at ${original.address}` };
-    const reason = twins.length > 0 ? undecidable(twins) : this.#obstacle();
+    const reason = twins.length > 0 ? undecidable(twins) : this.#obstacle(own);
     return reason === null ? { kind: "moved" } : { kind: "waiting", reason };
   }
 
-  #obstacle(): string | null {
+  #obstacle(own: Report): string | null {
     const neighbors = this.#neighbors;
-    const { clock, electionMicros } = this.#parts;
     const previous = this.#previous;
     const { discovered, lookupFailure } = neighbors;
     if (lookupFailure !== null) return `discovery failed: ${lookupFailure}`;
     if ([previous, ...discovered].some((address) => neighbors.outcomeAt(address) === null))
       return `checking that this replica has moved from ${previous}, and is not a copy`;
-    if (!neighbors.silent.includes(previous)) return null;
-    const hasWaited = clock.now() - this.#startedAt >= RESTART_TIMEOUTS * electionMicros;
-    if (hasWaited && neighbors.outcomeAt(previous) === "refused") return null;
-    return `discovery still lists this replica's previous address ${previous} (${neighbors.failureAt(previous)}), so its data directory may be a copy. If the replica has moved, remove that address from discovery`;
+    const unvacated = neighbors.unvacated(idOf(own), previous, own.address);
+    if (unvacated === null) return null;
+    return `discovery still lists ${unvacated} (${neighbors.failureAt(unvacated)}), where the original of this data directory may be running. If the replica has moved, remove that address from discovery`;
   }
 }
 
@@ -66,5 +59,5 @@ export function isTwin(report: Report, own: Report): boolean {
 }
 
 function undecidable(twins: readonly Report[]): string {
-  return `${listOf(twins)} has started on a copy of the same data directory. Keep the replica that has the original, and empty the directories of the others`;
+  return `${listOf(twins)} runs on a copy of the same data directory. Keep the replica that has the original, and empty the directories of the others`;
 }

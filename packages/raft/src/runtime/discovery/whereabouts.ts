@@ -1,13 +1,12 @@
 /**
  * Uses this replica's own discovery to tell a move from a copy. A member has moved only if discovery lists its new address, and
- * its old address is known to be vacated. Silence at an address that is still listed proves nothing, because the member may be
- * partitioned. Stale discovery therefore delays a move, but does not affect members that stay where they are.
+ * its old address is known to be vacated. Stale discovery therefore delays a move, but does not affect members
+ * that stay where they are.
  */
 import type { MemberId, Micros } from "../../core/types.js";
 import type { Clock } from "../ports.js";
 import type { Whereabouts } from "../process/vetting.js";
 import type { Neighbors } from "./neighbors.js";
-import { idOf } from "./probe.js";
 
 /**
  * A follower makes no lookups while all is well, and the addresses in its latest result may have been reassigned since. The result
@@ -27,15 +26,12 @@ export class DiscoveredWhereabouts implements Whereabouts {
     this.#electionMicros = electionMicros;
   }
 
-  objectionToMove(id: MemberId, from: string, to: string, isVacant: boolean): string | null {
-    const neighbors = this.#neighbors;
+  objectionToMove(id: MemberId, from: string, to: string): string | null {
     if (!this.lists(to)) return this.#unlisted(to);
-    if (isVacant || !neighbors.discovered.includes(from)) return null;
-    neighbors.refresh(from, this.#electionMicros / 2);
-    const occupant = neighbors.reports.get(from);
-    const outcome = neighbors.outcomeAt(from);
-    const isVacated = occupant === undefined ? outcome === "refused" || outcome === "foreign" : idOf(occupant) !== id;
-    return isVacated ? null : `discovery still lists the member's address ${from}`;
+    const unvacated = this.#neighbors.unvacated(id, from, to);
+    if (unvacated === null) return null;
+    this.#refresh();
+    return `discovery still lists ${unvacated}, where the member may be running`;
   }
 
   objectionToStranger(address: string): string | null {
@@ -56,13 +52,16 @@ export class DiscoveredWhereabouts implements Whereabouts {
     return this.#clock.now() - this.#neighbors.discoveredAt <= maxAge;
   }
 
-  /** Returns the reason, and refreshes the evidence for the next attempt. */
   #unlisted(address: string): string {
+    this.#refresh();
+    const { lookupFailure } = this.#neighbors;
+    return lookupFailure === null ? `discovery does not list ${address}` : `discovery failed: ${lookupFailure}`;
+  }
+
+  /** Gathers new evidence for the caller's next attempt. */
+  #refresh(): void {
     const neighbors = this.#neighbors;
     neighbors.lookUp(this.#electionMicros / 2);
     neighbors.sweep(neighbors.discovered);
-    return neighbors.lookupFailure === null
-      ? `discovery does not list ${address}`
-      : `discovery failed: ${neighbors.lookupFailure}`;
   }
 }

@@ -26,8 +26,7 @@ const MAX_INQUIRIES = 256;
 
 /** What discovery says about a caller. Each method returns null if the caller is plausible, and otherwise the reason. */
 export interface Whereabouts {
-  /** `isVacant` is true if the member is known not to run at `from`. */
-  objectionToMove(id: MemberId, from: string, to: string, isVacant: boolean): string | null;
+  objectionToMove(id: MemberId, from: string, to: string): string | null;
   /** For a caller that is missing from this node's configuration, which may be out of date. */
   objectionToStranger(address: string): string | null;
 }
@@ -63,9 +62,11 @@ export class Vetting {
     const id = memberOf(hello);
     if (peers.helloOf(id)?.processId === processId) return null;
 
-    const recorded = this.#recordedAddress(raft, id);
-    const isInPlace = recorded !== null && (recorded === address || recorded === dialledAt);
-    const isKnownCopy = this.#inquiries.get(processId)?.finding === "original";
+    const recorded = raft.reachable.find((member) => member.id === id)?.address ?? null;
+    const isInPlace = recorded !== null && (recorded === address || recorded === dialledAt || this.#isStandIn(recorded));
+    // The log overrules an earlier finding, which may have been based on an outdated address.
+    const earlier = this.#inquiries.get(processId);
+    const isKnownCopy = earlier?.finding === "original" && (!isInPlace || earlier.home === recorded);
     if (isInPlace && !peers.reaches(id) && !isKnownCopy) return null;
 
     const inquiry = this.#inquiryInto(processId);
@@ -75,15 +76,16 @@ export class Vetting {
       this.#ask(inquiry, home, hello);
     }
     if (inquiry.finding === "caller") return null;
-    if (inquiry.finding === "original") return { kind: "copy", reason: `${hello.name} is already running at ${inquiry.home}` };
-    return this.#doubt(inquiry, this.#objectionToMove(raft, id, address, inquiry));
+    if (inquiry.finding !== "original") return this.#doubt(inquiry, this.#objectionToMove(raft, id, address, inquiry));
+    // A follower with an old log can mistake the two for each other, so only a leader or the original's follower stops the copy.
+    const isCertain = raft.role === "leader" || (raft.leaderId === id && peers.reachedAt(id) === inquiry.home);
+    return { kind: isCertain ? "copy" : "refuse", reason: `${hello.name} is already running at ${inquiry.home}` };
   }
 
-  #recordedAddress(raft: Raft, id: MemberId): string | null {
-    const { address: own, discovered } = this.#host.options;
-    const recorded = raft.reachable.find((member) => member.id === id)?.address ?? null;
-    // In a static cluster that was converted to discovery, this node's address stands in for those that it does not know.
-    return discovered?.founding === null && recorded === own ? null : recorded;
+  /** In a static cluster that was converted to discovery, this node's address stands in for those that it does not know. */
+  #isStandIn(recorded: string): boolean {
+    const { address, discovered } = this.#host.options;
+    return discovered?.founding === null && recorded === address;
   }
 
   #inquiryInto(processId: bigint): Inquiry {
@@ -127,15 +129,15 @@ export class Vetting {
       return `the member is still connected at ${home}`;
     }
     if (address === home) return null;
-    if (this.whereabouts !== null) return this.whereabouts.objectionToMove(id, home, address, finding === "vacant");
+    if (this.whereabouts !== null) return this.whereabouts.objectionToMove(id, home, address);
 
     if (finding === "vacant" || options.cluster.some((founder) => founder.address === address)) return null;
     // When all members move, the old addresses are all silent.
     const own = raft.configuration.members.find((member) => member.id === raft.id)?.address ?? options.address;
     if (own !== options.address && !isEveryAddress(options.address)) return null;
-    // Only a quorum may give up on a silent member. A node without one may be the partitioned side itself.
-    const hasQuorum = quorumValue(raft.configuration, (voter) => (voter === raft.id || peers.reaches(voter) ? 1 : 0)) === 1;
-    if (hasQuorum && this.#isOverdue(inquiry)) return null;
+    // If the unreachable voters form a quorum, they may be running the cluster while this node is the partitioned one.
+    const mayBeCutOff = quorumValue(raft.configuration, (voter) => (voter === raft.id || peers.reaches(voter) ? 0 : 1)) === 1;
+    if (!mayBeCutOff && this.#isOverdue(inquiry)) return null;
     return `the member's address ${home} does not respond. If it has moved, restart ${options.id} with ${address} in its cluster option (--cluster)`;
   }
 

@@ -1,6 +1,10 @@
 /** A self-managing cluster must tell a replica that has moved from one that runs on a copy of a data directory. */
 import { describe, expect, test } from "vitest";
+import { checkNodeOptions, NodeHost } from "../../../src/runtime/index.js";
 import type { Pod } from "../../../src/sim/deployment/fleet.js";
+import { Ledger } from "../../../src/sim/deployment/ledger.js";
+import { SeededRandom } from "../../../src/sim/random.js";
+import { VirtualClock } from "../../../src/sim/virtual-clock.js";
 import { alarmsOf, expectReady, Replicas, reasonOf } from "./replicas.js";
 
 const addressesOf = (pods: readonly Pod[]) => pods.map(({ address }) => address);
@@ -114,7 +118,7 @@ describe("a copy in the same deployment", () => {
     const heal = replicas.partition([original], [twin, ...pods.filter((pod) => pod !== original)]);
     start([twin]);
     replicas.wait(30);
-    expect(reasonOf(twin)).toMatch(`discovery still lists this replica's previous address ${original.address}`);
+    expect(reasonOf(twin)).toMatch(`discovery still lists ${original.address}`);
     heal();
     expectUnaffected();
     expect(twin.failure).toMatch("is a copy of");
@@ -132,6 +136,62 @@ describe("a copy in the same deployment", () => {
     expect(twin.failure).toMatch("is a copy of");
   });
 
+  test("does not take over when a partition ends with a reboot of the original", () => {
+    const { replicas, pods, copy, start, expectUnaffected } = cluster();
+    const original = replicas.follower;
+    const twin = copy(original);
+    const heal = replicas.partition([original], [twin, ...pods.filter((pod) => pod !== original)]);
+    start([twin]);
+    replicas.wait(20);
+    replicas.fleet.kill(original);
+    heal();
+    replicas.wait(3);
+    start([original]);
+    expectUnaffected();
+  });
+
+  test("waits for a partitioned original that discovery lists under another name", () => {
+    const replicas = new Replicas();
+    const lookup = replicas.listAliases();
+    const pods = [1, 2, 3].map(() => replicas.fleet.create());
+    for (const pod of pods) replicas.startWithAddress(pod);
+    replicas.untilReady();
+    const original = replicas.follower;
+    const twin = replicas.fleet.createCopy(original, lookup);
+    const heal = replicas.partition([original], [twin, ...pods.filter((pod) => pod !== original)]);
+    replicas.startWithAddress(twin);
+    replicas.wait(20);
+    expect(reasonOf(twin)).toMatch(`discovery still lists ip-${original.address}`);
+    heal();
+    replicas.wait(10);
+    expect(twin.failure).toMatch("is a copy of");
+
+    replicas.fleet.delete(twin);
+    replicas.fleet.kill(original);
+    original.address = replicas.fleet.newAddress();
+    replicas.startWithAddress(original);
+    replicas.untilReady();
+  });
+
+  test("that the cluster refuses cannot make the original stop", () => {
+    const { replicas, pods, copy, start } = cluster();
+    const original = replicas.follower;
+    const twin = copy(original);
+    replicas.move(original);
+    replicas.untilReady();
+    const silent = { ...original };
+    replicas.partition([silent], [twin, ...pods.filter((pod) => pod !== original)]);
+    start([twin]);
+    replicas.wait(20);
+    replicas.lookup = () => addressesOf([...pods, twin, silent]);
+    replicas.move(original);
+    replicas.wait(15);
+    expect(reasonOf(original)).toMatch(`${twin.address} runs on a copy of the same data directory`);
+    replicas.fleet.delete(twin);
+    replicas.lookup = null;
+    replicas.untilReady();
+  });
+
   test("is refused if the original has moved since, and is partitioned, even when the copy shuts down", () => {
     const { replicas, pods, copy, start, expectUnaffected } = cluster();
     const original = replicas.follower;
@@ -141,7 +201,7 @@ describe("a copy in the same deployment", () => {
     const heal = replicas.partition([original], [twin, ...pods.filter((pod) => pod !== original)]);
     start([twin]);
     replicas.wait(20);
-    expect(reasonOf(twin)).toMatch(`discovery still lists the member's address ${original.address}`);
+    expect(reasonOf(twin)).toMatch(`discovery still lists ${original.address}, where the member may be`);
     replicas.fleet.terminate(twin);
     replicas.wait(6);
     expect(replicas.leader.raft?.configuration.voters).toHaveLength(3);
@@ -203,4 +263,33 @@ describe("a move", () => {
     replicas.move(mover);
     expectUnaffected();
   });
+});
+
+test("a static member is converted to discovery although discovery lists the others under other names", () => {
+  const replicas = new Replicas();
+  const { fleet, scheduler } = replicas;
+  replicas.listAliases();
+  const pods = [1, 2, 3].map(() => fleet.create());
+  const founders = pods.map(({ address }, place) => ({ name: `n${place}`, address }));
+  const stateMachine = () => new Ledger();
+  const [clock] = pods.map(({ disk, address }, place) => {
+    const clock = new VirtualClock(scheduler);
+    const options = checkNodeOptions({
+      id: `n${place}`,
+      cluster: founders,
+      directory: "data",
+      stateMachine,
+      segmentBytes: 65_536,
+    });
+    const ports = { clock, random: new SeededRandom(5, place), disk: disk.mount((body) => clock.asNode(body)) };
+    new NodeHost(options, { ...ports, transport: fleet.network.attach(address, clock) }, stateMachine).open(() => undefined);
+    return clock;
+  });
+  replicas.wait(5);
+  const converted = pods[0] ?? expect.fail();
+  clock?.kill();
+  fleet.network.crash(converted.address);
+  converted.disk.kill();
+  replicas.startWithAddress(converted);
+  replicas.untilReady([converted]);
 });

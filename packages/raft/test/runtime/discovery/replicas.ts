@@ -54,6 +54,24 @@ export class Replicas {
     };
   }
 
+  /** Makes discovery list every replica under another name than it announces, as with IP addresses and host names. */
+  listAliases(): () => readonly string[] {
+    const { fleet } = this;
+    const attach = fleet.network.attach.bind(fleet.network);
+    fleet.network.attach = (address, clock) => {
+      const transport = attach(address, clock);
+      return { ...transport, probe: (to, request, done) => transport.probe?.(to.replace("ip-", ""), request, done) };
+    };
+    this.lookup = () => [...fleet.pods, ...fleet.copies].map(({ address }) => `ip-${address}`);
+    return this.lookup as () => readonly string[];
+  }
+
+  /** Starts a pod that is given its address, instead of finding it by discovery. */
+  startWithAddress(pod: Pod): void {
+    this.options.address = pod.address;
+    this.fleet.start(pod);
+  }
+
   /** Restarts a pod at a new address. */
   move(pod: Pod): void {
     this.fleet.kill(pod);
