@@ -3,12 +3,12 @@
  * a server that was started twice and then killed, with a snapshot and a log after it, and a backup of that directory; each file as
  * gzip in base64. Both have the same keys. In the second, one lease is in the snapshot and one in the log.
  */
-import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
-import { dirname, join } from "node:path";
+import { join } from "node:path";
 import { gunzipSync } from "node:zlib";
 import { restoreDirectory } from "@quorate/raft";
-import { freePorts } from "@quorate/test-support";
+import { freePorts, unpackDirectory } from "@quorate/test-support";
 import { openServer } from "quorate";
 import { afterAll, expect, test } from "vitest";
 import { connect } from "../proof/etcd.js";
@@ -76,10 +76,7 @@ const OPENINGS = RELEASES.flatMap((each) => [false, true].map((discovers) => ({ 
 
 test.each(OPENINGS)("a directory of the $release release (discovery: $discovers)", async ({ stored, leases, discovers }) => {
   const directory = mkdtempSync(join(folder, "directory-"));
-  for (const [path, packed] of Object.entries(stored.directory)) {
-    mkdirSync(dirname(join(directory, path)), { recursive: true });
-    writeFileSync(join(directory, path), unpacked(packed));
-  }
+  unpackDirectory(stored.directory, directory);
   await check("a", directory, "", EXPECTED, leases, discovers);
 });
 

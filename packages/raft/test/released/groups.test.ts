@@ -2,12 +2,11 @@
  * A directory with many groups that the first released version has written opens whole. `groups.json` has its files, each as gzip in base64:
  * two groups, a third that was removed, a session, and a process that was killed.
  */
-import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
-import { dirname, join } from "node:path";
-import { gunzipSync } from "node:zlib";
+import { join } from "node:path";
 import { type CommittedEntry, openRaftHost, type StateMachine } from "@quorate/raft";
-import { freePorts } from "@quorate/test-support";
+import { freePorts, unpackDirectory } from "@quorate/test-support";
 import { afterAll, expect, test } from "vitest";
 
 const FILES = JSON.parse(readFileSync(new URL("groups.json", import.meta.url), "utf8")) as Readonly<Record<string, string>>;
@@ -35,10 +34,7 @@ class Lines implements StateMachine {
 const numbered = (what: string, count: number): string[] => Array.from({ length: count }, (_, place) => `${what} ${place + 1}`);
 
 test("groups, their snapshots and logs, and a session", async () => {
-  for (const [path, packed] of Object.entries(FILES)) {
-    mkdirSync(dirname(join(directory, path)), { recursive: true });
-    writeFileSync(join(directory, path), gunzipSync(Buffer.from(packed, "base64")));
-  }
+  unpackDirectory(FILES, directory);
   const [port = 0] = await freePorts(1);
   const cluster = [{ name: "a", address: `127.0.0.1:${port}` }];
   await using host = await openRaftHost({ id: "a", cluster, directory, stateMachine: () => new Lines() });

@@ -286,7 +286,7 @@ export class Member {
     if (copies.length > 0)
       alarms.push({
         type: "copiedDirectory",
-        message: `${listOf(copies)} runs on a copy of this replica's data directory, and cannot take part in the cluster. Stop it and empty its directory`,
+        message: `${listOf(copies)} and this replica run on copies of one data directory. Stop the one that is not the original, and empty its directory`,
       });
     const view = this.#autopilot.view();
     const healthy =

@@ -1,0 +1,42 @@
+/** The `defineMachine` snapshot and commands that 9c846f3 wrote open whole. The last six bookings are only in the log. */
+import { readFileSync } from "node:fs";
+import { defineMachine, openRaftNode } from "@quorate/raft";
+import { freePorts, Processes, unpackDirectory } from "@quorate/test-support";
+import { afterAll, expect, test } from "vitest";
+
+const processes = new Processes();
+afterAll(() => processes.endAll());
+
+const booking = (seat: number) => ({
+  tag: `t${seat % 3}`,
+  price: BigInt(seat),
+  at: new Date(seat * 1000),
+  code: Uint8Array.of(seat),
+  note: null,
+});
+type Booking = ReturnType<typeof booking>;
+
+const seats = defineMachine({
+  initial: { seats: new Map<string, Booking>(), tags: new Set<string>(), total: 0n },
+  commands: {
+    book(state, id: string, details: Booking) {
+      state.seats.set(id, details);
+      state.tags.add(details.tag);
+      state.total += details.price;
+      return state.seats.size;
+    },
+  },
+});
+
+test("maps, sets, dates, bytes and big integers", async () => {
+  const directory = processes.folder();
+  unpackDirectory(JSON.parse(readFileSync(new URL("machine.json", import.meta.url), "utf8")), directory);
+  const [port] = await freePorts(1);
+  const cluster = [{ name: "a", address: `127.0.0.1:${port}` }];
+  await using node = await openRaftNode({ id: "a", cluster, directory, stateMachine: seats });
+  expect(await seats.client(node).read((state) => state)).toEqual({
+    seats: new Map(Array.from({ length: 25 }, (_, place) => [`s${place + 1}`, booking(place + 1)])),
+    tags: new Set(["t0", "t1", "t2"]),
+    total: 325n,
+  });
+});
