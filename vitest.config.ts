@@ -12,7 +12,7 @@ const LONG = [
   "packages/quorate/test/client/{docs,failover,failures,held,login,watch}.test.ts",
   "packages/console/test/console/{cluster,login,page}.test.ts",
   "packages/console/test/playground/**",
-  "packages/quorate/test/embedded/{discovery,docs,node-cluster,placements,pm2,thread}.test.ts",
+  "packages/quorate/test/embedded/{discovery,docs,node-cluster,placements,pm2,shutdown,thread}.test.ts",
   "packages/quorate/test/deploy/**",
   "packages/quorate/test/discovery/{deployments,takeover}.test.ts",
   "packages/quorate/test/migration/**",

@@ -99,6 +99,15 @@ describe.each(RECIPES)("%s", (recipe, run) => {
     expect(logged("warn")).toEqual([expect.stringMatching(/stopped waiting for \w+ "\S*x" after 5000 ms/)]);
   });
 
+  test("loses its lock as soon as the embedded member fails", async () => {
+    const failed = sleep(5000).then(() => new Error("the disk is gone"));
+    store = Store.over(cluster, text, { log: logOf(logger), member: { failed, drain() {}, async close() {} } });
+    const held = await start(0);
+    await settle();
+    const lost = { code: "lost", message: expect.stringContaining("the disk is gone") };
+    expect([held.signal.reason, held.lost.reason]).toMatchObject([lost, lost]);
+  });
+
   test("does not start during the drain", async () => {
     await track(store.lock("other", forever));
     void store.close();

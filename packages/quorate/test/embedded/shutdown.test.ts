@@ -1,5 +1,6 @@
 /** Draining and the failure of a member, with real leases, wherever the member runs. client/drain.test.ts has the details. */
 import { once } from "node:events";
+import { rmSync } from "node:fs";
 import { freePorts, Processes, pause, until } from "@quorate/test-support";
 import { connect, type EmbeddedStore, type Lock, openStore, type Store, type StoreOptions } from "quorate";
 import { afterAll, test } from "vitest";
@@ -65,7 +66,7 @@ const CHANNELS: readonly [string, () => Promise<Store[]>][] = [
 ];
 
 async function openShared(options: Partial<StoreOptions>): Promise<EmbeddedStore[]> {
-  const all = { ...options, shared: true, directory: processes.folder() };
+  const all = { directory: processes.folder(), ...options, shared: true };
   return [await open(all), await open(all)];
 }
 
@@ -101,18 +102,15 @@ test.concurrent.for<[string, (options: Partial<StoreOptions>) => Promise<Embedde
   ["thread", async (options) => [await open({ ...options, thread: true })]],
   ["shared, as the owner", openShared],
   ["shared, not as the owner", async (options) => (await openShared(options)).reverse()],
-])("%s: holders lose their locks as soon as the member fails", async ([, openAll], { expect, onTestFinished }) => {
-  const cluster = (await freePorts(2)).map((port, place) => `${"ab"[place]}=127.0.0.1:${port}`).join();
-  const [[store = expect.unreachable(), other], peer] = await Promise.all([
-    openAll({ name: "a", cluster }),
-    open({ name: "b", cluster }),
-  ]);
-  onTestFinished(async () => void (await Promise.all([store.close(), other?.close(), peer.close()])));
+])("%s: holders lose their locks as soon as the directory is deleted", async ([, openAll], { expect, onTestFinished }) => {
+  const directory = processes.folder();
+  const [store = expect.unreachable(), other] = await openAll({ directory });
+  onTestFinished(async () => void (await Promise.all([store.close(), other?.close()])));
   // These leases outlast the test, so only the failure can end them.
   const lease = await store.lease({ ttlMs: 600_000 });
   const { holders, calls } = await runEverywhere(store, 600_000, ({ signal }) => once(signal, "abort"));
 
-  await peer.node.membership.remove(["a"]);
+  rmSync(directory, { recursive: true });
   const reason = await store.failed;
   const signals = [lease.signal, ...holders.flatMap(({ signal, lost }) => [signal, lost])];
   for (const signal of signals) expect(signal.reason).toMatchObject({ code: "lost", message: expect.stringContaining(reason) });

@@ -11,12 +11,12 @@ export const CLIENT_DRAIN: readonly StoreMutant[] = [
       replace: "leases.lose();\n  await calls.drain.finish(",
     },
   ]),
-  ...bugsIn("client/watch/watches.ts", "client/drain.test.ts", [
+  ...bugsIn("client/recipes/claim.ts", "client/drain.test.ts", [
     {
       id: "CD02",
-      title: "a holder stops watching its key during the drain",
-      find: "isBackground ? calls.closing : calls.drain.signal",
-      replace: "calls.drain.signal",
+      title: "a holder is not told of a loss during the drain",
+      find: "if (!this.#isReleased) this.lease.lose(",
+      replace: "if (!this.#isReleased && !this.#context.calls.drain.signal.aborted) this.lease.lose(",
     },
   ]),
   ...bugsIn("client/recipes/lock.ts", "client/drain.test.ts", [
@@ -41,13 +41,12 @@ export const CLIENT_DRAIN: readonly StoreMutant[] = [
       replace: "claim.check();",
     },
   ]),
-  ...bugsIn("client/lease.ts", "embedded/shutdown.test.ts", [
+  ...bugsIn("client/lease.ts", "client/drain.test.ts", [
     {
       id: "CD06",
       title: "holders work on after their member has failed",
       find: "for (const lease of this.#open) lease.abandon(reason);",
       replace: "void reason;",
-      caughtBy: { file: "embedded/shutdown.test.ts", test: "holders lose their locks" },
     },
   ]),
 ];
