@@ -86,8 +86,8 @@ export function describeValue(value: unknown): string {
 
 export function messageOf(error: unknown): string {
   if (error instanceof Error || types.isNativeError(error)) return error.message;
-  // `String` throws for an object without a prototype.
-  return typeof error === "object" ? describeValue(error) : String(error);
+  // Unlike `String`, this does not throw for an object without a prototype.
+  return typeof error === "string" ? error : describeValue(error);
 }
 
 /** Converts the errors of opening a member or checking its options. */

@@ -41,9 +41,15 @@ async function handle(acquired: Promise<Lock | null>, work: Work): Promise<void>
   await work(lock);
 }
 
+async function handleManually(work: Work): Promise<void> {
+  const lock = await store.lock("x");
+  await work(lock);
+  await lock.release();
+}
+
 const RECIPES: readonly [string, (work: Work) => Promise<unknown>][] = [
   ["lock", (work) => store.lock("x", work)],
-  ["lock with release()", (work) => store.lock("x").then((lock) => Promise.resolve(work(lock)).finally(() => lock.release()))],
+  ["lock with release()", handleManually],
   ["tryLock with await using", (work) => handle(store.tryLock("x"), work)],
   ["semaphore", (work) => store.semaphore("x", 2, work)],
   ["once", (work) => store.once("x", work)],
@@ -80,7 +86,7 @@ describe.each(RECIPES)("%s", (recipe, run) => {
   test("is told if it loses its lock during the drain", async () => {
     const held = await start(20_000);
     await track(store.close());
-    cluster.revoke(1n);
+    cluster.store.delete({ key: "_", rangeEnd: "y" });
     await settle();
     expect([held.signal.reason, held.lost.reason]).toMatchObject([{ code: "closed" }, { code: "lost" }]);
   });
@@ -210,8 +216,8 @@ describe("a function that returns during the drain", () => {
 });
 
 describe.each(RECIPES.filter(([name]) => name === "lead" || name === "schedule"))("an error of %s during the drain", (_, run) => {
-  test.each<[string, number, (signal: AbortSignal) => unknown]>([
-    ["the reason of its signal", 0, (signal) => signal.reason],
+  test.each<[string, number, (signal: AbortSignal) => Error]>([
+    ["the reason of its signal", 0, (signal) => signal.reason as Error],
     ["an AbortError", 0, () => new DOMException("stopped", "AbortError")],
     ["a failed checkpoint", 1, () => new Error("disk full")],
   ])("that is %s is logged %d times", async (_error, count, errorOf) => {

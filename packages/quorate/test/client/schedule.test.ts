@@ -1,5 +1,6 @@
 /** The policies of `schedule`, on a fake clock. Each job stands for one process. */
 import { readFileSync } from "node:fs";
+import { hostname } from "node:os";
 import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
 import { CallCode, CallError } from "../../src/client/channel.js";
 import { logOf } from "../../src/client/log.js";
@@ -342,10 +343,14 @@ describe("catching up", () => {
 
 describe("the records of release 9c846f3", () => {
   /** Written by that release, for runs at 03:00 UTC on the day of START. */
-  const RECORDS = JSON.parse(readFileSync(new URL("../released/job-records.json", import.meta.url), "utf8")) as object;
+  const RECORDS = JSON.parse(readFileSync(new URL("../released/job-records.json", import.meta.url), "utf8")) as Record<
+    string,
+    string
+  >;
 
   test.each(Object.entries(RECORDS))("a %s run is not repeated, and the next tick is caught up", async (stored, value) => {
-    cluster.store.put({ key: RECORD_KEY, value });
+    // To the machine that wrote it, the record looks as if the clock had been set back.
+    cluster.store.put({ key: RECORD_KEY, value: value.replace("app-1", hostname()) });
     expect(await state()).toBe(stored === "running" ? "interrupted" : stored);
     expect([await attempt(3 * HOUR), await attempt(HOUR)]).toEqual([false, false]);
     await runProcess("0 5 * * *", [DAY + 4 * HOUR]);
@@ -354,7 +359,7 @@ describe("the records of release 9c846f3", () => {
 
   test("new records keep every field that it reads", async () => {
     await attempt(1);
-    const fields = Object.keys(JSON.parse(Reflect.get(RECORDS, "succeeded")) as object);
+    const fields = Object.keys(JSON.parse(RECORDS["succeeded"] ?? "") as object);
     expect(Object.keys((await listJobs(cluster.calls))[0] ?? {})).toEqual(expect.arrayContaining(fields));
   });
 });
@@ -371,7 +376,7 @@ describe("a name that is scheduled twice on one store", () => {
     await third.stop();
     await settle(1000);
     expect(runs).toEqual([3, 3, 3, 2]);
-    expect(messages()).toEqual([1, 2].map(() => expect.stringContaining("only the newest function runs")));
+    expect(messages().map((message) => message.includes("only the newest function runs"))).toEqual([true, true]);
   });
 
   test("does not drop a tick that is due at that moment", async () => {
@@ -400,7 +405,7 @@ describe("a name that is scheduled twice on one store", () => {
 describe("reports", () => {
   test.each([
     [new Error("no paper", { cause: "tray 2" }), "no paper"],
-    [Object.create(null), "[Object: null prototype] {}"],
+    [Object.create(null) as Error, "[Object: null prototype] {}"],
   ])("an error is recorded and logged, and the job goes on", async (err, text) => {
     await start(() => Promise.reject(err));
     await settle(2000);

@@ -2,7 +2,7 @@
 import { once } from "node:events";
 import { rmSync } from "node:fs";
 import { freePorts, Processes, pause, until } from "@quorate/test-support";
-import { connect, type EmbeddedStore, type Lock, openStore, type Store, type StoreOptions } from "quorate";
+import { connect, type EmbeddedStore, type Lock, openStore, type Store, type StoreError, type StoreOptions } from "quorate";
 import { afterAll, test } from "vitest";
 import { recordingLogger } from "../client/warnings.js";
 
@@ -79,7 +79,7 @@ test.concurrent.for(CHANNELS)("%s: work that outlasts its TTL while it stops kee
     await once(signal, "abort");
     await pause(TTL_MS + 500);
     await store.put("checkpoint", "saved", { ttlMs: 60_000 });
-    endings.push([signal.reason.code, lost.aborted]);
+    endings.push([(signal.reason as StoreError).code, lost.aborted]);
   });
   const successor = other?.lead("lead", () => endings.length > 0);
   await store.close();

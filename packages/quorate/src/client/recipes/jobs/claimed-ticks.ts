@@ -47,8 +47,9 @@ export function claimedWith(tick: number, last: JobRecord | null): NonNullable<J
 
 /** A record of release 9c846f3 lists no intervals, so any tick up to its own may have run. */
 function intervalsOf({ claimed, tick }: JobRecord): Interval[] {
-  const isValid = (each: unknown): boolean =>
-    Array.isArray(each) && each.length === 2 && Date.parse(each[0]) <= Date.parse(each[1]);
-  if (!Array.isArray(claimed) || !claimed.every(isValid)) return [[0, Date.parse(tick)]];
-  return claimed.map(([first, end]) => [Date.parse(first), Date.parse(end)]);
+  const parse = (each: unknown): Interval =>
+    Array.isArray(each) ? [Date.parse(String(each[0])), Date.parse(String(each[1]))] : [Number.NaN, Number.NaN];
+  const intervals = Array.isArray(claimed) ? claimed.map(parse) : [];
+  if (intervals.length === 0 || !intervals.every(([first, end]) => first <= end)) return [[0, Date.parse(tick)]];
+  return intervals;
 }
