@@ -32,12 +32,18 @@ function readOptions() {
   }
 }
 
-/** Disables cgo as go-program.mjs does, because packages that were compiled with other settings are not reused. @param {string[]} args */
+/**
+ * Disables cgo as go-program.mjs does, because packages that were compiled with other settings are not reused.
+ * @param {string[]} args
+ */
 function go(...args) {
   return spawnSync("go", args, { cwd: SOURCE, env: { ...process.env, CGO_ENABLED: "0" }, encoding: "utf8" });
 }
 
-/** Builds the test in `folder`, and returns its path. A missing tool or module skips the suite, but a compile error fails it. @param {string} folder */
+/**
+ * Builds the test in `folder`, and returns its path. A missing tool or module skips the suite, but a compile error fails it.
+ * @param {string} folder
+ */
 function buildTest(folder) {
   const download = go("mod", "download");
   if (download.status !== 0) {
@@ -51,7 +57,10 @@ function buildTest(folder) {
   return program;
 }
 
-/** Prints each verdict, and writes the complete output to `logPath`. @param {string} program @param {string[]} args @param {string} logPath */
+/**
+ * Prints each verdict, and writes the complete output to `logPath`.
+ * @param {string} program @param {string[]} args @param {string} logPath
+ */
 async function runTest(program, args, logPath) {
   // etcd's framework logs the environment of every process that it starts.
   const child = spawn(program, args, { env: { PATH: process.env["PATH"], TMPDIR: tmpdir() }, stdio: ["ignore", "pipe", "pipe"] });
