@@ -16,6 +16,9 @@ import { startWatchers } from "./watchers.js";
 import { describeError, END, settle, Workload } from "./workload.js";
 import { startWriters, writeBulk } from "./writers.js";
 
+/** Under faults, interrupted and blocked runs are expected, and their warnings would bury the results. */
+const SILENT = { debug() {}, info() {}, warn() {}, error() {} };
+
 export interface SeedReport {
   readonly seed: number;
   readonly plan: readonly Step[];
@@ -42,8 +45,8 @@ export async function runSeed(seed: number, cluster: Cluster): Promise<SeedRepor
   const proxies = { "per-member": newProxy(), balanced: newProxy() };
   const addresses = await Promise.all(cluster.endpoints.map((endpoint) => proxies["per-member"].listen([endpoint])));
   const stores = {
-    "per-member": connect({ endpoints: addresses }),
-    balanced: connect({ endpoints: await proxies.balanced.listen(cluster.endpoints) }),
+    "per-member": connect({ endpoints: addresses, logger: SILENT }),
+    balanced: connect({ endpoints: await proxies.balanced.listen(cluster.endpoints), logger: SILENT }),
   };
   await using direct = connect({ endpoints: cluster.endpoints });
   const start = await direct.revision({ timeoutMs: GENEROUS_MS });
