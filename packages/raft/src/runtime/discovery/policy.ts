@@ -108,7 +108,9 @@ function planVoters(view: ClusterView, policy: MembershipPolicy): MembersChange 
   const failed = voters.filter((id) => !isLeaving(view, id) && hasFailed(view, policy, id));
   const vacancies = Math.max(policy.voters - (voters.length - leaving.length - failed.length), failed.length);
   const stable = learners.filter((id) => isStable(view, policy, id));
-  const promote = spread(view, without(voters, [...failed, ...leaving]), stable, vacancies);
+  const staying = without(voters, [...failed, ...leaving]);
+  const wanted = spread(view, staying, stable, vacancies);
+  const promote = isFutile(view, staying, wanted) ? wanted.slice(0, failed.length + leaving.length) : wanted;
   const replaced = [...failed, ...leaving].slice(0, promote.length);
   const swapped = [...without(voters, replaced), ...promote];
 
@@ -139,6 +141,16 @@ function shrunk(
     if (hasResponsiveMajority(view, result)) return result;
   }
   return voters;
+}
+
+/**
+ * Whether the cluster would tolerate no failure even with the new voters, because a voter is silent. They would then report ready,
+ * and the next step of a rollout would cost the quorum. They wait instead, until that voter returns or can be replaced.
+ */
+function isFutile(view: ClusterView, staying: readonly MemberId[], promoted: readonly MemberId[]): boolean {
+  const voters = [...staying, ...promoted];
+  const responsive = voters.filter((id) => isResponsive(view, id)).length;
+  return responsive < voters.length && responsive <= majority(voters.length);
 }
 
 /** Chooses up to `count` standbys, each from the zone that has the fewest voters so far. */

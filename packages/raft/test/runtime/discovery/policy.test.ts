@@ -78,6 +78,14 @@ describe("voters", () => {
     expect(plan(viewOf(voters, standbys))).toBe(expected);
   });
 
+  test("beside a silent voter, vacancies are filled only if the cluster then tolerates a failure", () => {
+    const five = (c: Members[string], standbys: Members) => plan(viewOf({ ...THREE, c }, standbys), { voters: 5 });
+    expect(five("silent", { d: "stable" })).toBe("");
+    expect(five("silent", { d: "stable", e: "stable" })).toBe("+d +e");
+    expect(five("dead", { d: "stable" })).toBe("+d -c");
+    expect(five("stable", { d: "stable" })).toBe("+d");
+  });
+
   test("minVoters limits the shrinking", () => {
     expect(plan(viewOf({ a: "leaving", b: "leaving", c: "stable" }), { minVoters: 2 })).toBe("-a");
     expect(plan(viewOf({ ...THREE, a: "leaving" }), { minVoters: 3 })).toBe("");
