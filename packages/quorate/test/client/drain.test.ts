@@ -196,9 +196,13 @@ describe("a function that returns during the drain", () => {
     return result;
   }
 
-  test.each(CASES)("and %s completes once: %s", async (_, isComplete, work) => {
-    expect(await closeDuring(store.once("x", work))).toMatchObject(isComplete ? { value: true } : INTERRUPTED);
-    expect(cluster.store.list({ key: "_quorate/once/x" }) !== "").toBe(isComplete);
+  test.each<[string, Work]>([
+    ...CASES.map(([name, , work]): [string, Work] => [name, work]),
+    ["followed the signal of another lock", () => store.lock("y").then(({ signal }) => once(signal, "abort"))],
+    ["ignored the rejection of a lock", () => sleep(5000).then(() => Promise.allSettled([store.lock("y", () => undefined)]))],
+  ])("and %s does not complete once", async (_, work) => {
+    expect(await closeDuring(store.once("x", work))).toMatchObject(INTERRUPTED);
+    expect(cluster.store.list({ key: "_quorate/once/x" })).toBe("");
   });
 
   test.each(CASES)("and %s resolves lock: %s", async (_, isComplete, work) => {

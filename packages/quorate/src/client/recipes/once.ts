@@ -44,7 +44,10 @@ async function exists(calls: Calls, key: Uint8Array, options: RequestOptions): P
   return response.count > 0;
 }
 
-/** A function that lost its lock or was asked to stop may have returned early. The next caller must then run it again. */
+/**
+ * A function may have returned early if it lost its lock, or if the store is closing. It can learn of a shutdown in ways that the
+ * store cannot see, such as a flag of the application, and a wrong marker is permanent. The next caller therefore runs it again.
+ */
 async function recordCompletion(calls: Calls, marker: Uint8Array, lock: Lock): Promise<void> {
   const { claim } = lock;
   const request = {
@@ -52,7 +55,7 @@ async function recordCompletion(calls: Calls, marker: Uint8Array, lock: Lock): P
     success: [putOp({ key: marker, value: keyBytes(new Date().toISOString()) })],
   };
   try {
-    lock.checkCompletion();
+    lock.check();
     const { response } = await txn(calls, request, "repeatable", { signal: claim.ended, timeoutMs: Number.POSITIVE_INFINITY });
     if (!response.succeeded) throw new StoreError("lost", KEY_DELETED);
   } catch (error) {

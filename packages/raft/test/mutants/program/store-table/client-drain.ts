@@ -37,7 +37,7 @@ export const CLIENT_DRAIN: readonly StoreMutant[] = [
     {
       id: "CD05",
       title: "once records work that returned early at shutdown",
-      find: "lock.checkCompletion();",
+      find: "lock.check();",
       replace: "claim.check();",
     },
   ]),
