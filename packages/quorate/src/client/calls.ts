@@ -59,6 +59,8 @@ export class Calls {
   readonly log: Log;
   readonly drain: Drain;
   readonly waitWarning: WaitWarning;
+  /** Set if the store's member has failed to start, so that no retry can succeed. */
+  startFailure: StoreError | null = null;
   readonly #closing = createController();
   readonly #sessions: Sessions;
 
@@ -182,9 +184,10 @@ export class Calls {
     return this.request(pathOf(method), encode(method.input, request), kind, (bytes) => decode(method.output, bytes), options);
   }
 
-  /** Throws if the store is closed or the signal is aborted. */
+  /** Throws if the store is closed or could not start, or if the signal is aborted. */
   check(signal: AbortSignal | undefined, outcome: Outcome = "not-executed"): void {
     if (this.closing.aborted) throw new StoreError("closed", "the store is closed", { outcome });
+    if (this.startFailure !== null) throw new StoreError(this.startFailure.code, this.startFailure.message, { outcome });
     if (signal?.aborted === true)
       throw new StoreError("aborted", "the call was aborted by its signal", { outcome, cause: signal.reason });
   }

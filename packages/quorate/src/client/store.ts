@@ -14,7 +14,7 @@ import {
   toEntry,
   toWrite,
 } from "./entries.js";
-import { describeValue, invalid } from "./errors.js";
+import { describeValue, invalid, type StoreError } from "./errors.js";
 import { ExpiringKeys, type LifetimeOptions, ttlSecondsOf } from "./expiring-keys.js";
 import { contains, type Keys, keyBytes, rangeOf } from "./keys.js";
 import { currentHeader, deleteRange, put, range, txn } from "./kv.js";
@@ -42,6 +42,8 @@ type Work<Held, Result> = (held: Held) => Result | Promise<Result>;
 /** What the store needs to know about a cluster member that was opened for it. */
 interface EmbeddedMember {
   readonly failed: Promise<Error>;
+  /** Resolves with the error if the member fails before it is first ready, and otherwise with null. */
+  readonly startFailure?: Promise<StoreError | null>;
   /** Called when the store starts to close. The member must keep serving until `close`. */
   drain(): void;
   close(): Promise<void>;
@@ -77,6 +79,9 @@ export class Store<Value = string> implements AsyncDisposable {
     const context = { ...createLockContext(calls), counters: new Counters(calls), expiring: new ExpiringKeys(calls) };
     // The holders must not work on until their TTL has passed. If the directory was deleted, a new cluster may already be using it.
     void member?.failed.then(({ message }) => context.leases.abandon(`the lease is lost, because the member failed: ${message}`));
+    void member?.startFailure?.then((error) => {
+      calls.startFailure = error;
+    });
     return new Store({ ...context, member, closed: null }, codec);
   }
 

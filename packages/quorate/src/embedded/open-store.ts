@@ -57,10 +57,11 @@ export async function openStore(given: StoreOptions<unknown>): Promise<EmbeddedS
       ? await openHosted(memberOptionsOf(options), placement, log)
       : await openInProcess(memberOptionsOf(options), log);
   const closed = new AbortController();
+  const startFailure = Promise.race([member.ready.then(() => null), member.failed]);
   const store = Store.over(member.channel, options.codec ?? (text as Codec<unknown>), {
     log,
     drainTimeoutMs: options.drainTimeoutMs,
-    member: { failed: member.failed, drain: () => closed.abort(), close: () => member.close() },
+    member: { failed: member.failed, startFailure, drain: () => closed.abort(), close: () => member.close() },
   });
   const ready = untilReady(store, member, { signal: options.signal, closed: closed.signal, log });
   // An application that only polls `readiness()` must not get an unhandled rejection.
@@ -70,6 +71,9 @@ export async function openStore(given: StoreOptions<unknown>): Promise<EmbeddedS
       await store.close();
       throw error;
     });
+  } else {
+    // The application may never await `ready` or `failed`.
+    void startFailure.then((error) => error !== null && log.failure("the store could not start", error, {}));
   }
   const parts = {
     ready,

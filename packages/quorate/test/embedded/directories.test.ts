@@ -46,6 +46,28 @@ test("a process that shares a deleted directory does not continue with an empty 
   expect(existsSync(directory)).toBe(false);
 });
 
+test.each<Partial<StoreOptions>>([{}, { thread: true }, { shared: true }])(
+  "with %o, a copy that does not wait until it is ready logs why it cannot start, and rejects calls with that reason",
+  async (placement) => {
+    const root = processes.folder();
+    const [liveAddress = "", peerAddress = ""] = (await freePorts(2)).map((port) => `127.0.0.1:${port}`);
+    const common = { expect: 1, secret: "5f".repeat(32) };
+    await open({ ...common, directory: join(root, "live"), discover: [liveAddress], peerAddress: liveAddress });
+    const directory = join(root, "copy");
+    cpSync(join(root, "live"), directory, { recursive: true, filter: (path) => !lstatSync(path).isSocket() });
+    const logger = recordingLogger();
+    const options = { ...common, ...placement, directory, discover: [peerAddress], peerAddress, logger };
+    const copy = await open({ ...options, waitUntilReady: false });
+
+    const message = expect.stringContaining("is a copy of a member's");
+    const rejected = { status: "rejected", reason: { code: "failed", outcome: "not-executed", retry: "never", message } };
+    const call = () => Promise.allSettled([copy.get("key"), copy.put("key", "value"), copy.lock("x"), copy.watch("key").next()]);
+    expect(await call(), "calls that were waiting").toMatchObject([rejected, rejected, rejected, rejected]);
+    expect(await call(), "later calls").toMatchObject([rejected, rejected, rejected, rejected]);
+    expect(logger.lines).toContainEqual(expect.objectContaining({ level: "error", message }));
+  },
+);
+
 test("cloned volumes refuse to start, and `quorate recover` turns one into a separate cluster", async () => {
   const root = processes.folder();
   const addresses = (await freePorts(6)).map((port) => `127.0.0.1:${port}`);
