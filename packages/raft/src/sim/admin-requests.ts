@@ -5,8 +5,9 @@
 import type { Micros } from "../core/types.js";
 import type { StateMachine } from "../runtime/api/state-machine.js";
 import { submitTransfer } from "../runtime/group/requests.js";
-import type { Cluster, Member } from "./cluster.js";
+import type { Cluster } from "./cluster.js";
 import type { Coverage } from "./coverage.js";
+import type { Member } from "./member.js";
 import type { Scheduler } from "./scheduler.js";
 
 export interface AdminRequestsOptions<Machine extends StateMachine> {

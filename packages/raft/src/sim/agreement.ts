@@ -6,7 +6,8 @@ import { crc32c } from "../runtime/crc32c.js";
 import type { SessionTable } from "../runtime/group/sessions/table.js";
 import { freezeSessions } from "../runtime/group/sessions/table-codec.js";
 import type { ApplyOrderChecker } from "./apply-order-checker.js";
-import type { Cluster, Member } from "./cluster.js";
+import type { Cluster } from "./cluster.js";
+import type { Member } from "./member.js";
 
 /**
  * True if all members of the leader's configuration are up, one leads, and all have applied the same log. Also checks

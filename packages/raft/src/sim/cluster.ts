@@ -10,13 +10,13 @@ import { joint } from "../core/membership/membership-change.js";
 import type { Message } from "../core/message.js";
 import { Raft } from "../core/raft.js";
 import type { RaftStart } from "../core/start.js";
-import type { ConfigurationAt } from "../core/state.js";
 import type { MemberId, Micros } from "../core/types.js";
 import { checkNodeOptions } from "../runtime/api/options.js";
 import { type NodeEvent, NodeHost, type RaftNodeOptions, type StateMachine, type Transport } from "../runtime/index.js";
 import { decodePayload } from "../runtime/wire/payload.js";
 import type { ApplyOrderChecker, CheckedMachine, Slices } from "./apply-order-checker.js";
 import type { Coverage } from "./coverage.js";
+import type { Member, NodeInstance } from "./member.js";
 import { electionTimeoutMs, type Plan } from "./plan.js";
 import { SeededRandom } from "./random.js";
 import { TracedRaft, type TraceRecord } from "./reference/index.js";
@@ -25,49 +25,6 @@ import { StateMachineDisk } from "./state-machine-disk.js";
 import { VirtualClock } from "./virtual-clock.js";
 import { type DiskFaults, QUICK_SYNC_MICROS, VirtualDisk } from "./virtual-disk.js";
 import type { VirtualNetwork } from "./virtual-network.js";
-
-export interface NodeInstance<Machine extends StateMachine> {
-  readonly clock: VirtualClock;
-  readonly host: NodeHost<CheckedMachine<Machine>>;
-  opened: boolean;
-  /** A disk fault was injected during this run of the process, so it may fail. */
-  hadDiskFault: boolean;
-  /** The node has reported that it can't continue. The process will end. */
-  failed: boolean;
-}
-
-/** One node. Its disk outlives its processes. */
-export interface Member<Machine extends StateMachine> {
-  readonly place: number;
-  readonly name: string;
-  /** Where it listens. The port changes when the node moves. */
-  address: string;
-  readonly virtualDisk: VirtualDisk;
-  /** Where its state machine keeps its state, in runs where machines do that. */
-  readonly stateMachineDisk: StateMachineDisk;
-  instance: NodeInstance<Machine> | null;
-  starts: number;
-  /** True once its log has been durable, after which it no longer needs the other initial members to start. */
-  founded: boolean;
-  /** Its disk was damaged. Until the log is repaired, the node may refuse to start, or fail, and is not counted. */
-  damaged: boolean;
-  /** Its log was repaired by the current or the previous process. A crash may have undone the repair. */
-  repaired: boolean;
-  /** Its disk was damaged since its last start. */
-  damagedSinceStart: boolean;
-  /** From now on it starts without the commit index on its disk. That index is only a hint, so safety must not depend on it. */
-  forgetsCommitIndex: boolean;
-  /** Keeps the node down, regardless of the plan. */
-  keptDown: boolean;
-  /** Why the node is permanently out of service: it refused to start, or its disk was wiped. */
-  outOfService: string | null;
-  /** The node is not an initial member, and waits to be added. */
-  joins: boolean;
-  /** Its id, once its core runs. A wiped node gets a new one. */
-  memberId: MemberId | null;
-  /** The newest configuration in its log, with its index. */
-  configuration: ConfigurationAt | null;
-}
 
 /** Observes the cluster, for invariant checks, counters and traces. Observers are called before an event takes effect. */
 export interface Observer {

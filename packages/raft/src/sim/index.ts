@@ -3,12 +3,13 @@
  * single plan. The virtual ports can also be used on their own.
  */
 export type { ClientsOptions, ReachableNode } from "./clients.js";
-export type { Member, Note, Observer } from "./cluster.js";
+export type { Note, Observer } from "./cluster.js";
 export { Coverage, SITUATIONS, type Situation } from "./coverage.js";
 export * from "./crash-points/index.js";
 export { type DeploymentReport, simulateDeployment } from "./deployment/simulate-deployment.js";
 export { type Contact, type DiskTrouble, Platter, type PlatterOptions, tellPlan } from "./deprecated.js";
 export { drawPlan, type PlanLimits } from "./draw-plan.js";
+export type { Member } from "./member.js";
 export type { Incident, Plan } from "./plan.js";
 export { SeededRandom } from "./random.js";
 export {

@@ -7,7 +7,7 @@ export type { CommittedEntry, NodeEvent, RaftError, StateMachine } from "../../.
 export { memberName } from "../../../../raft/src/runtime/index.js";
 export { ApplyOrderChecker, numbered, numberOf } from "../../../../raft/src/sim/apply-order-checker.js";
 export { ruleObserver, traceCheck } from "../../../../raft/src/sim/checks.js";
-export { Cluster, firstAddress, type NodeInstance, nameAt } from "../../../../raft/src/sim/cluster.js";
+export { Cluster, firstAddress, nameAt } from "../../../../raft/src/sim/cluster.js";
 export { EventHash } from "../../../../raft/src/sim/event-hash.js";
 export type { Member, Note, Observer, Plan, TraceRecord } from "../../../../raft/src/sim/index.js";
 export {
@@ -24,6 +24,7 @@ export {
   VirtualNetwork,
   World,
 } from "../../../../raft/src/sim/index.js";
+export type { NodeInstance } from "../../../../raft/src/sim/member.js";
 export { PersistentStateChecker } from "../../../../raft/src/sim/persistent-state-checker.js";
 export { RaftRules } from "../../../../raft/src/sim/raft-rules.js";
 export type { TraceMessage } from "../../../../raft/src/sim/reference/trace.js";
