@@ -7,12 +7,16 @@ import { freePorts, Processes, unpackDirectory } from "@quorate/test-support";
 import { connect, openServer, openStore } from "quorate";
 import { afterAll, expect, test } from "vitest";
 
-const STORED = JSON.parse(readFileSync(new URL("third.json", import.meta.url), "utf8"));
+type Files = Record<string, string>;
+const STORED = JSON.parse(readFileSync(new URL("third.json", import.meta.url), "utf8")) as {
+  discovered: Files;
+  authenticated: Files;
+};
 
 const processes = new Processes();
 afterAll(() => processes.endAll());
 
-async function unpack(files: Record<string, string>): Promise<{ directory: string; address: string }> {
+async function unpack(files: Files): Promise<{ directory: string; address: string }> {
   const directory = processes.folder();
   unpackDirectory(files, directory);
   const [port] = await freePorts(1);

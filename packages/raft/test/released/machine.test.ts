@@ -4,6 +4,8 @@ import { defineMachine, openRaftNode } from "@quorate/raft";
 import { freePorts, Processes, unpackDirectory } from "@quorate/test-support";
 import { afterAll, expect, test } from "vitest";
 
+const FILES = JSON.parse(readFileSync(new URL("machine.json", import.meta.url), "utf8")) as Record<string, string>;
+
 const processes = new Processes();
 afterAll(() => processes.endAll());
 
@@ -30,7 +32,7 @@ const seats = defineMachine({
 
 test("maps, sets, dates, bytes and big integers", async () => {
   const directory = processes.folder();
-  unpackDirectory(JSON.parse(readFileSync(new URL("machine.json", import.meta.url), "utf8")), directory);
+  unpackDirectory(FILES, directory);
   const [port] = await freePorts(1);
   const cluster = [{ name: "a", address: `127.0.0.1:${port}` }];
   await using node = await openRaftNode({ id: "a", cluster, directory, stateMachine: seats });

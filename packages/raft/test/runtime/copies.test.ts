@@ -28,7 +28,7 @@ class World {
   write(): void {
     const outcome = this.nodes.propose(this.leader);
     this.nodes.until("a write", () => outcome.settled !== null);
-    expect(outcome.settled?.error).toBeNull();
+    if (outcome.settled?.error) throw outcome.settled.error;
   }
 
   /** Starts a node at `${name}2`, on a copy of the member's disk. It announces the address that `cluster` gives for it. */
