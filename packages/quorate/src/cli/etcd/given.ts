@@ -76,7 +76,7 @@ export class GivenFlags {
     if (wanted === undefined || (wanted >= min && wanted <= max)) return wanted;
     const [relation, limit] = wanted < min ? ["less", min] : ["more", max];
     this.warnings.push(
-      `${this.origin(name)} is ${wanted}, which is ${relation} than this member supports: the limit is ${limit}`,
+      `${this.origin(name)} is ${wanted}, which is ${relation} than this member supports: the limit is ${limit}, and it is used instead`,
     );
     return limit;
   }

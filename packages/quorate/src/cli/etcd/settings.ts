@@ -99,7 +99,8 @@ function compaction(given: GivenFlags): SpaceSettings {
       `which etcd reads as ${revisions} revisions, one per nanosecond: give a number of revisions, or use the periodic mode`,
     );
   }
-  if (ms !== null && ms > 0 && ms < 1000) return replaced("1s", "which is less than this member supports: the limit is 1s");
+  if (ms !== null && ms > 0 && ms < 1000)
+    return replaced("1s", "which is less than this member supports: the limit is 1s, and it is used instead");
   return spaceSettings({ autoCompactionMode, autoCompactionRetention: retention });
 }
 

@@ -77,7 +77,9 @@ async function serve<Result>(
   } catch (error) {
     // `lead` does not reject after `close`, but a checkpoint that failed must not go unnoticed.
     if (drain.signal.aborted && !isInterruption(error, stop))
-      log.failure(`the leader of "${lock.name}" failed while the store was closing`, error, { election: lock.name });
+      log.failure(`the function passed to lead("${lock.name}") threw while the store was closing`, error, {
+        election: lock.name,
+      });
     if (isOver(lock) || signal?.aborted === true) return null;
     throw error;
   }

@@ -12,7 +12,7 @@ import { areNamesakes, type ClusterSeed, idOf, type Report } from "./probe.js";
 import type { ReplicaState } from "./replica-file.js";
 
 export const RECOVERY_ADVICE =
-  "Discovery lists new replicas, and too few voters for a quorum. If their disks are lost for good, copy the data directory with the latest data before you stop its replica, and run `quorate recover` on the copy (docs/guides/disaster.md)";
+  "Discovery lists new replicas, but too few voters for a quorum. If the missing voters' disks are permanently lost, copy the data directory with the latest data before you stop its replica, and run `quorate recover` on the copy (docs/guides/disaster.md)";
 
 /** The replica with the lowest name proposes at once. The others wait this many election timeouts or more, to avoid duels. */
 const DEFERENCE_TIMEOUTS = 2;

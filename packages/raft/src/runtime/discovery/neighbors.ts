@@ -215,6 +215,9 @@ function resultOf(error: Error | null, response: ProbeResponse | null, own: Repo
   if (details === undefined) return { failure: "it has another clusterToken or other lease settings", kind: "other" };
   // With the same token, the replica is a misconfigured one of this cluster, and may hold its data.
   if (details.token === own.details?.token)
-    return { failure: "it has other lease settings (leases, and with it electionTimeoutMs)", kind: "other" };
+    return {
+      failure: "it has other lease settings (the option leases, or electionTimeoutMs if leases are enabled)",
+      kind: "other",
+    };
   return { failure: "it has another clusterToken", kind: "foreign" };
 }

@@ -44,7 +44,7 @@ export class JobReports {
   ahead(last: JobRecord): void {
     this.#log.warnOnce(
       `job "${this.#name}" does not run in this process until after ${last.tick}, because ${last.runner} has already run that ` +
-        `tick. Check the clocks, and if that one was wrong, delete the key "${JOBS_PREFIX}${this.#name}"`,
+        `tick. Check the clocks, and if that runner's clock was wrong, delete the key "${JOBS_PREFIX}${this.#name}"`,
       `skew of job ${this.#name}`,
     );
   }
