@@ -63,6 +63,7 @@ export class TcpLink {
     this.#dialledAt = performance.now();
     const target = parseAddress(this.#peer.address);
     if (target === null) return this.#end(`its address "${this.#peer.address}" is not host:port`);
+    this.#context.dialling(this.#peer.address);
     const { handshakeTimeoutMs, connectTimeoutMs } = this.#context.settings;
     const socket = connect({ ...target, noDelay: true, keepAlive: true, keepAliveInitialDelay: KEEP_ALIVE_DELAY_MS });
     this.#socket = socket;

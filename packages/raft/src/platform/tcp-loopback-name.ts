@@ -8,6 +8,7 @@
 import { lookup } from "node:dns/promises";
 import { isIP } from "node:net";
 import { networkInterfaces } from "node:os";
+import { isEveryAddress } from "../runtime/api/reachable-address.js";
 import { isLocalhost, isLoopback, parseAddress } from "./tcp-address.js";
 
 /** Whether listening on `host` has bound a loopback address, although the host does not ask for one. */
@@ -15,12 +16,12 @@ export function isLoopbackByName(host: string, boundIp: string): boolean {
   return isIP(host) === 0 && !isLocalhost(host) && isLoopback(boundIp);
 }
 
-/** A name that does not resolve yet counts as remote, because names for loopback come from the hosts file. */
+/** A name that does not resolve is not remote, because a typo or a failed lookup must not expose a cluster on one machine. */
 export async function isRemote(address: string): Promise<boolean> {
   const target = parseAddress(address);
-  if (target === null) return false;
+  if (target === null || isEveryAddress(address)) return false;
   const found = await lookup(target.host).catch(() => null);
-  return found === null || !isLoopback(found.address);
+  return found !== null && !isLoopback(found.address);
 }
 
 /** Link-local IPv6 addresses are left out, because a name does not resolve to them. */

@@ -60,6 +60,8 @@ export interface TcpContext {
   noteRead(): void;
   /** Emits a warning, unless there was one with the same key within the last minute. */
   warn(key: string, message: string): void;
+  /** Called for every attempt to connect to a peer. */
+  dialling(address: string): void;
   /** Called when a peer has connected to this node, before any of its messages is delivered. */
   accepted(hello: PeerHello): void;
   /** Records that a payload arrived from a peer that sends no receipts. */

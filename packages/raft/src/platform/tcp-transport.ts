@@ -93,6 +93,7 @@ export class TcpTransport implements Transport {
       warn: (key, message) => {
         if (!this.#isClosed && this.#limiter.allow(key)) handler.warning(message);
       },
+      dialling: (address) => this.#listener?.expect(address),
       accepted: (hello) => this.#accepted(hello),
       heard: (name) => {
         for (const peer of this.#peersCalled(name)) peer.unansweredFlushes = 0;
@@ -129,7 +130,6 @@ export class TcpTransport implements Transport {
     }
     for (const address of wanted.values()) {
       if (this.#peers.has(address.name)) continue;
-      this.#listener?.expect(address.address);
       const peer: Peer = {
         address,
         main: new TcpLink(context, address, "main"),

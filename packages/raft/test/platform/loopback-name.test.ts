@@ -3,16 +3,18 @@ import dns from "node:dns";
 import { once } from "node:events";
 import { connect } from "node:net";
 import { afterEach, beforeEach, expect, onTestFinished, test, vi } from "vitest";
-import { isLoopbackByName, isRemote } from "../../src/platform/tcp-loopback-name.js";
+import { isLoopbackByName } from "../../src/platform/tcp-loopback-name.js";
 import { Endpoint, helloOf } from "./tcp-world.js";
 
 const EXTERNAL = "127.0.0.9";
 
+const unresolved = vi.hoisted(() => new Set(["unknown.test"]));
+
 vi.mock("node:os", () => ({ networkInterfaces: () => ({ eth0: [{ address: "127.0.0.9", internal: false }] }) }));
 vi.mock("node:dns/promises", () => ({
   async lookup(name: string) {
-    if (name === "unknown.test") throw new Error("ENOTFOUND");
-    return { address: name === "remote.test" ? "192.0.2.1" : "127.0.1.1" };
+    if (unresolved.has(name)) throw new Error("ENOTFOUND");
+    return { address: name.endsWith("remote.test") ? "192.0.2.1" : "127.0.1.1" };
   },
 }));
 
@@ -62,6 +64,7 @@ test.runIf(isLinux).each(["member", "discovered address"])(
 
 test.runIf(isLinux).each([
   ["its peers are on loopback too", "own.test", "alias.test"],
+  ["the lookup of a peer fails", "own.test", "unknown.test"],
   ["it was told to listen on loopback", "127.0.0.1", "remote.test"],
 ])("it stays on loopback if %s", async (_why, host, peerHost) => {
   const [a, b] = await Promise.all([start("a", host), start("b", "127.0.0.1")]);
@@ -70,8 +73,15 @@ test.runIf(isLinux).each([
   expect([await acceptsExternally(a.transport.port), a.warnings]).toEqual([false, []]);
 });
 
-test("a name that does not resolve counts as remote", async () => {
-  expect(await isRemote("unknown.test:1")).toBe(true);
+test.runIf(isLinux)("a remote member whose name resolves only later makes it listen on the external address", async () => {
+  const [a, b] = await Promise.all([start("a", "own.test"), start("b", "127.0.0.1")]);
+  unresolved.add("late-remote.test");
+  a.transport.setPeers([{ name: "b", address: `late-remote.test:${b.transport.port}` }]);
+  await a.connected("b");
+  expect(a.warnings).toEqual([]);
+  unresolved.delete("late-remote.test");
+  await b.close();
+  await a.until("a warning", () => a.warnings.some((warning) => warning.includes("also listens on")));
 });
 
 test("names for localhost ask for loopback", () => {
