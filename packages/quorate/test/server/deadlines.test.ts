@@ -137,7 +137,7 @@ function fakeMember(role: string) {
     propose: async (command: Uint8Array) => store.command(command),
   } as unknown as RaftNode<KvMachine>;
   const grantOverdue = (id: bigint): unknown =>
-    store.command(encodeCommand("leaseGrant", encodeLeaseGrant({ id, ttl: 60, deadlineMs: Date.now() - HOUR_MS })));
+    store.command(encodeCommand("leaseGrant", encodeLeaseGrant({ id, ttl: 60, deadlineMs: Date.now() - HOUR_MS + Number(id) })));
   return { leases: store.machine.leases, warnings, grantOverdue, deadlines: new Deadlines(node, (text) => warnings.push(text)) };
 }
 
@@ -148,6 +148,37 @@ test("a follower whose clock is ahead deletes nothing, stops waiting for the lea
   await expect(deadlines.barrier(10)).rejects.toThrow("no leader");
   await deadlines.barrier();
   expect([leases.size, warnings]).toEqual([1, [expect.stringContaining("compare the members' clocks")]]);
+});
+
+test("a follower whose clock is ahead does not mistake ordinary expiries for the leader's progress", async () => {
+  const { leases, warnings, grantOverdue, deadlines } = fakeMember("follower");
+  let expired = 0n;
+  for (let id = 1n; id <= 1000n; id += 1n) grantOverdue(id);
+  const expiring = setInterval(() => {
+    expired += 1n;
+    leases.end(expired);
+  }, 100);
+  onTestFinished(() => clearInterval(expiring));
+  deadlines.interrupt();
+  await deadlines.barrier(10_000);
+  expect(warnings).toEqual([expect.stringContaining("compare the members' clocks")]);
+});
+
+test("the time that it takes to queue many leases does not count as another pause", async () => {
+  vi.useFakeTimers({ toFake: ["Date", "performance"] });
+  onTestFinished(() => void vi.useRealTimers());
+  const { leases, grantOverdue, deadlines } = fakeMember("leader");
+  grantOverdue(1n);
+  const all = leases.all.bind(leases);
+  vi.spyOn(leases, "all").mockImplementation(() => {
+    vi.advanceTimersByTime(1000);
+    return all();
+  });
+  const interrupt = vi.spyOn(deadlines, "interrupt");
+  deadlines.interrupt();
+  deadlines.look(leases);
+  await deadlines.barrier();
+  expect([interrupt.mock.calls.length, leases.size]).toEqual([1, 0]);
 });
 
 test("a stable leader ignores the deadline from a member whose clock is behind", async () => {

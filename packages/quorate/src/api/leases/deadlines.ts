@@ -24,7 +24,7 @@ import { NO_LEADER } from "../errors.js";
 const MAX_GAP_MS = 500;
 const MAX_BATCH_SIZE = 4000;
 const RETRY_MS = 20;
-/** A follower stops waiting if the leader has expired no overdue lease for this long. */
+/** A follower stops waiting if the leader takes longer than this to expire a batch of overdue leases. */
 const LEADER_PATIENCE_MS = 2000;
 
 const LEADER_DISAGREES =
@@ -135,13 +135,14 @@ export class Deadlines {
   #enqueue(table: LeaseTable): void {
     this.#isInterrupted = false;
     this.#table = table;
-    this.#offsetMs = Date.now() - performance.now();
     this.#newestQueued = table.newestRenewal;
     this.#queue = [];
-    if (table.deadlineCount === 0) return;
-    for (const { id, renewedAt, deadlineMs } of table.all())
+    for (const { id, renewedAt, deadlineMs } of table.deadlineCount === 0 ? [] : table.all())
       if (deadlineMs !== 0) this.#queue.push({ id, renewedAt, deadlineMs });
     this.#queue.sort((one, other) => other.deadlineMs - one.deadlineMs);
+    // The clocks are read last. Sorting a million leases would otherwise count as a pause, and cause another sort.
+    this.#checkedAt = { monotonicMs: performance.now(), wallMs: Date.now() };
+    this.#offsetMs = this.#checkedAt.wallMs - this.#checkedAt.monotonicMs;
   }
 
   /** Leases that become due in the meantime are not waited for, because there may always be another. */
@@ -151,7 +152,9 @@ export class Deadlines {
     while (this.#queue.length > 0 && !this.#isInterrupted && !this.#isStopped) {
       const overdue = await this.#node.read(({ leases }) => this.#overdue(leases, startedAt), { consistency: "stale" });
       if (overdue.length === 0) return;
-      if (this.#queue.length < progress.queued) progress = { at: performance.now(), queued: this.#queue.length };
+      // A leader that disagrees with this member's clock still expires leases one by one, which could go on for a whole TTL.
+      const minProgress = this.#node.status().role === "leader" ? 1 : MAX_BATCH_SIZE;
+      if (progress.queued - this.#queue.length >= minProgress) progress = { at: performance.now(), queued: this.#queue.length };
       else if (performance.now() - progress.at > LEADER_PATIENCE_MS) return this.#warn(LEADER_DISAGREES);
       if (!(await this.#expire(overdue))) await sleep(RETRY_MS);
     }
