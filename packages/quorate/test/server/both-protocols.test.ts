@@ -123,6 +123,26 @@ describe.skipIf(!hasOpenssl)("a client that offers both protocols", () => {
     );
   });
 
+  test("cannot make the server buffer a large response that it does not read", async () => {
+    const body = Buffer.alloc(8 << 20);
+    let isSent = false;
+    const port = await startPort({
+      http({ url }, response) {
+        if (url === "/small") return void response.end();
+        response.end(body, () => {
+          isSent = true;
+        });
+      },
+    });
+    const { session, send } = await openSession(port);
+    const stream = session.request({ ":path": "/large" });
+    await once(stream, "response");
+    await send("HEAD", "/small");
+    // The limits on unread responses apply only as long as the route has not finished writing.
+    expect(isSent).toBe(false);
+    expect(Buffer.concat(await stream.toArray()).length).toBe(body.length);
+  });
+
   test("sees an error if a response is missing or truncated, and 400 for an invalid path", async () => {
     const port = await startPort({
       http({ url }, response) {

@@ -17,6 +17,7 @@ export const CAN_RELAY = !("bun" in process.versions || "deno" in process.versio
 const CONNECTION_HEADERS = new Set(["connection", "keep-alive", "transfer-encoding"]);
 const BAD_REQUEST = new PreparedHeaders([{ name: ":status", value: "400" }]);
 const NO_PREFIX = new Uint8Array(0);
+const MAX_SLICE_BYTES = 64 * 1024;
 
 /** `outer` is the TLS connection of the stream. `serve` must hand its argument to an HTTP/1.1 server. */
 export function relay(stream: Stream, metadata: Metadata, outer: Socket, serve: (connection: Duplex) => void): void {
@@ -99,11 +100,15 @@ class Pipe extends Duplex {
     acknowledge?.();
   }
 
-  override _write(chunk: Buffer, _encoding: string, done: () => void): void {
+  /** A large chunk is passed on in slices. Otherwise it would count as sent, and escape the limits on unread responses. */
+  override _write(chunk: Buffer, encoding: string, done: () => void): void {
+    const rest = chunk.subarray(MAX_SLICE_BYTES);
+    const next = rest.length === 0 ? done : () => this._write(rest, encoding, done);
     // Asynchronous like a socket, because the HTTP parser must not be entered from one of its own callbacks.
     process.nextTick(() => {
-      if (this.#peer.destroyed || this.#peer.push(chunk)) done();
-      else this.#peer.#acknowledge = done;
+      if (this.destroyed || this.#peer.destroyed) done();
+      else if (this.#peer.push(chunk.subarray(0, MAX_SLICE_BYTES))) next();
+      else this.#peer.#acknowledge = next;
     });
   }
 
@@ -115,6 +120,8 @@ class Pipe extends Duplex {
   /** As with a socket, the peer can still read what it has received. */
   override _destroy(error: Error | null, done: (error: Error | null) => void): void {
     this.#peer.push(null);
+    // Releases the rest of a pending write.
+    this.#peer._read();
     this._read();
     done(error);
   }
