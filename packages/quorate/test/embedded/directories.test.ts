@@ -30,7 +30,7 @@ test.each<Partial<StoreOptions>>([{}, { thread: true }, { shared: true }])(
     await lost;
     expect(await store.failed).toMatch("was deleted, renamed or replaced");
     expect(store.readiness().ready).toBe(false);
-    await expect(store.put("key", "value")).rejects.toThrow();
+    await expect(store.put("key", "value", { timeoutMs: 500 })).rejects.toThrow();
   },
 );
 

@@ -4,6 +4,7 @@ import { once } from "node:events";
 import { connect } from "node:net";
 import { afterEach, beforeEach, expect, onTestFinished, test, vi } from "vitest";
 import { isLoopbackByName } from "../../src/platform/tcp-loopback-name.js";
+import { TcpTransport } from "../../src/platform/tcp-transport.js";
 import { Endpoint, helloOf } from "./tcp-world.js";
 
 const EXTERNAL = "127.0.0.9";
@@ -27,7 +28,8 @@ beforeEach(() => {
 afterEach(() => vi.restoreAllMocks());
 
 async function start(name: string, host: string): Promise<Endpoint> {
-  const endpoint = new Endpoint(helloOf(name), { listen: { host, port: 0 } });
+  // The mocks do not reach the built transport, which tcp-world.ts imports under `npm test`.
+  const endpoint = new Endpoint(helloOf(name), { listen: { host, port: 0 } }, TcpTransport);
   onTestFinished(() => endpoint.close());
   return await endpoint.start();
 }

@@ -42,9 +42,9 @@ export class Endpoint implements TransportHandler {
   onReceived: ((from: string, payload: Uint8Array) => void) | null = null;
   readonly #checks = new Set<() => void>();
 
-  constructor(self: Hello, options: Partial<TcpTransportOptions> = {}) {
+  constructor(self: Hello, options: Partial<TcpTransportOptions> = {}, Transport = TcpTransport) {
     this.self = self;
-    this.transport = new TcpTransport({ listen: { host: "127.0.0.1", port: 0 }, minRetryMs: 5, maxRetryMs: 50, ...options });
+    this.transport = new Transport({ listen: { host: "127.0.0.1", port: 0 }, minRetryMs: 5, maxRetryMs: 50, ...options });
   }
 
   get address(): string {
