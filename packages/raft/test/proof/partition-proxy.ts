@@ -1,7 +1,7 @@
 /** TCP proxies in front of the members' peer ports, which can isolate one member from the others without root privileges. */
 import { once } from "node:events";
 import { connect, createServer, type Server, type Socket } from "node:net";
-import { decodeOpening, HandshakeReader } from "../../src/runtime/wire/handshake.js";
+import { decodeOpening, HandshakeReader, isProbe } from "../../src/runtime/wire/handshake.js";
 
 const HOST = "127.0.0.1";
 
@@ -43,7 +43,7 @@ export class PartitionProxy {
     near.on("data", (chunk) => {
       if (from !== null) return;
       const envelope = handshake.push(chunk);
-      if (envelope !== null) from = decodeOpening(envelope).hello.name;
+      if (envelope !== null) from = isProbe(envelope) ? "" : decodeOpening(envelope).hello.name;
     });
     for (const [source, target] of [
       [near, far],

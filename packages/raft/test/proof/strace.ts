@@ -53,7 +53,7 @@ export class TraceReader {
   readonly #begun = new Map<string, { readonly call: Call; readonly id: number }>();
   /** Socket writes that have begun, and what will have left with them. */
   readonly #sending = new Map<number, Sent[]>();
-  /** By connection; none until its first write, which is the handshake. */
+  /** By connection; none until its first write after the handshake. */
   readonly #connections = new Map<string, FrameDecoder>();
   #line = 0;
 
@@ -146,12 +146,11 @@ export class TraceReader {
     const peer = this.#peer(text);
     if (place === undefined || peer === null || result <= 0) return;
     const socket = descriptor(text);
-    const decoder = this.#connections.get(socket);
-    if (decoder === undefined) {
-      this.#connections.set(socket, new FrameDecoder());
-      return;
-    }
-    const payloads = decoder.push(Buffer.concat(strings(text)).subarray(0, result));
+    const bytes = Buffer.concat(strings(text)).subarray(0, result);
+    if (!this.#connections.has(socket) && bytes.toString("latin1", 0, 4) === "QUOR") return;
+    const decoder = this.#connections.get(socket) ?? new FrameDecoder();
+    this.#connections.set(socket, decoder);
+    const payloads = decoder.push(bytes);
     if (decoder.failure !== null) throw new Error(`line ${this.#line} of the trace: ${decoder.failure}`);
     for (const payload of payloads) place.push({ to: peer, data: Buffer.from(payload).toString("base64") });
   }

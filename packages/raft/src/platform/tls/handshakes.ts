@@ -51,6 +51,8 @@ export class Handshakes {
   }
 
   #shakeHands(socket: Socket, accepted: Accepted): void {
+    // A socket caches its address on first use. After it has closed, the report of a failure could no longer obtain it.
+    void socket.remoteAddress;
     this.#pending.set(socket, accepted);
     socket.once("close", () => this.#take(socket)?.failed(this.#policy.failure(null, socket)));
     this.#policy.prepare?.();
