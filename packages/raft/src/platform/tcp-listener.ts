@@ -20,7 +20,7 @@ import {
   isProbe,
 } from "../runtime/wire/handshake.js";
 import { formatAddress, type HostAndPort, listenErrorText, listenOptions } from "./tcp-address.js";
-import { externalAddresses, isLoopbackByName, isRemote } from "./tcp-loopback-name.js";
+import { externalAddresses, isLoopbackByName, locate } from "./tcp-loopback-name.js";
 import { KEEP_ALIVE_DELAY_MS, type TcpContext } from "./tcp-options.js";
 import { RECEIPTS_SINCE_VERSION, ReceiptWriter } from "./tcp-receipts.js";
 import { TLS_FIRST_BYTE } from "./tls/handshakes.js";
@@ -111,9 +111,15 @@ export class TcpListener {
   /** Makes sure that the peer at this address can connect to this node. */
   expect(peerAddress: string): void {
     if (this.#onlyLoopback === null) return;
-    void isRemote(peerAddress).then((isElsewhere) => {
+    void locate(peerAddress).then((place) => {
       const loopback = this.#onlyLoopback;
-      if (!isElsewhere || loopback === null || this.#closing !== null) return;
+      if (place === "local" || loopback === null || this.#closing !== null) return;
+      if (place === "unresolved")
+        return this.#context.warn(
+          "loopback only",
+          `${this.#listen.host} resolves to the loopback address ${loopback}, and the peer ${peerAddress} does not resolve, so this ` +
+            "node listens only on loopback: if it has peers on other machines, correct the hosts file or set the address to listen on",
+        );
       this.#onlyLoopback = null;
       const hosts = externalAddresses();
       for (const host of hosts) this.#listenAlsoOn(host);

@@ -17,11 +17,12 @@ export function isLoopbackByName(host: string, boundIp: string): boolean {
 }
 
 /** A name that does not resolve is not remote, because a typo or a failed lookup must not expose a cluster on one machine. */
-export async function isRemote(address: string): Promise<boolean> {
+export async function locate(address: string): Promise<"local" | "remote" | "unresolved"> {
   const target = parseAddress(address);
-  if (target === null || isEveryAddress(address)) return false;
+  if (target === null || isEveryAddress(address)) return "local";
   const found = await lookup(target.host).catch(() => null);
-  return found !== null && !isLoopback(found.address);
+  if (found === null) return "unresolved";
+  return isLoopback(found.address) ? "local" : "remote";
 }
 
 /** Link-local IPv6 addresses are left out, because a name does not resolve to them. */

@@ -9,7 +9,7 @@ import { Endpoint, helloOf } from "./tcp-world.js";
 
 const EXTERNAL = "127.0.0.9";
 
-const unresolved = vi.hoisted(() => new Set(["unknown.test"]));
+const unresolved = vi.hoisted(() => new Set<string>());
 
 vi.mock("node:os", () => ({ networkInterfaces: () => ({ eth0: [{ address: "127.0.0.9", internal: false }] }) }));
 vi.mock("node:dns/promises", () => ({
@@ -66,7 +66,6 @@ test.runIf(isLinux).each(["member", "discovered address"])(
 
 test.runIf(isLinux).each([
   ["its peers are on loopback too", "own.test", "alias.test"],
-  ["the lookup of a peer fails", "own.test", "unknown.test"],
   ["it was told to listen on loopback", "127.0.0.1", "remote.test"],
 ])("it stays on loopback if %s", async (_why, host, peerHost) => {
   const [a, b] = await Promise.all([start("a", host), start("b", "127.0.0.1")]);
@@ -75,12 +74,14 @@ test.runIf(isLinux).each([
   expect([await acceptsExternally(a.transport.port), a.warnings]).toEqual([false, []]);
 });
 
-test.runIf(isLinux)("a remote member whose name resolves only later makes it listen on the external address", async () => {
+test.runIf(isLinux)("it stays on loopback, and says so, until the name of a remote member resolves", async () => {
   const [a, b] = await Promise.all([start("a", "own.test"), start("b", "127.0.0.1")]);
   unresolved.add("late-remote.test");
   a.transport.setPeers([{ name: "b", address: `late-remote.test:${b.transport.port}` }]);
   await a.connected("b");
-  expect(a.warnings).toEqual([]);
+  await a.until("a warning", () => a.warnings.length > 0);
+  expect(a.warnings).toEqual([expect.stringContaining("does not resolve, so this node listens only on loopback")]);
+  expect(await acceptsExternally(a.transport.port)).toBe(false);
   unresolved.delete("late-remote.test");
   await b.close();
   await a.until("a warning", () => a.warnings.some((warning) => warning.includes("also listens on")));
