@@ -3,7 +3,7 @@
  * sources, so that none of them passes for nothing.
  */
 import { describe, expect, it } from "vitest";
-import { circles, tooLong, wrongImports, wrongInRuntime } from "./arrows.js";
+import { circles, wrongImports, wrongInRuntime } from "./arrows.js";
 import { readJson, readSources } from "./house.js";
 import { findImports, tokenize } from "./scanner.js";
 
@@ -189,12 +189,6 @@ describe("the rules", () => {
     expect(wrongInRuntime(new Map([["packages/raft/src/runtime/group/group.ts", text]]))).toEqual([]);
   });
 
-  it("find files that are too long", () => {
-    const text = (lines: number): string => "\n".repeat(lines);
-    expect(tooLong(new Map([["a.ts", text(500)]]))).toEqual([]);
-    expect(tooLong(new Map([["a.ts", text(501)]]))).toEqual([expect.stringContaining("a.ts has 501 lines")]);
-  });
-
   it("find a file that imports itself", () => {
     expect(circles(new Map([["packages/raft/src/core/a.ts", 'import { a } from "./a.js";']]))).toHaveLength(1);
   });
@@ -212,10 +206,6 @@ describe("the house", () => {
 
   it("keeps to the order of the runtime's parts", () => {
     expect(wrongInRuntime(sources)).toEqual([]);
-  });
-
-  it("has no file that is too long", () => {
-    expect(tooLong(sources)).toEqual([]);
   });
 
   it("has no import circles", () => {

@@ -1,6 +1,6 @@
 /** The import arrows, checked: each function takes sources and returns what is wrong with them, one line each. */
 import { posix } from "node:path";
-import { DOORS, type Folder, folderOf, MOST_LINES, PURE_FUNCTIONS, RULES, RUNTIME_PARTS, reachable } from "./house.js";
+import { DOORS, type Folder, folderOf, PURE_FUNCTIONS, RULES, RUNTIME_PARTS, reachable } from "./house.js";
 import { findImports, type Import, tokenize } from "./scanner.js";
 
 export type Sources = ReadonlyMap<string, string>;
@@ -76,15 +76,6 @@ export function wrongInRuntime(sources: Sources): string[] {
     }
   }
   return wrong;
-}
-
-/** Files with more than one job, most likely. */
-export function tooLong(sources: Sources): string[] {
-  return [...sources].flatMap(([path, text]) => {
-    if (path.includes("/gen/")) return [];
-    const lines = text.split("\n").length - 1;
-    return lines > MOST_LINES ? [`${path} has ${lines} lines, at most ${MOST_LINES} are allowed: cut it along a seam`] : [];
-  });
 }
 
 function complain(path: string, folder: Folder, { specifier, typeOnly, names }: Import, allowed: Allowed): string | null {

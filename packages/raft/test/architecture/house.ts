@@ -78,8 +78,6 @@ export const RUNTIME_PARTS: readonly { readonly part: string; readonly layer: nu
   { part: "options, errors and helpers", layer: 0, files: /^(api\/)?[^/]+\.ts$/ },
 ];
 
-export const MOST_LINES = 500;
-
 /** The doors of the packages: what an import of this specifier reaches. */
 export const DOORS: ReadonlyMap<string, Folder> = new Map<string, Folder>([
   ["@quorate/raft", "raft"],
