@@ -57,6 +57,8 @@ export type Payload = GroupPayload | Said<ProcessNote> | { readonly ok: false; r
 
 /** The first protocol version with the `moved` note, which is not sent to older peers. */
 export const MOVED_SINCE = 7;
+/** The first protocol version with the notes about state machines, which are not sent to older peers either. */
+export const MACHINE_NOTES_SINCE = 9;
 
 const address = text(256);
 

@@ -159,14 +159,14 @@ describe("versions", () => {
   test("a caller that speaks only newer versions is told so in words, whatever its body is", () => {
     expect(opening(envelope(1, 97, 99, Uint8Array.of(1, 2, 3)))).toEqual({
       ok: false,
-      reason: "it speaks peer protocol version 97 to 99, this node speaks 5 to 8: upgrade this node first",
+      reason: "it speaks peer protocol version 97 to 99, this node speaks 5 to 9: upgrade this node first",
     });
   });
 
   test("a caller that is too old is to be upgraded itself", () => {
     expect(opening(encodeOpening("main", HELLO), { min: 97, max: 98 })).toEqual({
       ok: false,
-      reason: "it speaks peer protocol version 5 to 8, this node speaks 97 to 98: upgrade the caller first",
+      reason: "it speaks peer protocol version 5 to 9, this node speaks 97 to 98: upgrade the caller first",
     });
   });
 
@@ -190,7 +190,7 @@ describe("versions", () => {
   });
 
   test("a version that was not offered is not taken", () => {
-    expect(answer(encodeAccepted(9, HELLO))).toEqual({ ok: false, reason: "it chose version 9, which was not offered" });
+    expect(answer(encodeAccepted(97, HELLO))).toEqual({ ok: false, reason: "it chose version 97, which was not offered" });
   });
 });
 
