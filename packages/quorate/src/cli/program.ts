@@ -361,8 +361,7 @@ function addSimulate(program: Command, actions: Actions, ended: (code: ExitCode)
     .option("--jobs <n>", "the number of threads (default: one per core)")
     .option(
       "--workload <name>",
-      "the state machine to replicate: registers, or forgetful-registers, which has a deliberate bug",
-      "registers",
+      "the path of a module that exports your workload, or a built-in one: registers (the default), or forgetful-registers, which has a deliberate bug",
     )
     .option("--coverage", "show how often each rare situation occurred; with 1,000 or more runs, fail if any never occurred")
     .option("--out <directory>", "the directory for the plan and trace of a failing run", "quorate-findings")

@@ -2,7 +2,7 @@
 import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { parseTrace } from "@quorate/raft/sim";
+import { drawPlan, parseTrace } from "@quorate/raft/sim";
 import { Processes } from "@quorate/test-support";
 import { afterEach, beforeEach, expect, it } from "vitest";
 
@@ -49,7 +49,7 @@ it("a finding is told in at most ten lines, written down, and played again to th
   const [header = ""] = readFileSync(join(folder, `seed-${seed}.trace.jsonl`), "utf8").split("\n", 1);
   expect(lines.at(-1)).toContain((JSON.parse(header) as { finding: string }).finding);
 
-  const again = await simulate("--workload", "forgetful-registers", "--replay", file);
+  const again = await simulate("--replay", file);
   expect(again.code).toBe(1);
   expect(again.out.split("\n")).toEqual(lines);
   const json = await simulate("--workload", "forgetful-registers", "--replay", file, "--json");
@@ -59,6 +59,55 @@ it("a finding is told in at most ten lines, written down, and played again to th
   expect(right).toMatchObject({ code: 0, errors: "" });
   expect(right.out).toMatch(/^nothing is wrong with the plan/);
   expect(Object.keys(JSON.parse(readFileSync(file, "utf8")) as object)).toContain("incidents");
+});
+
+/** Writes a module whose workload breaks its invariant with the third booking. */
+function writeWorkload(name: string): string {
+  const file = join(folder, `${name}.mjs`);
+  const library = new URL("../../../raft/dist/index.js", import.meta.url).href;
+  const source = `import { defineMachine } from "${library}";
+    const seats = defineMachine({ initial: { booked: 0 }, commands: { book: (state) => ++state.booked } });
+    export default {
+      name: "${name}",
+      stateMachine: seats,
+      operation: () => seats.operation("book", "A\\u009b17"),
+      invariant: ({ state }) => (state.booked > 2 ? "overbooked" : null),
+    };`;
+  writeFileSync(file, source);
+  return file;
+}
+
+it.each(["seats", "registers"])("replays the plan of a custom workload named %s only with its module", async (name) => {
+  const module = writeWorkload(name);
+  const found = await simulate("--workload", module, "--seed", "1", "--nodes", "1", "--jobs", "1");
+  expect(found).toMatchObject({ code: 1, errors: "" });
+  const plan = join(folder, "seed-1.plan.json");
+  expect(found.out).toContain(`quorate simulate --workload ${module} --replay ${plan}`);
+
+  const replayed = await simulate("--workload", module, "--replay", plan);
+  expect(replayed.code).toBe(1);
+  expect(replayed.out).toMatch(/book\("A\\u009b17"\) returns 3\n.*WRONG: the state of n0 is wrong: overbooked$/);
+  for (const words of [[], ["--workload", "registers"], ["--workload", writeWorkload("other")]]) {
+    const refused = await simulate("--replay", plan, ...words);
+    expect(refused).toMatchObject({ code: 2, out: "" });
+    expect(refused.errors).toContain(`is a plan of the workload "${name}"`);
+  }
+});
+
+it("replays a plan that does not name its workload, and warns that the workload was assumed", async () => {
+  const file = join(folder, "old.plan.json");
+  writeFileSync(file, JSON.stringify(drawPlan(1, { nodes: 1, stormMicros: 1_000_000 })));
+  const assumed = await simulate("--replay", file);
+  expect(assumed.code).toBe(0);
+  expect(assumed.errors).toMatch(/warning: .* does not name its workload, so this result holds only for registers/);
+  expect((await simulate("--replay", file, "--workload", writeWorkload("seats"))).code).toBe(1);
+});
+
+it("refuses a module that is missing or exports no workload", async () => {
+  const file = join(folder, "empty.mjs");
+  expect(await simulate("--workload", file)).toMatchObject({ code: 2, errors: expect.stringContaining("cannot be loaded") });
+  writeFileSync(file, "export const other = 1;");
+  expect(await simulate("--workload", file)).toMatchObject({ code: 2, errors: expect.stringContaining("it must export") });
 });
 
 it("a file that holds no plan is refused with one sentence", async () => {

@@ -10,6 +10,7 @@ import { ByteReader, ByteWriter } from "../core/bytes.js";
 import type { Index, Term } from "../core/types.js";
 import type { CommittedEntry, DurableStorage, Results, StateMachine } from "../runtime/api/state-machine.js";
 import { crc32c } from "../runtime/crc32c.js";
+import type { Evidence } from "./evidence.js";
 import { type StateMachineDisk, type StateMachineDiskTiming, storageOn } from "./state-machine-disk.js";
 import type { SimulatedProcess } from "./workload.js";
 
@@ -55,6 +56,8 @@ export class ApplyOrderChecker<Machine extends StateMachine> {
   readonly #states = new Map<number, number>();
   /** Called when the first node applies an operation. */
   onFirst: ((operation: number, index: Index) => void) | null = null;
+  /** Set while a failing run is replayed to explain it. */
+  evidence: Evidence | null = null;
 
   constructor(
     newMachine: (owner?: SimulatedProcess) => Machine,
@@ -236,7 +239,14 @@ export class CheckedMachine<Machine extends StateMachine> implements StateMachin
 
   apply(entries: readonly CommittedEntry[]): Results {
     const commands = entries.map(({ index, term, data }) => ({ index, term, data: data.subarray(NUMBER_BYTES) }));
+    const { evidence } = this.#applyOrder;
+    evidence?.applying(
+      this.#name,
+      this.place,
+      entries.map(({ index, data }) => ({ index, operation: numberOf(data), command: data.slice(NUMBER_BYTES) })),
+    );
     const results = this.inner.apply(commands);
+    evidence?.applied(this.#name, this.inner, results);
     for (const [at, entry] of entries.entries()) {
       this.chain = this.#applyOrder.applied(this.#name, this.place, entry, results[at]);
       this.place += 1;
@@ -253,6 +263,7 @@ export class CheckedMachine<Machine extends StateMachine> implements StateMachin
     head.u32(this.chain);
     const first = head.finish();
     const { place } = this;
+    this.#showState();
     const pieces = this.inner.snapshot();
     const done = (digest: number): void => this.#applyOrder.sawState(this.#name, place, digest);
     return (function* () {
@@ -293,6 +304,7 @@ export class CheckedMachine<Machine extends StateMachine> implements StateMachin
       if (last) this.inner.restore(EMPTY, true);
     }
     if (last) {
+      this.#showState();
       this.#applyOrder.restored(this.#name, this.place, this.appliedIndex, this.chain);
       this.#applyOrder.sawState(this.#name, this.place, this.#digest);
       this.#applyOrder.checkInvariant(this.#name, this.inner);
@@ -301,8 +313,13 @@ export class CheckedMachine<Machine extends StateMachine> implements StateMachin
 
   /** Compares the current state with that of other nodes at the same place. */
   compareState(): void {
+    this.#showState();
     let digest = 0;
     for (const piece of this.inner.snapshot()) digest = crc32c(piece, 0, piece.length, digest);
     this.#applyOrder.sawState(this.#name, this.place, digest);
+  }
+
+  #showState(): void {
+    this.#applyOrder.evidence?.sawState(this.#name, this.place, this.inner);
   }
 }

@@ -16,6 +16,7 @@ import { submitProposal, submitQuery, submitRead } from "../runtime/group/reques
 import type { NodeHost, ProposeResult, RaftError, StateMachine } from "../runtime/index.js";
 import { type ApplyOrderChecker, type CheckedMachine, numbered } from "./apply-order-checker.js";
 import type { Coverage } from "./coverage.js";
+import { operationText } from "./evidence.js";
 import type { PlannedClients } from "./plan.js";
 import { SeededRandom } from "./random.js";
 import type { Scheduler } from "./scheduler.js";
@@ -81,7 +82,7 @@ interface ReadSeen<Machine> {
   readonly place: number;
   readonly query: (machine: Machine) => unknown;
   readonly output: string;
-  readonly describe: string;
+  readonly describe: () => string;
 }
 
 const SWEEP_MICROS = 500_000;
@@ -211,7 +212,7 @@ export class Clients<Machine extends StateMachine, State> {
         if (read === undefined) continue;
         const output = textOf(read.query(machine));
         if (output !== read.output)
-          complain(`${read.describe} was answered ${read.output} after ${place} commands, which give ${output}`);
+          complain(`${read.describe()} was answered ${read.output} after ${place} commands, which give ${output}`);
       }
     });
     if (next < reads.length) complain("a read saw more commands than any node applied");
@@ -320,6 +321,7 @@ export class Clients<Machine extends StateMachine, State> {
     const { plan, scheduler, coverage, applyOrder, complain } = this.#options;
     const command = numbered(number, write.command);
     this.#asked.set(number, crc32c(command));
+    applyOrder.evidence?.asked(number, write);
     const floor = this.#seen;
     const record = this.#recorder(client, write, scheduler.now());
     const repeatLater = (): void => {
@@ -390,7 +392,7 @@ export class Clients<Machine extends StateMachine, State> {
         this.#seen = Math.max(this.#seen, place);
         this.reads += 1;
         if (node.host.running?.raft.role === "follower") coverage.note("readOnFollower");
-        const describe = `${read.f} ${textOf(read.key ?? null)} at ${node.name}`;
+        const describe = () => `${operationText(read)} at ${node.name}`;
         this.#reads.push({ place, query: read.query, output: textOf(output), describe });
         this.#recorder(client, read, call)(output, scheduler.now());
       } else if (consistency !== "stale") {

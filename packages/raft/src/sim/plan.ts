@@ -188,6 +188,8 @@ export interface PlannedLongCommands {
 /** Everything about a run that is generated in advance, as plain data. The same plan always produces the same run. */
 export interface Plan {
   readonly seed: number;
+  /** The workload with which the plan failed. Absent in a plan that has not failed, and in plans from earlier versions. */
+  readonly workload?: { readonly name: string; readonly builtIn: boolean };
   /** The number of initial members. */
   readonly nodes: number;
   /** Nodes that run and wait to be added as members. */

@@ -2,6 +2,7 @@
 import type { Micros } from "../core/types.js";
 import type { NodeEvent } from "../runtime/index.js";
 import type { Observer } from "./cluster.js";
+import type { EvidenceLine } from "./evidence.js";
 
 interface TimelineLine {
   readonly at: Micros;
@@ -39,12 +40,12 @@ export class RunTimeline {
   };
 
   /** At most ten lines. The last one states the failure. */
-  lines(complaintAt: Micros, complaint: string): readonly string[] {
+  lines(complaintAt: Micros, complaint: string, evidence: readonly EvidenceLine[]): readonly string[] {
     const [first = ""] = complaint.split("\n");
-    const room = MOST_LINES - 1;
+    const room = MOST_LINES - 1 - evidence.length;
     const incidents = this.#lines.filter((line) => line.isIncident).slice(-room);
     const others = this.#lines.filter((line) => !line.isIncident);
-    const chosen = [...incidents, ...others.slice(Math.max(0, others.length - (room - incidents.length)))];
+    const chosen = [...incidents, ...others.slice(Math.max(0, others.length - (room - incidents.length))), ...evidence];
     chosen.sort((a, b) => a.at - b.at);
     return [...chosen.map(({ at, text }) => `${seconds(at)}  ${text}`), `${seconds(complaintAt)}  WRONG: ${first}`];
   }

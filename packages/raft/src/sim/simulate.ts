@@ -12,6 +12,7 @@ import type { Observer } from "./cluster.js";
 import type { Situation } from "./coverage.js";
 import { SITUATIONS } from "./coverage.js";
 import { drawPlan, type PlanLimits } from "./draw-plan.js";
+import { Evidence } from "./evidence.js";
 import type { Plan } from "./plan.js";
 import type { TraceRecord } from "./reference/index.js";
 import { RunTimeline } from "./run-timeline.js";
@@ -55,6 +56,8 @@ export interface SimulationFailure {
   readonly at: Micros;
   /** What happened, in at most ten lines. The last one is what went wrong. */
   readonly timeline: readonly string[];
+  /** The commands that were applied before the failure, with their arguments and results. Limited to the last 1,000. */
+  readonly commands: readonly string[];
   /** @deprecated Use `timeline`. */
   readonly story: readonly string[];
 }
@@ -127,11 +130,13 @@ export function explainPlan<Machine extends StateMachine, State>(
   plan: Plan,
   workload: Workload<Machine, State>,
   trace?: (record: TraceRecord) => void,
-): { readonly plan: Plan; readonly at: Micros; readonly timeline: readonly string[] } {
+): Pick<SimulationFailure, "plan" | "at" | "timeline" | "commands"> {
   const timeline: RunTimeline = new RunTimeline(() => world.now);
+  const evidence: Evidence = new Evidence(() => world.now);
   const world: World<Machine, State> = new World({
     plan,
     workload,
+    evidence,
     observers: [timeline.observer],
     ...(trace === undefined ? {} : { trace }),
     report: (at, text) => timeline.addIncident(at, text),
@@ -139,10 +144,16 @@ export function explainPlan<Machine extends StateMachine, State>(
   try {
     world.run();
   } catch (error) {
-    if (error instanceof Finding) return { plan, at: error.at, timeline: timeline.lines(error.at, error.complaint) };
-    throw error;
+    if (!(error instanceof Finding)) throw error;
+    const { at, complaint } = error;
+    return {
+      plan: error.plan,
+      at,
+      timeline: timeline.lines(at, complaint, evidence.lines(complaint)),
+      commands: evidence.commands,
+    };
   }
-  return { plan, at: world.now, timeline: [`nothing is wrong with the plan of seed ${plan.seed}`] };
+  return { plan, at: world.now, timeline: [`nothing is wrong with the plan of seed ${plan.seed}`], commands: evidence.commands };
 }
 
 /** Validates a workload up front, so that mistakes do not surface deep inside a node or after thousands of events. */

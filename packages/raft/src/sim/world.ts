@@ -27,6 +27,7 @@ import { Clients, type ReachableNode } from "./clients.js";
 import { Cluster, type Note, nameAt, type Observer } from "./cluster.js";
 import { Coverage, type Situation } from "./coverage.js";
 import { EventHash } from "./event-hash.js";
+import type { Evidence } from "./evidence.js";
 import { FaultInjector } from "./fault-injector.js";
 import type { Member } from "./member.js";
 import { Operator } from "./operator.js";
@@ -40,6 +41,7 @@ import { Scheduler } from "./scheduler.js";
 import { watchSituations } from "./situations.js";
 import { FAIR_WEATHER, type NetworkIncident, VirtualNetwork } from "./virtual-network.js";
 import type { Workload } from "./workload.js";
+import { planOf } from "./workload-plan.js";
 
 const SECOND = 1_000_000;
 /** Once the faults end, the cluster must recover within this many election timeouts plus PATIENCE_MICROS. */
@@ -65,6 +67,8 @@ export interface WorldOptions<Machine extends StateMachine, State> {
   readonly withReference?: boolean;
   /** Called with a description of every fault and what follows from it. */
   readonly report?: (at: Micros, text: string) => void;
+  /** @internal Collects commands and states for a failure report. */
+  readonly evidence?: Evidence;
   /** @deprecated Use `report`. */
   readonly told?: (at: Micros, text: string) => void;
 }
@@ -146,6 +150,7 @@ export class World<Machine extends StateMachine, State> {
     });
     this.#network.onIncident = (what) => this.#noteNetwork(what);
     this.#applyOrder = new ApplyOrderChecker<Machine>(workload.stateMachine, workload.invariant ?? null, complain);
+    this.#applyOrder.evidence = options.evidence ?? null;
     this.#rules = new RaftRules(complain);
     const persistentState = new PersistentStateChecker(complain);
     const situations = watchSituations<Machine>({
@@ -241,7 +246,7 @@ export class World<Machine extends StateMachine, State> {
       this.#checkHistory();
     } catch (error) {
       const text = error instanceof Error ? error.message : String(error);
-      throw new Finding(this.#plan, this.#scheduler.now(), this.#complaint ?? text, error);
+      throw new Finding(planOf(this.#plan, this.#workload), this.#scheduler.now(), this.#complaint ?? text, error);
     }
     return {
       seed: this.#plan.seed,

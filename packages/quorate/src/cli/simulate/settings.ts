@@ -1,7 +1,7 @@
 /** Parses the options of `quorate simulate`. */
-import { forgetfulRegisters, registers, type Workload } from "@quorate/raft/sim";
 import { usage } from "../failure.js";
-import { parseWhole, shown } from "../values.js";
+import { parseWhole } from "../values.js";
+import { checkWorkloadOption } from "./workloads.js";
 
 export interface SimulateArgs {
   readonly seeds?: string;
@@ -10,7 +10,7 @@ export interface SimulateArgs {
   readonly minutes?: string;
   readonly nodes?: string;
   readonly jobs?: string;
-  readonly workload: string;
+  readonly workload?: string;
   readonly out: string;
   readonly replay?: string;
   readonly coverage?: true;
@@ -24,7 +24,8 @@ export interface SimulateSettings {
   readonly firstSeed: number;
   readonly nodes: number | null;
   readonly jobs: number;
-  readonly workload: string;
+  /** The name of a built-in workload, or the path of a module. Null selects the default, or the workload of the replayed plan. */
+  readonly workload: string | null;
   /** Where to write the plan and the trace of a finding. */
   readonly out: string;
   /** A file with a plan to run once. */
@@ -34,19 +35,12 @@ export interface SimulateSettings {
   readonly json?: true;
 }
 
-/** The workloads that the command offers. Other state machines are simulated from a program (docs/guides/simulator.md). */
-export const WORKLOADS: ReadonlyMap<string, Workload<never>> = new Map(
-  // The forgetful registers have a bug, to show what a finding looks like.
-  [registers, forgetfulRegisters].map((workload) => [workload.name, workload as unknown as Workload<never>]),
-);
-
 const DEFAULT_SEEDS = 100;
 const MAX_SEED = 2 ** 48;
 
 /** `freshSeed` generates the first seed if none is given. `cores` is the default number of parallel runs. */
 export function simulateSettings(args: SimulateArgs, freshSeed: () => number, cores: number): SimulateSettings {
-  if (!WORKLOADS.has(args.workload))
-    throw usage(`--workload is ${shown(args.workload)}: it must be one of ${[...WORKLOADS.keys()].join(", ")}`);
+  if (args.workload !== undefined) checkWorkloadOption(args.workload);
   const minutes = args.minutes === undefined ? null : parseWhole("--minutes", args.minutes, 1, 100_000);
   const one = args.seed === undefined ? null : parseWhole("--seed", args.seed, 0, MAX_SEED);
   if (one !== null && (args.firstSeed !== undefined || args.seeds !== undefined || minutes !== null))
@@ -58,7 +52,7 @@ export function simulateSettings(args: SimulateArgs, freshSeed: () => number, co
     firstSeed: one ?? (args.firstSeed === undefined ? freshSeed() : parseWhole("--first-seed", args.firstSeed, 0, MAX_SEED)),
     nodes: args.nodes === undefined ? null : parseWhole("--nodes", args.nodes, 1, 7),
     jobs: args.jobs === undefined ? Math.max(1, Math.min(cores, 64)) : parseWhole("--jobs", args.jobs, 1, 64),
-    workload: args.workload,
+    workload: args.workload ?? null,
     out: args.out,
     replay: args.replay ?? null,
     coverage: args.coverage === true,

@@ -17,12 +17,16 @@ import {
   World,
 } from "@quorate/raft/sim";
 import { CommandFailure, type ExitCode, usage } from "../failure.js";
-import { type SimulateSettings, WORKLOADS } from "./settings.js";
+import { printable } from "../table.js";
+import type { SimulateSettings } from "./settings.js";
 import { LONG_RUN, Tally } from "./tally.js";
 import type { Outcome, Task } from "./worker.js";
+import { DEFAULT_WORKLOAD, loadWorkload, workloadOfPlan } from "./workloads.js";
 
 export interface SimulateTerminal {
   readonly print: (line: string) => void;
+  /** Writes to standard error. */
+  readonly warn: (message: string) => void;
   /** Overwrites the current line. Null if the output is not a terminal, in which case progress is printed periodically. */
   readonly redraw: ((line: string) => void) | null;
   readonly stopRequested: Promise<string>;
@@ -44,8 +48,16 @@ interface Simulated {
   readonly facts: Readonly<Record<string, unknown>>;
 }
 
-async function simulate(settings: SimulateSettings, terminal: SimulateTerminal): Promise<Simulated> {
+/** The settings of a search for failures, which always has a workload. */
+type SearchSettings = SimulateSettings & { readonly workload: string };
+
+function simulate(settings: SimulateSettings, terminal: SimulateTerminal): Promise<Simulated> {
   if (settings.replay !== null) return replay(settings.replay, settings, terminal);
+  return search({ ...settings, workload: settings.workload ?? DEFAULT_WORKLOAD }, terminal);
+}
+
+async function search(settings: SearchSettings, terminal: SimulateTerminal): Promise<Simulated> {
+  const workload = await loadWorkload(settings.workload);
   const started = performance.now();
   const tally = new Tally();
   const first = `first seed ${settings.firstSeed}`;
@@ -58,7 +70,8 @@ async function simulate(settings: SimulateSettings, terminal: SimulateTerminal):
   if (tally.runs > 0) for (const line of tally.summary(performance.now() - started)) terminal.print(line);
   if (settings.coverage) for (const line of tally.coverageLines()) terminal.print(line);
   const facts = { workload: settings.workload, firstSeed: settings.firstSeed, ...tally.facts(), finding: null };
-  if (finding !== null) return { exitCode: 1, facts: { ...facts, finding: reportFinding(finding, settings, terminal) } };
+  if (finding !== null)
+    return { exitCode: 1, facts: { ...facts, finding: reportFinding(finding, workload, settings, terminal) } };
   const missing = tally.missing();
   if (settings.coverage && tally.runs >= LONG_RUN && missing.length > 0) {
     terminal.print(`never seen in ${tally.runs} runs: ${missing.join(", ")}: the simulation does not cover what it should`);
@@ -70,7 +83,7 @@ async function simulate(settings: SimulateSettings, terminal: SimulateTerminal):
 
 /** The finding with the lowest seed, or null. */
 async function runSeeds(
-  settings: SimulateSettings,
+  settings: SearchSettings,
   tally: Tally,
   terminal: SimulateTerminal,
   started: number,
@@ -92,7 +105,7 @@ async function runSeeds(
   const next = (): Task | null => {
     if (stopped || finding !== null || broken !== null || given >= count || performance.now() >= deadline) return null;
     given += 1;
-    return { seed: settings.firstSeed + given - 1, nodes: settings.nodes, workload: settings.workload };
+    return { seed: settings.firstSeed + given - 1, nodes: settings.nodes };
   };
   const take = (outcome: Outcome): void => {
     if (outcome.type === "report") tally.add(outcome.report);
@@ -101,15 +114,15 @@ async function runSeeds(
       finding = new Finding(outcome.plan, outcome.at, outcome.complaint);
     show();
   };
-  await Promise.all(Array.from({ length: settings.jobs }, () => work(next, take)));
+  await Promise.all(Array.from({ length: settings.jobs }, () => work(settings.workload, next, take)));
   if (broken !== null) throw new CommandFailure(`the simulator itself failed at ${String(broken)}`);
   return finding;
 }
 
 /** Runs one worker thread, and feeds it one seed at a time until none is left. */
-function work(next: () => Task | null, take: (outcome: Outcome) => void): Promise<void> {
+function work(workload: string, next: () => Task | null, take: (outcome: Outcome) => void): Promise<void> {
   return new Promise((resolve, reject) => {
-    const worker = new Worker(new URL("./worker.js", import.meta.url));
+    const worker = new Worker(new URL("./worker.js", import.meta.url), { workerData: workload });
     const feed = (): void => {
       const task = next();
       if (task === null) void worker.terminate();
@@ -137,25 +150,28 @@ function progressPrinter(terminal: SimulateTerminal, started: number, line: () =
 
 // ---- Findings ----
 
-function reportFinding(finding: Finding, settings: SimulateSettings, { print }: SimulateTerminal): Simulated["facts"] {
-  const workload = WORKLOADS.get(settings.workload);
-  if (workload === undefined) throw usage(`there is no workload ${settings.workload}`);
+function reportFinding(
+  finding: Finding,
+  workload: Workload<never>,
+  settings: SearchSettings,
+  { print }: SimulateTerminal,
+): Simulated["facts"] {
   print("");
   print(`FOUND: ${finding.message}`);
   print("");
   print("making it small …");
-  const { plan, timeline } = explainFinding(finding, workload);
+  const { plan, timeline, commands } = explainFinding(finding, workload);
   const { seed } = finding.plan;
   const file = writePlan(plan, settings);
   const trace = writeTrace(plan, settings, workload);
   print("");
-  for (const line of timeline) print(line);
+  for (const line of timeline) print(printable(line));
   print("");
   print(`the same run:    quorate simulate --workload ${settings.workload} --seed ${seed}${nodesOption(settings)}`);
   print(`the lines above: quorate simulate --workload ${settings.workload} --replay ${file}`);
   print(`every step of it: ${trace}`);
   print("to watch it:     run quorate playground, and open that file");
-  return { seed, message: finding.message, story: timeline, plan: file, trace };
+  return { seed, message: finding.message, story: timeline, commands, plan: file, trace };
 }
 
 function nodesOption({ nodes }: SimulateSettings): string {
@@ -183,19 +199,23 @@ function writeTrace(plan: Plan, { out }: SimulateSettings, workload: Workload<ne
   return file;
 }
 
-function replay(file: string, settings: SimulateSettings, { print }: SimulateTerminal): Simulated {
-  const workload = WORKLOADS.get(settings.workload);
+async function replay(file: string, settings: SimulateSettings, { print, warn }: SimulateTerminal): Promise<Simulated> {
   const plan = readPlan(file);
-  if (workload === undefined) throw usage(`there is no workload ${settings.workload}`);
+  const workload = await workloadOfPlan(file, plan, settings.workload);
   const outcome = runPlan(plan, workload);
   if (!(outcome instanceof Finding)) {
-    print(`nothing is wrong with the plan in ${file}: ${outcome.events} events, event hash ${outcome.hash.toString(16)}`);
-    return { exitCode: 0, facts: { workload: settings.workload, finding: null } };
+    if (plan.workload === undefined && settings.workload === null)
+      warn(
+        `${file} does not name its workload, so this result holds only for ${workload.name}: if the plan failed with another workload, pass that with --workload`,
+      );
+    const run = `${outcome.events} events, event hash ${outcome.hash.toString(16)}`;
+    print(`nothing is wrong with the plan in ${file} and the workload ${workload.name}: ${run}`);
+    return { exitCode: 0, facts: { workload: workload.name, finding: null } };
   }
-  const { timeline } = explainPlan(plan, workload);
-  for (const line of timeline) print(line);
-  const finding = { seed: plan.seed, message: outcome.message, story: timeline, plan: file };
-  return { exitCode: 1, facts: { workload: settings.workload, finding } };
+  const { timeline, commands } = explainPlan(plan, workload);
+  for (const line of timeline) print(printable(line));
+  const finding = { seed: plan.seed, message: outcome.message, story: timeline, commands, plan: file };
+  return { exitCode: 1, facts: { workload: workload.name, finding } };
 }
 
 function readPlan(file: string): Plan {

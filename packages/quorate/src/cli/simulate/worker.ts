@@ -1,12 +1,11 @@
 /** One thread of `quorate simulate`. Runs the seeds it is given, one at a time, and reports each result. */
-import { parentPort } from "node:worker_threads";
+import { parentPort, workerData } from "node:worker_threads";
 import { drawPlan, Finding, type Plan, type RunReport, runPlan } from "@quorate/raft/sim";
-import { WORKLOADS } from "./settings.js";
+import { isBuiltIn, loadWorkload } from "./workloads.js";
 
 export interface Task {
   readonly seed: number;
   readonly nodes: number | null;
-  readonly workload: string;
 }
 
 export type Outcome =
@@ -14,12 +13,13 @@ export type Outcome =
   | { readonly type: "finding"; readonly plan: Plan; readonly at: number; readonly complaint: string }
   | { readonly type: "broken"; readonly seed: number; readonly message: string };
 
-// Collecting a stack for every injected disk error would take longer than the run.
-Error.stackTraceLimit = 0;
+const given = workerData as string;
+const workload = await loadWorkload(given);
 
-export function runTask({ seed, nodes, workload: name }: Task): Outcome {
-  const workload = WORKLOADS.get(name);
-  if (workload === undefined) return { type: "broken", seed, message: `there is no workload ${name}` };
+// Collecting a stack for every injected disk error is slow. A user's commands need stacks, to report where they threw.
+if (isBuiltIn(given)) Error.stackTraceLimit = 0;
+
+function runTask({ seed, nodes }: Task): Outcome {
   try {
     const outcome = runPlan(drawPlan(seed, nodes === null ? {} : { nodes }), workload);
     if (!(outcome instanceof Finding)) return { type: "report", report: outcome };
