@@ -27,6 +27,7 @@ export {
   type BackupSummary,
   backUpDirectory,
   checkBackup,
+  type DataSample,
   type DirectoryBackup,
   type Finding,
   type InitialMember,
@@ -45,6 +46,7 @@ export {
   restoreDirectory,
   type ScannedDirectory,
   type StateRewrite,
+  sampleData,
   writeBackupFile,
 } from "./offline.js";
 export { askClusterId } from "./platform/ask-cluster-id.js";

@@ -7,6 +7,7 @@ import {
   type BackupSummary,
   backUpDirectory as backUpOnDisk,
   call,
+  type DataSample,
   type DirectoryBackup,
   type Disk,
   type InitialMember,
@@ -28,6 +29,8 @@ import {
   type ScannedDirectory,
   type StateMachine,
   type StateRewrite,
+  sampleBackup,
+  sampleDirectory,
   scanDirectory,
   type Task,
   withProgress,
@@ -36,6 +39,7 @@ import {
 
 export {
   type BackupSummary,
+  type DataSample,
   type DirectoryBackup,
   type Finding,
   type InitialMember,
@@ -90,6 +94,13 @@ export function inspectDirectory(
   const disk = createDisk(directory);
   const keeps = (index: number): boolean => entries !== null && index >= entries.from && index <= entries.to;
   return promised(() => lookingAt(disk, () => scanDirectory(disk, keeps)));
+}
+
+/** Reads the start of the state in a backup or a data directory, so that a tool can recognize which state machine wrote it. */
+export async function sampleData(path: string): Promise<DataSample> {
+  const { disk, name } = locateFile(path);
+  const sample = await promised(() => sampleBackup(disk, name));
+  return sample.chunk !== null || sample.commands.length > 0 ? sample : await promised(() => sampleDirectory(createDisk(path)));
 }
 
 /** Backs up a stopped node's data directory to a new file. */

@@ -43,6 +43,7 @@ export { KvMachine, type KvMachineOptions, MAX_BUMPED_REVISION, type RangeResult
 export type { HistoryHash } from "./mvcc/history-hash.js";
 export type { RangeChunk } from "./mvcc/range-chunk.js";
 export { type CommandResult, decodeResult, encodeFault, encodeResponseWithHeader, type ResponseOrigin } from "./results.js";
+export { isStoreSnapshot } from "./snapshot/reader.js";
 export { CHUNK_BYTES, SnapshotError } from "./snapshot/writer.js";
 export { sorting } from "./sorting.js";
 export { inOneGo, STEP_KEYS, type Steps } from "./steps.js";

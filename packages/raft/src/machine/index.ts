@@ -4,3 +4,4 @@ export { defineMachine } from "./define-machine.js";
 export type { DefinedMachine } from "./defined-machine.js";
 export type * from "./definition.js";
 export { CommandError, Rejection } from "./errors.js";
+export { describeCommand } from "./messages.js";

@@ -33,6 +33,11 @@ export function splitCommand(bytes: Uint8Array): { readonly name: string; readon
   return { name: decoder.decode(bytes.subarray(2, end)), args: bytes.subarray(end) };
 }
 
+/** Names the command in a log entry of a machine from `defineMachine`. Returns null for any other bytes. */
+export function describeCommand(bytes: Uint8Array): string | null {
+  return splitCommand(bytes)?.name ?? null;
+}
+
 export function encodeResult(codec: MachineCodec, result: unknown): Uint8Array {
   return joined([RESULT], result === undefined ? new Uint8Array() : roundTrip(codec, { result }, "").bytes);
 }

@@ -1,4 +1,5 @@
 /** Formats log entries as human-readable text. */
+import { describeCommand } from "@quorate/raft";
 import { type Configuration, decodeConfiguration } from "@quorate/raft/core";
 import { decodeSessionEntry } from "@quorate/raft/runtime";
 import {
@@ -20,6 +21,7 @@ import {
   decodeOnBehalfOf,
   decodeRaisedVersion,
 } from "../../store/index.js";
+import { printable } from "../table.js";
 
 const MAX_SHOWN_BYTES = 60;
 
@@ -28,29 +30,41 @@ export interface EntryContent {
   readonly data: Uint8Array | null;
 }
 
-/** The content of an entry as text; "" if it is unknown. */
-export function entryText({ type, data }: EntryContent): string {
+/** The content of an entry as text; "" if it is unknown. `isCustom` says that the log is not the key-value store's. */
+export function entryText({ type, data }: EntryContent, isCustom: boolean): string {
   if (data === null || type === null) return "";
   if (type === "configuration") {
     const configuration = decodeConfiguration(data);
     return configuration === null ? "an invalid configuration" : configurationText(configuration);
   }
-  if (type === "session") return sessionText(data);
+  if (type === "session") return sessionText(data, isCustom);
   if (type !== "command") return "";
+  if (isCustom) return customText(data);
+  return storeCommandText(data) ?? `a command of kind ${data[0] ?? "(empty)"} that this version cannot read`;
+}
+
+/** The name of a `defineMachine` command, or the bytes of any other. */
+function customText(command: Uint8Array): string {
+  const name = describeCommand(command);
+  return name === null ? quoted(command) : printable(name);
+}
+
+/** Returns null if the bytes are not a command of the store. */
+export function storeCommandText(command: Uint8Array): string | null {
   try {
-    return commandText(data);
+    return commandText(command);
   } catch (error) {
-    if (error instanceof ProtobufError) return `a command that can't be read: ${error.message}`;
+    if (error instanceof ProtobufError) return null;
     throw error;
   }
 }
 
-function sessionText(data: Uint8Array): string {
+function sessionText(data: Uint8Array, isCustom: boolean): string {
   const request = decodeSessionEntry(data);
   if (request === null) return "an invalid session request";
   if (request.kind === "open") return "open a session";
   if (request.kind !== "command") return `${request.kind === "close" ? "close" : "renew"} session ${request.session}`;
-  return `${entryText({ type: "command", data: request.command })} (session ${request.session}, number ${request.sequence})`;
+  return `${entryText({ type: "command", data: request.command }, isCustom)} (session ${request.session}, number ${request.sequence})`;
 }
 
 function commandText(command: Uint8Array): string {
@@ -93,7 +107,7 @@ function commandText(command: Uint8Array): string {
     case CommandKind.auth:
       return authText(decodeAuthRecord(command, 1));
     default:
-      return `a command of unknown kind ${command[0] ?? "(empty)"}`;
+      throw new ProtobufError("the command is of an unknown kind");
   }
 }
 

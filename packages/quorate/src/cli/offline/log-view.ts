@@ -2,6 +2,7 @@
 import type { Finding, ScannedDirectory } from "@quorate/raft";
 import { hexadecimal, incarnationText, worstOf } from "@quorate/raft/runtime";
 import type { ExitCode } from "../failure.js";
+import type { EntryRange } from "./commands.js";
 import { configurationText, entryText } from "./entry-text.js";
 
 const WORDS: Readonly<Record<Finding["degree"], string>> = { note: "note", torn: "torn", doubtful: "DOUBTFUL", damage: "DAMAGE" };
@@ -38,7 +39,7 @@ export function verifyLines(found: ScannedDirectory): readonly string[] {
 }
 
 /** `range`: the entries to list. */
-export function inspectLines(found: ScannedDirectory, range: { readonly from: number; readonly to: number }): readonly string[] {
+export function inspectLines(found: ScannedDirectory, range: EntryRange, isCustom: boolean): readonly string[] {
   const { identity, owner, founders, hardState, start, last, segments, snapshots, configurations, entries } = found;
   const lines = [`data directory   ${found.location}`];
   if (owner === null) lines.push("identity         none: no node has ever started here");
@@ -71,7 +72,7 @@ export function inspectLines(found: ScannedDirectory, range: { readonly from: nu
   lines.push("", `${"index".padStart(10)} ${"term".padStart(6)} ${"bytes".padStart(8)}  type`);
   const listed = entries.filter(({ index }) => index >= range.from && index <= range.to);
   for (const entry of listed) {
-    const words = entry.type === null ? "its content can't be read" : entryText(entry);
+    const words = entry.type === null ? "its content can't be read" : entryText(entry, isCustom);
     const type = entry.type ?? "LOST";
     lines.push(
       `${String(entry.index).padStart(10)} ${String(entry.term).padStart(6)} ${String(entry.bytes).padStart(8)}  ${words === "" ? type : `${type.padEnd(13)} ${words}`}`,
@@ -83,7 +84,7 @@ export function inspectLines(found: ScannedDirectory, range: { readonly from: nu
 }
 
 /** The same as one line of JSON. */
-export function inspectJson(found: ScannedDirectory, range: { readonly from: number; readonly to: number }): string {
+export function inspectJson(found: ScannedDirectory, range: EntryRange, isCustom: boolean): string {
   const { owner, identity, founders, hardState, start, last, segments, snapshots, configurations, findings, endIsLost, blocked } =
     found;
   return JSON.stringify({
@@ -108,7 +109,7 @@ export function inspectJson(found: ScannedDirectory, range: { readonly from: num
         term: entry.term,
         type: entry.type,
         bytes: entry.bytes,
-        says: entryText(entry),
+        says: entryText(entry, isCustom),
       })),
   });
 }

@@ -12,6 +12,7 @@ import { blobsOf, type Download, download } from "./download.js";
 import { readEtcdSnapshot, refuseExisting, refuseUnlessEtcdSnapshot, temporaryName, writeEtcdSnapshot } from "./etcd-file.js";
 import { kindOf, refuseUnlessBackup } from "./file-kind.js";
 import { type OfflineHost, tell } from "./host.js";
+import { holdsCustomMachine, notTheStore } from "./machine-kind.js";
 import type { ExportCommand, ImportCommand } from "./migrate-commands.js";
 import { intoNewDirectory } from "./new-directory.js";
 import { megabytes, type Progress, withProgress } from "./progress.js";
@@ -132,11 +133,12 @@ async function exportFrom(command: ExportCommand, progress: Progress): Promise<E
   const kind = kindOf(source);
   if (kind === "etcd")
     throw new CommandFailure(`${source} is an etcd snapshot already: restore it with etcdutl snapshot restore`);
+  if (kind !== "directory") refuseUnlessBackup(source);
+  if (await holdsCustomMachine(source)) throw notTheStore(source, "etcd cannot read it; use quorate backup to copy it");
   if (kind === "directory") {
     const { machine, leftOut } = await loadDirectory(source, newMachine, { uncommitted, onProgress: progress.onProgress });
     return { ...(await convert(machine, file, progress)), leftOut };
   }
-  refuseUnlessBackup(source);
   return await convert(await loadBackup(source, newMachine, progress), file, progress);
 }
 

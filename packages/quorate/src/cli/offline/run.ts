@@ -21,6 +21,7 @@ import { backupFacts, clusterFacts, type MadeCluster, verifyFacts } from "./fact
 import { refuseUnlessBackup } from "./file-kind.js";
 import { type OfflineHost, tell } from "./host.js";
 import { exitCodeOf, inspectJson, inspectLines, verifyLines } from "./log-view.js";
+import { holdsCustomMachine, notTheStore } from "./machine-kind.js";
 import { intoNewDirectory } from "./new-directory.js";
 import { withProgress } from "./progress.js";
 import { NO_BUMP_WARNING, RevisionBump } from "./revision-bump.js";
@@ -82,8 +83,9 @@ async function inspect({ directory, range, json }: Command<"inspect">, { print }
   // By default, the last entries.
   const from = range.from > 0 ? range.from : found.last.index + range.from + 1;
   const listed = { from, to: range.to };
-  if (json === true) print(inspectJson(found, listed));
-  else for (const line of inspectLines(found, listed)) print(line);
+  const isCustom = await holdsCustomMachine(directory);
+  if (json === true) print(inspectJson(found, listed, isCustom));
+  else for (const line of inspectLines(found, listed, isCustom)) print(line);
   return exitCodeOf(found);
 }
 
@@ -149,7 +151,8 @@ function clusterOf({ name, address, token }: NewClusterArgs): {
 }
 
 /** Commands that start the new member, ready to paste. */
-function startLines(cluster: ReturnType<typeof clusterOf>, directory: string): readonly string[] {
+function startLines(cluster: ReturnType<typeof clusterOf>, directory: string, isCustom: boolean): readonly string[] {
+  if (isCustom) return openLines(cluster, directory);
   const shared = `--cluster ${cluster.name}=${cluster.address} --cluster-token ${cluster.token}`;
   return [
     "start it with:",
@@ -160,7 +163,26 @@ function startLines(cluster: ReturnType<typeof clusterOf>, directory: string): r
   ];
 }
 
-function bumpOf({ bumpRevision }: Command<"restore" | "recover">, host: OfflineHost): RevisionBump | undefined {
+/** The options with which a program opens the new member. */
+function openLines({ name, address, token }: ReturnType<typeof clusterOf>, directory: string): readonly string[] {
+  const text = JSON.stringify;
+  const shared = `cluster: [{ name: ${text(name)}, address: ${text(address)} }], clusterToken: ${text(token)}, stateMachine`;
+  return [
+    "the data belongs to a custom state machine; open it in your program with:",
+    `  openRaftNode({ id: ${text(name)}, directory: ${text(directory)}, ${shared} })`,
+    "then add members, each with an empty directory, a name and an address of its own:",
+    `  openRaftNode({ id: NAME, address: ADDRESS, directory: DIRECTORY, ${shared} })`,
+    "  node.membership.add({ address: ADDRESS })",
+  ];
+}
+
+function bumpOf(command: Command<"restore" | "recover">, isCustom: boolean, host: OfflineHost): RevisionBump | undefined {
+  const { bumpRevision } = command;
+  if (isCustom) {
+    if (bumpRevision === undefined) return undefined;
+    const source = command.kind === "restore" ? command.file : command.directory;
+    throw notTheStore(source, "it has no revisions, so omit --bump-revision and --mark-compacted");
+  }
   if (bumpRevision !== undefined) return new RevisionBump(bumpRevision);
   host.warn(NO_BUMP_WARNING);
   return undefined;
@@ -170,7 +192,8 @@ async function restore(command: Command<"restore">, host: OfflineHost): Promise<
   const { file, directory } = command;
   const cluster = clusterOf(command.cluster);
   refuseUnlessBackup(file);
-  const bump = bumpOf(command, host);
+  const isCustom = await holdsCustomMachine(file);
+  const bump = bumpOf(command, isCustom, host);
   const made = await withProgress(host, (progress) =>
     intoNewDirectory(directory, () => restoreDirectory(file, directory, cluster, bump, progress)),
   );
@@ -178,7 +201,7 @@ async function restore(command: Command<"restore">, host: OfflineHost): Promise<
     summaryLine(file, made.backup),
     madeLine(directory, made),
     ...(bump?.lines ?? []),
-    ...startLines(cluster, directory),
+    ...startLines(cluster, directory, isCustom),
   ];
   const backup = backupFacts(file, made.backup);
   tell(host, command, lines, { ...clusterFacts(directory, cluster, made), backup, revisionBump: bump?.revisions ?? null });
@@ -195,7 +218,8 @@ async function recover(command: Command<"recover">, host: OfflineHost): Promise<
   const request = { ...cluster, dropAfter };
   const plan = await planRecovery(directory, request);
   if (!json) for (const line of planLines(plan, into)) host.print(line);
-  const bump = bumpOf(command, host);
+  const isCustom = await holdsCustomMachine(directory);
+  const bump = bumpOf(command, isCustom, host);
   if (!command.yes && !(await agreed(json ? null : host.ask))) {
     host.print("nothing was done");
     return 1;
@@ -205,7 +229,7 @@ async function recover(command: Command<"recover">, host: OfflineHost): Promise<
     made.unmarked === null
       ? `${directory}: unchanged; a node does not start there any more (file do-not-start)`
       : `${directory}: could not be marked (${made.unmarked}): make sure that no node starts there again`;
-  const lines = [madeLine(into, made), ...(bump?.lines ?? []), marked, ...startLines(cluster, into)];
+  const lines = [madeLine(into, made), ...(bump?.lines ?? []), marked, ...startLines(cluster, into, isCustom)];
   tell(host, command, lines, {
     ...clusterFacts(into, cluster, made),
     plan,

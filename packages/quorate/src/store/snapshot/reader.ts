@@ -25,6 +25,11 @@ import {
   VERSION_RECORD,
 } from "./writer.js";
 
+/** Whether the first chunk of a snapshot was written by this store. */
+export function isStoreSnapshot(chunk: Uint8Array): boolean {
+  return MAGIC.every((letter, place) => chunk[CHUNK_HEAD_BYTES + place] === letter);
+}
+
 /** Restores into a new store, which must be discarded after an error. */
 export class SnapshotReader {
   private readonly store: MvccStore;

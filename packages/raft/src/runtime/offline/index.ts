@@ -17,6 +17,7 @@ export {
 } from "./recover.js";
 export { Refusal } from "./refusal.js";
 export type { StateRewrite } from "./rewrite.js";
+export { type DataSample, sampleBackup, sampleDirectory } from "./sample.js";
 export {
   type FoundConfiguration,
   type FoundSnapshot,
