@@ -18,7 +18,7 @@ export interface EntryPoint {
 
 const KINDS = ["Functions", "Classes", "Values", "Types"] as const;
 
-interface Declaration {
+export interface Declaration {
   readonly name: string;
   readonly kind: (typeof KINDS)[number];
   readonly file: string;
@@ -135,7 +135,7 @@ function declaredBy(statement: Statement | null): readonly (readonly [name: stri
 }
 
 /** Follows a name to where it is declared. */
-function find(file: string, name: string): readonly Declaration[] {
+export function find(file: string, name: string): readonly Declaration[] {
   if (file === "") return [];
   const { own, elsewhere, whole } = moduleAt(file);
   const there = elsewhere.get(name);
@@ -143,7 +143,7 @@ function find(file: string, name: string): readonly Declaration[] {
   return own.get(name) ?? whole.map((each) => find(each, name)).find((found) => found.length > 0) ?? [];
 }
 
-function exportsOf(file: string): readonly string[] {
+export function exportsOf(file: string): readonly string[] {
   const { exported, whole } = moduleAt(file);
   return [...exported, ...whole.flatMap(exportsOf)];
 }
