@@ -1,6 +1,5 @@
 /** Collects the names that users of this build can depend on: exports, options, commands, flags, variables and config keys. */
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { createRequire } from "node:module";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { type Declaration, ENTRY_POINTS, exportsOf, find } from "./api-pages.js";
@@ -9,9 +8,8 @@ import { ROOT, readSources } from "./house.js";
 /** Lists of names, by a heading such as "values of quorate/testing" or "flags of quorate member add". */
 export type Names = Record<string, readonly string[]>;
 
-/** Loads a built module with Node.js itself. `import` would make Vitest transform hundreds of files. */
-function load<Module extends object>(path: string): Module {
-  return createRequire(ROOT)(`./${path}`) as Module;
+async function load<Module extends object>(path: string): Promise<Module> {
+  return (await import(new URL(path, ROOT).href)) as Module;
 }
 
 function matches(text: string, pattern: RegExp): string[] {
@@ -30,10 +28,10 @@ function propertiesOf({ code, file }: Declaration): string[] {
   return [...inherited, ...matches(code, /^ {2}(?:readonly )?(\w+)\??[:(<]/gm)];
 }
 
-function exportedNames(): Names {
+async function exportedNames(): Promise<Names> {
   const names: Names = {};
   for (const { specifier, types } of ENTRY_POINTS) {
-    const values = Object.keys(load(types.replace(/\.d\.ts$/, ".js")));
+    const values = Object.keys(await load(types.replace(/\.d\.ts$/, ".js")));
     names[`values of ${specifier}`] = values;
     names[`types of ${specifier}`] = exportsOf(types).filter((name) => !values.includes(name));
     for (const name of exportsOf(types).filter((each) => /(Options|Extras|Policy)$/.test(each) && !values.includes(each)))
@@ -44,7 +42,7 @@ function exportedNames(): Names {
 
 /** Returns what a command line prints. It has no actions, so only the parser runs. */
 async function quorate(args: readonly string[], environment: Record<string, string> = {}): Promise<string> {
-  const { run } = load<{ run: (...parameters: unknown[]) => Promise<number> }>("packages/quorate/dist/cli/program.js");
+  const { run } = await load<{ run: (...parameters: unknown[]) => Promise<number> }>("packages/quorate/dist/cli/program.js");
   let text = "";
   const write = (more: string): void => {
     text += more;
@@ -89,11 +87,11 @@ async function settingNames(candidates: readonly string[]): Promise<Names> {
 export async function publicNames(): Promise<Names> {
   const commands = await commandNames([]);
   const serveFlags = (commands["flags of quorate serve"] ?? []).map((flag) => flag.replace(/^-+/, ""));
-  const { FLAGS } = load<{ FLAGS: { name: string; treatment: string }[] }>("packages/quorate/dist/cli/etcd/flags.js");
+  const { FLAGS } = await load<{ FLAGS: { name: string; treatment: string }[] }>("packages/quorate/dist/cli/etcd/flags.js");
   const etcdFlags = (...treatments: string[]): string[] =>
     FLAGS.filter(({ treatment }) => treatments.includes(treatment)).map(({ name }) => `--${name}`);
   const names = {
-    ...exportedNames(),
+    ...(await exportedNames()),
     ...commands,
     ...(await settingNames([...serveFlags, "secret", "bootstrap"])),
     "flags that quorate etcd supports": etcdFlags("supported"),
