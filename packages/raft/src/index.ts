@@ -66,6 +66,7 @@ export {
   type Founder,
   type KeptRecord,
   type LeaderHint,
+  type MachineStatus,
   type MemberHealth,
   type MemberStatus,
   type Membership,

@@ -83,6 +83,7 @@ export function nodeError(error: unknown): unknown {
     case "closed":
     case "failed":
       return SERVER_STOPPED;
+    case "outdated":
     case "invalidArgument":
     case "dataDirectory":
     case "address":

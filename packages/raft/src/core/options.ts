@@ -14,6 +14,8 @@ export interface RaftOptions {
   readonly formerMembersReturn: number;
   /** If 1, members may share an address, as when a new replica reuses the address of a failed one. If 0, such a change is refused. */
   readonly addressesMayRepeat: number;
+  /** If 1, a leader passes forwarded commands to the driver, which replaces them with their effects before it proposes them. */
+  readonly defersProposals: number;
   /** The minimum election timeout; each wait is drawn from [1, 2) times this (Raft section 9.3, dissertation 4.2.3). */
   readonly electionTimeoutMicros: Micros;
   /** Maximum command bytes in one AppendEntries. A larger entry is sent in a message of its own. */
@@ -58,6 +60,7 @@ const RANGES: { readonly [Name in keyof RaftOptions]: readonly [lowest: number, 
   idleHeartbeatMicros: [0, 0, 3_600_000_000],
   formerMembersReturn: [0, 0, 1],
   addressesMayRepeat: [0, 0, 1],
+  defersProposals: [0, 0, 1],
   electionTimeoutMicros: [2_000, 1_000_000, 600_000_000],
   maxBytesPerMessage: [1, MEBIBYTE, 64 * MEBIBYTE],
   maxEntriesPerMessage: [1, 4096, 65_536],

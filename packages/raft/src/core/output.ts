@@ -7,7 +7,7 @@
 
 import type { RaftEvent } from "./event.js";
 import type { Configuration } from "./membership/configuration.js";
-import type { ChangeResponse, InstallSnapshot, Message, ProposeResponse, SnapshotContent } from "./message.js";
+import type { ChangeResponse, InstallSnapshot, Message, ProposeRequest, ProposeResponse, SnapshotContent } from "./message.js";
 import type { Entry, HardState, Index, LogPosition, MemberId, Micros } from "./types.js";
 
 /** One atomic write to the log. Batches must complete in ticket order. */
@@ -84,6 +84,8 @@ export interface Output {
   readonly readsReady: readonly ReadReady[];
   /** Reads that can no longer be confirmed because the term ended. They are safe to retry. */
   readonly readsFailed: readonly number[];
+  /** With `defersProposals`, the commands that other members have forwarded. Call `respondToProposal` for each request. */
+  readonly proposeRequests: readonly { readonly from: MemberId; readonly request: ProposeRequest }[];
   /** Responses to commands sent with `forward`. */
   readonly proposeResponses: readonly ProposeResponse[];
   /** Responses to changes sent with `forwardChange`. */

@@ -22,7 +22,7 @@ import { campaignsFrom, leaseEnd, leaseHolds, readByLease, usesLeases } from "./
 import { addRead, forwardRead } from "./reads/read-index.js";
 import { peerLost } from "./replication/append-entries.js";
 import { advanceCommit, recordApplied } from "./replication/commit.js";
-import { type ProposeRefusal, proposeCommands } from "./replication/log-append.js";
+import { type ProposeOutcome, proposeCommands, respondToProposal } from "./replication/log-append.js";
 import type { Progress } from "./replication/progress.js";
 import { resetIdle, wakeBecauseOf } from "./replication/quiescence.js";
 import { interruptTransfer, pieceRead, reconnectTransfer } from "./snapshot/sending.js";
@@ -71,12 +71,13 @@ export class Raft {
    * Appends either all of the commands or none, if this server leads. A command succeeds only if the entry with the returned
    * index and term is later committed.
    */
-  propose(
-    now: Micros,
-    commands: readonly Uint8Array[],
-    type: ProposedType = "command",
-  ): { readonly firstIndex: Index; readonly term: Term } | { readonly refusal: ProposeRefusal } {
+  propose(now: Micros, commands: readonly Uint8Array[], type: ProposedType = "command"): ProposeOutcome {
     return this.#enter(now, (state) => proposeCommands(state, commands, type)) ?? { refusal: "notLeader" };
+  }
+
+  /** Responds to a request from `proposeRequests`, with the outcome of `propose` or a refusal. */
+  respondToProposal(now: Micros, to: MemberId, requestId: number, outcome: ProposeOutcome): void {
+    this.#enter(now, (state) => respondToProposal(state, to, requestId, outcome));
   }
 
   /**

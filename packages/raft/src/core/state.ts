@@ -256,6 +256,7 @@ export function newOutput(): OutputDraft {
     committed: [],
     readsReady: [],
     readsFailed: [],
+    proposeRequests: [],
     proposeResponses: [],
     changeResponses: [],
     snapshotReads: [],

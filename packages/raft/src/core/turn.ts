@@ -72,6 +72,7 @@ export function hasOutput(state: RaftState): boolean {
     persistence.unsavedFrom <= log.lastIndex ||
     output.readsReady.length > 0 ||
     output.readsFailed.length > 0 ||
+    output.proposeRequests.length > 0 ||
     output.proposeResponses.length > 0 ||
     output.changeResponses.length > 0 ||
     output.snapshotReads.length > 0 ||

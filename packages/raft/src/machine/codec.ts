@@ -32,7 +32,7 @@ function tagged(type: string, contents: unknown): Tagged {
 }
 
 /** An unsupported value is left to JSON.stringify. The round trip check then reports where it is. */
-function toJson(value: unknown): unknown {
+export function toJson(value: unknown): unknown {
   if (value === undefined) return tagged("undefined", 0);
   if (typeof value === "bigint") return tagged("bigint", String(value));
   if (Object.is(value, -0)) return tagged("number", "-0");

@@ -8,32 +8,47 @@ import { Rejection } from "./errors.js";
 import { decodeResult, encodeCommand, MAX_NAME_BYTES } from "./messages.js";
 import { roundTrip } from "./round-trip.js";
 import { InvalidValue, kindOf } from "./values.js";
+import { VersionedDefinition } from "./versioned/definition.js";
+import { EventDelivery } from "./versioned/event-delivery.js";
+import { VersionedMachine } from "./versioned/machine.js";
+import { checkVersioning } from "./versioned/options.js";
+import { readState, watch } from "./watch.js";
 
-const NEEDED = "{ initial: { count: 0 }, commands: { add: (state, by) => (state.count += by) } }";
+const NEEDED = "{ version: 1, initial: { count: 0 }, commands: { add: (state, by) => (state.count += by) } }";
 /** `read` is a method of the client, and `then` would make `await` treat the client as a promise. */
 const RESERVED = ["read", "then"];
 
 /**
- * Defines a replicated state machine with typed commands. Encoding and snapshots are automatic. Commands modify the state
- * directly, and must be deterministic and synchronous. See docs/guides/state-machines.md.
+ * Defines a replicated state machine with typed commands. Encoding and snapshots are automatic. Commands are synchronous, and modify
+ * the state directly. See docs/guides/state-machines.md.
+ *
+ * With `version`, each command runs once, on the leader, and its changes are replicated. Without it, every member runs every
+ * command, so commands must be deterministic and must never change.
  *
  * ```ts
- * const counter = defineMachine({ initial: { count: 0 }, commands: { add: (state, by: number) => (state.count += by) } });
+ * const counter = defineMachine({ version: 1, initial: { count: 0 }, commands: { add: (state, by: number) => (state.count += by) } });
  * const node = await openRaftNode({ id, cluster, directory, stateMachine: counter });
  * const count = await counter.client(node).add(5);
  * ```
  */
-export function defineMachine<State extends object, Commands extends MachineCommands<State>>(
-  options: MachineOptions<State, Commands>,
-): MachineDefinition<State, Commands> {
+export function defineMachine<
+  State extends object,
+  Commands extends MachineCommands<State>,
+  Events = Record<never, never>,
+  Version extends number | undefined = number | undefined,
+>(options: MachineOptions<State, Commands, Events, Version>): MachineDefinition<State, Commands, Events> {
   checkOptionNames("defineMachine", options, ["initial", "commands", "codec"], NEEDED);
   const codec = checkCodec(options.codec ?? defaultCodec);
-  const commands = checkCommands(options.commands);
+  const functions = checkCommands(options.commands);
   if (kindOf(options.initial) === null)
     throw invalid(
       `initial is ${shown(options.initial)}: it must be a plain object, an array, a Map or a Set, such as { count: 0 }`,
     );
   const initial = new Uint8Array(asArgument("defineMachine", () => roundTrip(codec, options.initial, "initial").bytes));
+  const versioned = checkVersioning(options);
+  const definition = versioned === null ? null : new VersionedDefinition(versioned, initial, functions, codec);
+  // Bound, so that a command can call another through `this`.
+  const commands = definition?.commands ?? new Map(functions.map(([name, command]) => [name, command.bind(options.commands)]));
 
   const prepare = (name: string, ...args: unknown[]): PreparedCommand<unknown> => {
     if (!commands.has(name))
@@ -52,8 +67,8 @@ export function defineMachine<State extends object, Commands extends MachineComm
     };
     return { f: name, input: args, command, answer };
   };
-  type Client = MachineDefinition<State, Commands>["client"];
-  const client = (...[node, { session, ...callOptions } = {}]: Parameters<Client>): object => {
+  type Definition = MachineDefinition<State, Commands, Events>;
+  const client = (...[node, { session, ...callOptions } = {}]: Parameters<Definition["client"]>): object => {
     const methods = [...commands.keys()].map((name): [string, unknown] => [
       name,
       async (...args: unknown[]) => {
@@ -63,11 +78,16 @@ export function defineMachine<State extends object, Commands extends MachineComm
     ]);
     const { caller: _caller, onlyInTerm: _term, ...readOptions } = callOptions;
     const read = (query: (state: State) => unknown, own?: ReadOptions): Promise<unknown> =>
-      node.read((machine) => machine.read(query), { ...readOptions, ...own });
+      readState(node, query, { ...readOptions, ...own });
     return { ...Object.fromEntries(methods), read };
   };
-  const create = (): Machine<State> => new Machine(initial, commands, codec);
-  return Object.assign(create, { client, prepare, operation }) as MachineDefinition<State, Commands>;
+  const handle: Definition["handle"] = (node, handlers, handleOptions) => {
+    if (definition === null) throw invalid("handle needs a versioned machine: add version to defineMachine");
+    return new EventDelivery(node, codec, handlers, handleOptions);
+  };
+  const create = (): Machine<State> =>
+    definition === null ? new Machine(initial, commands, codec) : new VersionedMachine(definition);
+  return Object.assign(create, { client, prepare, operation, watch, handle }) as Definition;
 }
 
 function checkCodec(codec: MachineCodec): MachineCodec {
@@ -78,10 +98,9 @@ function checkCodec(codec: MachineCodec): MachineCodec {
   return codec;
 }
 
-function checkCommands(given: unknown): ReadonlyMap<string, Handler> {
+function checkCommands(given: unknown): readonly (readonly [string, Handler])[] {
   const entries: [string, unknown][] = kindOf(given) === "object" ? Object.entries(given as object) : [];
   if (entries.length === 0) throw invalid(`commands is ${shown(given)}: it must be a plain object with at least one function`);
-  const commands = new Map<string, Handler>();
   for (const [name, command] of entries) {
     if (typeof command !== "function") throw invalid(`commands.${name} is ${shown(command)}: it must be a function`);
     if (Symbol.toStringTag in command)
@@ -89,10 +108,8 @@ function checkCommands(given: unknown): ReadonlyMap<string, Handler> {
     if (RESERVED.includes(name)) throw invalid(`commands.${name} has a reserved name: rename it`);
     if (Buffer.byteLength(name) > MAX_NAME_BYTES || /\p{Surrogate}/u.test(name))
       throw invalid(`the command name ${shown(name)} must be at most ${MAX_NAME_BYTES} bytes of valid Unicode`);
-    // Bound, so that a command can call another through `this`.
-    commands.set(name, (command as Handler).bind(given));
   }
-  return commands;
+  return entries as [string, Handler][];
 }
 
 /** Reports an invalid value as an invalid argument of `call`. */

@@ -1,12 +1,17 @@
-/** The state machine that runs a definition: applies each command atomically, and takes and restores snapshots. */
+/** The state machine of a definition without `version`: every member runs each command, atomically. */
+import { EXECUTOR, type Executor } from "../runtime/api/executor.js";
 import { shown } from "../runtime/api/given-options.js";
 import type { CommittedEntry, Results, StateMachine } from "../runtime/api/state-machine.js";
+import { classicSnapshot } from "./classic-snapshot.js";
 import type { MachineCodec } from "./codec.js";
 import { Draft } from "./draft.js";
-import { Rejection } from "./errors.js";
+import { describeThrown, Rejection } from "./errors.js";
 import { encodeFailure, encodeRejection, encodeResult, splitCommand } from "./messages.js";
 import { decode, isStackOverflow } from "./round-trip.js";
-import { copyTree, InvalidValue } from "./values.js";
+import { StateTree } from "./state-tree.js";
+import { copyTree, InvalidValue, isPromise } from "./values.js";
+import { isPartEntry } from "./versioned/entries.js";
+import { isVersionedSnapshot } from "./versioned/snapshot.js";
 
 /** One member's instance of a machine from `defineMachine`. */
 export interface DefinedMachine<State> extends StateMachine {
@@ -18,56 +23,72 @@ export interface DefinedMachine<State> extends StateMachine {
 
 export type Handler = (state: unknown, ...args: unknown[]) => unknown;
 
-const CHUNK_BYTES = 1024 * 1024;
-const COMMANDS_PER_STEP = 128;
+export const NOT_A_COMMAND = "the proposed bytes are not a command of this machine: use its client or prepare";
+export const RETURNED_PROMISE = "it returned a promise, but commands must be synchronous";
+export const RETURN_PLAIN_DATA = "return plain data, such as [...map.keys()]";
+const NEEDS_VERSION = "the cluster's state is versioned, but this member's definition is not: deploy the definition with version";
+
+/** A step of `applyInSteps` ends after this many entries or bytes. */
+const ENTRIES_PER_STEP = 128;
+const BYTES_PER_STEP = 128 * 1024;
 
 export class Machine<State extends object> implements DefinedMachine<State> {
-  #state: State;
+  tree: StateTree;
+  protected readonly codec: MachineCodec;
   readonly #commands: ReadonlyMap<string, Handler>;
-  readonly #codec: MachineCodec;
   #chunks: Uint8Array[] = [];
 
-  constructor(initial: Uint8Array, commands: ReadonlyMap<string, Handler>, codec: MachineCodec) {
-    this.#state = decode(codec, initial) as State;
+  constructor(initial: Uint8Array, commands: ReadonlyMap<string, Handler>, codec: MachineCodec, isReadOnly = false) {
+    this.tree = new StateTree(decode(codec, initial) as State, isReadOnly);
+    this.codec = codec;
     this.#commands = commands;
-    this.#codec = codec;
+  }
+
+  get [EXECUTOR](): Executor | null {
+    return null;
   }
 
   get state(): State {
-    return this.#state;
+    return this.tree.root as State;
   }
 
   read<Result>(query: (state: State) => Result): Result {
-    const draft = new Draft(this.#state, this.#codec);
-    const result = query(draft.view as State);
-    if (isPromise(result)) throw new TypeError("the query returned a promise: it must be synchronous, because the state changes");
-    const copy = copyTree(result, "the query's result") as Result;
+    let isOver = false;
     // An iterator, a function or a class instance is not copied, and could otherwise read a later state.
-    draft.revoke();
+    const onAccess = (used: Draft): void => {
+      if (isOver) throw new TypeError(`${used.path} was used after the query had returned: ${RETURN_PLAIN_DATA}`);
+    };
+    const draft = new Draft(this.tree.root, { codec: this.codec, onAccess });
+    const copy = copyTree(synchronous(query(draft.view as State)), "the query's result") as Result;
+    isOver = true;
     return copy;
   }
 
   apply(entries: readonly CommittedEntry[]): Results {
-    return entries.map(({ data }) => this.#execute(data));
+    return entries.map((entry) => this.applyEntry(entry));
   }
 
   *applyInSteps(entries: readonly CommittedEntry[]): Generator<undefined, Results, undefined> {
-    const results: Uint8Array[] = [];
-    for (const { data } of entries) if (results.push(this.#execute(data)) % COMMANDS_PER_STEP === 0) yield;
+    const results: (Uint8Array | undefined)[] = [];
+    let bytes = 0;
+    for (const entry of entries) {
+      bytes += entry.data.length;
+      if (results.push(this.applyEntry(entry)) % ENTRIES_PER_STEP !== 0 && bytes < BYTES_PER_STEP) continue;
+      bytes = 0;
+      yield;
+    }
     return results;
   }
 
-  snapshot(): Uint8Array[] {
-    const bytes = this.#codec.encode(this.#state);
-    const chunks: Uint8Array[] = [];
-    for (let at = 0; at < bytes.length; at += CHUNK_BYTES) chunks.push(new Uint8Array(bytes.subarray(at, at + CHUNK_BYTES)));
-    return chunks;
+  snapshot(): Iterable<Uint8Array> {
+    return classicSnapshot(this.tree, this.codec);
   }
 
   restore(chunk: Uint8Array, last: boolean): void {
+    if (this.#chunks.length === 0 && isVersionedSnapshot(chunk)) throw new Error(NEEDS_VERSION);
     this.#chunks.push(new Uint8Array(chunk));
     if (!last) return;
-    this.#state = decode(this.#codec, Buffer.concat(this.#chunks)) as State;
+    this.tree = new StateTree(decode(this.codec, Buffer.concat(this.#chunks)) as State, this.tree.isReadOnly);
     this.#chunks = [];
   }
 
@@ -75,50 +96,42 @@ export class Machine<State extends object> implements DefinedMachine<State> {
    * A failure that every member sees becomes the command's result. A failure that may be specific to this member is thrown, which
    * stops the member, because skipping a command that others apply would make it diverge.
    */
-  #execute(data: Uint8Array): Uint8Array {
+  protected applyEntry({ data }: CommittedEntry): Uint8Array | undefined {
     const command = splitCommand(data);
-    if (command === null) return encodeFailure("the proposed bytes are not a command of this machine: use its client or prepare");
+    if (command === null) return encodeFailure(NOT_A_COMMAND);
     const handler = this.#commands.get(command.name);
-    if (handler === undefined)
+    if (handler === undefined) {
+      if (isPartEntry(data)) throw new Error(NEEDS_VERSION);
       throw new Error(`the machine has no command ${shown(command.name)}: upgrade this member to a version that defines it`);
-    const args = decode(this.#codec, command.args) as unknown[];
+    }
+    const args = decode(this.codec, command.args) as unknown[];
     try {
       return this.#run(handler, args);
     } catch (error) {
       if (isStackOverflow(error)) throw error;
-      return encodeFailure(`the command ${command.name} failed and changed nothing: ${describe(error)}`);
+      return encodeFailure(`the command ${command.name} failed and changed nothing: ${describeThrown(error)}`);
     }
   }
 
   #run(handler: Handler, args: readonly unknown[]): Uint8Array {
-    const draft = new Draft(this.#state, this.#codec);
+    const draft = new Draft(this.tree.draftBase, { codec: this.codec });
     let result: unknown;
     try {
       result = handler(draft.view, ...args);
     } catch (error) {
-      if (error instanceof Rejection) return encodeRejection(this.#codec, error);
+      if (error instanceof Rejection) return encodeRejection(this.codec, error);
       throw error;
     }
-    if (isPromise(result)) throw new InvalidValue("it returned a promise, but commands must be synchronous");
-    const commit = draft.prepare();
-    const bytes = encodeResult(this.#codec, result);
-    commit();
+    if (isPromise(result)) throw new InvalidValue(RETURNED_PROMISE);
+    const changes = draft.changes();
+    const bytes = encodeResult(this.codec, result);
+    for (const change of changes) this.tree.apply(change);
     return bytes;
   }
 }
 
-/** Also marks the promise as handled, so that its rejection cannot crash every member. */
-function isPromise(value: unknown): boolean {
-  if (value instanceof Promise) value.catch(() => undefined);
-  return value instanceof Promise;
-}
-
-function describe(error: unknown): string {
-  if (error instanceof InvalidValue) return error.message;
-  return error instanceof Error ? `${textOf(error.name)}: ${textOf(error.message)}` : `it threw ${shown(error)}`;
-}
-
-/** A command may have copied an argument into its error, and converting an arbitrary object to a string can throw. */
-function textOf(value: unknown): string {
-  return typeof value === "string" ? value : shown(value);
+/** Returns the result of a query, unless it is a promise. */
+export function synchronous<Result>(result: Result): Result {
+  if (isPromise(result)) throw new TypeError("the query returned a promise: it must be synchronous, because the state changes");
+  return result;
 }

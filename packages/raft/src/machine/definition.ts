@@ -1,7 +1,15 @@
 /** The public types of `defineMachine`. */
-import type { ProposeOptions, RaftNode, ReadOptions, Session } from "../runtime/api/node.js";
+import type { AbortSignalLike, ProposeOptions, RaftNode, ReadOptions, Session } from "../runtime/api/node.js";
 import type { MachineCodec } from "./codec.js";
 import type { DefinedMachine } from "./defined-machine.js";
+import type {
+  CheckedCommands,
+  CommandContext,
+  EventHandlers,
+  EventHandling,
+  HandleOptions,
+  VersioningOptions,
+} from "./versioned/types.js";
 
 /** Commands by name. Each receives the state, which it may modify, followed by the caller's arguments. */
 export type MachineCommands<State> = Readonly<Record<string, (state: State, ...args: never[]) => unknown>>;
@@ -13,11 +21,22 @@ export type CommandArguments<Command> = Command extends (state: never, ...args: 
 export type CommandResult<Command> = Command extends (...args: never[]) => infer Result ? Result : never;
 
 /** Options of `defineMachine`. */
-export interface MachineOptions<State, Commands> {
-  /** The state of a new cluster: a plain object, an array, a Map or a Set. It must be the same on every member. */
+export interface MachineOptions<State, Commands, Events = Record<never, never>, Version = number | undefined>
+  extends VersioningOptions<State, Events> {
+  /**
+   * The version of the state's shape, a whole number from 1. Raise it when you add a migration. Without it, every member runs every
+   * command.
+   */
+  readonly version?: Version;
+  /**
+   * The state of a new cluster: a plain object, an array, a Map or a Set. With `version`, it is logged once, so editing it does not
+   * affect an existing cluster. Without `version`, it must be the same on every member and must never change.
+   */
   readonly initial: State;
-  /** Deterministic, synchronous functions. A command that throws changes nothing. */
-  readonly commands: Commands;
+  /** Synchronous functions. A command that throws changes nothing. Without `version`, they must also be deterministic. */
+  readonly commands: Commands &
+    ThisType<Commands & Omit<CommandContext<Commands, Events>, keyof Commands>> &
+    NoInfer<[Version] extends [number] ? CheckedCommands<Commands> : unknown>;
   /**
    * Encodes arguments, results and snapshots. The default supports the values of JSON, and also undefined, NaN, Infinity, -0,
    * bigint, Date, Map, Set, Uint8Array and Buffer.
@@ -39,6 +58,12 @@ export type MachineClient<State, Commands> = {
   readonly read: <Result>(query: (state: State) => Result, options?: ReadOptions) => Promise<Result>;
 };
 
+/** Options of `watch`. */
+export interface WatchQueryOptions {
+  /** Ends the iteration. */
+  readonly signal?: AbortSignalLike;
+}
+
 /** An encoded command. */
 export interface PreparedCommand<Result> {
   /** The bytes to pass to `propose`. */
@@ -56,7 +81,7 @@ export interface MachineOperation<Result> {
 }
 
 /** The result of `defineMachine`. Pass it as the `stateMachine` option of a node, a host or a simulated workload. */
-export interface MachineDefinition<State, Commands> {
+export interface MachineDefinition<State, Commands, Events = Record<never, never>> {
   /** Creates an instance with the initial state. */
   (): DefinedMachine<State>;
   /**
@@ -71,6 +96,32 @@ export interface MachineDefinition<State, Commands> {
     node: Pick<RaftNode<DefinedMachine<State>>, "propose" | "read">,
     options?: MachineClientOptions,
   ): MachineClient<State, Commands>;
+  /**
+   * Yields the current result of a query, and then each different result as this member applies commands. A slow consumer skips to
+   * the latest result. The iteration ends when the node closes or the signal is aborted.
+   *
+   * ```ts
+   * for await (const balance of bank.watch(node, (accounts) => accounts.get("ada"))) console.log(balance);
+   * ```
+   */
+  watch<Result>(
+    node: Pick<RaftNode<DefinedMachine<State>>, "propose" | "read" | "status">,
+    query: (state: State) => Result,
+    options?: WatchQueryOptions,
+  ): AsyncGenerator<Result, void>;
+  /**
+   * Handles the events that a versioned machine's commands emit, at least once each. Call it on every member: the handlers run on
+   * whichever member leads. An event whose handler throws is retried with exponential backoff.
+   *
+   * ```ts
+   * const handling = seats.handle(node, { booked: (booking, { key, signal }) => sendMail(booking, key, signal) });
+   * ```
+   */
+  handle(
+    node: Pick<RaftNode<DefinedMachine<State>>, "propose" | "read" | "status">,
+    handlers: EventHandlers<Events>,
+    options?: HandleOptions,
+  ): EventHandling;
   /**
    * Encodes a command, for callers that need its bytes or its log index. Throws a RaftError if the codec would corrupt an argument.
    *

@@ -1,19 +1,35 @@
 /** Presents a draft to a command as an ordinary object, array, Map or Set. */
 import type { Draft } from "./draft.js";
 import { inherited } from "./inherited.js";
-import { InvalidValue } from "./values.js";
+import { copyTree, InvalidValue } from "./values.js";
 
 /** Array methods may write beyond the end before they fill the gap, but never this far. It bounds the work of truncating. */
 const MAX_GAP = 2 ** 20;
 const INDEX = /^(0|[1-9]\d*)$/;
 
-export function viewOf(draft: Draft): unknown {
-  if (draft.kind === "map") return new Proxy(draft.base, new CollectionHandler(draft, MAP_METHODS));
-  if (draft.kind === "set") return new Proxy(draft.base, new CollectionHandler(draft, SET_METHODS));
-  return new Proxy(draft.base, draft.kind === "array" ? new ArrayHandler(draft) : new ObjectHandler(draft));
+/**
+ * The targets of the proxies, by prototype. The real container cannot be the target, because a proxy must report the contents of a
+ * frozen target unchanged. `console.log` bypasses the handler, so each target tells it what to show.
+ */
+const TARGETS = new Map(
+  [{}, Object.create(null) as object, [], new Map(), new Set()].map((target) => [
+    Reflect.getPrototypeOf(target),
+    Object.defineProperty(target, Symbol.for("nodejs.util.inspect.custom"), { value: contents, configurable: true }),
+  ]),
+);
+
+function contents(this: unknown): unknown {
+  return copyTree(this, "state");
 }
 
-/** Blocks every operation that would otherwise reach the real container. */
+export function viewOf(draft: Draft): unknown {
+  const target = TARGETS.get(Reflect.getPrototypeOf(draft.base)) as object;
+  if (draft.kind === "map") return new Proxy(target, new CollectionHandler(draft, MAP_METHODS));
+  if (draft.kind === "set") return new Proxy(target, new CollectionHandler(draft, SET_METHODS));
+  return new Proxy(target, draft.kind === "array" ? new ArrayHandler(draft) : new ObjectHandler(draft));
+}
+
+/** Blocks every operation that would otherwise reach the shared target. */
 class Handler implements ProxyHandler<object> {
   readonly draft: Draft;
 

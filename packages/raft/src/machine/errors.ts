@@ -1,5 +1,8 @@
 /** The ways in which a command of a defined machine can fail. In both cases, the state is unchanged. */
 
+import { shown } from "../runtime/api/given-options.js";
+import { InvalidValue } from "./values.js";
+
 /**
  * Throw it in a command to reject that command. Its changes are discarded, and the caller receives a Rejection with the same
  * message and details.
@@ -25,4 +28,15 @@ export class Rejection extends Error {
  */
 export class CommandError extends Error {
   override readonly name = "CommandError";
+}
+
+/** Describes what a command or a migration threw. */
+export function describeThrown(error: unknown): string {
+  if (error instanceof InvalidValue) return error.message;
+  return error instanceof Error ? `${textOf(error.name)}: ${textOf(error.message)}` : `it threw ${shown(error)}`;
+}
+
+/** A command may have copied an argument into its error, and converting an arbitrary object to a string can throw. */
+function textOf(value: unknown): string {
+  return typeof value === "string" ? value : shown(value);
 }

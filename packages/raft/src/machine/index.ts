@@ -4,4 +4,5 @@ export { defineMachine } from "./define-machine.js";
 export type { DefinedMachine } from "./defined-machine.js";
 export type * from "./definition.js";
 export { CommandError, Rejection } from "./errors.js";
-export { describeCommand } from "./messages.js";
+export { describeCommand } from "./versioned/entries.js";
+export type * from "./versioned/types.js";

@@ -3,18 +3,21 @@
  *
  * - A command is a marker byte, the length of the name in one byte, the name in UTF-8, and the encoded array of arguments.
  * - A result is a type byte and a body. The body is empty for undefined, the encoded `{ result }`, the encoded
- *   `{ message, details }` of a Rejection, or the UTF-8 message of a CommandError.
+ *   `{ message, details }` of a Rejection, or the UTF-8 message of a CommandError. A versioned machine can also refuse a command
+ *   without running it. The body is then the code of a RaftError, a space and its message.
  */
+import { RaftError } from "../runtime/api/errors.js";
 import type { MachineCodec } from "./codec.js";
 import { CommandError, Rejection } from "./errors.js";
-import { decode, roundTrip } from "./round-trip.js";
+import { decode, encodeChecked } from "./round-trip.js";
 
 export const MAX_NAME_BYTES = 255;
 /** Not a valid first byte of UTF-8 text, so JSON that is proposed by mistake is never taken for a command. */
-const COMMAND = 0xc1;
+export const COMMAND = 0xc1;
 const RESULT = 0;
 const REJECTION = 1;
 const FAILURE = 2;
+const REFUSAL = 3;
 /** Keeps a failure small enough for a session to store it. */
 const MAX_FAILURE_LENGTH = 2000;
 
@@ -33,28 +36,34 @@ export function splitCommand(bytes: Uint8Array): { readonly name: string; readon
   return { name: decoder.decode(bytes.subarray(2, end)), args: bytes.subarray(end) };
 }
 
-/** Names the command in a log entry of a machine from `defineMachine`. Returns null for any other bytes. */
-export function describeCommand(bytes: Uint8Array): string | null {
-  return splitCommand(bytes)?.name ?? null;
-}
-
 export function encodeResult(codec: MachineCodec, result: unknown): Uint8Array {
-  return joined([RESULT], result === undefined ? new Uint8Array() : roundTrip(codec, { result }, "").bytes);
+  return joined([RESULT], result === undefined ? new Uint8Array() : encodeChecked(codec, { result }, ""));
 }
 
 export function encodeRejection(codec: MachineCodec, { message, details }: Rejection): Uint8Array {
-  return joined([REJECTION], roundTrip(codec, { message, ...(details !== undefined && { details }) }, "rejection").bytes);
+  return joined([REJECTION], encodeChecked(codec, { message, ...(details !== undefined && { details }) }, "rejection"));
 }
 
 export function encodeFailure(message: string): Uint8Array {
   return joined([FAILURE], encoder.encode(message.slice(0, MAX_FAILURE_LENGTH)));
 }
 
-/** Returns the command's result, or throws its Rejection or CommandError. */
+export type RefusalCode = "notLeader" | "overloaded" | "outdated";
+
+export function encodeRefusal(code: RefusalCode, message: string): Uint8Array {
+  return joined([REFUSAL], encoder.encode(`${code} ${message}`));
+}
+
+/** Returns the command's result, or throws its Rejection, CommandError or RaftError. */
 export function decodeResult(codec: MachineCodec, bytes: Uint8Array): unknown {
   const body = bytes.subarray(1);
   if (bytes[0] === RESULT) return body.length === 0 ? undefined : (decode(codec, body) as { readonly result: unknown }).result;
   if (bytes[0] === FAILURE) throw new CommandError(decoder.decode(body));
+  if (bytes[0] === REFUSAL) {
+    const [code, ...words] = decoder.decode(body).split(" ");
+    const retry = code === "outdated" ? "elsewhere" : "now";
+    throw new RaftError(code as RefusalCode, words.join(" "), { outcome: "not-executed", retry });
+  }
   if (bytes[0] !== REJECTION) throw new CommandError("the result is not from a defined machine: check the node's stateMachine");
   const { message, details } = decode(codec, body) as Rejection;
   throw new Rejection(message, details);
@@ -62,7 +71,7 @@ export function decodeResult(codec: MachineCodec, bytes: Uint8Array): unknown {
 
 /** Omits trailing undefined values, so that optional arguments work with codecs that lack undefined. */
 function encodeList(codec: MachineCodec, values: readonly unknown[], path: string): Uint8Array {
-  return roundTrip(codec, values.slice(0, values.findLastIndex((value) => value !== undefined) + 1), path).bytes;
+  return encodeChecked(codec, values.slice(0, values.findLastIndex((value) => value !== undefined) + 1), path);
 }
 
 function joined(head: readonly number[], body: Uint8Array): Uint8Array {

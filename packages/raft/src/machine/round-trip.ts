@@ -3,8 +3,8 @@
  * this check, so a member that restores a snapshot has the same state as the member that wrote it, whatever the codec.
  */
 import { shown } from "../runtime/api/given-options.js";
-import type { MachineCodec } from "./codec.js";
-import { checkDepth, copyTree, InvalidValue, isObject, keysOf, kindOf, pathTo } from "./values.js";
+import { defaultCodec, type MachineCodec } from "./codec.js";
+import { checkDepth, copyTree, InvalidValue, isObject, type Kind, keysOf, kindOf, pathTo } from "./values.js";
 
 const STACK_OVERFLOW = ["Maximum call stack size exceeded", "Maximum call stack size exceeded."];
 
@@ -26,6 +26,35 @@ export function roundTrip(codec: MachineCodec, value: unknown, path: string, dep
   return result;
 }
 
+/** A key and its value in a container. In a set, the value is unused. */
+export type Member = readonly [key: unknown, value: unknown];
+
+/** Passes members through the codec inside a container of this kind, so that their keys are checked too. Returns copies. */
+export function checkedMembers(
+  codec: MachineCodec,
+  kind: Kind,
+  members: readonly Member[],
+  path: () => string,
+  depth: number,
+): readonly Member[] {
+  if (codec === defaultCodec && members.every(([key, value]) => isPrimitive(key) && isPrimitive(value))) return members;
+  const through = <Value>(value: Value): Value => roundTrip(codec, value, path(), depth).copy as Value;
+  if (kind === "map") return [...through(new Map(members))];
+  if (kind === "set") return Array.from(through(new Set(members.map(([key]) => key))), (key) => [key, undefined]);
+  return Object.entries(through(Object.fromEntries(members as [string, unknown][])));
+}
+
+/** Encodes the array of a command's arguments, or the wrapper of its result. Throws InvalidValue if the codec would change it. */
+export function encodeChecked(codec: MachineCodec, value: object, path: string): Uint8Array {
+  const isSafe = codec === defaultCodec && Object.values(value).every(isPrimitive);
+  return isSafe ? codec.encode(value) : roundTrip(codec, value, path).bytes;
+}
+
+/** The default codec preserves these values, so they need no round trip. */
+function isPrimitive(value: unknown): boolean {
+  return !isObject(value) && typeof value !== "function" && typeof value !== "symbol";
+}
+
 function encodeAndDecode(codec: MachineCodec, value: unknown, path: string): RoundTrip {
   try {
     const bytes: unknown = codec.encode(value);
@@ -41,7 +70,7 @@ function encodeAndDecode(codec: MachineCodec, value: unknown, path: string): Rou
 
 /** Decodes a copy of the bytes, because some codecs return views of their input. */
 export function decode(codec: MachineCodec, bytes: Uint8Array): unknown {
-  return codec.decode(new Uint8Array(bytes));
+  return codec.decode(codec === defaultCodec ? bytes : new Uint8Array(bytes));
 }
 
 /**

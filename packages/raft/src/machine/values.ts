@@ -40,14 +40,14 @@ export function pathTo(path: string, kind: Kind | null, key: unknown): string {
 }
 
 /**
- * Copies all containers, so that the result contains no draft and no container twice. Leaves are not copied. A shared container
- * would make a running member behave differently from one that restored two separate copies from a snapshot.
+ * Copies all containers, so that the result contains no draft and no container twice. Leaves go through `leaf`. A shared
+ * container would make a running member behave differently from one that restored two separate copies from a snapshot.
  */
-export function copyTree(value: unknown, path: string, depth = 0): unknown {
+export function copyTree(value: unknown, path: string, depth = 0, leaf?: (value: object) => unknown): unknown {
   const kind = kindOf(value);
-  if (kind === null) return value;
+  if (kind === null) return leaf !== undefined && isObject(value) ? leaf(value) : value;
   checkDepth(depth, path);
-  const copy = (member: unknown): unknown => copyTree(member, path, depth + 1);
+  const copy = (member: unknown): unknown => copyTree(member, path, depth + 1, leaf);
   if (kind === "set") return new Set(Array.from(value as Set<unknown>, copy));
   if (kind === "map") return new Map(Array.from(value as Map<unknown, unknown>, ([key, member]) => [copy(key), copy(member)]));
   const source = value as Record<PropertyKey, unknown>;
@@ -70,6 +70,18 @@ export function checkDepth(depth: number, path: string): void {
 export function keysOf(value: object): readonly PropertyKey[] {
   const symbols = Object.getOwnPropertySymbols(value).filter((key) => Object.prototype.propertyIsEnumerable.call(value, key));
   return symbols.length === 0 ? Object.keys(value) : [...Object.keys(value), ...symbols];
+}
+
+/** The value of a key that is in a container. The value of a set's member is undefined. */
+export function memberOf(container: object, key: unknown): unknown {
+  if (container instanceof Map) return container.get(key);
+  return container instanceof Set ? undefined : (container as Record<string, unknown>)[key as string];
+}
+
+/** Also marks the promise as handled, so that its rejection cannot crash the process. */
+export function isPromise(value: unknown): boolean {
+  if (value instanceof Promise) value.catch(() => undefined);
+  return value instanceof Promise;
 }
 
 /** An assignment that treats `__proto__` like any other key. */

@@ -7,6 +7,7 @@ import { createNodeApi } from "./api/node-api.js";
 import { createHostApi } from "./api/raft-host.js";
 
 export * from "./api/errors.js";
+export type { MachineStatus } from "./api/executor.js";
 export { checkOptionNames, invalid } from "./api/given-options.js";
 export type * from "./api/node.js";
 export { createNodeApi } from "./api/node-api.js";

@@ -223,7 +223,7 @@ describe("codecs", () => {
     const store = storeWith({});
     const { client, machine } = localClient(store);
     await client.put("text", "é".repeat(1_200_000));
-    expect([...machine.snapshot()].length).toBe(3);
+    expect(Math.max(...Array.from(machine.snapshot(), (chunk) => chunk.length))).toBe(1024 * 1024);
     expect(restored(store, machine).state).toEqual(machine.state);
   });
 

@@ -90,12 +90,15 @@ export function announceConfiguration(state: RaftState): void {
 /** Why a proposal was refused. After `transferring`, retry once the leadership transfer has completed or failed. */
 export type ProposeRefusal = "notLeader" | "overloaded" | "tooLarge" | "transferring";
 
+/** Where the first of the proposed commands was appended, or why none was. */
+export type ProposeOutcome = { readonly firstIndex: Index; readonly term: Term } | { readonly refusal: ProposeRefusal };
+
 /** Appends the commands if this server leads and has capacity for all of them. Otherwise appends nothing. */
 export function proposeCommands(
   state: RaftState,
   commands: readonly Uint8Array[],
   type: ProposedType = "command",
-): { readonly firstIndex: Index; readonly term: Term } | { readonly refusal: ProposeRefusal } {
+): ProposeOutcome {
   const { leadership, options } = state;
   if (state.role !== "leader" || leadership === null) return { refusal: "notLeader" };
   if (isTransferring(state)) return { refusal: "transferring" };
@@ -115,8 +118,12 @@ export function proposeCommands(
 }
 
 /** Handles commands forwarded by another member. */
-export function handleProposeRequest(state: RaftState, from: MemberId, { commands, entryType, requestId }: ProposeRequest): void {
-  const outcome = proposeCommands(state, commands, entryType);
+export function handleProposeRequest(state: RaftState, from: MemberId, request: ProposeRequest): void {
+  if (state.options.defersProposals === 1 && state.role === "leader") state.output.proposeRequests.push({ from, request });
+  else respondToProposal(state, from, request.requestId, proposeCommands(state, request.commands, request.entryType));
+}
+
+export function respondToProposal(state: RaftState, to: MemberId, requestId: number, outcome: ProposeOutcome): void {
   const { firstIndex, term: entryTerm, refusal } = { firstIndex: 0, term: 0, refusal: null, ...outcome };
-  send(state, from, { type: "ProposeResponse", term: state.currentTerm, requestId, firstIndex, entryTerm, refusal });
+  send(state, to, { type: "ProposeResponse", term: state.currentTerm, requestId, firstIndex, entryTerm, refusal });
 }

@@ -54,6 +54,8 @@ export type RaftErrorCode =
    * stored results are gone and a retry could execute a command twice.
    */
   | "sessionExpired"
+  /** The state has been migrated to a newer version than this member's definition has. Deploy the newer version. */
+  | "outdated"
   /** An option or argument is invalid. The message gives its name, the valid range and the remedy. */
   | "invalidArgument"
   /** The data directory is locked, damaged or not writable, has a newer format, or belongs to another cluster or node. */

@@ -3,7 +3,9 @@
  * would surface only after thousands of entries, and on all nodes at about the same time.
  */
 import { RaftError } from "./errors.js";
+import { executorOf } from "./executor.js";
 import { classOf, invalid, shown } from "./given-options.js";
+import type { StateMachine } from "./state-machine.js";
 
 const METHODS = ["apply", "snapshot", "restore"] as const;
 
@@ -46,4 +48,12 @@ export function makeMachine<Machine>(make: () => Machine): Machine {
       `the state machine is ${shown(machine)} without ${missing.join(" and ")}: it needs the methods ${METHODS.join(", ")}`,
     );
   return machine;
+}
+
+/** A versioned machine's entries have a header, and must be able to hold an error message. */
+const MIN_VERSIONED_ENTRY_BYTES = 1024;
+
+export function checkEntryLimit<Machine extends StateMachine>(machine: Machine, maxEntryBytes: number): Machine {
+  if (executorOf(machine) == null || maxEntryBytes >= MIN_VERSIONED_ENTRY_BYTES) return machine;
+  throw invalid(`maxEntryBytes is ${maxEntryBytes}: a versioned state machine needs at least ${MIN_VERSIONED_ENTRY_BYTES}`);
 }

@@ -3,6 +3,7 @@
 import type { RaftEvent } from "../../core/event.js";
 import type { Index, Role, Term } from "../../core/types.js";
 import type { LeaderHint } from "./errors.js";
+import type { MachineStatus } from "./executor.js";
 import type { StateMachine } from "./state-machine.js";
 
 /** The subset of `AbortSignal` that the library uses, so that its types do not depend on Node.js or the DOM. */
@@ -326,6 +327,8 @@ export interface NodeStatus {
   readonly pendingProposals: number;
   readonly pendingReads: number;
   readonly sessions: SessionStatus;
+  /** Present if the state machine comes from `defineMachine` with a `version`, once the cluster has bootstrapped. */
+  readonly machine?: MachineStatus;
   /** The sorted names of the voters in the latest configuration. Empty during bootstrap. */
   readonly voters: readonly string[];
   readonly learners: readonly string[];

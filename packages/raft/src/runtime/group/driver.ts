@@ -7,7 +7,7 @@
  * shares one write, one sync and one packet.
  */
 
-import type { ChangeResponse, Message } from "../../core/message.js";
+import type { ChangeResponse, Message, ProposeRequest } from "../../core/message.js";
 import type { Envelope, Output } from "../../core/output.js";
 import type { Raft } from "../../core/raft.js";
 import type { Entry, Index, MemberId, Micros } from "../../core/types.js";
@@ -16,6 +16,7 @@ import type { StateMachine } from "../api/state-machine.js";
 import type { GroupLog, GroupLogHandler } from "../log/group-log.js";
 import type { Clock, DiskError, TimerHandle } from "../ports.js";
 import { CommitNotices } from "./commit-notices.js";
+import type { Execution } from "./execution.js";
 import type { AppliedCallback, MachineHost } from "./machine-host.js";
 import type { Moment, Proposal } from "./proposal.js";
 import { ProposalDispatcher } from "./proposal-dispatcher.js";
@@ -34,6 +35,8 @@ export interface DriverParts<Machine extends StateMachine> {
   readonly clock: Clock;
   readonly host: MachineHost<Machine>;
   readonly proposals: Proposals;
+  /** Null unless the state machine is versioned. */
+  readonly execution: Execution | null;
   readonly reads: Reads;
   readonly transfers: Transfers;
   readonly send: SendMessage;
@@ -332,6 +335,7 @@ export class Driver<Machine extends StateMachine> implements GroupLogHandler {
       this.#log?.append(output.persist, this.#raft.role === "follower");
     }
     for (const response of output.changeResponses) this.#parts.changeAnswered(response);
+    for (const { from, request } of output.proposeRequests) this.#execute(from, request);
     for (const response of output.proposeResponses) this.#dispatcher.answered(response);
     for (const read of output.readsReady) this.#parts.reads.confirmed(read.id, read.index);
     for (const id of output.readsFailed) this.#parts.reads.failed(id);
@@ -408,6 +412,14 @@ export class Driver<Machine extends StateMachine> implements GroupLogHandler {
 
   // ---- Proposals and reads ----
 
+  #execute(from: MemberId, { requestId, entryType, commands }: ProposeRequest): void {
+    this.#parts.execution?.add({
+      entryType,
+      commands,
+      respond: (outcome) => this.#raft.respondToProposal(this.#clock.now(), from, requestId, outcome),
+    });
+  }
+
   #askReads(): void {
     const { reads } = this.#parts;
     if (!reads.hasUnasked || this.#raft.leaderId === null || this.#raft.failed) return;
@@ -425,6 +437,9 @@ export class Driver<Machine extends StateMachine> implements GroupLogHandler {
     // late.
     const nextLook = Math.max(proposals.nextExpiry, this.#clock.now() + Math.floor(proposals.count / LOOKED_AT_PER_MICRO));
     at = Math.min(at, nextLook, reads.nextExpiry, this.#parts.transfers.nextExpiry, this.#notices.deadline);
+    const executesAt = this.#parts.execution?.deadline(proposals.hasWaiting) ?? Number.MAX_SAFE_INTEGER;
+    if (executesAt === 0) this.schedule();
+    else at = Math.min(at, executesAt);
     if (proposals.hasWaiting) at = Math.min(at, this.#clock.now() + this.#parts.heartbeatMicros);
     if (reads.hasAsked || reads.hasUnasked) at = Math.min(at, this.#clock.now() + this.#parts.electionMicros / 2);
     if (this.#timer !== null) {

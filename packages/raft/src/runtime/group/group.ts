@@ -11,7 +11,8 @@ import type { RaftStart } from "../../core/start.js";
 import type { MemberId } from "../../core/types.js";
 import { type LeaderHint, RaftError } from "../api/errors.js";
 import { EventStream } from "../api/event-stream.js";
-import { makeMachine } from "../api/machine-factory.js";
+import { type Executor, executorOf } from "../api/executor.js";
+import { checkEntryLimit, makeMachine } from "../api/machine-factory.js";
 import type { NodeEvent, NodeStatus } from "../api/node.js";
 import type { NodeOptions } from "../api/options.js";
 import type { StateMachine } from "../api/state-machine.js";
@@ -111,7 +112,7 @@ export class Group<Machine extends StateMachine = StateMachine> {
     this.number = number;
     this.founding = founding;
     this.mayReturn = number !== GROUP || hostProcess.options.discovered !== undefined;
-    this.newMachine = () => makeMachine(newMachine);
+    this.newMachine = () => checkEntryLimit(makeMachine(newMachine), hostProcess.options.maxEntryBytes);
     this.newRaft = newRaft ?? ((start) => new Raft(start));
     this.loader = new StateLoader(this);
   }
@@ -130,6 +131,12 @@ export class Group<Machine extends StateMachine = StateMachine> {
 
   get membership(): MembershipWork | null {
     return this.#started?.membership ?? null;
+  }
+
+  /** @internal Null unless a versioned state machine is running. */
+  get executor(): Executor | null {
+    const started = this.#started;
+    return started === null || started.execution === null ? null : (executorOf(started.host.machine) ?? null);
   }
 
   get state(): NodeStatus["state"] {
@@ -261,15 +268,15 @@ export class Group<Machine extends StateMachine = StateMachine> {
 
   /** @internal */
   get obstacles(): readonly string[] {
-    const outOfSpace = this.#started?.driver.outOfSpace ?? null;
-    return [...new Set(outOfSpace === null ? this.#obstacles : [...this.#obstacles, outOfSpace])];
+    const current = [this.executor?.refusal ?? null, this.#started?.driver.outOfSpace ?? null];
+    return [...new Set([...this.#obstacles, ...current.filter((each) => each !== null)])];
   }
 
   /** Why requests cannot be served, and what to do about it. Null if no known problem needs an operator's attention. */
   get obstacle(): string | null {
     const started = this.#started;
     const recovering = started === null ? null : recoveringIn(started.raft);
-    return started?.driver.outOfSpace ?? this.#obstacles.at(-1) ?? recovering;
+    return started?.driver.outOfSpace ?? this.executor?.refusal ?? this.#obstacles.at(-1) ?? recovering;
   }
 
   warning(message: string): void {

@@ -10,6 +10,7 @@ import { memberOf } from "../member-id.js";
 import type { PeerHello } from "../ports.js";
 import { encodeNote, type GroupPayload, type PeerLog } from "../wire/payload.js";
 import { type AppliedBlock, AppliedChecksums, BLOCK_ENTRIES, REMEMBERED_BLOCKS } from "./applied-checksums.js";
+import type { CodeVersions } from "./code-versions.js";
 import type { Group } from "./group.js";
 import type { MovedMembers } from "./moved-members.js";
 import type { StartedGroup } from "./start-group.js";
@@ -17,6 +18,7 @@ import type { StartedGroup } from "./start-group.js";
 interface PeerNotesParts extends Pick<StartedGroup<StateMachine>, "raft" | "driver" | "membership" | "removal" | "search"> {
   readonly group: Group;
   readonly moved: MovedMembers;
+  readonly versions: CodeVersions | null;
 }
 
 export class PeerNotes {
@@ -108,6 +110,10 @@ export class PeerNotes {
         break;
       case "appliedBlock":
         this.#compare(hello.name, payload.block);
+        break;
+      case "codeVersion":
+        this.#parts.versions?.heard(from, hello.boot, payload.code);
+        driver.schedule();
         break;
       case "noSuchGroup":
         driver.disconnected(from);

@@ -4,6 +4,7 @@ import type { Raft } from "../../core/raft.js";
 import type { ProposeRefusal } from "../../core/replication/log-append.js";
 import type { MemberId, Micros } from "../../core/types.js";
 import type { Clock } from "../ports.js";
+import type { Execution, Request } from "./execution.js";
 import type { Proposal } from "./proposal.js";
 import { notExecuted, type Proposals } from "./proposals.js";
 
@@ -26,6 +27,8 @@ export interface DispatcherParts {
   readonly raft: Raft;
   readonly clock: Clock;
   readonly proposals: Proposals;
+  /** Null unless the state machine is versioned. */
+  readonly execution: Execution | null;
   readonly electionMicros: Micros;
   /** Identifies the leader and its term. */
   readonly leadership: () => string;
@@ -48,11 +51,12 @@ export class ProposalDispatcher {
   }
 
   dispatch(): void {
-    const { raft, proposals, schedule } = this.#parts;
+    const { raft, proposals, execution, schedule } = this.#parts;
     proposals.refuseOtherTerms(raft.role === "leader" && !raft.transferring ? raft.currentTerm : 0);
+    execution?.step(proposals.hasWaiting, this.#takeForExecution);
     while (!this.#isBlocked && proposals.hasWaiting && raft.leaderId !== null && !raft.failed) {
       if (raft.role === "leader") {
-        if (!this.#proposeHere(proposals.takeWaiting(MOST_A_TURN, BATCH_BYTES))) return;
+        if (execution !== null || !this.#proposeHere(proposals.takeWaiting(MOST_A_TURN, BATCH_BYTES))) return;
         if (proposals.hasWaiting) schedule();
         return;
       }
@@ -76,6 +80,23 @@ export class ProposalDispatcher {
     this.#refused(batch, outcome.refusal);
     return !this.#isBlocked;
   }
+
+  /** Execution can take several turns, so its commands are tracked as if this node had forwarded them to itself. */
+  readonly #takeForExecution = (): Request => {
+    const { raft, clock, proposals, leadership, newRequestId } = this.#parts;
+    const batch = proposals.takeWaiting(MOST_A_TURN, BATCH_BYTES);
+    const requestId = newRequestId();
+    proposals.forwarded(requestId, batch, raft.id, leadership(), clock.now());
+    return {
+      entryType: batch[0]?.entryType ?? "command",
+      commands: batch.map((proposal) => proposal.command),
+      respond: (outcome) => {
+        const proposed = proposals.takeForwarded(requestId);
+        if ("refusal" in outcome) this.#refused(proposed, outcome.refusal);
+        else proposals.placed(proposed, outcome.firstIndex, outcome.term);
+      },
+    };
+  };
 
   #forward(batch: Proposal[]): boolean {
     const { raft, clock, proposals, leadership, newRequestId } = this.#parts;

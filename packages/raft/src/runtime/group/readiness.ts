@@ -47,7 +47,8 @@ export class Readiness {
   get isReady(): boolean {
     this.#look();
     const isOverdue = this.#group.clock.now() - this.#soundAt > GRACE_TIMEOUTS * this.#electionMicros;
-    return this.#group.isUp && this.hasServed && !isOverdue;
+    const isOutdated = (this.#group.executor?.refusal ?? null) !== null;
+    return this.#group.isUp && !isOutdated && this.hasServed && !isOverdue;
   }
 
   /** Why a node that is not ready cannot serve. */

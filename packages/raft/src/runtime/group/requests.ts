@@ -60,6 +60,7 @@ export function refuseProposal(
 ): RaftError | null {
   return (
     unavailable(node) ??
+    outdated(node) ??
     checkTimeout(timeoutMs) ??
     checkCaller(caller) ??
     refuseSize(node, command) ??
@@ -94,7 +95,7 @@ export function submitSessionRequest(
   settle: SettleProposal,
   caller: string,
 ): GiveUp | null {
-  const refusal = unavailable(node) ?? refuseMore(node, request, caller);
+  const refusal = unavailable(node) ?? outdated(node) ?? refuseMore(node, request, caller);
   if (refusal !== null) return settleNow(settle, refusal);
   const proposal = add(node, createProposal("session", caller, request, { time: expiresAt }, 0, settle));
   return (code) => node.proposals.abandon(proposal, code);
@@ -169,7 +170,8 @@ export function submitQuery<Machine extends StateMachine, T>(
   let giveUp: (() => void) | null = null;
   const usually = (asked: Exclude<Consistency, "lease">, leftMs: number | undefined): void => {
     giveUp = submitRead(node, asked, leftMs, (error, machine) => {
-      settle(error, machine === null ? null : { value: query(machine) });
+      const refusal = error ?? outdated(node);
+      settle(refusal, machine === null || refusal !== null ? null : { value: query(machine) });
     });
   };
   const index = consistency === "lease" ? (node.running?.driver.readByLease() ?? null) : null;
@@ -181,7 +183,8 @@ export function submitQuery<Machine extends StateMachine, T>(
   let isOver = false;
   const waiting = submitRead(node, { atLeast: index }, timeoutMs, (error, machine) => {
     isOver = true;
-    if (machine === null) return settle(error, null);
+    const refusal = error ?? outdated(node);
+    if (machine === null || refusal !== null) return settle(refusal, null);
     const value = query(machine);
     if (node.running?.driver.leaseHolds() === true) return settle(null, { value });
     const leftMs = (timeoutMs ?? DEFAULT_TIMEOUT_MS) - (node.clock.now() - begun) / 1000;
@@ -296,6 +299,12 @@ function unavailable(node: Group): RaftError | null {
   if (state === "failed")
     return notExecuted("failed", `the node has failed: ${node.failure ?? "unknown reason"}`, node.leader(), node.failureCause);
   return null;
+}
+
+/** Code that is older than the state would misread it, and misinterpret the results of commands. */
+function outdated(node: Group): RaftError | null {
+  const refusal = node.executor?.refusal ?? null;
+  return refusal === null ? null : new RaftError("outdated", refusal, { outcome: "not-executed", retry: "elsewhere" });
 }
 
 export function refuseSize({ options }: Group, command: Uint8Array): RaftError | null {

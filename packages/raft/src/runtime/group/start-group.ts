@@ -3,11 +3,14 @@ import type { Configuration } from "../../core/membership/configuration.js";
 import { isSoleVoter } from "../../core/membership/quorum.js";
 import type { Raft } from "../../core/raft.js";
 import type { Index } from "../../core/types.js";
+import { executorOf } from "../api/executor.js";
 import type { StateMachine } from "../api/state-machine.js";
 import type { GroupLog } from "../log/group-log.js";
 import { memberId } from "../member-id.js";
 import type { NodeStorage } from "../process/data-directory.js";
+import { CodeVersions } from "./code-versions.js";
 import { Driver } from "./driver.js";
+import { Execution } from "./execution.js";
 import type { Group } from "./group.js";
 import { LeaderSearch } from "./leader-search.js";
 import { MachineHost } from "./machine-host.js";
@@ -41,6 +44,8 @@ export interface StartedGroup<Machine extends StateMachine> {
   readonly removal: RemovalDetection;
   readonly search: LeaderSearch;
   readonly notes: PeerNotes;
+  /** Null unless the state machine is versioned. */
+  readonly execution: Execution | null;
   /** Local reads wait until this index is applied, so that they do not observe the log being replayed after a restart. */
   readonly replayIndex: Index;
 }
@@ -62,6 +67,7 @@ export function startGroup<Machine extends StateMachine>(
   const heartbeatMicros = options.heartbeatIntervalMs * 1000;
   const firstRequestId = firstRequestOf(storage.boot);
   const { recovering } = recovered;
+  const executor = executorOf(machine);
   const raft = group.newRaft({
     id: memberId(options.id, storage.incarnation),
     random: () => hostProcess.random.nextUint32(),
@@ -72,6 +78,7 @@ export function startGroup<Machine extends StateMachine>(
       idleHeartbeatMicros: hostProcess.idleHeartbeatMicros,
       formerMembersReturn: mayReturn ? 1 : 0,
       addressesMayRepeat: options.discovered === undefined ? 0 : 1,
+      defersProposals: executor == null ? 0 : 1,
       maxEntryBytes: options.maxEntryBytes,
       maxUncommittedBytes: Math.max(options.maxPendingBytes, options.maxEntryBytes),
       maxPendingReads: options.maxPendingReads,
@@ -87,17 +94,21 @@ export function startGroup<Machine extends StateMachine>(
   const context = owner === null ? null : { owner, metadataAt: (index: number, term: number) => metadataAt(raft, index, term) };
   const host = new MachineHost(machine, sessions, context);
   const sender = new MessageSender(peers, group.number, () => hostProcess.flush());
+  const versions = executor === undefined ? null : new CodeVersions(group, raft, executor?.code);
+  const execution = executor == null || versions === null ? null : new Execution({ group, raft, host, versions });
   const driver = new Driver<Machine>({
     raft,
     clock,
     host,
     proposals,
+    execution,
     reads,
     transfers,
     publish: (event) => group.publish(event),
     fail: (reason, cause) => group.fail(reason, cause),
     send: (to, message) => {
       notes.tellApplied(to);
+      versions?.tell(to);
       return sender.send(to, message);
     },
     flush: () => sender.flush(),
@@ -122,9 +133,9 @@ export function startGroup<Machine extends StateMachine>(
   });
   const removal = new RemovalDetection(group, raft, storage);
   const search = new LeaderSearch(group, raft);
-  const notes = new PeerNotes({ group, raft, driver, membership, moved, removal, search });
+  const notes = new PeerNotes({ group, raft, driver, membership, moved, removal, search, versions });
   // The commit index on disk lags behind the acknowledged writes. A sole voter is about to commit its whole log; any other member
   // has to learn the rest from a leader, and must keep serving stale reads without one.
   const replayIndex = canLeadAlone(raft) ? raft.lastLogIndex : raft.commitIndex;
-  return { raft, driver, host, log, snapshots, membership, removal, search, notes, replayIndex };
+  return { raft, driver, host, log, snapshots, membership, removal, search, notes, execution, replayIndex };
 }

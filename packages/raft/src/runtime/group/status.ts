@@ -20,6 +20,9 @@ export function statusOf(group: Group): NodeStatus {
   const { sessions, counts } = group.running?.host.sessions ?? new SessionTable();
   // A directory that was created with an unreachable address keeps working.
   const wrong = unreachableIn(options);
+  const { executor } = group;
+  const leader = group.running?.execution?.leader;
+  const machineWarnings = [...(executor?.warnings() ?? []), ...(leader?.warnings() ?? [])];
   return {
     id: options.id,
     incarnation: incarnationText(storage?.incarnation ?? 0n),
@@ -42,13 +45,14 @@ export function statusOf(group: Group): NodeStatus {
     pendingProposals: group.proposals.count,
     pendingReads: group.reads.count,
     sessions: { open: sessions.size, ...counts },
+    ...(executor !== null && { machine: { ...executor.status(), waitingFor: leader?.waitingFor() ?? [] } }),
     voters,
     learners,
     peers: peersOf(group, raft),
     members,
     configuration: configurationStatusOf(raft),
     recovering: raft === null ? null : recoveringIn(raft),
-    warnings: [...(storage?.warnings ?? []), ...(wrong === null ? [] : [wrong]), ...obstacles],
+    warnings: [...(storage?.warnings ?? []), ...(wrong === null ? [] : [wrong]), ...machineWarnings, ...obstacles],
     obstacles,
     logBytesInMemory: raft?.logBytes ?? 0,
     log: storage?.counters() ?? { syncs: 0, batches: 0, entries: 0, bytes: 0 },

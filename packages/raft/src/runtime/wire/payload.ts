@@ -8,6 +8,7 @@
 import { ByteReader, ByteWriter, decoding } from "../../core/bytes.js";
 import type { Message } from "../../core/message.js";
 import type { Index, Term } from "../../core/types.js";
+import type { CodeVersion } from "../api/executor.js";
 import type { AppliedBlock } from "../group/applied-checksums.js";
 import type { Moved } from "../group/moved-members.js";
 import type { FoundingNotice } from "../process/founding.js";
@@ -37,6 +38,8 @@ type GroupNote =
   /** Tells a connected peer that the committed configuration at this index excludes it. */
   | { readonly kind: "notAMember"; readonly configurationIndex: Index }
   | { readonly kind: "appliedBlock"; readonly block: AppliedBlock }
+  /** The version of the sender's `defineMachine` definition. */
+  | { readonly kind: "codeVersion"; readonly code: CodeVersion }
   /** The sender's process does not host this group, or no longer does. */
   | { readonly kind: "noSuchGroup" }
   /** Announces that a member's address differs from the one in the log. */
@@ -75,6 +78,7 @@ const NOTES: { readonly [Kind in Note["kind"]]: Field<Extract<Note, { readonly k
   alive: struct({ kind: constant("alive") }),
   noSuchGroup: struct({ kind: constant("noSuchGroup") }),
   moved: struct({ kind: constant("moved"), moved: struct<Moved>({ id: text(MAX_MEMBER_ID_BYTES), address }) }),
+  codeVersion: struct({ kind: constant("codeVersion"), code: struct<CodeVersion>({ version: u32, allowed: u32 }) }),
 };
 const FIRST_NOTE = 64;
 const NOTE_KINDS = Object.keys(NOTES) as Note["kind"][];

@@ -10,8 +10,8 @@
  * batch boundaries, which differ between nodes.
  */
 import { readStamp } from "../../../core/cluster-time.js";
-import { EMPTY_BYTES, type Entry, type Index, type Micros, type Term } from "../../../core/types.js";
-import { decodeSessionRequest, type SessionCommand, type SessionLimits } from "./request.js";
+import { EMPTY_BYTES, type Entry, type Index, type LogPosition, type Micros, type Term } from "../../../core/types.js";
+import { decodeSessionRequest, type SessionCommand, type SessionLimits, type SessionRequest } from "./request.js";
 
 /** The outcome of a session request. Only `opened` and `result` can reflect a state change. */
 export type SessionReply =
@@ -96,7 +96,32 @@ export class SessionTable {
     if (stamp === null) return answered({ type: "malformed" });
     this.#passTime(entry.term, stamp.ledFor);
     const request = decodeSessionRequest(stamp.request);
-    if (request === null) return answered({ type: "malformed" });
+    return request === null ? answered({ type: "malformed" }) : this.#decide(entry, request);
+  }
+
+  /**
+   * Returns a function that predicts, for each request that a leader is about to append after this table's last entry, whether its
+   * command will be executed. It runs the first pass on copies of the sessions. `ledFor` must not exceed the entries' stamp. The
+   * prediction is wrong only for a session that expires in between.
+   */
+  forecast(term: Term, ledFor: Micros): (request: SessionRequest) => boolean {
+    const copy = Object.assign(new SessionTable(), { time: this.time, term: this.term, termBegan: this.termBegan });
+    const copied = new Set<Index>();
+    return (request) => {
+      // No client knows the ID of a session before its entry is applied.
+      if (request.kind === "open") return false;
+      const session = copied.has(request.session) ? undefined : this.sessions.get(request.session);
+      if (session !== undefined) {
+        copied.add(session.id);
+        copy.sessions.set(session.id, { ...session, executed: new Map(session.executed) });
+        copy.#expiresAt(expiryOf(session));
+      }
+      copy.#passTime(term, ledFor);
+      return copy.#decide({ index: 0, term }, request).command !== null;
+    };
+  }
+
+  #decide(entry: LogPosition, request: SessionRequest): SessionStep {
     if (request.kind === "open") return this.#open(entry.index, request);
     const session = this.sessions.get(request.session);
     if (session === undefined) return answered({ type: "expired" });
@@ -162,7 +187,7 @@ export class SessionTable {
     return answered(opened(session));
   }
 
-  #command({ index, term }: Entry, session: Session, request: SessionCommand): SessionStep {
+  #command({ index, term }: LogPosition, session: Session, request: SessionCommand): SessionStep {
     const { sequence, lowestWaiting, command } = request;
     const { executed } = session;
     // Judge by the request's own numbers, so that every copy gets the same outcome without any stored state.

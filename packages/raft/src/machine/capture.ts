@@ -1,0 +1,123 @@
+/**
+ * The state at one moment, which can be read in small slices while commands continue to change it. It is copy-on-write: before a
+ * container changes for the first time, the capture keeps the list of its members.
+ */
+import { writableLeaf } from "./read-only.js";
+import type { Member } from "./round-trip.js";
+import { checkDepth, isObject, type Kind, kindOf, setOwn } from "./values.js";
+
+/** Part of a container: either copies of consecutive members, or one member that is large enough to have slices of its own. */
+export type Slice = { readonly members: readonly Member[] } | { readonly key: unknown; readonly large: object };
+
+/** The members of a container. Two arrays are several times quicker to create than an array of pairs. */
+interface Contents {
+  /** Null for an array. */
+  readonly keys: readonly unknown[] | null;
+  /** Null for a set. */
+  readonly values: readonly unknown[] | null;
+}
+
+/** A value weighs 1, plus 1 for each 64 bytes of text or binary data. A slice takes a few milliseconds to encode or restore. */
+const SLICE_WEIGHT = 4096;
+const BYTES_PER_WEIGHT = 64;
+/** The result of a copy that would exceed the weight of a slice. */
+export const TOO_LARGE: unique symbol = Symbol("too large");
+
+export class Capture {
+  readonly root: object;
+  readonly release: () => void;
+  readonly #preserved = new Map<object, Contents>();
+  #weight = 0;
+
+  constructor(root: object, release: () => void) {
+    this.root = root;
+    this.release = release;
+  }
+
+  preserve(container: object): Contents {
+    const contents = this.#preserved.get(container) ?? contentsOf(container);
+    this.#preserved.set(container, contents);
+    return contents;
+  }
+
+  /** Returns a copy of a value, or TOO_LARGE. */
+  copy(value: unknown, depth = 0): unknown {
+    this.#weight = 0;
+    return this.#copy(value, depth);
+  }
+
+  /** The boundaries of the slices depend only on the contents, so equal states have equal snapshots. */
+  *slices(container: object, depth: number): Generator<Slice, void> {
+    checkDepth(depth, "the state");
+    const { keys, values } = this.preserve(container);
+    let members: Member[] = [];
+    let weight = 0;
+    for (let index = 0; index < (keys ?? values ?? []).length; index += 1) {
+      const key = keys === null ? String(index) : keys[index];
+      const copy = this.copy(values?.[index], depth + 1);
+      if (copy !== TOO_LARGE) members.push([key, copy]);
+      weight += this.#weight + weightOf(key);
+      if (weight < SLICE_WEIGHT) continue;
+      if (members.length > 0) yield { members };
+      if (copy === TOO_LARGE) yield { key, large: values?.[index] as object };
+      members = [];
+      weight = 0;
+    }
+    if (members.length > 0) yield { members };
+  }
+
+  #copy(value: unknown, depth: number): unknown {
+    this.#weight += weightOf(value);
+    if (!isObject(value)) return value;
+    const kind = kindOf(value);
+    if (kind === null) return writableLeaf(value);
+    checkDepth(depth, "the state");
+    const known = this.#preserved.get(value);
+    // Do not list a large container only to count its members.
+    const count = known === undefined ? sizeOf(value, kind) : (known.keys ?? known.values ?? []).length;
+    if (this.#weight + count > SLICE_WEIGHT) return this.#tooLarge();
+    const { keys, values } = known ?? contentsOf(value);
+    const copy = emptyLike(value);
+    for (let index = 0; index < (keys ?? values ?? []).length; index += 1) {
+      const member = this.#copy(values?.[index], depth + 1);
+      const key = keys?.[index];
+      this.#weight += weightOf(key) - 1;
+      if (this.#weight > SLICE_WEIGHT) return this.#tooLarge();
+      if (kind === "object") setOwn(copy, key as string, member);
+      else if (kind === "array") (copy as unknown[]).push(member);
+      else if (kind === "map") (copy as Map<unknown, unknown>).set(key, member);
+      else (copy as Set<unknown>).add(key);
+    }
+    return copy;
+  }
+
+  #tooLarge(): typeof TOO_LARGE {
+    this.#weight = SLICE_WEIGHT + 1;
+    return TOO_LARGE;
+  }
+}
+
+export function emptyLike(container: object): object {
+  if (container instanceof Map) return new Map();
+  if (container instanceof Set) return new Set();
+  if (Array.isArray(container)) return [];
+  return Reflect.getPrototypeOf(container) === null ? (Object.create(null) as object) : {};
+}
+
+/** Returns 0 for an object, whose keys cannot be counted without listing them. */
+function sizeOf(container: object, kind: Kind): number {
+  if (kind === "object") return 0;
+  return kind === "array" ? (container as unknown[]).length : (container as Set<unknown>).size;
+}
+
+function contentsOf(container: object): Contents {
+  if (container instanceof Map) return { keys: Array.from(container.keys()), values: Array.from(container.values()) };
+  if (container instanceof Set) return { keys: Array.from(container), values: null };
+  if (Array.isArray(container)) return { keys: null, values: Array.from(container) };
+  const keys = Object.keys(container);
+  return { keys, values: keys.map((key) => (container as Record<string, unknown>)[key]) };
+}
+
+function weightOf(value: unknown): number {
+  return typeof value === "string" || value instanceof Uint8Array ? 1 + Math.floor(value.length / BYTES_PER_WEIGHT) : 1;
+}

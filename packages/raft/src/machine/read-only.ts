@@ -1,0 +1,70 @@
+/**
+ * Makes a versioned machine's state read-only, so that queries can scan it directly. Proxies would make a scan a hundred times
+ * slower, and without any protection, a stray `sort()` in a query would change the state of one member.
+ */
+import { isObject, kindOf } from "./values.js";
+
+/**
+ * An object with more keys is guarded by a proxy instead of being frozen, because changing a frozen object means copying it. V8
+ * stores such an object as a hash table, and the proxy adds little to the cost of scanning that.
+ */
+export const MAX_FROZEN_KEYS = 256;
+
+function refuse(): never {
+  throw new TypeError("the state is read-only outside commands");
+}
+
+function refusing(methods: readonly string[]): PropertyDescriptorMap {
+  return Object.fromEntries(methods.map((name) => [name, { value: refuse }]));
+}
+
+const MAP_WRITES = refusing(["set", "delete", "clear"]);
+const SET_WRITES = refusing(["add", "delete", "clear"]);
+const DATE_WRITES = refusing(Object.getOwnPropertyNames(Date.prototype).filter((name) => name.startsWith("set")));
+const READ_ONLY_DATE = Object.create(Date.prototype, DATE_WRITES) as object;
+const GUARD: ProxyHandler<object> = {
+  set: refuse,
+  deleteProperty: refuse,
+  defineProperty: refuse,
+  setPrototypeOf: refuse,
+  preventExtensions: refuse,
+};
+
+const guardedObjects = new WeakMap<object, object>();
+/** Leaves of a state that only a custom codec can copy. */
+const customLeaves = new WeakSet<object>();
+
+/** Protects a value that nothing else refers to, and everything in it. Bytes and the leaves of a custom codec stay writable. */
+export function makeReadOnly(value: unknown): void {
+  if (!isObject(value)) return;
+  const kind = kindOf(value);
+  if (kind === null) {
+    if (Reflect.getPrototypeOf(value) === Date.prototype) Object.freeze(Object.setPrototypeOf(value, READ_ONLY_DATE));
+    else if (!(value instanceof Uint8Array)) customLeaves.add(value);
+    return;
+  }
+  if (kind === "map") Object.defineProperties(value, MAP_WRITES);
+  if (kind === "set") Object.defineProperties(value, SET_WRITES);
+  else for (const member of value instanceof Map ? value.values() : Object.values(value)) makeReadOnly(member);
+  Object.freeze(value);
+}
+
+/** Returns a read-only proxy for an object. `unguarded` leads back to the object. */
+export function guarded(object: object): object {
+  const proxy = new Proxy(object, GUARD);
+  guardedObjects.set(proxy, object);
+  return proxy;
+}
+
+export function unguarded(container: object): object {
+  return guardedObjects.get(container) ?? container;
+}
+
+/** Replaces a read-only Date with an ordinary one, which is what a codec expects. Returns any other leaf unchanged. */
+export function writableLeaf(leaf: object): object {
+  return Reflect.getPrototypeOf(leaf) === READ_ONLY_DATE ? new Date((leaf as Date).getTime()) : leaf;
+}
+
+export function isCustomLeaf(leaf: object): boolean {
+  return customLeaves.has(leaf);
+}

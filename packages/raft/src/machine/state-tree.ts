@@ -1,0 +1,110 @@
+/** The committed state of a defined machine. It changes only by `apply`, which keeps snapshots in progress consistent. */
+import { Capture } from "./capture.js";
+import { guarded, MAX_FROZEN_KEYS, makeReadOnly, unguarded } from "./read-only.js";
+import type { Member } from "./round-trip.js";
+import { kindOf, memberOf, setOwn } from "./values.js";
+
+/** The changes to one container. Its keys are deleted first, and then its members are set. */
+export interface Change {
+  /** The keys that lead from the root to the container. */
+  readonly path: readonly unknown[];
+  readonly deleted: readonly unknown[];
+  readonly members: readonly Member[];
+  /** The new length of an array, which makes `deleted` redundant. Otherwise 0. */
+  readonly length: number;
+}
+
+export class StateTree {
+  /** Holds the root, which can then be replaced like any other container. */
+  readonly #top: { root: object };
+  readonly isReadOnly: boolean;
+  /** Writable copies of frozen containers. They are frozen before the next read, so that most changes need no copy. */
+  readonly #thawed = new Set<object>();
+  /** Held weakly, because a snapshot can be abandoned without notice. */
+  readonly #captures = new Set<WeakRef<Capture>>();
+
+  /** Takes ownership of `root`. */
+  constructor(root: object, isReadOnly: boolean) {
+    if (isReadOnly) makeReadOnly(root);
+    this.#top = { root };
+    this.isReadOnly = isReadOnly;
+  }
+
+  get root(): object {
+    if (this.#thawed.size > 0) {
+      for (const container of this.#thawed) Object.freeze(container);
+      this.#thawed.clear();
+    }
+    return this.#top.root;
+  }
+
+  /** The root for a draft, which needs no protection. */
+  get draftBase(): object {
+    return this.#top.root;
+  }
+
+  /** Takes ownership of the change's values. `isLarge` announces that many more changes will add to the container. */
+  apply({ path, deleted, members, length }: Change, isLarge = false): void {
+    let parent: object = this.#top;
+    let key: unknown = "root";
+    for (const next of path) {
+      parent = this.#writable(parent, key, 0);
+      key = next;
+    }
+    const container = this.#writable(parent, key, isLarge ? Number.POSITIVE_INFINITY : members.length);
+    const target = this.#open(container);
+    if (!Array.isArray(target)) for (const each of deleted) remove(target, each);
+    else if (length < target.length) target.length = length;
+    for (const [each, value] of members) {
+      if (this.isReadOnly) makeReadOnly(value);
+      put(target, each, value);
+    }
+  }
+
+  /** Captures the current state, in constant time. Call `release` when the capture is no longer needed. */
+  capture(): Capture {
+    const capture = new Capture(this.root, () => this.#captures.delete(reference));
+    const reference: WeakRef<Capture> = new WeakRef(capture);
+    this.#captures.add(reference);
+    return capture;
+  }
+
+  /** Returns a member of a writable container, after replacing it with a copy if it is frozen. */
+  #writable(parent: object, key: unknown, newKeys: number): object {
+    const container = memberOf(parent, key) as object;
+    if (Object.isExtensible(container) || container instanceof Map || container instanceof Set) return container;
+    let copy: object;
+    if (Array.isArray(container)) copy = Array.from(container);
+    else if (Reflect.getPrototypeOf(container) === null) copy = Object.assign(Object.create(null) as object, container);
+    else copy = { ...container };
+    if (kindOf(copy) === "object" && Object.keys(copy).length + newKeys > MAX_FROZEN_KEYS) copy = guarded(copy);
+    else this.#thawed.add(copy);
+    put(parent === this.#top ? parent : this.#open(parent), key, copy);
+    return copy;
+  }
+
+  /** Prepares a container for a change in place, and returns the object to write to. */
+  #open(container: object): object {
+    if (this.#captures.size > 0 && !this.#thawed.has(container))
+      for (const reference of this.#captures) {
+        const capture = reference.deref();
+        if (capture === undefined) this.#captures.delete(reference);
+        else capture.preserve(container);
+      }
+    return unguarded(container);
+  }
+}
+
+// A read-only map or set hides the methods of its prototype, so these functions call them directly.
+
+function put(container: object, key: unknown, value: unknown): void {
+  if (container instanceof Map) Map.prototype.set.call(container, key, value);
+  else if (container instanceof Set) Set.prototype.add.call(container, key);
+  else setOwn(container, key as string, value);
+}
+
+function remove(container: object, key: unknown): void {
+  if (container instanceof Map) Map.prototype.delete.call(container, key);
+  else if (container instanceof Set) Set.prototype.delete.call(container, key);
+  else Reflect.deleteProperty(container, key as string);
+}

@@ -1,0 +1,166 @@
+/**
+ * Runs commands on the leader, and encodes their effects as log entries. Each command sees the effects of the earlier ones through
+ * overlays. The applied state is never touched, so nothing uncommitted is visible to reads, snapshots, watchers or handlers.
+ */
+import type { LeaderContext } from "../../runtime/api/executor.js";
+import { shown } from "../../runtime/api/given-options.js";
+import { NOT_A_COMMAND, RETURNED_PROMISE } from "../defined-machine.js";
+import { Draft, type DraftChange } from "../draft.js";
+import { describeThrown, Rejection } from "../errors.js";
+import { encodeFailure, encodeRefusal, encodeRejection, encodeResult, type RefusalCode, splitCommand } from "../messages.js";
+import { Overlay, type Overlays } from "../overlay.js";
+import { decode } from "../round-trip.js";
+import { InvalidValue, isPromise } from "../values.js";
+import { Agenda, BacklogFull } from "./agenda.js";
+import { decodeAcknowledgement, encodeChanges, encodeEffects, encodePart, type Link, type Part, type Step } from "./entries.js";
+import type { Item } from "./ledger.js";
+import { locationOf } from "./location.js";
+import type { Applied } from "./machine.js";
+
+const EMPTY = new Uint8Array(0);
+
+export interface BatchListener {
+  /** A command has a bug, or this leader does not know it. */
+  failed(message: string): void;
+  /** A likely cause of failures, to append to their messages. */
+  hint(): string;
+}
+
+/** Why a command produced no entry of its own. */
+type Failure = { readonly message: string; readonly code?: RefusalCode };
+
+export class CommandBatch {
+  readonly #applied: Applied;
+  readonly #context: LeaderContext;
+  readonly #listener: BatchListener;
+  readonly #overlays: Overlays = new Map();
+  readonly #agenda: Agenda;
+  #link: Link;
+
+  constructor(applied: Applied, context: LeaderContext, listener: BatchListener) {
+    this.#applied = applied;
+    this.#context = context;
+    this.#listener = listener;
+    this.#agenda = new Agenda(applied);
+    // 52 random bits leave space to count up within the safe integers.
+    const stamp = 1 + (context.nextUint32() >>> 12) * 2 ** 32 + context.nextUint32();
+    this.#link = { base: applied.header.stamp, stamp };
+  }
+
+  execute(command: Uint8Array): Uint8Array {
+    const handled = decodeAcknowledgement(command);
+    const outcome = handled === null ? this.#run(command, []) : this.#acknowledge(handled);
+    if (outcome instanceof Uint8Array) return outcome;
+    if (outcome.code !== undefined) return this.refuse(command, outcome.code, outcome.message);
+    this.#listener.failed(outcome.message);
+    return this.#resultOnly(command, encodeFailure(outcome.message));
+  }
+
+  refuse(command: Uint8Array, code: RefusalCode, message: string): Uint8Array {
+    return this.#resultOnly(command, encodeRefusal(code, message));
+  }
+
+  /** Runs a timer's command, in the entry that removes the timer. Returns null, or the failure, if the timer did not fire. */
+  fire({ id, message }: Item): Uint8Array | Failure | null {
+    return this.#agenda.hasTimer(id) ? this.#run(message, [{ kind: "remove", ledger: "timers", id }]) : null;
+  }
+
+  /** Returns null if the changes do not fit in an entry. */
+  migration(version: number, changes: readonly DraftChange[]): Uint8Array | null {
+    const entry = this.#entry(EMPTY, EMPTY, changes, [{ kind: "version", version }]);
+    return entry instanceof Uint8Array ? entry : null;
+  }
+
+  part(part: Part): Uint8Array {
+    const entry = encodePart(this.#link, part);
+    this.#advance();
+    return entry;
+  }
+
+  #acknowledge(ids: readonly number[]): Uint8Array | Failure {
+    const steps = ids.map((id): Step => ({ kind: "remove", ledger: "events", id }));
+    return this.#entry(EMPTY, EMPTY, [], steps);
+  }
+
+  /** `before` are the effects that remain even if the command is rejected. */
+  #run(command: Uint8Array, before: readonly Step[]): Uint8Array | Failure {
+    const { definition, tree } = this.#applied;
+    const { codec } = definition;
+    const split = splitCommand(command);
+    if (split === null) return { message: NOT_A_COMMAND };
+    const handler = definition.commands.get(split.name);
+    if (handler === undefined)
+      return {
+        message: `the leader, ${this.#context.name}, has no command ${shown(split.name)}, so nothing changed: call it once the leader runs code that defines it`,
+      };
+    const failed = (reason: string): Failure => ({ message: `the command ${split.name} failed and changed nothing: ${reason}` });
+    const draft = new Draft(tree.draftBase, { codec, overlays: this.#overlays });
+    const scope = this.#agenda.scope(before);
+    let entry: Uint8Array | Failure;
+    let result: unknown;
+    let rejection: Rejection | null = null;
+    try {
+      result = definition.within(scope, () => handler(draft.view, ...(decode(codec, split.args) as unknown[])));
+    } catch (error) {
+      if (error instanceof BacklogFull) return { ...failed(error.message), code: "overloaded" };
+      if (!(error instanceof Rejection)) return failed(`${describeThrown(error)}${locationOf(error)}${this.#listener.hint()}`);
+      rejection = error;
+    }
+    try {
+      if (isPromise(result)) throw new InvalidValue(RETURNED_PROMISE);
+      const name = nameOf(command);
+      if (rejection !== null) entry = this.#entry(name, encodeRejection(codec, rejection), [], before);
+      else {
+        const changes = draft.changes();
+        entry = this.#entry(name, encodeResult(codec, result), changes, scope.steps);
+      }
+    } catch (error) {
+      return failed(describeThrown(error));
+    }
+    return entry instanceof Uint8Array ? entry : failed(entry.message);
+  }
+
+  /** Encodes effects and, if they fit in an entry, makes them visible to the later commands of the batch. */
+  #entry(name: Uint8Array, result: Uint8Array, changes: readonly DraftChange[], steps: readonly Step[]): Uint8Array | Failure {
+    const logged = changes.map((change) => (Array.isArray(change.container) ? { ...change, deleted: [] } : change));
+    const entry = encodeEffects(this.#link, {
+      name,
+      result,
+      changes: encodeChanges(this.#applied.definition.codec, logged),
+      steps,
+    });
+    const { maxEntryBytes } = this.#context;
+    if (entry.length > maxEntryBytes)
+      return {
+        message: `its changes and result take ${entry.length} bytes, more than maxEntryBytes (${maxEntryBytes}): split the work into several commands`,
+      };
+    for (const { container, deleted, members, length } of changes) {
+      const overlay = this.#overlays.get(container) ?? new Overlay(container);
+      this.#overlays.set(container, overlay);
+      for (const key of deleted) overlay.delete(key);
+      for (const [key, value] of members) overlay.set(key, value);
+      overlay.length = length;
+    }
+    this.#agenda.record(steps);
+    this.#advance();
+    return entry;
+  }
+
+  #resultOnly(command: Uint8Array, result: Uint8Array): Uint8Array {
+    const name = splitCommand(command) === null ? EMPTY : nameOf(command);
+    const effects = { name, result: EMPTY, changes: EMPTY, steps: [] };
+    // With a small maxEntryBytes, the message may have to be shortened.
+    const space = this.#context.maxEntryBytes - encodeEffects(this.#link, effects).length;
+    const entry = encodeEffects(this.#link, { ...effects, result: result.subarray(0, space) });
+    this.#advance();
+    return entry;
+  }
+
+  #advance(): void {
+    this.#link = { base: this.#link.stamp, stamp: this.#link.stamp + 1 };
+  }
+}
+
+function nameOf(command: Uint8Array): Uint8Array {
+  return command.subarray(2, 2 + (command[1] ?? 0));
+}

@@ -1,0 +1,196 @@
+/**
+ * The log entries of a versioned machine. Logs store them, so the formats must not change (docs/internals/versioned-machines.md).
+ *
+ * Every entry has a `base` and a `stamp`. The stamp identifies the state after the entry, and the base is the stamp of the state from
+ * which the entry was computed. Stamps start at a random number in each batch, so two different states do not share one.
+ */
+import { ByteReader, ByteWriter, DecodeError, decoding } from "../../core/bytes.js";
+import { defaultCodec, type MachineCodec } from "../codec.js";
+import { COMMAND, splitCommand } from "../messages.js";
+import { decode, type Member, roundTrip } from "../round-trip.js";
+import type { Change } from "../state-tree.js";
+
+export interface Link {
+  readonly base: number;
+  readonly stamp: number;
+}
+
+export type LedgerName = "timers" | "events";
+
+/** An effect other than a change to the user's state. */
+export type Step =
+  | { readonly kind: "add"; readonly ledger: LedgerName; readonly at: number; readonly message: Uint8Array }
+  | { readonly kind: "remove"; readonly ledger: LedgerName; readonly id: number }
+  | { readonly kind: "version"; readonly version: number };
+
+/** The outcome of a command, a timer, an acknowledgement or a small migration. */
+export interface Effects {
+  /** The command's name in UTF-8, for tools. Empty if the entry is not a command's. */
+  readonly name: Uint8Array;
+  readonly result: Uint8Array;
+  /** The result of `encodeChanges`. */
+  readonly changes: Uint8Array;
+  readonly steps: readonly Step[];
+}
+
+/** Part of a whole new state. The state is replaced when the last part is applied. */
+export interface Part {
+  readonly purpose: (typeof PURPOSES)[number];
+  readonly version: number;
+  readonly isFirst: boolean;
+  readonly isLast: boolean;
+  readonly bytes: Uint8Array;
+}
+
+const EFFECTS = 0xc2;
+const ACKNOWLEDGEMENT = 0xc3;
+const LEDGERS = ["timers", "events"] as const;
+const PURPOSES = ["initial state", "conversion", "migration"] as const;
+const ADD = 0;
+const REMOVE = 2;
+const VERSION = 4;
+const EMPTY = new Uint8Array(0);
+
+/**
+ * A part looks like a command that no machine has, because its name is not valid UTF-8. A part is always the first entry of a versioned
+ * machine, so a member without `version` stops there, even in releases that know nothing of versions.
+ */
+const PART_NAME = [...Buffer.from("versioned state"), 0xff];
+const PART_PREFIX = Uint8Array.of(COMMAND, PART_NAME.length, ...PART_NAME);
+export const PART_HEADER_BYTES = PART_PREFIX.length + 23;
+
+export function encodeEffects({ base, stamp }: Link, { name, result, changes, steps }: Effects): Uint8Array {
+  const writer = new ByteWriter(26 + name.length + result.length + changes.length);
+  writer.u8(EFFECTS);
+  writer.u64(base);
+  writer.u64(stamp);
+  writer.u8(name.length);
+  writer.raw(name);
+  writer.blob(result);
+  writer.blob(changes);
+  for (const step of steps) {
+    if (step.kind === "version") {
+      writer.u8(VERSION);
+      writer.u32(step.version);
+      continue;
+    }
+    writer.u8((step.kind === "add" ? ADD : REMOVE) + LEDGERS.indexOf(step.ledger));
+    writer.u64(step.kind === "add" ? step.at : step.id);
+    if (step.kind === "add") writer.blob(step.message);
+  }
+  return writer.finish();
+}
+
+/** Returns null for an entry of another kind. The bytes in the result are views into `data`. */
+export function decodeEffects(data: Uint8Array): (Effects & Link) | null {
+  if (data[0] !== EFFECTS) return null;
+  const reader = new ByteReader(data, 1);
+  const base = reader.u64();
+  const stamp = reader.u64();
+  const name = reader.raw(reader.u8());
+  const result = reader.blob();
+  const changes = reader.blob();
+  const steps: Step[] = [];
+  while (reader.remaining > 0) {
+    const code = reader.u8();
+    if (code > VERSION)
+      throw new DecodeError(`the entry has an effect of the unknown kind ${code}: upgrade Quorate on this member`);
+    const ledger = LEDGERS[code % 2] as LedgerName;
+    if (code === VERSION) steps.push({ kind: "version", version: reader.u32() });
+    else if (code >= REMOVE) steps.push({ kind: "remove", ledger, id: reader.u64() });
+    else steps.push({ kind: "add", ledger, at: reader.u64(), message: reader.blob() });
+  }
+  return { base, stamp, name, result, changes, steps };
+}
+
+export function encodePart({ base, stamp }: Link, { purpose, version, isFirst, isLast, bytes }: Part): Uint8Array {
+  const writer = new ByteWriter(PART_HEADER_BYTES + bytes.length);
+  writer.raw(PART_PREFIX);
+  writer.u64(base);
+  writer.u64(stamp);
+  writer.u8(PURPOSES.indexOf(purpose));
+  writer.u32(version);
+  writer.u8(isFirst ? 1 : 0);
+  writer.u8(isLast ? 1 : 0);
+  writer.raw(bytes);
+  return writer.finish();
+}
+
+export function isPartEntry(data: Uint8Array): boolean {
+  return PART_PREFIX.every((byte, index) => data[index] === byte);
+}
+
+export function decodePart(data: Uint8Array): Part & Link {
+  const reader = new ByteReader(data, PART_PREFIX.length);
+  return {
+    base: reader.u64(),
+    stamp: reader.u64(),
+    purpose: PURPOSES[reader.u8()] ?? "migration",
+    version: reader.u32(),
+    isFirst: reader.flag(),
+    isLast: reader.flag(),
+    bytes: reader.raw(reader.remaining),
+  };
+}
+
+/** A request to remove events that have been handled. The leader turns it into effects. */
+export function encodeAcknowledgement(ids: readonly number[]): Uint8Array {
+  const writer = new ByteWriter(1 + 8 * ids.length);
+  writer.u8(ACKNOWLEDGEMENT);
+  for (const id of ids) writer.u64(id);
+  return writer.finish();
+}
+
+/** Returns null for any other bytes. */
+export function decodeAcknowledgement(data: Uint8Array): number[] | null {
+  if (data[0] !== ACKNOWLEDGEMENT || data.length % 8 !== 1) return null;
+  const reader = new ByteReader(data, 1);
+  const ids = decoding(() => Array.from({ length: (data.length - 1) / 8 }, () => reader.u64()));
+  return ids.ok ? ids.value : null;
+}
+
+type EncodedChange = readonly [path: unknown[], deleted: unknown[], members: Member[], length: string];
+
+/** Uses only arrays and strings besides the user's values, because every codec supports those. */
+export function encodeChanges(codec: MachineCodec, changes: readonly Change[], isChecked = true): Uint8Array {
+  if (changes.length === 0) return EMPTY;
+  const list = changes.map(({ path, deleted, members, length }) => [
+    path,
+    deleted,
+    members.map((member) => (member[1] === undefined ? [member[0]] : member)),
+    String(length),
+  ]);
+  // A custom codec may treat a value differently here than in the container in which it was checked.
+  return codec === defaultCodec || !isChecked ? codec.encode(list) : roundTrip(codec, list, "the changes").bytes;
+}
+
+export function decodeChanges(codec: MachineCodec, bytes: Uint8Array): Change[] {
+  if (bytes.length === 0) return [];
+  const list = decode(codec, bytes) as EncodedChange[];
+  return list.map(([path, deleted, members, length]) => ({ path, deleted, members, length: Number(length) }));
+}
+
+/** Describes a log entry of a machine from `defineMachine`, starting with its command's name. Returns null for any other bytes. */
+export function describeCommand(data: Uint8Array): string | null {
+  const described = decoding(() => {
+    if (isPartEntry(data)) {
+      const { purpose, version, isLast } = decodePart(data);
+      return `(${isLast ? "last part" : "part"} of the ${purpose}, version ${version})`;
+    }
+    const effects = decodeEffects(data);
+    if (effects === null) return splitCommand(data)?.name ?? null;
+    return `${Buffer.from(effects.name).toString()} (${describeEffects(effects)})`.trimStart();
+  });
+  return described.ok ? described.value : null;
+}
+
+function describeEffects({ result, changes, steps }: Effects): string {
+  const outcome = [undefined, "rejected", "failed", "refused"][result[0] ?? 0];
+  const described = steps.map((step) => {
+    if (step.kind === "version") return `migrates to version ${step.version}`;
+    if (step.kind === "add") return step.ledger === "timers" ? "sets a timer" : "emits an event";
+    return step.ledger === "timers" ? "ends a timer" : "acknowledges an event";
+  });
+  const changed = changes.length === 0 ? [] : [`${changes.length} bytes of changes`];
+  return outcome ?? ([...changed, ...new Set(described)].join(", ") || "no changes");
+}

@@ -1,0 +1,15 @@
+/** Finds the line of the user's code in which an error occurred. */
+
+/** The library's own folder, as it appears in a stack trace. It is taken from one, so that source maps affect both alike. */
+const LIBRARY = /([^ (]*)[\\/]machine[\\/]versioned[\\/]location\.[jt]s/.exec(new Error().stack ?? "")?.[1];
+
+/** Returns text to append to the error's description, which is empty if the stack trace names no such line. */
+export function locationOf(error: unknown): string {
+  const stack = error instanceof Error && typeof error.stack === "string" ? error.stack : "";
+  const isUsers = (line: string): boolean =>
+    /^ {4}at .*:\d+:\d+\)?$/.test(line) &&
+    !/[ (]node:/.test(line) &&
+    (LIBRARY === undefined || (!line.includes(`${LIBRARY}/`) && !line.includes(`${LIBRARY}\\`)));
+  const frame = stack.split("\n").find(isUsers);
+  return frame === undefined ? "" : ` (${frame.trim()})`;
+}

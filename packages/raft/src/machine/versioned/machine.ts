@@ -1,0 +1,209 @@
+/**
+ * The replicated state machine of a versioned definition. It applies the changes that a leader has logged, and runs no user code, so
+ * it cannot diverge. Until an unversioned state has been converted, it runs commands as its base class does.
+ */
+import { EXECUTOR, type Executor, type LeaderContext, type MachineLeader } from "../../runtime/api/executor.js";
+import type { CommittedEntry } from "../../runtime/api/state-machine.js";
+import { Machine, RETURN_PLAIN_DATA, synchronous } from "../defined-machine.js";
+import { encodeRefusal, splitCommand } from "../messages.js";
+import { isCustomLeaf, writableLeaf } from "../read-only.js";
+import { decode } from "../round-trip.js";
+import type { StateTree } from "../state-tree.js";
+import { copyTree } from "../values.js";
+import type { CommandScope, VersionedDefinition } from "./definition.js";
+import { decodeChanges, decodeEffects, decodePart, type Effects, isPartEntry, type Link, type Part } from "./entries.js";
+import { Leader } from "./leader.js";
+import { Ledger } from "./ledger.js";
+import { type Header, IncomingState, isVersionedSnapshot, RecordReader, writeSnapshot } from "./snapshot.js";
+
+/** The applied state, as the leader's work sees it. */
+export interface Applied {
+  readonly definition: VersionedDefinition;
+  readonly header: Readonly<Header>;
+  readonly tree: StateTree;
+  readonly timers: Ledger;
+  readonly events: Ledger;
+  /** True until the state has been logged, or an unversioned command has run. */
+  readonly isPristine: boolean;
+  readonly refusal: string | null;
+}
+
+const STALE_BASE = "the state changed before this command's changes were applied, so they were discarded: try again";
+/** Unhandled events older than this cause a warning. */
+const OVERDUE_EVENT_MS = 60_000;
+
+export class VersionedMachine<State extends object> extends Machine<State> implements Applied, Executor {
+  readonly definition: VersionedDefinition;
+  header: Header = { version: 0, stamp: 0, convertedAt: 0 };
+  timers = new Ledger();
+  events = new Ledger();
+  isPristine = true;
+  #incoming: IncomingState | null = null;
+  /** Null before the first chunk of a snapshot. */
+  #restoring: RecordReader | "classic" | null = null;
+
+  constructor(definition: VersionedDefinition) {
+    super(definition.initial, definition.commands, definition.codec, true);
+    this.definition = definition;
+  }
+
+  /** Replaying the commands from before a conversion would run today's code on them. */
+  get logBarrier(): number {
+    return this.header.convertedAt;
+  }
+
+  // ---- Applying ----
+
+  protected override applyEntry(entry: CommittedEntry): Uint8Array | undefined {
+    const { data, index } = entry;
+    const effects = this.header.version === 0 ? null : decodeEffects(data);
+    if (effects !== null) return this.#follows(effects) ? this.#applyEffects(effects) : encodeRefusal("notLeader", STALE_BASE);
+    if (isPartEntry(data)) {
+      const part = decodePart(data);
+      return this.#follows(part) ? void this.#applyPart(part, index) : undefined;
+    }
+    // An unversioned member can be elected, and append commands, before it reaches the entry that stops it.
+    if (this.header.version > 0)
+      return encodeRefusal("notLeader", "no leader ran this command, so it changed nothing: try again");
+    return this.#applyUnversioned(entry);
+  }
+
+  /** Changes apply only to the state that they were computed from. */
+  #follows({ base, stamp }: Link): boolean {
+    if (base !== this.header.stamp) return false;
+    this.header.stamp = stamp;
+    return true;
+  }
+
+  #applyEffects({ stamp, result, changes, steps }: Effects & Link): Uint8Array {
+    this.#incoming = null;
+    for (const change of decodeChanges(this.codec, changes)) this.tree.apply(change);
+    for (const step of steps) {
+      if (step.kind === "version") this.header.version = step.version;
+      else if (step.kind === "remove") this[step.ledger].remove(step.id);
+      else this[step.ledger].add({ id: this[step.ledger].nextId, at: step.at, stamp, message: step.message.slice() });
+    }
+    return result.slice();
+  }
+
+  #applyPart({ purpose, version, isFirst, isLast, bytes }: Part, index: number): void {
+    if (isFirst) this.#incoming = new IncomingState(this.codec);
+    const tree = this.#incoming?.push(bytes.slice(), isLast) ?? null;
+    if (tree === null) return;
+    this.tree = tree;
+    this.header.version = version;
+    if (purpose === "conversion") this.header.convertedAt = index;
+    this.isPristine = false;
+    this.#incoming = null;
+  }
+
+  #applyUnversioned(entry: CommittedEntry): Uint8Array | undefined {
+    const name = splitCommand(entry.data)?.name;
+    if (name === undefined) return super.applyEntry(entry);
+    this.isPristine = false;
+    this.#incoming = null;
+    let usesContext = false;
+    const refuse = (): never => {
+      usesContext = true;
+      throw new Error("the state is not converted yet");
+    };
+    const scope: CommandScope = { version: 1, addTimer: refuse, cancelTimer: refuse, addEvent: refuse };
+    const result = this.definition.within(scope, () => super.applyEntry(entry));
+    // Other members ran this command with code that had no timers or events, so this member cannot know its outcome.
+    if (usesContext)
+      throw new Error(
+        `the command ${name} uses timers or events, but the state has not been converted yet: first deploy the unchanged commands with version: 1, and wait until status().machine.stateVersion is 1`,
+      );
+    return result;
+  }
+
+  // ---- Reading ----
+
+  override read<Result>(query: (state: State) => Result): Result {
+    let result: Result;
+    try {
+      result = query(this.state);
+    } catch (error) {
+      // The query may have tried to modify the state, for example to sort an array. A draft allows that, and discards the changes.
+      if (error instanceof TypeError) return super.read(query);
+      throw error;
+    }
+    return copyTree(synchronous(result), "the query's result", 0, (leaf) => this.#copyLeaf(leaf)) as Result;
+  }
+
+  #copyLeaf(leaf: object): unknown {
+    if (leaf instanceof Uint8Array) return Buffer.isBuffer(leaf) ? Buffer.from(leaf) : leaf.slice();
+    if (isCustomLeaf(leaf)) return (decode(this.codec, this.codec.encode([leaf])) as [unknown])[0];
+    if ("next" in leaf && Symbol.iterator in leaf)
+      throw new TypeError(`the query returned an iterator, which would read a later state: ${RETURN_PLAIN_DATA}`);
+    return writableLeaf(leaf);
+  }
+
+  // ---- Snapshots ----
+
+  override snapshot(): Iterable<Uint8Array> {
+    // Until a conversion has started, unversioned members must be able to restore the snapshot.
+    if (this.header.stamp === 0 && !this.isPristine) return super.snapshot();
+    const { header, timers, events } = this;
+    const state = this.isPristine ? null : this.tree.capture();
+    return writeSnapshot(this.codec, { header, state, timers, events, parts: this.#incoming?.parts ?? [] });
+  }
+
+  override restore(chunk: Uint8Array, last: boolean): void {
+    this.#restoring ??= isVersionedSnapshot(chunk) ? new RecordReader(this.codec, "snapshot") : "classic";
+    const reader = this.#restoring;
+    if (last) this.#restoring = null;
+    if (reader === "classic") {
+      this.isPristine = false;
+      return super.restore(chunk, last);
+    }
+    reader.push(new Uint8Array(chunk), last);
+    if (!last) return;
+    this.header = reader.header;
+    this.timers = reader.timers;
+    this.events = reader.events;
+    this.tree = reader.tree ?? this.tree;
+    this.isPristine = reader.tree === null;
+    this.#incoming = reader.incoming;
+  }
+
+  // ---- Executor ----
+
+  override get [EXECUTOR](): Executor {
+    return this;
+  }
+
+  get code(): Executor["code"] {
+    const { version, allowed } = this.definition.versioning;
+    return { version, allowed };
+  }
+
+  get refusal(): string | null {
+    const { version } = this.definition.versioning;
+    if (this.header.version <= version) return null;
+    return `the state has version ${this.header.version}, but this member's code has version ${version}, so it neither runs commands nor serves reads: deploy version ${this.header.version} or later`;
+  }
+
+  status(): ReturnType<Executor["status"]> {
+    const { definition, header, timers, events } = this;
+    return {
+      version: definition.versioning.version,
+      stateVersion: header.version,
+      timers: timers.items.size,
+      events: events.items.size,
+    };
+  }
+
+  warnings(): readonly string[] {
+    const [oldest] = this.events.items.values();
+    const waitedMs = oldest === undefined ? 0 : Date.now() - oldest.at;
+    if (oldest === undefined || waitedMs < OVERDUE_EVENT_MS) return [];
+    return [
+      `the event ${splitCommand(oldest.message)?.name} has not been handled for ${Math.round(waitedMs / 1000)} s (backlog: ${this.events.items.size}): call handle on every member, and check why its handler fails`,
+    ];
+  }
+
+  lead(context: LeaderContext): MachineLeader {
+    return new Leader(this, context);
+  }
+}

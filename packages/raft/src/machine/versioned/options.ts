@@ -1,0 +1,65 @@
+/** Validates the options of a versioned definition. */
+import { checkOptionNames, invalid, shown } from "../../runtime/api/given-options.js";
+import { kindOf } from "../values.js";
+import type { VersioningOptions } from "./types.js";
+
+export type Migration = (state: unknown) => unknown;
+
+export interface Versioning {
+  readonly version: number;
+  /** The highest version to which this definition lets the state be migrated. */
+  readonly allowed: number;
+  readonly migrations: ReadonlyMap<number, Migration>;
+  readonly limits: { readonly timers: number; readonly events: number };
+}
+
+const NAMES = ["version", "migrations", "holdAtVersion", "events", "limits"];
+/** Each version takes a log entry, so this also rules out timestamps and similar numbers. */
+const MAX_VERSION = 10_000;
+/** Below the capacity of a Map. */
+const MAX_LIMIT = 10_000_000;
+
+/** Returns null for a definition without `version`. */
+export function checkVersioning(options: VersioningOptions<never, unknown> & { readonly version?: unknown }): Versioning | null {
+  const { migrations = {}, limits = {} } = options;
+  if (options.version === undefined) {
+    // Released versions ignored unknown options, so these cannot be errors.
+    const needsVersion = Object.keys(options).find((name) => /^(versions?|verison|migrations|holdAtVersion|events)$/i.test(name));
+    if (needsVersion !== undefined)
+      process.emitWarning(`defineMachine ignores ${needsVersion}, because version is not set: add version: 1`, "QuorateWarning");
+    return null;
+  }
+  checkOptionNames("defineMachine", options, NAMES, "{ version }");
+  checkOptionNames("limits", limits, ["timers", "events"], "{ timers } or { events }");
+  const version = checkWhole("version", options.version, 1, MAX_VERSION);
+  return {
+    version,
+    allowed: checkWhole("holdAtVersion", options.holdAtVersion ?? version, 0, version),
+    migrations: checkMigrations(migrations, version),
+    limits: {
+      timers: checkWhole("limits.timers", limits.timers ?? 1_000_000, 1, MAX_LIMIT),
+      events: checkWhole("limits.events", limits.events ?? 100_000, 1, MAX_LIMIT),
+    },
+  };
+}
+
+function checkMigrations(given: unknown, version: number): ReadonlyMap<number, Migration> {
+  if (kindOf(given) !== "object")
+    throw invalid(`migrations is ${shown(given)}: it must be an object such as { 2(state) { state.waitlist = []; } }`);
+  const migrations = new Map<number, Migration>();
+  for (const [key, migration] of Object.entries(given as object) as [string, unknown][]) {
+    if (!/^[1-9]\d*$/.test(key) || Number(key) < 2 || Number(key) > version)
+      throw invalid(
+        `migrations has the key ${shown(key)}, and version is ${version}: a key is the version that the migration produces, from 2 up to version`,
+      );
+    if (typeof migration !== "function" || Symbol.toStringTag in migration)
+      throw invalid(`migrations[${key}] is ${shown(migration)}: it must be a synchronous function`);
+    migrations.set(Number(key), migration as Migration);
+  }
+  return migrations;
+}
+
+export function checkWhole(name: string, value: unknown, lowest: number, highest: number): number {
+  if (typeof value === "number" && Number.isInteger(value) && value >= lowest && value <= highest) return value;
+  throw invalid(`${name} is ${shown(value)}: it must be a whole number from ${lowest} to ${highest}`);
+}

@@ -1,0 +1,186 @@
+/**
+ * The snapshot of a versioned machine, and the whole states that its log carries in parts. Both are a stream of small records, so
+ * writing or reading them never blocks for long. A record is its kind u8, its length u32 and its bytes.
+ */
+import { ByteReader, ByteWriter } from "../../core/bytes.js";
+import { ChunkCutter } from "../../runtime/group/snapshots/snapshot-body.js";
+import { type Capture, emptyLike, TOO_LARGE } from "../capture.js";
+import { cut } from "../classic-snapshot.js";
+import type { MachineCodec } from "../codec.js";
+import { checkedMembers, decode, roundTrip } from "../round-trip.js";
+import { StateTree } from "../state-tree.js";
+import { type Kind, kindOf, pathTo } from "../values.js";
+import { decodeChanges, encodeChanges } from "./entries.js";
+import { type Item, Ledger } from "./ledger.js";
+
+/** The replicated fields of a versioned machine, besides its state, timers and events. */
+export interface Header {
+  /** 0 until the initial or converted state has been logged. */
+  version: number;
+  /** The stamp of the last entry, or 0. */
+  stamp: number;
+  /** The index at which an unversioned state was converted, or 0. */
+  convertedAt: number;
+}
+
+export interface SnapshotContents {
+  readonly header: Header;
+  /** Null while the state is still the definition's `initial`, which is not replicated. */
+  readonly state: Capture | null;
+  readonly timers: Ledger;
+  readonly events: Ledger;
+  /** The parts of a new state that have been applied so far. */
+  readonly parts: readonly Uint8Array[];
+}
+
+const MAGIC = Uint8Array.of(0xff, ...Buffer.from("QuorateMachine"));
+const FORMAT = 1;
+const RECORD = { header: 1, root: 2, slice: 3, timers: 4, events: 5, part: 6, end: 7 } as const;
+const RECORD_HEADER_BYTES = 5;
+const ITEM_RECORD_BYTES = 128 * 1024;
+
+export function isVersionedSnapshot(firstChunk: Uint8Array): boolean {
+  return MAGIC.every((byte, index) => firstChunk[index] === byte);
+}
+
+function record(kind: number, bytes: Uint8Array): Uint8Array {
+  const writer = new ByteWriter(RECORD_HEADER_BYTES + bytes.length);
+  writer.u8(kind);
+  writer.blob(bytes);
+  return writer.finish();
+}
+
+/** Captures everything that can change before it returns. */
+export function writeSnapshot(
+  codec: MachineCodec,
+  { header, state, timers, events, parts }: SnapshotContents,
+): Iterable<Uint8Array> {
+  const fields = new ByteWriter();
+  for (const value of [header.version, header.stamp, header.convertedAt, timers.nextId, events.nextId]) fields.u64(value);
+  const records = [
+    [Uint8Array.of(...MAGIC, FORMAT, ...record(RECORD.header, fields.finish()))],
+    itemRecords(RECORD.timers, Array.from(timers.items.values())),
+    itemRecords(RECORD.events, Array.from(events.items.values())),
+    partRecords([...parts]),
+    state === null ? [record(RECORD.end, new Uint8Array(0))] : stateRecords(codec, state, false),
+  ];
+  return (function* () {
+    for (const some of records) for (const each of some) yield* cut(each);
+  })();
+}
+
+function* partRecords(parts: readonly Uint8Array[]): Generator<Uint8Array, void> {
+  for (const part of parts) yield record(RECORD.part, part);
+}
+
+function* itemRecords(kind: number, items: readonly Item[]): Generator<Uint8Array, void> {
+  let writer = new ByteWriter();
+  for (const { id, at, stamp, message } of items) {
+    writer.u64(id);
+    writer.u64(at);
+    writer.u64(stamp);
+    writer.blob(message);
+    if (writer.length < ITEM_RECORD_BYTES) continue;
+    yield record(kind, writer.finish());
+    writer = new ByteWriter();
+  }
+  if (writer.length > 0) yield record(kind, writer.finish());
+}
+
+/** The records of a state, followed by the end. With `isChecked`, throws InvalidValue for a value that the codec would change. */
+export function* stateRecords(codec: MachineCodec, capture: Capture, isChecked: boolean): Generator<Uint8Array, void> {
+  function* sliceRecords(container: object, path: readonly unknown[], name: string): Generator<Uint8Array, void> {
+    const kind = kindOf(container) as Kind;
+    let length = 0;
+    for (const slice of capture.slices(container, path.length)) {
+      const members = "members" in slice ? slice.members : [[slice.key, emptyLike(slice.large)] as const];
+      if (isChecked) checkedMembers(codec, kind, members, () => name, path.length);
+      if (kind === "array") length += members.length;
+      yield record(RECORD.slice, encodeChanges(codec, [{ path, deleted: [], members, length }], isChecked));
+      if ("large" in slice) yield* sliceRecords(slice.large, [...path, slice.key], pathTo(name, kind, slice.key));
+    }
+  }
+  const copy = capture.copy(capture.root);
+  const root = copy === TOO_LARGE ? emptyLike(capture.root) : copy;
+  yield record(RECORD.root, isChecked ? roundTrip(codec, root, "state").bytes : codec.encode(root));
+  if (copy === TOO_LARGE) yield* sliceRecords(capture.root, [], "state");
+  capture.release();
+  yield record(RECORD.end, new Uint8Array(0));
+}
+
+/** Reads a snapshot or a state, from chunks of any size. */
+export class RecordReader {
+  readonly header: Header = { version: 0, stamp: 0, convertedAt: 0 };
+  readonly timers = new Ledger();
+  readonly events = new Ledger();
+  tree: StateTree | null = null;
+  /** The new state that was being logged when the snapshot was taken. */
+  incoming: IncomingState | null = null;
+  readonly #codec: MachineCodec;
+  readonly #isReadOnly: boolean;
+  readonly #cutter: ChunkCutter;
+
+  /** A `copy` is a state that stays writable. */
+  constructor(codec: MachineCodec, source: "snapshot" | "state" | "copy") {
+    this.#codec = codec;
+    this.#isReadOnly = source !== "copy";
+    this.#cutter = new ChunkCutter(this.#read(source === "snapshot"));
+  }
+
+  /** The chunk must not be modified afterwards. */
+  push(chunk: Uint8Array, isLast: boolean): void {
+    this.#cutter.push(chunk);
+    if (isLast) this.#cutter.finish();
+  }
+
+  *#read(isSnapshot: boolean): Generator<number, void, Uint8Array> {
+    const format = isSnapshot ? (yield MAGIC.length + 1).at(-1) : FORMAT;
+    if (format !== FORMAT) throw new Error(`the machine's snapshot has format ${format}: upgrade Quorate on this member`);
+    for (;;) {
+      const head = new ByteReader(yield RECORD_HEADER_BYTES);
+      const kind = head.u8();
+      if (kind === RECORD.end) return;
+      this.#take(kind, yield head.u32());
+    }
+  }
+
+  #take(kind: number, bytes: Uint8Array): void {
+    const { header, tree } = this;
+    const reader = new ByteReader(bytes);
+    if (kind === RECORD.header) {
+      Object.assign(header, { version: reader.u64(), stamp: reader.u64(), convertedAt: reader.u64() });
+      this.timers.nextId = reader.u64();
+      this.events.nextId = reader.u64();
+    } else if (kind === RECORD.root) {
+      this.tree = new StateTree(decode(this.#codec, bytes) as object, this.#isReadOnly);
+    } else if (kind === RECORD.slice && tree !== null) {
+      for (const change of decodeChanges(this.#codec, bytes)) tree.apply(change, true);
+    } else if (kind === RECORD.timers || kind === RECORD.events) {
+      const ledger = kind === RECORD.timers ? this.timers : this.events;
+      while (reader.remaining > 0)
+        ledger.add({ id: reader.u64(), at: reader.u64(), stamp: reader.u64(), message: reader.blob().slice() });
+    } else if (kind === RECORD.part) {
+      this.incoming ??= new IncomingState(this.#codec);
+      this.incoming.push(bytes, false);
+    } else {
+      throw new Error(`the machine's data has an unexpected record of kind ${kind}`);
+    }
+  }
+}
+
+/** A new state whose parts are being applied. It keeps the parts, because a snapshot that is taken meanwhile must contain them. */
+export class IncomingState {
+  readonly parts: Uint8Array[] = [];
+  readonly #reader: RecordReader;
+
+  constructor(codec: MachineCodec) {
+    this.#reader = new RecordReader(codec, "state");
+  }
+
+  /** Returns the state after its last part. */
+  push(part: Uint8Array, isLast: boolean): StateTree | null {
+    this.parts.push(part);
+    this.#reader.push(part, isLast);
+    return isLast ? this.#reader.tree : null;
+  }
+}

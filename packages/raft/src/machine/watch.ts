@@ -1,0 +1,113 @@
+/** Reads and watches a defined machine's state through a node's public API. */
+import { setTimeout as sleep } from "node:timers/promises";
+import { isDeepStrictEqual } from "node:util";
+import { RaftError } from "../runtime/api/errors.js";
+import { invalid, shown } from "../runtime/api/given-options.js";
+import type { RaftNode, ReadOptions } from "../runtime/api/node.js";
+import type { DefinedMachine } from "./defined-machine.js";
+import type { WatchQueryOptions } from "./definition.js";
+import { copyTree } from "./values.js";
+import { encodeAcknowledgement } from "./versioned/entries.js";
+import { VersionedMachine } from "./versioned/machine.js";
+
+export type WatchedNode<State = unknown> = Pick<RaftNode<DefinedMachine<State>>, "propose" | "read" | "status">;
+
+const NOT_LOGGED = Symbol("the initial state is not logged yet");
+/** How long one wait for an entry lasts. A wait that nobody needs any more ends after this time. */
+const WAIT_MS = 1000;
+
+export async function readState<State, Result>(
+  node: Pick<WatchedNode<State>, "propose" | "read">,
+  query: (state: State) => Result,
+  options: ReadOptions,
+): Promise<Result> {
+  const { consistency = "linearizable", timeoutMs, signal } = options;
+  const isStrict = consistency === "linearizable" || consistency === "lease";
+  const isEarly = (machine: unknown): boolean => isStrict && machine instanceof VersionedMachine && machine.isPristine;
+  const result = await node.read((machine) => (isEarly(machine) ? NOT_LOGGED : machine.read(query)), options);
+  if (result !== NOT_LOGGED) return result;
+  // This member's `initial` may differ from the one that the leader is about to log, and any entry is appended after that.
+  await node.propose(encodeAcknowledgement([]), { ...(timeoutMs !== undefined && { timeoutMs }), ...(signal && { signal }) });
+  return node.read((machine) => machine.read(query), options);
+}
+
+/** Counts the times that a node's state may have changed. All watchers of a node share one pending read. */
+export class ChangeFeed {
+  static readonly #feeds = new WeakMap<object, ChangeFeed>();
+  count = 0;
+  readonly #node: WatchedNode;
+  #appliedIndex = 0;
+  #waiting: Promise<void> | null = null;
+
+  private constructor(node: WatchedNode) {
+    this.#node = node;
+  }
+
+  static of(node: WatchedNode): ChangeFeed {
+    const feed = ChangeFeed.#feeds.get(node) ?? new ChangeFeed(node);
+    ChangeFeed.#feeds.set(node, feed);
+    return feed;
+  }
+
+  /** Resolves when `count` has grown, or after a second. Rejects if the node has stopped serving reads. */
+  wait(): Promise<void> {
+    this.#waiting ??= this.#read().finally(() => {
+      this.#waiting = null;
+    });
+    return this.#waiting;
+  }
+
+  async #read(): Promise<void> {
+    const advance = (): void => {
+      this.#appliedIndex = this.#node.status().lastApplied;
+      this.count += 1;
+    };
+    try {
+      await this.#node.read(advance, { consistency: { atLeast: this.#appliedIndex + 1 }, timeoutMs: WAIT_MS });
+    } catch (error) {
+      if (hasCode(error, "overloaded")) await sleep(WAIT_MS / 10);
+      else if (!hasCode(error, "timeout")) throw error;
+    }
+  }
+}
+
+export function hasCode(error: unknown, code: RaftError["code"]): boolean {
+  return error instanceof RaftError && error.code === code;
+}
+
+export async function* watch<State, Result>(
+  node: WatchedNode<State>,
+  query: (state: State) => Result,
+  { signal }: WatchQueryOptions = {},
+): AsyncGenerator<Result, void> {
+  if (typeof query !== "function") throw invalid(`the query is ${shown(query)}: pass a function, such as (state) => state.count`);
+  const feed = ChangeFeed.of(node);
+  let wake = (): void => undefined;
+  const onAbort = (): void => wake();
+  const isAborted = (): boolean => signal?.aborted === true;
+  signal?.addEventListener("abort", onAbort);
+  try {
+    // The first read is linearizable. Local reads suffice afterwards, because a member's state never goes back.
+    for (let last: { readonly copy: unknown } | null = null; !isAborted(); ) {
+      const seen = feed.count;
+      const result: Result = await readState(node, query, {
+        consistency: last === null ? "linearizable" : "stale",
+        ...(signal && { signal }),
+      });
+      if (last === null || !isDeepStrictEqual(result, last.copy)) {
+        // Keep a copy, because the consumer may modify the result.
+        last = { copy: copyTree(result, "the query's result") };
+        yield result;
+      }
+      while (feed.count === seen && !isAborted())
+        await new Promise<void>((resolve, reject) => {
+          wake = resolve;
+          feed.wait().then(resolve, reject);
+        });
+    }
+  } catch (error) {
+    if (!hasCode(error, "closed") && !hasCode(error, "aborted")) throw error;
+  } finally {
+    signal?.removeEventListener("abort", onAbort);
+  }
+}

@@ -1,0 +1,83 @@
+/**
+ * The interface between a node and a versioned state machine (machine/versioned). Such a machine runs each command once, on the
+ * leader, and the log carries the resulting changes instead of the command. group/execution.ts drives it.
+ */
+import type { StateMachine } from "./state-machine.js";
+
+/** A symbol, because a byte-level state machine may have a property of any name. */
+export const EXECUTOR: unique symbol = Symbol.for("quorate.executor");
+
+/** A state machine from `defineMachine`. The executor is null if the definition has no `version`. */
+export interface WithExecutor {
+  readonly [EXECUTOR]?: Executor | null;
+}
+
+/** Returns undefined for a byte-level state machine. */
+export function executorOf(machine: StateMachine): Executor | null | undefined {
+  return (machine as WithExecutor)[EXECUTOR];
+}
+
+/** What a member announces about its code. Both numbers are 0 for a definition without `version`. */
+export interface CodeVersion {
+  readonly version: number;
+  /** The highest version to which this member lets the state be migrated. */
+  readonly allowed: number;
+}
+
+/** The status of a versioned state machine on one member. */
+export interface MachineStatus {
+  /** The `version` of this member's definition. */
+  readonly version: number;
+  /** The version of the state. It is 0 until the initial state has been logged, or an unversioned state has been converted. */
+  readonly stateVersion: number;
+  /** The number of timers that have not fired. */
+  readonly timers: number;
+  /** The number of events that have not been handled. */
+  readonly events: number;
+  /** The members that the next migration is waiting for. Reported only on the leader. */
+  readonly waitingFor: readonly string[];
+}
+
+export interface Executor {
+  readonly code: CodeVersion;
+  /** Why this member may neither run commands nor serve reads, or null if it may. */
+  readonly refusal: string | null;
+  status(): Omit<MachineStatus, "waitingFor">;
+  /** Problems that need an operator's attention. */
+  warnings(): readonly string[];
+  /** Starts the leader's work. The node calls it again in each term, and after a batch could not be appended. */
+  lead(context: LeaderContext): MachineLeader;
+}
+
+export interface LeaderContext {
+  readonly name: string;
+  readonly maxEntryBytes: number;
+  /** The members of the latest configuration. `code` is null unless the member is connected and has announced it. */
+  members(): readonly { readonly name: string; readonly code: CodeVersion | null }[];
+  nextUint32(): number;
+  warn(message: string): void;
+}
+
+export interface MachineLeader {
+  /** Milliseconds until the machine has work of its own, such as a timer or a migration. Infinity if none is expected. */
+  idleMs(): number;
+  /** Starts a batch. The whole log must be applied, and nothing may be applied until the batch is complete. */
+  begin(): Batch;
+  waitingFor(): readonly string[];
+  warnings(): readonly string[];
+}
+
+/** Consecutive entries, each computed from the state that the previous ones produce. None of them changes the state yet. */
+export interface Batch {
+  /** The machine's own entries, which come first. A null lets the node pause during long work. */
+  readonly own: Iterable<Uint8Array | null>;
+  /**
+   * What happens to waiting commands. `log` appends them unchanged, because the state is not converted yet. `hold` keeps them
+   * waiting, because the state's version is changing.
+   */
+  readonly commands: "execute" | "log" | "hold";
+  /** Runs a command, and returns the entry to append in its place. */
+  execute(command: Uint8Array): Uint8Array;
+  /** Returns an entry that reports, without running the command, that the leader is overloaded. */
+  decline(command: Uint8Array): Uint8Array;
+}

@@ -1,0 +1,60 @@
+/**
+ * Tells the leader which version of a `defineMachine` definition each member runs, so that the leader knows when it may migrate.
+ *
+ * Announcements only decide when a migration starts. They are not needed for safety, because a member whose code is older than the
+ * state notices that itself. They therefore stay out of the log, which also keeps them from outliving the process that made them.
+ */
+import type { Raft } from "../../core/raft.js";
+import type { MemberId } from "../../core/types.js";
+import type { CodeVersion } from "../api/executor.js";
+import { encodeNote, MACHINE_NOTES_SINCE } from "../wire/payload.js";
+import type { Group } from "./group.js";
+
+const UNVERSIONED: CodeVersion = { version: 0, allowed: 0 };
+
+export class CodeVersions {
+  readonly #group: Group;
+  readonly #raft: Raft;
+  readonly #own: CodeVersion;
+  readonly #heard = new Map<MemberId, { readonly boot: number; readonly code: CodeVersion }>();
+  #toldTerm = 0;
+  #toldAt = 0;
+
+  constructor(group: Group, raft: Raft, own: CodeVersion = UNVERSIONED) {
+    this.#group = group;
+    this.#raft = raft;
+    this.#own = own;
+  }
+
+  /** Sends the announcement ahead of a message to the leader. It is repeated, because a lost connection may drop it. */
+  tell(to: MemberId): void {
+    const { leaderId, currentTerm } = this.#raft;
+    if (to !== leaderId) return;
+    const { clock, options, hostProcess, number } = this.#group;
+    const now = clock.now();
+    if (currentTerm === this.#toldTerm && now - this.#toldAt < options.electionTimeoutMs * 1000) return;
+    const { peers } = hostProcess;
+    const way = peers.wayTo(to, "main");
+    if (way === null) return;
+    this.#toldTerm = currentTerm;
+    this.#toldAt = now;
+    if (peers.speaks(way, MACHINE_NOTES_SINCE)) peers.send(way, encodeNote(number, { kind: "codeVersion", code: this.#own }));
+  }
+
+  heard(from: MemberId, boot: number, code: CodeVersion): void {
+    this.#heard.set(from, { boot, code });
+    const { members } = this.#raft.configuration;
+    if (this.#heard.size <= members.length) return;
+    for (const id of this.#heard.keys()) if (!members.some((member) => member.id === id)) this.#heard.delete(id);
+  }
+
+  /** Returns null for a member that is not connected or has restarted since it announced, because it may have been rolled back. */
+  of(member: MemberId): CodeVersion | null {
+    if (member === this.#raft.id) return this.#own;
+    const hello = this.#group.hostProcess.peers.helloOf(member);
+    if (hello === null) return null;
+    if (hello.version < MACHINE_NOTES_SINCE) return UNVERSIONED;
+    const heard = this.#heard.get(member);
+    return heard?.boot === hello.boot ? heard.code : null;
+  }
+}

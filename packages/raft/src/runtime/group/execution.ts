@@ -1,0 +1,224 @@
+/**
+ * Runs a versioned state machine's commands on the leader, and appends the entries that replace them.
+ *
+ * A batch starts only when the leader has applied its whole log, so it is computed from the state to which every member will apply
+ * it. Commands that arrive meanwhile form the next batch, as in group commit. Each command still becomes exactly one entry, even if
+ * it is rejected. Proposals and sessions therefore track it like any other command, and a rejection is linearizable because it is
+ * committed.
+ */
+import type { Raft } from "../../core/raft.js";
+import type { ProposeOutcome, ProposeRefusal } from "../../core/replication/log-append.js";
+import { EMPTY_BYTES, type Micros, type ProposedType, type Term } from "../../core/types.js";
+import { type Batch, type Executor, executorOf, type MachineLeader } from "../api/executor.js";
+import type { StateMachine } from "../api/state-machine.js";
+import type { CodeVersions } from "./code-versions.js";
+import type { Group } from "./group.js";
+import type { MachineHost } from "./machine-host.js";
+import { decodeSessionRequest, encodeSessionRequest } from "./sessions/request.js";
+
+/** Commands of one type from one member. They are appended consecutively, or not at all. */
+export interface Request {
+  readonly entryType: ProposedType;
+  readonly commands: readonly Uint8Array[];
+  respond(outcome: ProposeOutcome): void;
+}
+
+export interface ExecutionParts {
+  readonly group: Group;
+  readonly raft: Raft;
+  readonly host: MachineHost<StateMachine>;
+  readonly versions: CodeVersions;
+}
+
+/** A batch takes no further request once it has this many commands. */
+const BATCH_COMMANDS = 1024;
+/** A long batch pauses after this much time, so that the leader keeps sending heartbeats. */
+const SLICE_MICROS = 10_000;
+/** Timers follow the wall clock, which can jump, so a distant deadline is checked again after this time. */
+const MAX_IDLE_MS = 1000;
+const NEVER = Number.MAX_SAFE_INTEGER;
+
+export class Execution {
+  readonly #parts: ExecutionParts;
+  /** Null unless this node may append entries. */
+  #leader: MachineLeader | null = null;
+  #term: Term = 0;
+  /** When this node was first seen leading the term, which is no earlier than its election. */
+  #since: Micros = 0;
+  /** Forwarded requests that wait for a batch, oldest first. */
+  readonly #queue: Request[] = [];
+  #queuedCommands = 0;
+  #queuedBytes = 0;
+  /** The requests in the batch that is in progress. */
+  #requests: Request[] = [];
+  #steps: Iterator<unknown> | null = null;
+  #handedOverAt = Number.NEGATIVE_INFINITY;
+
+  constructor(parts: ExecutionParts) {
+    this.#parts = parts;
+  }
+
+  get leader(): MachineLeader | null {
+    return this.#leader;
+  }
+
+  get #executor(): Executor {
+    return executorOf(this.#parts.host.machine) as Executor;
+  }
+
+  /** Queues a request that another member has forwarded. */
+  add(request: Request): void {
+    const { maxPendingProposals, maxPendingBytes } = this.#parts.group.options;
+    if (this.#queuedCommands >= maxPendingProposals || this.#queuedBytes >= maxPendingBytes)
+      return request.respond({ refusal: "overloaded" });
+    this.#queue.push(request);
+    this.#count(request, 1);
+  }
+
+  #count({ commands }: Request, sign: 1 | -1): void {
+    this.#queuedCommands += sign * commands.length;
+    for (const command of commands) this.#queuedBytes += sign * command.length;
+  }
+
+  /** When `step` should be called next. `hasLocal` is true if commands are waiting on this node. */
+  deadline(hasLocal: boolean): Micros {
+    const leader = this.#leader;
+    if (this.#steps !== null) return 0;
+    if (!this.#mayAppend) return leader !== null || this.#queue.length > 0 ? 0 : NEVER;
+    if (!this.#isCaughtUp) return NEVER;
+    if (leader === null || hasLocal || this.#queue.length > 0) return 0;
+    const idleMs = leader.idleMs();
+    if (idleMs === Number.POSITIVE_INFINITY) return NEVER;
+    return idleMs <= 0 ? 0 : this.#parts.group.clock.now() + Math.ceil(Math.min(idleMs, MAX_IDLE_MS) * 1000);
+  }
+
+  get #mayAppend(): boolean {
+    const { role, transferring, failed } = this.#parts.raft;
+    return role === "leader" && !transferring && !failed;
+  }
+
+  get #isCaughtUp(): boolean {
+    const { raft, host } = this.#parts;
+    return raft.lastApplied === raft.lastLogIndex && !host.isBusy;
+  }
+
+  /** Starts or continues a batch. `takeLocal` removes and returns the commands that are waiting on this node. */
+  step(hasLocal: boolean, takeLocal: () => Request): void {
+    const { raft, group } = this.#parts;
+    if (this.#leader !== null && this.#term !== raft.currentTerm) this.#abandon("notLeader");
+    if (this.#mayAppend) this.#handOverIfOutdated();
+    if (!this.#mayAppend) {
+      for (const request of this.#queue.splice(0)) this.#take(request);
+      return this.#abandon(raft.transferring ? "transferring" : "notLeader");
+    }
+    this.#leader ??= this.#lead();
+    if (this.#steps === null && this.deadline(hasLocal) === 0)
+      this.#steps = this.#run(this.#leader.begin(), hasLocal ? takeLocal : null);
+    const until = group.clock.now() + SLICE_MICROS;
+    while (this.#steps !== null && group.clock.now() < until) if (this.#steps.next().done === true) this.#steps = null;
+  }
+
+  #lead(): MachineLeader {
+    const { raft, group, versions } = this.#parts;
+    if (this.#term !== raft.currentTerm) this.#since = group.clock.now();
+    this.#term = raft.currentTerm;
+    return this.#executor.lead({
+      name: group.options.id,
+      maxEntryBytes: group.options.maxEntryBytes,
+      members: () => raft.configuration.members.map(({ id, name }) => ({ name, code: versions.of(id) })),
+      nextUint32: () => group.hostProcess.random.nextUint32(),
+      warn: (message) => group.warning(message),
+    });
+  }
+
+  /** A member whose code is older than the state can win an election, but another voter has to run the commands. */
+  #handOverIfOutdated(): void {
+    const { raft, group, versions } = this.#parts;
+    if (this.#executor.refusal === null) return;
+    const now = group.clock.now();
+    // After a failed transfer, leave time to refuse the waiting commands with the reason.
+    if (now - this.#handedOverAt < 2 * group.options.electionTimeoutMs * 1000) return;
+    const { stateVersion } = this.#executor.status();
+    const target = raft.configuration.voters.find((id) => (versions.of(id)?.version ?? 0) >= stateVersion);
+    if (target !== undefined && "target" in raft.transferLeadership(now, target)) this.#handedOverAt = now;
+  }
+
+  #take(request: Request): void {
+    this.#count(request, -1);
+    this.#requests.push(request);
+  }
+
+  /** Drops the batch in progress. Nothing of it was appended, so its commands can be executed again. */
+  #abandon(refusal: ProposeRefusal): void {
+    this.#leader = null;
+    this.#steps = null;
+    for (const request of this.#requests.splice(0)) request.respond({ refusal });
+  }
+
+  *#run(batch: Batch, takeLocal: (() => Request) | null): Generator<undefined, void> {
+    if (batch.commands !== "hold") this.#choose(takeLocal);
+    const own: Uint8Array[] = [];
+    for (const entry of batch.own) {
+      if (entry !== null) own.push(entry);
+      yield;
+    }
+    const requests = this.#requests;
+    const entries = batch.commands === "log" ? requests.map(({ commands }) => commands) : yield* this.#execute(batch);
+    this.#append(own, entries);
+  }
+
+  #choose(takeLocal: (() => Request) | null): void {
+    if (takeLocal !== null) this.#requests.push(takeLocal());
+    // Local commands do not count, so that they cannot starve forwarded ones.
+    for (let count = 0; count < BATCH_COMMANDS && this.#queue.length > 0; ) {
+      const request = this.#queue.shift() as Request;
+      this.#take(request);
+      count += request.commands.length;
+    }
+  }
+
+  /** Returns the entries for each request. */
+  *#execute(batch: Batch): Generator<undefined, Uint8Array[][]> {
+    const { group, host } = this.#parts;
+    const willExecute = host.sessions.forecast(this.#term, group.clock.now() - this.#since);
+    let bytes = 0;
+    const execute = (command: Uint8Array): Uint8Array => {
+      const entry = bytes < group.options.maxPendingBytes ? batch.execute(command) : batch.decline(command);
+      bytes += entry.length;
+      return entry;
+    };
+    const inSession = (data: Uint8Array): Uint8Array => {
+      const request = decodeSessionRequest(data);
+      if (request === null) return data;
+      const isNew = willExecute(request);
+      // A retry must not run again. Its entry remains, because the session table responds to it with the first result.
+      if (request.kind !== "command") return data;
+      return encodeSessionRequest({ ...request, command: isNew ? execute(request.command) : EMPTY_BYTES });
+    };
+    const all: Uint8Array[][] = [];
+    for (const { entryType, commands } of this.#requests) {
+      const entries: Uint8Array[] = [];
+      for (const command of commands) {
+        entries.push(entryType === "session" ? inSession(command) : execute(command));
+        yield;
+      }
+      all.push(entries);
+    }
+    return all;
+  }
+
+  /** Each entry depends on those before it, so once the core refuses some entries, the rest must be refused too. */
+  #append(own: readonly Uint8Array[], entries: readonly (readonly Uint8Array[])[]): void {
+    const { raft, group } = this.#parts;
+    const now = group.clock.now();
+    const first = own.length === 0 ? null : raft.propose(now, own);
+    if (first !== null && "refusal" in first) return this.#abandon(first.refusal);
+    for (const each of entries) {
+      const request = this.#requests[0] as Request;
+      const outcome = raft.propose(now, each, request.entryType);
+      if ("refusal" in outcome) return this.#abandon(outcome.refusal);
+      this.#requests.shift();
+      request.respond(outcome);
+    }
+  }
+}
