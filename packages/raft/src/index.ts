@@ -7,11 +7,15 @@
  * const value = await node.read((counter) => counter.value);
  * ```
  */
+
 import { createClock, createDisk, createRandom, createTransport } from "./platform/index.js";
+import { warnOfProblems } from "./replica.js";
+import { MEMBER_ALIASES, resolveAliases } from "./runtime/api/member-options.js";
 import {
   createGroupHost,
   createHostApi,
   createNodeApi,
+  type MemberOptions,
   openHost,
   type Ports,
   type RaftHost,
@@ -63,11 +67,13 @@ export {
   type Discover,
   type DiscoveryOptions,
   type DurableStorage,
+  type ErrorReason,
   type Founder,
   type KeptRecord,
   type LeaderHint,
   type MachineStatus,
   type MemberHealth,
+  type MemberOptions,
   type MemberStatus,
   type Membership,
   type MembershipPolicy,
@@ -78,6 +84,7 @@ export {
   type NodeReadiness,
   type NodeStatus,
   type OpenSessionOptions,
+  type PeerOptions,
   type PeerStatus,
   type PeerTlsOptions,
   type ProposeOptions,
@@ -97,6 +104,7 @@ export {
   type SessionPosition,
   type SessionStatus,
   type StateMachine,
+  StructuredError,
   type TlsPolicy,
 } from "./runtime/index.js";
 
@@ -122,38 +130,44 @@ export interface OpenExtras {
  * - `dataDirectory`: the directory is locked, damaged, not writable, or belongs to another node.
  * - `address`: the node cannot listen on its address.
  */
-export function openRaftNode<Machine extends StateMachine>(
-  options: RaftNodeOptions<Machine>,
+export async function openRaftNode<Machine extends StateMachine>(
+  options: RaftNodeOptions<Machine> | (Omit<RaftNodeOptions<Machine>, "id" | "cluster"> & MemberOptions),
   extras: OpenExtras = {},
 ): Promise<RaftNode<Machine>> {
-  return new Promise((opened, refused) => {
+  const { options: own, rethrow } = resolveAliases<RaftNodeOptions<Machine>>(options, MEMBER_ALIASES, warnOfAlias);
+  return await new Promise<RaftNode<Machine>>((opened, refused) => {
     openHost(
-      options,
-      () => portsOf(options, extras),
+      own,
+      () => portsOf(own, extras),
       (error, node) => {
         if (error !== null || node === null) refused(error ?? new Error("the node could not be opened"));
         else opened(createNodeApi(node));
       },
       extras.clusterId,
     );
-  });
+  }).catch(rethrow);
 }
 
 /**
  * Opens a host, which runs many Raft groups in one process (see docs/guides/many-groups.md). Resolves once the host is listening
  * and has opened the groups in its data directory. Rejects with the same errors as `openRaftNode`.
  */
-export function openRaftHost<Machine extends StateMachine>(
-  options: RaftHostOptions<Machine>,
+export async function openRaftHost<Machine extends StateMachine>(
+  options: RaftHostOptions<Machine> | (Omit<RaftHostOptions<Machine>, "id" | "cluster"> & MemberOptions),
   extras: OpenExtras = {},
 ): Promise<RaftHost<Machine>> {
-  return new Promise((opened, refused) => {
-    const host = createGroupHost(options, () => portsOf(options, extras));
+  const { options: own, rethrow } = resolveAliases<RaftHostOptions<Machine>>(options, MEMBER_ALIASES, warnOfAlias);
+  return await new Promise<RaftHost<Machine>>((opened, refused) => {
+    const host = createGroupHost(own, () => portsOf(own, extras));
     host.open((error) => {
       if (error === null) opened(createHostApi(host));
       else refused(error);
     });
-  });
+  }).catch(rethrow);
+}
+
+function warnOfAlias(message: string): void {
+  warnOfProblems("warn", message);
 }
 
 function portsOf(options: Omit<RaftNodeOptions, "stateMachine">, { wrapPorts }: OpenExtras): Ports {

@@ -10,6 +10,7 @@ import {
   findOwnAddress,
 } from "./platform/index.js";
 import { peerSecurityOf } from "./platform/tls/peer-security.js";
+import { PEER_ALIASES, resolveAliases } from "./runtime/api/member-options.js";
 import {
   checkReplicaOptions,
   createNodeApi,
@@ -48,10 +49,15 @@ export interface ReplicaExtras {
 }
 
 /** Throws the RaftError that `openReplica` would reject with because of its options. It opens nothing. */
-export function validateReplicaOptions(options: ReplicaOptions): void {
-  checkReplicaOptions(options);
-  createLookup(options.discover);
-  peerSecurityOf(options);
+export function validateReplicaOptions(given: ReplicaOptions): void {
+  const { options, rethrow } = resolveAliases<ReplicaOptions>(given, PEER_ALIASES, () => undefined);
+  try {
+    checkReplicaOptions(options);
+    createLookup(options.discover);
+    peerSecurityOf(options);
+  } catch (error) {
+    rethrow(error);
+  }
 }
 
 /**
@@ -65,11 +71,12 @@ export function validateReplicaOptions(options: ReplicaOptions): void {
  * ```
  */
 export async function openReplica<Machine extends StateMachine>(
-  options: ReplicaOptions<Machine>,
+  given: ReplicaOptions<Machine>,
   { log = warnOfProblems, wrapPorts }: ReplicaExtras = {},
 ): Promise<Replica<Machine>> {
   // The transport may be created much later, so its credentials are checked now too.
-  validateReplicaOptions(options);
+  validateReplicaOptions(given);
+  const { options } = resolveAliases<ReplicaOptions<Machine>>(given, PEER_ALIASES, (message) => log("warn", message));
   const settings = checkReplicaOptions(options, defaultReplicaName());
   for (const warning of settings.warnings) log("warn", warning);
   const ports: ReplicaPorts = {
@@ -118,7 +125,7 @@ export async function openReplica<Machine extends StateMachine>(
   };
 }
 
-function warnOfProblems(level: "info" | "warn" | "error", message: string): void {
+export function warnOfProblems(level: "info" | "warn" | "error", message: string): void {
   if (level !== "info") process.emitWarning(message, "QuorateWarning");
 }
 

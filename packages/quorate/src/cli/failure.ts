@@ -93,12 +93,6 @@ export function inLoginWords(message: string): string {
   return message.replaceAll(HOW_TO_LOG_IN, "log in with --user, or set QUORATE_USER and QUORATE_PASSWORD");
 }
 
-/** Rewrites a server's certificate warning for the command line. The Raft node calls its peer TLS options `tls`. */
-export function tlsInOptionWords(warning: string): string {
-  const named = warning.replaceAll(/\btls\.(?=[a-z])/g, "peerTls.");
-  return /\b(client|peer)Tls\./.test(named) ? inOptionWords(named) : warning;
-}
-
 interface SystemError extends Error {
   readonly code: string;
   readonly address?: string;

@@ -7,7 +7,7 @@ import type { NodeEvent, NodeStatus, ReplicaExtras } from "@quorate/raft";
 import { describeEvent, type EventLine, formatEventLine, roleWord } from "../server/log/event-lines.js";
 import { RepeatedWarnings } from "../server/log/repeated-warnings.js";
 import { refuseEtcdDirectory } from "./etcd/etcd-directory.js";
-import { CommandFailure, type ExitCode, inOptionWords, tlsInOptionWords } from "./failure.js";
+import { CommandFailure, type ExitCode, inOptionWords } from "./failure.js";
 import type { Report, StatusReport } from "./report.js";
 import type { ServeSettings } from "./serve-options.js";
 
@@ -72,15 +72,14 @@ export async function serve(
 ): Promise<ExitCode> {
   let name = settings.name ?? hostname();
   const print = host.log ?? ((line: EventLine): void => host.print(formatEventLine(name, line, new Date())));
-  const tell = ({ text, ...rest }: EventLine): void => {
-    const line = { ...rest, text: tlsInOptionWords(text) };
+  const tell = (line: EventLine): void => {
     print(line);
     host.report({ type: "event", level: line.level, text: line.text });
   };
   refuseEtcdDirectory(settings.directory);
   const server = await open(settings, {
     warn: (text) => tell({ level: "warning", text }),
-    discoveryLog: (level, text) => tell({ level: level === "warn" ? "warning" : level, text: inOptionWords(text) }),
+    discoveryLog: (level, text) => tell({ level: level === "warn" ? "warning" : level, text }),
   });
   print({ level: "info", text: greeting(settings) });
   if (settings.console !== undefined)

@@ -201,22 +201,6 @@ describe("quorate serve", () => {
     expect(lines).toContain("a warning: a client asked for too much");
   });
 
-  it("names options in warnings about certificates as they are typed, those for members and those for clients", async () => {
-    const { server, lines, stop, done, reportThat } = play();
-    await reportThat(() => true);
-    server.warn('clientTls.keyFile is "a.key", which holds no private key in PEM');
-    server.emit({ type: "warning", message: 'tls.keyFile is "p.key", which holds no private key in PEM' });
-    await reportThat((report) => report.type === "event" && report.text.includes("p.key"));
-    stop("SIGTERM");
-    await done;
-    expect(lines).toEqual(
-      expect.arrayContaining([
-        'a warning: --key-file is "a.key", which holds no private key in PEM',
-        'a warning: --peer-key-file is "p.key", which holds no private key in PEM',
-      ]),
-    );
-  });
-
   it("tells what the node found at its start", async () => {
     const { lines, reports, stop, done, reportThat } = play({ ...STATUS, warnings: ["a torn write was left out"] });
     await reportThat((report) => report.type === "status");

@@ -1,5 +1,5 @@
 /** Creates the TCP transport that a node's options describe. */
-import { invalid } from "../runtime/api/given-options.js";
+import { invalidValue } from "../runtime/api/given-options.js";
 import type { RaftNodeOptions } from "../runtime/api/node-options.js";
 import { isEveryAddress } from "../runtime/api/reachable-address.js";
 import { parseAddress } from "./tcp-address.js";
@@ -11,7 +11,7 @@ type TransportOptions = Pick<RaftNodeOptions, "listenAddress" | "electionTimeout
 /** `own` is the address at which peers reach the node. Throws a RaftError if an option is invalid. */
 export function createTransport(options: TransportOptions, own: string): TcpTransport {
   const listen = parseAddress(options.listenAddress ?? own);
-  if (listen === null) throw invalid(`listenAddress is "${options.listenAddress ?? own}": write it as host:port`);
+  if (listen === null) throw invalidValue("listenAddress", options.listenAddress ?? own, "write it as host:port");
   const dialled = isEveryAddress(own) ? null : parseAddress(own);
   return new TcpTransport({
     listen,

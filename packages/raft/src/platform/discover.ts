@@ -2,7 +2,7 @@
 import { lookup, Resolver } from "node:dns/promises";
 import { isIP } from "node:net";
 import { hostname, networkInterfaces } from "node:os";
-import { invalid, shown } from "../runtime/api/given-options.js";
+import { invalidOption, invalidValue, shown } from "../runtime/api/given-options.js";
 import { checkAddress } from "../runtime/api/options.js";
 import { checkReachable } from "../runtime/api/reachable-address.js";
 import { MAX_ADDRESSES } from "../runtime/discovery/neighbors.js";
@@ -49,23 +49,25 @@ function sourceOf(discover: Discover): () => PromiseLike<readonly string[]> | re
   if (typeof discover === "string" && discover.startsWith("dns:")) return dnsSource(discover);
   const listed: unknown = typeof discover === "string" ? discover.split(",").map((address) => address.trim()) : discover;
   if (!Array.isArray(listed) || listed.length === 0 || (listed.length === 1 && parseAddress(String(listed[0])) === null))
-    throw invalid(`discover is ${shown(discover)}: give ${FORMS}`);
+    throw invalidValue("discover", discover, `give ${FORMS}`);
   const addresses = checkAddresses(listed, "discover");
   if (typeof discover === "string" && addresses.length === 1 && isIP(parseAddress(discover)?.host ?? "") === 0)
-    throw invalid(
-      `discover is ${shown(discover)}, which is one address: to use all addresses of that name, write "dns:${discover}"`,
+    throw invalidOption(
+      "discover",
+      discover,
+      `is ${shown(discover)}, which is one address: to use all addresses of that name, write "dns:${discover}"`,
     );
   return () => addresses;
 }
 
 function checkAddresses(addresses: unknown, what: string): readonly string[] {
-  if (!Array.isArray(addresses)) throw invalid(`${what} is ${shown(addresses)}: it must be an array of host:port addresses`);
+  if (!Array.isArray(addresses)) throw invalidValue(what, addresses, "it must be an array of host:port addresses");
   if (addresses.length > MAX_ADDRESSES)
-    throw invalid(`${what} has ${addresses.length} addresses, and the limit is ${MAX_ADDRESSES}`);
+    throw invalidOption(what, addresses, `has ${addresses.length} addresses, and the limit is ${MAX_ADDRESSES}`);
   const copy = [...(addresses as readonly string[])];
   for (const address of copy) {
-    checkAddress(`an address in ${what}`, address);
-    checkReachable(`an address in ${what}`, address);
+    checkAddress(what, address, ": an address");
+    checkReachable(what, address, ": an address");
   }
   return copy;
 }
@@ -73,14 +75,22 @@ function checkAddresses(addresses: unknown, what: string): readonly string[] {
 function dnsSource(target: string): () => Promise<readonly string[]> {
   const { server = "", name, port } = DNS_TARGET.exec(target)?.groups ?? {};
   if (name === undefined || (port !== undefined && parseAddress(`${name}:${port}`) === null))
-    throw invalid(`discover is ${shown(target)}: give ${FORMS}`);
+    throw invalidValue("discover", target, `give ${FORMS}`);
   if (port === undefined && !name.startsWith("_"))
-    throw invalid(`discover is ${shown(target)}, which has no port: append the peer port, as in "${target}:2380"`);
+    throw invalidOption(
+      "discover",
+      target,
+      `is ${shown(target)}, which has no port: append the peer port, as in "${target}:2380"`,
+    );
   const resolver = new Resolver(DNS_OPTIONS);
   try {
     if (server !== "") resolver.setServers([server]);
   } catch {
-    throw invalid(`discover names the DNS server ${shown(server)}: give its IP address, as in "dns://10.0.0.2:53/${name}"`);
+    throw invalidOption(
+      "discover",
+      server,
+      `names the DNS server ${shown(server)}: give its IP address, as in "dns://10.0.0.2:53/${name}"`,
+    );
   }
   const withPort = (hosts: readonly string[], port: number): readonly string[] =>
     hosts.map((host) => formatAddress({ host, port }));

@@ -192,7 +192,7 @@ export function createDisk(directory: string): Disk {
           (taken) => {
             lock = taken;
             const remedy = "another process uses this data directory: stop it first, or choose another directory";
-            callback(taken === null ? new DiskError("EEXIST", "lock", location, remedy) : null);
+            callback(taken === null ? new DiskError("EEXIST", "lock", location, remedy, "directoryLocked") : null);
           },
           ended("lock", location, callback),
         );

@@ -1,22 +1,8 @@
-/** Parses addresses, and turns socket errors into readable messages. */
+/** Classifies addresses, and turns socket errors into readable messages. */
 import type { ListenOptions } from "node:net";
+import { formatAddress, type HostAndPort } from "../runtime/api/address.js";
 
-export interface HostAndPort {
-  readonly host: string;
-  readonly port: number;
-}
-
-/** Parses `host:port`, where an IPv6 host is in brackets. Returns null if the address is invalid. */
-export function parseAddress(address: string): HostAndPort | null {
-  const match = /^(?:\[([0-9a-fA-F:.]+)\]|([^:[\]\s]+)):(\d{1,5})$/.exec(address);
-  const host = match?.[1] ?? match?.[2];
-  const port = Number(match?.[3] ?? 0);
-  return host === undefined || port < 1 || port > 65_535 ? null : { host, port };
-}
-
-export function formatAddress({ host, port }: HostAndPort): string {
-  return host.includes(":") ? `[${host}]:${port}` : `${host}:${port}`;
-}
+export { formatAddress, type HostAndPort, parseAddress } from "../runtime/api/address.js";
 
 /** Without a host, Node.js listens on "::" and falls back to 0.0.0.0 if the machine has no IPv6. With that host, it would fail. */
 export function listenOptions({ host, port }: HostAndPort): ListenOptions {

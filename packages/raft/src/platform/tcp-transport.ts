@@ -24,7 +24,7 @@ import { type PeerSecurity, peerSecurityOf } from "./tls/peer-security.js";
 export type { TcpTransportOptions } from "./tcp-options.js";
 
 const OPTIONAL_TLS =
-  "members without TLS are accepted too, so nothing is protected yet: once all members have certificates, restart each without this option (tls.optional)";
+  "members without TLS are accepted too, so nothing is protected yet: once all members have certificates, restart each without this option (--tls-optional, or peerTls.optional in a program)";
 const UNSET_SECRET =
   "the option secret is undefined (is an environment variable unset?), so peer connections are neither encrypted nor authenticated";
 

@@ -6,13 +6,15 @@
 import { createNodeApi } from "./api/node-api.js";
 import { createHostApi } from "./api/raft-host.js";
 
+export * from "./api/address.js";
 export * from "./api/errors.js";
 export type { MachineStatus } from "./api/executor.js";
-export { checkOptionNames, invalid } from "./api/given-options.js";
+export { checkOptionNames, conflictingOptions, invalid, invalidOption, invalidValue, shown } from "./api/given-options.js";
+export { type MemberOptions, type PeerOptions, parseCluster } from "./api/member-options.js";
 export type * from "./api/node.js";
 export { createNodeApi } from "./api/node-api.js";
 export type * from "./api/node-options.js";
-export { checkAddress, checkName, checkNodeOptions, type NodeOptions } from "./api/options.js";
+export { checkAddress, checkCluster, checkName, checkNodeOptions, type NodeOptions, NUMERIC_OPTIONS } from "./api/options.js";
 export {
   type CreateGroupOptions,
   createGroupHost,
@@ -23,6 +25,7 @@ export {
 } from "./api/raft-host.js";
 export { isEveryAddress } from "./api/reachable-address.js";
 export type { CommittedEntry, DurableStorage, KeptRecord, StateMachine } from "./api/state-machine.js";
+export * from "./api/structured-error.js";
 export { clusterIdOf, hexadecimal } from "./cluster-id.js";
 export { crc32c } from "./crc32c.js";
 export type { Alarm } from "./discovery/member.js";

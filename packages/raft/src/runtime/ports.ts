@@ -5,7 +5,9 @@
  * promises, so a virtual implementation can stop between any two effects, and replay a run from a seed. The real ports are in
  * platform/, and the virtual ones in sim/.
  */
+
 import type { Micros } from "../core/types.js";
+import { type ErrorReason, StructuredError } from "./api/structured-error.js";
 
 /** A timer that can be cleared. */
 export interface TimerHandle {
@@ -33,14 +35,17 @@ export interface Random {
 export type DiskErrorCode = "ENOENT" | "EEXIST" | "ENOSPC" | "EIO" | "EACCES" | "EROFS" | "ENOTDIR" | "OTHER";
 
 /** An operation on the disk failed. */
-export class DiskError extends Error {
+export class DiskError extends StructuredError {
   override readonly name = "DiskError";
   readonly code: DiskErrorCode;
   /** The name of the system call, such as open, read, write, fdatasync or rename. */
   readonly operation: string;
   readonly path: string;
-  constructor(code: DiskErrorCode, operation: string, path: string, detail: string) {
-    super(`${operation} ${path}: ${code === "OTHER" ? "" : `${code} `}${detail}`);
+  /** The message without the operation, the path and the code. */
+  readonly detail: string;
+  constructor(code: DiskErrorCode, operation: string, path: string, detail: string, reason?: ErrorReason) {
+    super(`${operation} ${path}: ${code === "OTHER" ? "" : `${code} `}${detail}`, { reason });
+    this.detail = detail;
     this.code = code;
     this.operation = operation;
     this.path = path;

@@ -29,7 +29,7 @@ describe.skipIf(!hasOpenssl)("replaced files", () => {
     const before = credentials.options;
     writeFileSync(files.certFile, "half a certificate");
     expect(await credentials.look()).toMatch(
-      /^tls\.certFile is ".*a\.crt", which holds no certificate in PEM: .*; the previous certificates stay in use until the files are fixed$/,
+      /^the (peer )?certificate file is ".*a\.crt", which holds no certificate in PEM: .*; the previous certificates stay in use until the files are fixed$/,
     );
     expect(await credentials.look()).toBeNull();
     rmSync(files.keyFile);
@@ -58,7 +58,7 @@ describe.skipIf(!hasOpenssl)("replaced files", () => {
     const credentials = new TlsCredentials({ ...ours.issue("e"), trustedCaFile }, { patienceMs: 0 });
     const before = credentials.options;
     truncateSync(trustedCaFile, 800);
-    expect(await credentials.look()).toMatch(/^tls\.trustedCaFile is ".*two\.crt", which ends in the middle of a block/);
+    expect(await credentials.look()).toMatch(/^the (peer )?CA file is ".*two\.crt", which ends in the middle of a block/);
     expect(credentials.options).toBe(before);
   });
 
@@ -88,7 +88,7 @@ describe.skipIf(!hasOpenssl)("a certificate", () => {
     const files = ours.issue("old", { isExpired: true });
     const credentials = new TlsCredentials(files);
     expect(await credentials.look()).toMatch(
-      /^tls\.certFile is ".*old\.crt", whose certificate expired on 20\d\d-.*: replace the file and its key/,
+      /^the (peer )?certificate file is ".*old\.crt", whose certificate expired on 20\d\d-.*: replace the file and its key/,
     );
     replace(files, ours.issue("new"));
     expect(await credentials.look()).toBeNull();
@@ -100,10 +100,10 @@ describe.skipIf(!hasOpenssl)("a certificate", () => {
     const authorities = new TlsCredentials({ trustedCaFile: ours.certFile });
     expect([await credentials.look(), await authorities.look()]).toEqual([null, null]);
     itIs(Date.now() + 0.95 * DAY_MS);
-    expect(await credentials.look()).toMatch(/^tls\.certFile is ".*short\.crt", whose certificate expires on 20/);
+    expect(await credentials.look()).toMatch(/^the (peer )?certificate file is ".*short\.crt", whose certificate expires on 20/);
     expect(await credentials.look()).toBeNull();
     expect(await authorities.look()).toMatch(
-      /^tls\.trustedCaFile is ".*ours\.crt", whose CA certificate expires on .*: add the new CA certificate/,
+      /^the (peer )?CA file is ".*ours\.crt", whose CA certificate expires on .*: add the new CA certificate/,
     );
   });
 

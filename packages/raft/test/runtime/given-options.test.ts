@@ -35,7 +35,7 @@ const GIVEN: readonly (readonly [string, unknown, string])[] = [
     { cluster: ["10.0.0.1:7400"] },
     'cluster lists "10.0.0.1:7400": write each initial member as { name: "a", ',
   ],
-  ["a cluster in one text", { cluster: "a=10.0.0.1:7400" }, 'cluster is "a=10.0.0.1:7400": list the initial members'],
+  ["a cluster string without names", { cluster: "127.0.0.1:7400" }, 'cluster contains "127.0.0.1:7400": write each member as'],
   ["a founder without an address", { cluster: [{ name: "a" }] }, "cluster: address of a is missing"],
   ["no directory", { directory: undefined }, `directory is missing: set it to this node's data directory, such as "data/a"`],
   ["a machine", { stateMachine: new Counter() }, "stateMachine is an instance of Counter: write () => new Counter()"],

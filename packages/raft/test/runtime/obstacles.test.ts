@@ -49,7 +49,7 @@ test("what kept a node from serving is forgotten when it knows a leader", () => 
 
 describe("an address that means every address of the machine", () => {
   test.each(["0.0.0.0", "0", "000.0.0.0", "[::]", "[0:0:0:0:0:0:0:0]", "[::0]", "[::ffff:0.0.0.0]", "*"])("%s", (host) => {
-    expect(unreachable("address", `${host}:2380`)).toContain("which is every address of this machine");
+    expect(unreachable("address", `${host}:2380`)?.message).toContain("which is every address of this machine");
   });
 
   test.each(["10.0.0.0", "0.0.0.1", "[::1]", "[fe80::]", "localhost", "node0", "0a.example"])("%s is none", (host) => {

@@ -97,7 +97,7 @@ function withTls({ credentials, tls, routes, say, warn, refusedForMs }: Parts): 
   const acceptors = { h2: acceptorOf("h2", "http/1.1"), "http/1.1": acceptorOf("http/1.1", "h2") };
   if (tls.optional === true)
     warn(
-      "clients without TLS are accepted too: once all clients use TLS, restart this server without that option (clientTls.optional)",
+      "clients without TLS are accepted too: once all clients use TLS, restart this server without that option (--tls-optional, or clientTls.optional in a program)",
     );
   const plain = refusalOf(routes, new GrpcError(GrpcCode.FAILED_PRECONDITION, NEEDS_TLS), 400);
   /** Cached by reason. There are only a few distinct reasons. */

@@ -5,11 +5,12 @@
 import type { X509Certificate } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { readFile } from "node:fs/promises";
-import { invalid, shown } from "../../runtime/api/given-options.js";
+import { RaftError } from "../../runtime/api/errors.js";
 import {
   checkTlsFiles,
   FILE_OPTIONS,
   type FileOption,
+  invalidFile,
   materialOf,
   type RestrictedTlsFiles,
   type TlsMaterial,
@@ -31,6 +32,7 @@ export interface CredentialsOptions {
   readonly patienceMs?: number;
 }
 
+const PURPOSES: Readonly<Record<FileOption, string>> = { certFile: "certificate", keyFile: "key", trustedCaFile: "CA" };
 const LOOK_EVERY_MS = 1000;
 /** Warnings are repeated daily, because a certificate may expire weeks later, while logs are often kept only for days. */
 const REPEAT_AFTER_MS = 86_400_000;
@@ -114,12 +116,12 @@ export class TlsCredentials {
       }
       this.#brokenSince = null;
       const remark = faultsOf(this.#material, host)[0] ?? expiringSoon(this.#material);
-      return this.#tell(remark === null ? null : this.#sentence(remark));
+      return this.#tell(remark === null ? null : this.#warningOf(this.#errorOf(remark)));
     } catch (error) {
       const now = performance.now();
       this.#brokenSince ??= now;
       if (now - this.#brokenSince < patienceMs) return null;
-      return this.#tell(`${(error as Error).message}; the previous certificates stay in use until the files are fixed`);
+      return this.#tell(`${this.#warningOf(error as Error)}; the previous certificates stay in use until the files are fixed`);
     }
   }
 
@@ -131,12 +133,20 @@ export class TlsCredentials {
     const before = faultsOf(this.#material, this.#options.host);
     const isNew = ({ kind }: Fault): boolean => !before.some((fault) => fault.kind === kind);
     const worse = faultsOf(next, this.#options.host).find(isNew);
-    if (worse !== undefined) throw invalid(this.#sentence(worse));
+    if (worse !== undefined) throw this.#errorOf(worse);
     return next;
   }
 
-  #sentence({ option, clause }: Remark): string {
-    return `${this.#options.field}.${option} is ${shown(this.#files[option])}, ${clause}`;
+  #errorOf({ option, clause }: Remark): Error {
+    return invalidFile(this.#options.field, this.#files, option, clause);
+  }
+
+  /** A warning is plain text, which no entry point can reword. So it names a file by its purpose, and not by its option. */
+  #warningOf(error: Error): string {
+    const { field, isMember } = this.#options;
+    const file = FILE_OPTIONS.find((option) => error instanceof RaftError && error.option === `${field}.${option}`);
+    if (file === undefined) return error.message;
+    return (error as RaftError).messageWith(() => `the ${isMember ? "peer " : ""}${PURPOSES[file]} file`);
   }
 
   async #read(): Promise<TlsTexts> {
@@ -159,7 +169,7 @@ export class TlsCredentials {
       EACCES: "permission denied; change its owner or mode",
       EISDIR: "it is a directory",
     };
-    return invalid(this.#sentence({ option, clause: `which can't be read: ${reasons[code] ?? message}` }));
+    return this.#errorOf({ option, clause: `which can't be read: ${reasons[code] ?? message}` });
   }
 
   #tell(message: string | null): string | null {

@@ -4,7 +4,8 @@
  */
 import { constants, type KeyObject, type X509Certificate } from "node:crypto";
 import { createSecureContext, type SecureContextOptions } from "node:tls";
-import { invalid, shown } from "../../runtime/api/given-options.js";
+import type { RaftError } from "../../runtime/api/errors.js";
+import { invalid, invalidOption, invalidValue, shown } from "../../runtime/api/given-options.js";
 import type { TlsPolicy } from "../../runtime/api/node-options.js";
 import { certificatesIn, privateKeyIn } from "./pem.js";
 
@@ -44,12 +45,16 @@ export function checkTlsFiles(field: string, files: TlsFiles, needed: readonly F
   for (const option of FILE_OPTIONS) {
     const file: unknown = files[option];
     if (file !== undefined && (typeof file !== "string" || file === ""))
-      throw invalid(`${field}.${option} is ${shown(file)}: it must be the path of a PEM file`);
-    if (file === undefined && needed.includes(option)) throw invalid(`${field}.${option} is missing: ${WANTED[option]}`);
+      throw invalidValue(`${field}.${option}`, file, "it must be the path of a PEM file");
+    if (file === undefined && needed.includes(option))
+      throw invalidOption(`${field}.${option}`, file, `is missing: ${WANTED[option]}`, "missingOption");
   }
   if ((files.certFile === undefined) !== (files.keyFile === undefined)) {
     const [given, missing] = files.certFile === undefined ? ["keyFile", "certFile"] : ["certFile", "keyFile"];
-    throw invalid(`${field}.${given} is given without ${field}.${missing}: set both, or neither`);
+    throw invalid(
+      (name) => `${name(`${field}.${given}`)} is given without ${name(`${field}.${missing}`)}: set both, or neither`,
+      { reason: "missingOption", option: `${field}.${missing}` },
+    );
   }
 }
 
@@ -59,10 +64,14 @@ const WANTED: Readonly<Record<FileOption, string>> = {
   trustedCaFile: "name the PEM file with the certificate of the CA that signs all members' certificates",
 };
 
+/** `clause` completes the sentence "the file is …, ". */
+export function invalidFile(field: string, files: TlsFiles, option: FileOption, clause: string): RaftError {
+  return invalidOption(`${field}.${option}`, files[option], `is ${shown(files[option])}, ${clause}`);
+}
+
 /** Parses and validates the files' contents. Throws a RaftError that names the file and the problem. */
 export function materialOf(field: string, files: RestrictedTlsFiles, texts: TlsTexts, isMember: boolean): TlsMaterial {
-  const wrong = (option: FileOption, clause: string): Error =>
-    invalid(`${field}.${option} is ${shown(files[option])}, ${clause}`);
+  const wrong = (option: FileOption, clause: string): Error => invalidFile(field, files, option, clause);
   const read = <Content>(option: FileOption, parse: (text: string) => Content): Content | null => {
     const text = texts[option];
     if (text === null) return null;

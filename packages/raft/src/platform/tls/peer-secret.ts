@@ -33,6 +33,8 @@ const WRONG_SECRET = `it uses a different secret: ${SAME_SECRET}`;
 const NO_SECRET = "it did not prove that it knows the secret";
 const REJECTED = `it rejected this node's secret: ${SAME_SECRET}`;
 const CERTIFICATE = `it presented a certificate, but this node uses a secret: ${SAME_SECRET}`;
+/** The code of the error for a peer that completed the handshake without the shared key. */
+const NO_KEY = "ERR_QUORATE_NO_SHARED_KEY";
 
 /** The alerts of a server that has no matching key, and no certificate to fall back on. */
 const REJECTION = /ALERT_(HANDSHAKE_FAILURE|ILLEGAL_PARAMETER|DECRYPT_ERROR|UNKNOWN_PSK_IDENTITY)/;
@@ -91,13 +93,13 @@ export class PeerSecret implements PeerSecurity {
       // Explicit, so that NODE_TLS_REJECT_UNAUTHORIZED=0 cannot make a certificate acceptable.
       rejectUnauthorized: true,
       // Node.js calls this only if the handshake did not use the key.
-      checkServerIdentity: () => new Error(CERTIFICATE),
+      checkServerIdentity: () => Object.assign(new Error(CERTIFICATE), { code: NO_KEY }),
     });
   }
 
   errorText(error: Error): string | null {
     const code = "code" in error ? String(error.code) : "";
-    if (error.message === CERTIFICATE || VERIFICATION.test(code)) return CERTIFICATE;
+    if (code === NO_KEY || VERIFICATION.test(code)) return CERTIFICATE;
     return REJECTION.test(code) ? REJECTED : tlsErrorText(error);
   }
 

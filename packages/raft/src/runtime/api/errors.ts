@@ -7,6 +7,7 @@
  *   same request would fail again).
  */
 import type { MembershipRefusal } from "../../core/membership/membership-change.js";
+import { type ErrorSubject, type OptionNamer, StructuredError, type Wording } from "./structured-error.js";
 
 /** The cause of a `RaftError`. */
 export type RaftErrorCode =
@@ -75,7 +76,7 @@ export interface LeaderHint {
 }
 
 /** The error of a failed call to a node. `code` gives the cause, and `outcome` tells you whether the request took effect. */
-export class RaftError extends Error {
+export class RaftError extends StructuredError {
   override readonly name = "RaftError";
   readonly code: RaftErrorCode;
   readonly outcome: Outcome;
@@ -84,13 +85,24 @@ export class RaftError extends Error {
 
   constructor(
     code: RaftErrorCode,
-    message: string,
-    detail: { readonly outcome: Outcome; readonly retry: Retry; readonly leader?: LeaderHint | null; readonly cause?: unknown },
+    message: string | Wording,
+    detail: ErrorSubject & {
+      readonly outcome: Outcome;
+      readonly retry: Retry;
+      readonly leader?: LeaderHint | null;
+      readonly cause?: unknown;
+    },
   ) {
-    super(message, detail.cause === undefined ? undefined : { cause: detail.cause });
+    super(message, detail);
     this.code = code;
     this.outcome = detail.outcome;
     this.retry = detail.retry;
     this.leader = detail.leader ?? null;
+  }
+
+  /** @internal Returns a copy for an entry point that has other names for the options. */
+  renamed(rename: OptionNamer): RaftError {
+    const detail = { ...this, cause: this.cause, option: this.option === undefined ? undefined : rename(this.option) };
+    return new RaftError(this.code, (name) => this.messageWith((option) => name(rename(option))), detail);
   }
 }

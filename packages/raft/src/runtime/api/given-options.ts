@@ -1,9 +1,40 @@
 /** Helpers for validating raw options. JavaScript callers have no type checker, so any value can arrive here. */
 import { RaftError } from "./errors.js";
+import { type ErrorReason, type ErrorSubject, StructuredError, type Wording, worded } from "./structured-error.js";
 
 /** Creates the error for an invalid option or argument. */
-export function invalid(message: string): RaftError {
-  return new RaftError("invalidArgument", message, { outcome: "not-executed", retry: "never" });
+export function invalid(message: string | Wording, subject: ErrorSubject = {}): RaftError {
+  return new RaftError("invalidArgument", message, { outcome: "not-executed", retry: "never", ...subject });
+}
+
+/** Creates an error whose message starts with the option's name, and continues with `problem`. */
+export function invalidOption(
+  option: string,
+  value: unknown,
+  problem: string | Wording,
+  reason: ErrorReason = "invalidValue",
+): RaftError {
+  // A colon introduces a part of the option, as in "cluster: address of a is …".
+  const wording: Wording = (name) => `${name(option)}${worded(problem, name).replace(/^(?!:)/, " ")}`;
+  return invalid(wording, { reason, option, value });
+}
+
+/** Creates the error "option is value: rule". */
+export function invalidValue(option: string, value: unknown, rule: string | Wording): RaftError {
+  return invalidOption(option, value, (name) => `is ${shown(value)}: ${worded(rule, name)}`);
+}
+
+/** Creates the error "option and other are both set: remedy". */
+export function conflictingOptions(option: string, other: string, remedy: string | Wording): RaftError {
+  const problem: Wording = (name) => `and ${name(other)} are both set: ${worded(remedy, name)}`;
+  return invalidOption(option, undefined, problem, "conflictingOptions");
+}
+
+/** Converts an error that prevents a node from opening. */
+export function asOpeningError(code: "dataDirectory" | "address", error: Error): RaftError {
+  if (error instanceof RaftError) return error;
+  const { reason, value }: ErrorSubject = error instanceof StructuredError ? error : {};
+  return new RaftError(code, error.message, { outcome: "not-executed", retry: "never", cause: error, reason, value });
 }
 
 /** Describes any value briefly, for use in an error message. */
@@ -37,7 +68,8 @@ export function checkOptionNames(call: string, given: unknown, known: readonly s
     const meant = missing.filter((option) => isNear(name, option));
     if (meant.length !== 1) continue;
     const detail = meant[0] === "secret" || meant[0] === "auth" ? "" : ` (it is ${shown(value)})`;
-    throw invalid(`${call} has no option ${name}${detail}: did you mean ${meant[0]}? If not, leave it out`);
+    const message = `${call} has no option ${name}${detail}: did you mean ${meant[0]}? If not, leave it out`;
+    throw invalid(message, { reason: "unknownOption", option: name });
   }
 }
 

@@ -4,15 +4,17 @@
  */
 import type { Configuration } from "../../core/membership/configuration.js";
 import { encodeUtf8 } from "../../core/utf8.js";
-import { checkOptionNames, invalid, shown } from "./given-options.js";
+import { parseAddress } from "./address.js";
+import { checkOptionNames, invalidOption, invalidValue, shown } from "./given-options.js";
 import { checkFactory } from "./machine-factory.js";
 import type { Founder, PeerTlsOptions, RaftNodeOptions } from "./node-options.js";
 import { checkSecret } from "./secret.js";
+import type { Wording } from "./structured-error.js";
 
 const MEBIBYTE = 1024 * 1024;
 
 /** The default, minimum and maximum of each numeric option. */
-const NUMBERS = {
+export const NUMERIC_OPTIONS = {
   heartbeatIntervalMs: [100, 5, 60_000],
   electionTimeoutMs: [1000, 10, 600_000],
   maxEntryBytes: [2 * MEBIBYTE, 1, 64 * MEBIBYTE],
@@ -35,7 +37,7 @@ const NUMBERS = {
   clockDriftPerMille: [100, 0, 500],
 } as const satisfies { readonly [name: string]: readonly [number, number, number] };
 
-export type NumberOptions = { readonly [Name in keyof typeof NUMBERS]: number };
+export type NumberOptions = { readonly [Name in keyof typeof NUMERIC_OPTIONS]: number };
 
 /** The validated options of a node, with defaults filled in. */
 export interface NodeOptions extends NumberOptions {
@@ -65,7 +67,7 @@ export interface DiscoveredCluster {
 }
 
 /** The non-numeric options. The type makes an omission a compile error. */
-const OTHERS: { readonly [Name in Exclude<keyof RaftNodeOptions, keyof typeof NUMBERS>]-?: true } = {
+const OTHERS: { readonly [Name in Exclude<keyof RaftNodeOptions, keyof typeof NUMERIC_OPTIONS>]-?: true } = {
   id: true,
   address: true,
   join: true,
@@ -89,16 +91,20 @@ const TLS_OPTION_NAMES = Object.keys({
   readonly [Name in keyof PeerTlsOptions]-?: true;
 });
 
-export const OPTION_NAMES: readonly string[] = [...Object.keys(OTHERS), ...Object.keys(NUMBERS)];
+export const OPTION_NAMES: readonly string[] = [...Object.keys(OTHERS), ...Object.keys(NUMERIC_OPTIONS)];
 
 export const NEEDED =
   '{ id: "a", cluster: [{ name: "a", address: "127.0.0.1:7400" }], directory: "data/a", stateMachine: () => new Counter() }';
 
 /** Returns the length in bytes. Throws for a lone surrogate, which cannot be encoded as UTF-8 and so cannot be stored or sent. */
-function utf8Length(field: string, text: string): number {
+function utf8Length(field: string, text: string, part = ""): number {
   const bytes = encodeUtf8(text);
-  if (bytes === null) throw invalid(`${field} contains a lone surrogate, which is not valid Unicode`);
+  if (bytes === null) throw invalidPart(field, part, text, "contains a lone surrogate, which is not valid Unicode");
   return bytes.length;
+}
+
+function invalidPart(field: string, part: string, value: unknown, problem: string): Error {
+  return invalidOption(field, value, `${part} ${problem}`.trimStart(), value === undefined ? "missingOption" : "invalidValue");
 }
 
 const WANTED: ReadonlyMap<string, string> = new Map([
@@ -107,46 +113,54 @@ const WANTED: ReadonlyMap<string, string> = new Map([
   ["directory", `set it to this node's data directory, such as "data/a"`],
 ]);
 
-function checkText(field: string, value: unknown): void {
+function checkText(field: string, value: unknown, part = ""): void {
   if (typeof value === "string") return;
-  if (value !== undefined) throw invalid(`${field} is ${shown(value)}: it must be a string`);
-  const wanted = WANTED.get(field);
-  throw invalid(`${field} is missing${wanted === undefined ? "" : `: ${wanted}`}`);
+  if (value !== undefined) throw invalidPart(field, part, value, `is ${shown(value)}: it must be a string`);
+  const wanted = part === "" ? WANTED.get(field) : undefined;
+  throw invalidPart(field, part, value, `is missing${wanted === undefined ? "" : `: ${wanted}`}`);
 }
 
-/** Throws a RaftError unless `name` is a valid member name. */
-export function checkName(field: string, name: string): void {
-  checkText(field, name);
-  const length = utf8Length(field, name);
+/** Throws a RaftError unless `name` is a valid member name. `part` follows `field` in the message, as in "cluster: name". */
+export function checkName(field: string, name: string, part = ""): void {
+  checkText(field, name, part);
+  const length = utf8Length(field, name, part);
   if (length < 1 || length > 64)
-    throw invalid(`${field} is "${name.slice(0, 80)}": a name must be 1 to 64 bytes of UTF-8, not ${length}`);
+    throw invalidPart(field, part, name, `is "${name.slice(0, 80)}": a name must be 1 to 64 bytes of UTF-8, not ${length}`);
 }
 
 /** The longest address that an encoded configuration can hold. */
 const MAX_ADDRESS_BYTES = 256;
 
 /** Throws a RaftError unless `address` is a valid `host:port`. An IPv6 host must be in brackets. */
-export function checkAddress(field: string, address: string): void {
-  checkText(field, address);
-  const match = /^(\[[0-9a-fA-F:.]+\]|[^:[\]\s]+):(\d{1,5})$/.exec(address);
-  const port = Number(match?.[2] ?? -1);
-  if (match === null || port < 1 || port > 65_535)
-    throw invalid(`${field} is "${address.slice(0, 80)}": write it as host:port, with a port from 1 to 65535`);
-  const length = utf8Length(field, address);
-  if (length > MAX_ADDRESS_BYTES)
-    throw invalid(`${field} is "${address.slice(0, 80)}…": it must be at most ${MAX_ADDRESS_BYTES} bytes, not ${length}`);
+export function checkAddress(field: string, address: string, part = ""): void {
+  checkText(field, address, part);
+  const wrong = (rule: string): Error => invalidPart(field, part, address, `is ${shown(address)}: ${rule}`);
+  if (parseAddress(address) === null) throw wrong("write it as host:port, with a port from 1 to 65535");
+  const length = utf8Length(field, address, part);
+  if (length > MAX_ADDRESS_BYTES) throw wrong(`it must be at most ${MAX_ADDRESS_BYTES} bytes, not ${length}`);
 }
 
 export const MAX_FOUNDERS = 15;
 
-function checkFounders(cluster: unknown): void {
+/** Throws a RaftError unless `cluster` is a valid list of initial members. */
+export function checkCluster(cluster: readonly Founder[]): void {
   const example = '{ name: "a", address: "10.0.0.1:7400" }';
-  if (!Array.isArray(cluster))
-    throw invalid(
-      `cluster is ${cluster === undefined ? "missing" : shown(cluster)}: list the initial members, each as ${example}`,
-    );
-  const wrong = cluster.findIndex((founder: unknown) => typeof founder !== "object" || founder === null);
-  if (wrong >= 0) throw invalid(`cluster lists ${shown(cluster[wrong])}: write each initial member as ${example}`);
+  const wrong = (problem: string): Error => invalidPart("cluster", "", cluster, problem);
+  if (!Array.isArray(cluster as unknown))
+    throw wrong(`is ${cluster === undefined ? "missing" : shown(cluster)}: list the initial members, each as ${example}`);
+  const stray = cluster.findIndex((founder: unknown) => typeof founder !== "object" || founder === null);
+  if (stray >= 0) throw wrong(`lists ${shown(cluster[stray])}: write each initial member as ${example}`);
+  if (cluster.length < 1 || cluster.length > MAX_FOUNDERS)
+    throw wrong(`lists ${cluster.length} members: it must list 1 to ${MAX_FOUNDERS}`);
+  for (const { name, address } of cluster) {
+    checkName("cluster", name, ": name");
+    checkAddress("cluster", address, `: address of ${name}`);
+  }
+  for (const field of ["name", "address"] as const) {
+    const values = cluster.map((each) => each[field]);
+    const repeated = values.find((value, place) => values.indexOf(value) < place);
+    if (repeated !== undefined) throw wrong(`: the ${field} "${repeated}" occurs twice: it must be unique`);
+  }
 }
 
 /** Validates options and fills in defaults. `call` is the name of the public function, for error messages. */
@@ -154,45 +168,41 @@ export function checkNodeOptions(options: RaftNodeOptions, call = "openRaftNode"
   checkOptionNames(call, options, OPTION_NAMES, NEEDED);
   checkName("id", options.id);
   checkFactory(options.stateMachine);
-  checkFounders(options.cluster);
-  if (options.cluster.length < 1 || options.cluster.length > MAX_FOUNDERS)
-    throw invalid(`cluster lists ${options.cluster.length} members: it must list 1 to ${MAX_FOUNDERS}`);
-  for (const { name, address } of options.cluster) {
-    checkName("cluster: name", name);
-    checkAddress(`cluster: address of ${name}`, address);
-  }
-  for (const field of ["name", "address"] as const) {
-    const values = options.cluster.map((each) => each[field]);
-    const repeated = values.find((value, place) => values.indexOf(value) < place);
-    if (repeated !== undefined) throw invalid(`cluster: the ${field} "${repeated}" occurs twice: it must be unique`);
-  }
+  checkCluster(options.cluster);
   const founder = options.cluster.find(({ name }) => name === options.id);
   const join = options.join ?? founder === undefined;
   const founders = options.cluster.map(({ name }) => name).join(", ");
+  const stranger: Wording = (name) => `not an initial member in ${name("cluster")} (${founders})`;
   if (founder === undefined && !join)
-    throw invalid(`join is false, but id "${options.id}" is not an initial member in cluster (${founders})`);
+    throw invalidOption("join", join, (name) => `is false, but ${name("id")} "${options.id}" is ${stranger(name)}`);
   const address = options.address ?? founder?.address;
   if (address === undefined)
-    throw invalid(
-      `id is "${options.id}", which is not an initial member in cluster (${founders}): a node that joins later needs address, so that its peers can reach it`,
+    throw invalidOption(
+      "id",
+      options.id,
+      (name) =>
+        `is "${options.id}", which is ${stranger(name)}: a node that joins later needs ${name("address")}, so that its peers can reach it`,
     );
   checkAddress("address", address);
   const clusterToken = options.clusterToken ?? "";
   checkText("clusterToken", clusterToken);
-  if (utf8Length("clusterToken", clusterToken) > 256) throw invalid("clusterToken is longer than 256 bytes: shorten it");
+  if (utf8Length("clusterToken", clusterToken) > 256)
+    throw invalidOption("clusterToken", clusterToken, "is longer than 256 bytes: shorten it");
   if (options.listenAddress !== undefined) checkAddress("listenAddress", options.listenAddress);
   if (options.tls !== undefined)
     checkOptionNames("tls", options.tls, TLS_OPTION_NAMES, '{ certFile: "a.crt", keyFile: "a.key", trustedCaFile: "ca.crt" }');
   if (options.secret !== undefined) checkSecret(options.secret, options.tls === undefined ? null : "tls");
   checkText("directory", options.directory);
   for (const field of ["join", "leases"] as const)
-    if (typeof (options[field] ?? false) !== "boolean")
-      throw invalid(`${field} is ${shown(options[field])}: it must be true or false`);
-  if (options.directory === "") throw invalid("directory is empty: set it to this node's data directory");
+    if (typeof (options[field] ?? false) !== "boolean") throw invalidValue(field, options[field], "it must be true or false");
+  if (options.directory === "") throw invalidOption("directory", "", "is empty: set it to this node's data directory");
   const numbers = checkNumbers(options);
   if (numbers.heartbeatIntervalMs * 2 > numbers.electionTimeoutMs) {
-    throw invalid(
-      `heartbeatIntervalMs is ${numbers.heartbeatIntervalMs}: it must be at most half of electionTimeoutMs (${numbers.electionTimeoutMs}), or one late heartbeat starts an election`,
+    throw invalidValue(
+      "heartbeatIntervalMs",
+      numbers.heartbeatIntervalMs,
+      (name) =>
+        `it must be at most half of ${name("electionTimeoutMs")} (${numbers.electionTimeoutMs}), or one late heartbeat starts an election`,
     );
   }
   const cluster = [...options.cluster].sort((a, b) => (a.name < b.name ? -1 : 1));
@@ -201,11 +211,11 @@ export function checkNodeOptions(options: RaftNodeOptions, call = "openRaftNode"
 
 function checkNumbers(options: RaftNodeOptions): NumberOptions {
   const checked = {} as { -readonly [Name in keyof NumberOptions]: number };
-  for (const name of Object.keys(NUMBERS) as (keyof NumberOptions)[]) {
-    const [standard, low, high] = NUMBERS[name];
+  for (const name of Object.keys(NUMERIC_OPTIONS) as (keyof NumberOptions)[]) {
+    const [standard, low, high] = NUMERIC_OPTIONS[name];
     const value = options[name] ?? standard;
     if (!Number.isSafeInteger(value) || value < low || value > high)
-      throw invalid(`${name} is ${shown(value)}: it must be a whole number from ${low} to ${high} (default ${standard})`);
+      throw invalidValue(name, value, `it must be a whole number from ${low} to ${high} (default ${standard})`);
     checked[name] = value;
   }
   return checked;

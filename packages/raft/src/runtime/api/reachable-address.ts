@@ -1,6 +1,7 @@
 /** Rejects wildcard addresses as member addresses. They are valid for listening, but a peer that dials one connects to itself. */
 
-import { invalid } from "./given-options.js";
+import type { RaftError } from "./errors.js";
+import { invalidOption } from "./given-options.js";
 import type { RaftNodeOptions } from "./node-options.js";
 
 /** The spellings of the wildcard host: 0.0.0.0, 0, [::], [0:0::0], [::ffff:0.0.0.0] and *. */
@@ -11,22 +12,24 @@ export function isEveryAddress(address: string): boolean {
   return EVERY_HOST.test(address.slice(0, address.lastIndexOf(":")));
 }
 
-/** Returns an error message if `address` is a wildcard address, and null otherwise. */
-export function unreachable(field: string, address: string): string | null {
+/** Returns an error if `address` is a wildcard address, and null otherwise. */
+export function unreachable(field: string, address: string, part = ""): RaftError | null {
   if (!isEveryAddress(address)) return null;
-  return `${field} is "${address}", which is every address of this machine: use an address that peers can reach, such as 10.0.0.1:2380; listenAddress may still be ${address}`;
+  return invalidOption(field, address, (name) =>
+    `${part} is "${address}", which is every address of this machine: use an address that peers can reach, such as 10.0.0.1:2380; ${name("listenAddress")} may still be ${address}`.trimStart(),
+  );
 }
 
-/** Returns an error message for the first wildcard member address in the options, or null if there is none. */
+/** Returns an error for the first wildcard member address in the options, or null if there is none. */
 export function unreachableIn({
   address,
   cluster,
-}: Pick<RaftNodeOptions, "cluster"> & { readonly address: string }): string | null {
-  const founders = cluster.map((founder) => unreachable(`cluster: address of ${founder.name}`, founder.address));
+}: Pick<RaftNodeOptions, "cluster"> & { readonly address: string }): RaftError | null {
+  const founders = cluster.map((founder) => unreachable("cluster", founder.address, `: address of ${founder.name}`));
   return founders.find((wrong) => wrong !== null) ?? unreachable("address", address);
 }
 
-export function checkReachable(field: string, address: string): void {
-  const wrong = unreachable(field, address);
-  if (wrong !== null) throw invalid(wrong);
+export function checkReachable(field: string, address: string, part = ""): void {
+  const wrong = unreachable(field, address, part);
+  if (wrong !== null) throw wrong;
 }

@@ -1,5 +1,5 @@
 /** Validates the `secret` option. Errors never include its value, because they end up in logs. */
-import { invalid } from "./given-options.js";
+import { conflictingOptions, invalidOption } from "./given-options.js";
 
 /** An eavesdropper can test guesses offline, so the secret must be a random key rather than a password. */
 const MIN_SECRET_LENGTH = 32;
@@ -12,21 +12,20 @@ const GENERATE = "generate one with: openssl rand -hex 32";
  */
 export function checkSecret(given: unknown, tlsOption: string | null): readonly [string, ...string[]] {
   if (tlsOption !== null)
-    throw invalid(`secret and ${tlsOption} are both set: members authenticate with a secret or with certificates, so remove one`);
+    throw conflictingOptions("secret", tlsOption, "members authenticate with a secret or with certificates, so remove one");
+  const wrong = (problem: string): Error => invalidOption("secret", undefined, problem);
   const texts: readonly unknown[] = Array.isArray(given) ? given : [given];
-  if (!texts.every((text) => typeof text === "string"))
-    throw invalid(`secret must be a string or a list of strings: ${GENERATE}`);
+  if (!texts.every((text) => typeof text === "string")) throw wrong(`must be a string or a list of strings: ${GENERATE}`);
   // Files and environment variables often add a byte order mark or a final line break, and not on every member.
   const secrets = texts.flatMap((text) => text.split(/[,\r\n]/).map((part) => part.trim())).filter((part) => part !== "");
   const [first, ...others] = secrets;
-  if (first === undefined) throw invalid(`secret is empty: ${GENERATE}`);
+  if (first === undefined) throw wrong(`is empty: ${GENERATE}`);
   if (secrets.length > MAX_SECRETS)
-    throw invalid(`secret lists ${secrets.length} secrets: at most ${MAX_SECRETS} are allowed, and a rotation needs two`);
+    throw wrong(`lists ${secrets.length} secrets: at most ${MAX_SECRETS} are allowed, and a rotation needs two`);
   const short = secrets.findIndex((secret) => secret.length < MIN_SECRET_LENGTH);
   if (short >= 0) {
-    const which =
-      others.length === 0 ? "secret" : `secret ${short + 1} of ${secrets.length} (commas and line breaks separate them)`;
-    throw invalid(`${which} has ${secrets[short]?.length} characters, but needs at least ${MIN_SECRET_LENGTH}: ${GENERATE}`);
+    const which = others.length === 0 ? "" : `${short + 1} of ${secrets.length} (commas and line breaks separate them) `;
+    throw wrong(`${which}has ${secrets[short]?.length} characters, but needs at least ${MIN_SECRET_LENGTH}: ${GENERATE}`);
   }
   return [first, ...others];
 }

@@ -137,7 +137,7 @@ export class Applicant {
       return `discovery does not list this replica yet (it lists ${discovered.slice(0, 5).join(", ") || "nothing"})`;
     if (replicas.length >= settings.expect) return null;
     const foreign = discovered.filter((address) => neighbors.outcomeAt(address) === "foreign").length;
-    const ignored = foreign === 0 ? "" : `, and ignored ${foreign} with another clusterToken`;
+    const ignored = foreign === 0 ? "" : `, and ignored ${foreign} with another cluster token`;
     return `discovered ${replicas.length} of the ${settings.expect} replicas that a new cluster needs (expect)${ignored}`;
   }
 

@@ -1,6 +1,7 @@
 /** The options of a replica that finds its peers by discovery, and their validation. */
 import { encodeUtf8 } from "../../core/utf8.js";
-import { checkOptionNames, invalid, shown } from "../api/given-options.js";
+import { checkOptionNames, conflictingOptions, invalidOption, invalidValue, shown } from "../api/given-options.js";
+import type { PeerOptions } from "../api/member-options.js";
 import type { RaftNodeOptions } from "../api/node-options.js";
 import { checkAddress, checkName, checkNodeOptions, type NodeOptions, OPTION_NAMES } from "../api/options.js";
 import { checkReachable } from "../api/reachable-address.js";
@@ -47,6 +48,7 @@ export interface DiscoveryOptions {
 /** Options for `openReplica`. */
 export interface ReplicaOptions<Machine extends StateMachine = StateMachine>
   extends DiscoveryOptions,
+    PeerOptions,
     Omit<RaftNodeOptions<Machine>, "id" | "cluster" | "join"> {
   /**
    * The first part of the member name, at most 55 bytes. A random suffix makes the name unique to the data directory. Defaults to
@@ -112,25 +114,29 @@ export function checkReplicaOptions(options: ReplicaOptions, defaultName = "repl
   } = rest;
   for (const field of ["cluster", "join", "id"])
     if (Reflect.get(options, field) !== undefined)
-      throw invalid(`discover and ${field} are both set: remove ${field}, because discovery determines the members`);
+      throw conflictingOptions("discover", field, (named) => `remove ${named(field)}, because discovery determines the members`);
   checkName("name", name);
   if ((encodeUtf8(name)?.length ?? 0) > MAX_NAME_PREFIX_BYTES)
-    throw invalid(`name is ${shown(name)}: with discover, it must be at most ${MAX_NAME_PREFIX_BYTES} bytes`);
+    throw invalidValue("name", name, (named) => `with ${named("discover")}, it must be at most ${MAX_NAME_PREFIX_BYTES} bytes`);
   if (address !== null) {
     checkAddress("address", address);
     checkReachable("address", address);
   }
   for (const [field, value] of Object.entries({ bootstrap, insecure }))
-    if (typeof value !== "boolean") throw invalid(`${field} is ${shown(value)}: it must be true or false`);
+    if (typeof value !== "boolean") throw invalidValue(field, value, "it must be true or false");
   checkRange("expect", expect, 1, 64);
-  if (![1, 3, 5, 7].includes(voters)) throw invalid(`voters is ${shown(voters)}: it must be 1, 3, 5 or 7`);
+  if (![1, 3, 5, 7].includes(voters)) throw invalidValue("voters", voters, "it must be 1, 3, 5 or 7");
   checkRange("minVoters", minVoters, 1, voters);
 
   // The node's identity is not known yet, so its other options are validated with a stand-in.
   const node = checkNodeOptions({ ...own, id: name, cluster: [{ name, address: "localhost:1" }] }, "openReplica");
   if (!insecure && own.secret === undefined && (own.tls === undefined || own.tls.optional === true))
-    throw invalid(
-      "discover lets any process that reaches the peer port join the cluster, so it needs authentication: set secret (generate one with `openssl rand -hex 32`) or mandatory peer TLS, or set insecure on a trusted network",
+    throw invalidOption(
+      "discover",
+      undefined,
+      (named) =>
+        `lets any process that reaches the peer port join the cluster, so it needs authentication: set ${named("secret")} (generate one with \`openssl rand -hex 32\`) or mandatory peer TLS, or set ${named("insecure")} on a trusted network`,
+      "missingOption",
     );
   const { electionTimeoutMs, clusterToken, leases } = node;
   if (replaceAfterMs !== undefined) checkRange("replaceAfterMs", replaceAfterMs, electionTimeoutMs, DAY_MS);
@@ -158,5 +164,5 @@ export function checkReplicaOptions(options: ReplicaOptions, defaultName = "repl
 
 function checkRange(field: string, value: number, min: number, max: number): void {
   if (!Number.isSafeInteger(value) || value < min || value > max)
-    throw invalid(`${field} is ${shown(value)}: it must be a whole number from ${min} to ${max}`);
+    throw invalidValue(field, value, `it must be a whole number from ${min} to ${max}`);
 }

@@ -7,6 +7,7 @@ import { NO_CONFIGURATION } from "../../core/membership/configuration.js";
 import type { Raft } from "../../core/raft.js";
 import type { RaftStart } from "../../core/start.js";
 import { RaftError } from "../api/errors.js";
+import { asOpeningError } from "../api/given-options.js";
 import type { StateMachine } from "../api/state-machine.js";
 import { newIncarnation } from "../member-id.js";
 import type { Disk, Ports, TimerHandle, Transport } from "../ports.js";
@@ -131,7 +132,7 @@ export class ReplicaHost<Machine extends StateMachine> {
     runTask(
       () => this.#open(),
       (error) => {
-        if (error !== null) return this.close(() => done(asRaftError("dataDirectory", error)), false);
+        if (error !== null) return this.close(() => done(asOpeningError("dataDirectory", error)), false);
         done(null);
         this.#tick();
       },
@@ -196,7 +197,7 @@ export class ReplicaHost<Machine extends StateMachine> {
     const { clock, disk } = this.#ports;
     // A node watches the directory itself.
     const lost = this.node === null ? (disk.checkLock?.() ?? null) : null;
-    if (lost !== null) return this.#fail(asRaftError("dataDirectory", lost));
+    if (lost !== null) return this.#fail(asOpeningError("dataDirectory", lost));
     const electionMicros = this.#settings.node.electionTimeoutMs * 1000;
     if (this.#timer !== null) clock.clearTimer(this.#timer);
     const interval = Math.ceil(electionMicros / (this.#member?.isLeaving === true ? LEAVING_TICKS : TICKS));
@@ -254,7 +255,8 @@ export class ReplicaHost<Machine extends StateMachine> {
       return done(asError(error));
     }
     port.listen((error) => {
-      if (error !== null || this.#isStopped) return port.close(() => done(error === null ? null : asRaftError("address", error)));
+      if (error !== null || this.#isStopped)
+        return port.close(() => done(error === null ? null : asOpeningError("address", error)));
       this.#port = port;
       const previous = this.#state?.address ?? address;
       if (previous !== address) this.#relocation = { check: new Relocation(previous, this.#neighborsParts), reason: "" };
@@ -272,7 +274,7 @@ export class ReplicaHost<Machine extends StateMachine> {
       relocation.reason = verdict.reason;
     } else if (verdict.kind === "copy") {
       relocation.check = null;
-      blockCopy(this.#ports.disk, verdict.evidence, (reason) => this.#fail(asRaftError("dataDirectory", new Error(reason))));
+      blockCopy(this.#ports.disk, verdict.evidence, (reason) => this.#fail(asOpeningError("dataDirectory", new Error(reason))));
     } else {
       this.#relocation = null;
       this.#begin();
@@ -315,7 +317,7 @@ export class ReplicaHost<Machine extends StateMachine> {
     this.#updates.run(
       () => this.#write(change),
       (error) => {
-        if (error !== null) this.#fail(asRaftError("dataDirectory", error));
+        if (error !== null) this.#fail(asOpeningError("dataDirectory", error));
         else if (!this.#isStopped && this.#state !== null) then(this.#state);
       },
     );
@@ -444,9 +446,4 @@ function lent(disk: Disk): Disk {
     checkLock: () => disk.checkLock?.() ?? null,
     unlock: (done) => done(null),
   };
-}
-
-function asRaftError(code: "dataDirectory" | "address", error: Error): RaftError {
-  if (error instanceof RaftError) return error;
-  return new RaftError(code, error.message, { outcome: "not-executed", retry: "never", cause: error });
 }

@@ -12,6 +12,7 @@ import type { MemberId } from "../../core/types.js";
 import { type LeaderHint, RaftError } from "../api/errors.js";
 import { EventStream } from "../api/event-stream.js";
 import { type Executor, executorOf } from "../api/executor.js";
+import { asOpeningError } from "../api/given-options.js";
 import { checkEntryLimit, makeMachine } from "../api/machine-factory.js";
 import type { NodeEvent, NodeStatus } from "../api/node.js";
 import type { NodeOptions } from "../api/options.js";
@@ -201,7 +202,7 @@ export class Group<Machine extends StateMachine = StateMachine> {
   #openFailed(error: Error): void {
     const opened = this.#opened;
     this.#opened = null;
-    this.close(() => opened?.(asDataDirectoryError(error)));
+    this.close(() => opened?.(asOpeningError("dataDirectory", error)));
   }
 
   /**
@@ -452,9 +453,4 @@ function asContradiction(thrown: unknown, location: string): Error {
     retry: "never",
     cause: thrown,
   });
-}
-
-function asDataDirectoryError(error: Error): Error {
-  if (error instanceof RaftError) return error;
-  return new RaftError("dataDirectory", error.message, { outcome: "not-executed", retry: "never", cause: error });
 }

@@ -258,8 +258,8 @@ function checkChange(wanted: WantedChange): RaftError | null {
     }
     if (wanted.kind !== "members") return null;
     for (const { name, address, incarnation } of [...(wanted.add ?? []), ...(wanted.addLearners ?? [])]) {
-      checkAddress(`address of ${name ?? "the new member"}`, address);
-      checkReachable(`address of ${name ?? "the new member"}`, address);
+      checkAddress("address", address, `of ${name ?? "the new member"}`);
+      checkReachable("address", address, `of ${name ?? "the new member"}`);
       checkName("name", name ?? address);
       if (incarnation !== undefined && !/^[0-9a-f]{16}$/.test(incarnation))
         return invalid(`incarnation is "${incarnation.slice(0, 40)}": it has sixteen hexadecimal digits, as status() shows it`);

@@ -19,7 +19,7 @@ export function statusOf(group: Group): NodeStatus {
   const { voters, learners, members } = membersOf(raft);
   const { sessions, counts } = group.running?.host.sessions ?? new SessionTable();
   // A directory that was created with an unreachable address keeps working.
-  const wrong = unreachableIn(options);
+  const wrong = unreachableIn(options)?.message ?? null;
   const { executor } = group;
   const leader = group.running?.execution?.leader;
   const machineWarnings = [...(executor?.warnings() ?? []), ...(leader?.warnings() ?? [])];

@@ -37,6 +37,9 @@ export function readOwner(fields: ByteReader): Owner {
   return { clusterId: fields.raw(16).slice(), name: fields.text(64), incarnation: fields.big64() };
 }
 
+/** The block is not damaged, but was written by a version with another format. */
+export class OtherFormat extends DecodeError {}
+
 /**
  * Throws a `DecodeError` whose message is phrased to follow the file's name. `added` holds the type-specific fields, which the
  * caller must read to the end.
@@ -50,7 +53,7 @@ export function decodeOwnerBlock(
   if (prefix.u32() !== magic) throw new DecodeError(`does not begin like ${kind}`);
   const format = prefix.u16();
   if (format !== FORMAT_VERSION)
-    throw new DecodeError(
+    throw new OtherFormat(
       `has format ${format}, and this version reads up to ${FORMAT_VERSION}: start it with the version that wrote it, or a newer one`,
     );
   const length = prefix.u32();

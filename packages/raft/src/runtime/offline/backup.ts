@@ -19,7 +19,7 @@ import {
   unsureOf,
 } from "./brought.js";
 import { type BroughtState, lockedFresh, makeFresh } from "./fresh-directory.js";
-import { Refusal } from "./refusal.js";
+import { Refusal, refusalOf } from "./refusal.js";
 import { rewritten, type StateRewrite } from "./rewrite.js";
 import { lookingAt, newestWhole, type ScannedDirectory, scanDirectory } from "./scan-directory.js";
 
@@ -142,8 +142,10 @@ export function* restoreBackup(
   const { backup, state: saved } = yield* stateInBackup(source, path);
   const owner = newOwner(cluster, random);
   if (hexadecimal(owner.clusterId) === hexadecimal(backup.head.clusterId))
-    throw new Refusal(
-      `clusterToken is "${cluster.token}": with it the new cluster would have the id of the old one, and its members could come between; choose another`,
+    throw refusalOf(
+      "clusterToken",
+      cluster.token,
+      `is "${cluster.token}": with it the new cluster would have the id of the old one, and its members could come between; choose another`,
     );
   const state = yield* rewritten(saved, rewrite);
   const end = yield* lockedFresh(target, () => makeFresh(target, clock, { ...owner, address: cluster.address }, state));

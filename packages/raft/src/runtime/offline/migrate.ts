@@ -16,7 +16,7 @@ import { type BackupOptions, type DirectoryBackup, stateInBackup, stateInDirecto
 import type { NewClusterMade } from "./brought.js";
 import { lockedFresh, makeFresh } from "./fresh-directory.js";
 import type { OfflineProgress } from "./progress.js";
-import { Refusal } from "./refusal.js";
+import { Refusal, refusalOf } from "./refusal.js";
 import { replayed } from "./rewrite.js";
 import { lookingAt } from "./scan-directory.js";
 
@@ -83,13 +83,17 @@ export function* importState(
 
 function ownEntry({ name, cluster }: InitialMember): Founder {
   for (const each of cluster) {
-    checkName("cluster: name", each.name);
-    checkAddress(`cluster: address of ${each.name}`, each.address);
+    checkName("cluster", each.name, ": name");
+    checkAddress("cluster", each.address, `: address of ${each.name}`);
   }
   const own = cluster.find((each) => each.name === name);
-  if (own === undefined) throw new Refusal(`cluster does not list the member "${name}": add it, or correct the name`);
+  if (own === undefined) throw refusalOf("cluster", cluster, `does not list the member "${name}": add it, or correct the name`);
   if (cluster.length > MAX_FOUNDERS || new Set(cluster.map((each) => each.name)).size < cluster.length)
-    throw new Refusal(`cluster lists ${cluster.length} members: it must list 1 to ${MAX_FOUNDERS}, with different names`);
+    throw refusalOf(
+      "cluster",
+      cluster,
+      `lists ${cluster.length} members: it must list 1 to ${MAX_FOUNDERS}, with different names`,
+    );
   return own;
 }
 

@@ -27,7 +27,7 @@ import {
   unsureOf,
 } from "./brought.js";
 import { lockedFresh, makeFresh } from "./fresh-directory.js";
-import { entriesText, Refusal } from "./refusal.js";
+import { entriesText, Refusal, refusalOf } from "./refusal.js";
 import { rewritten, type StateRewrite } from "./rewrite.js";
 import { lookingAt, newestWhole, type ScannedDirectory, scanDirectory } from "./scan-directory.js";
 
@@ -73,17 +73,21 @@ export function planRecovery(found: ScannedDirectory, request: RecoveryRequest):
   const newClusterId = hexadecimal(clusterIdOf([request.name], request.token));
   const oldClusterId = hexadecimal(owner.clusterId);
   if (newClusterId === oldClusterId)
-    throw new Refusal(
-      `clusterToken is "${request.token}": with it the new cluster would have the id of the old one, and its members could come back into it; choose another`,
+    throw refusalOf(
+      "clusterToken",
+      request.token,
+      `is "${request.token}": with it the new cluster would have the id of the old one, and its members could come back into it; choose another`,
     );
   const unreadable = firstUnreadable(found);
   const logEnd = endOf(found);
   const upTo = request.dropAfter ?? logEnd;
   if (upTo < snapshotIndex)
-    throw new Refusal(
-      `dropAfter is ${upTo}: the snapshot holds everything up to ${snapshotIndex} in one piece; no lower index is possible`,
+    throw refusalOf(
+      "dropAfter",
+      upTo,
+      `is ${upTo}: the snapshot holds everything up to ${snapshotIndex} in one piece; no lower index is possible`,
     );
-  if (upTo > logEnd) throw new Refusal(`dropAfter is ${upTo}: the log ends at ${logEnd}; leave it out to keep everything`);
+  if (upTo > logEnd) throw refusalOf("dropAfter", upTo, `is ${upTo}: the log ends at ${logEnd}; leave it out to keep everything`);
   const knownCommitted = Math.max(snapshotIndex, Math.min(found.hardState.commitIndex, logEnd));
   const readable = unreadable === null ? upTo : Math.min(upTo, unreadable - 1);
   const doubtful = unsureOf(found);

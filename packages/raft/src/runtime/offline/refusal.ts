@@ -1,3 +1,5 @@
+import { StructuredError } from "../api/structured-error.js";
+
 export function entriesText({ first, last }: { readonly first: number; readonly last: number }): string {
   return first === last ? `entry ${first}` : `entries ${first} to ${last}`;
 }
@@ -6,6 +8,11 @@ export function entriesText({ first, last }: { readonly first: number; readonly 
  * Thrown when an offline operation cannot proceed with the given data. Nothing was modified. The message gives the reason and the
  * remedy.
  */
-export class Refusal extends Error {
+export class Refusal extends StructuredError {
   override readonly name = "Refusal";
+}
+
+/** A refusal whose message starts with the option's name, and continues with `problem`. */
+export function refusalOf(option: string, value: unknown, problem: string): Refusal {
+  return new Refusal((name) => `${name(option)} ${problem}`, { reason: "invalidValue", option, value });
 }

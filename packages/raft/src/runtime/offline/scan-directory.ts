@@ -12,7 +12,7 @@ import { BLOCK_BYTES } from "../log/record.js";
 import { type Disk, DiskError } from "../ports.js";
 import { readBlock } from "../process/block.js";
 import type { FounderRecord } from "../process/founding.js";
-import { type Identity, readIdentity } from "../process/identity.js";
+import { DamagedIdentity, type Identity, readIdentity } from "../process/identity.js";
 import { call, perform, type Task } from "../task.js";
 import type { FoundEntry } from "./found-log.js";
 import { type FoundSegment, scanLog } from "./scan-log.js";
@@ -130,7 +130,7 @@ function* lookAtIdentity(disk: Disk, damaged: Damaged): Task<Identity | null> {
     if (copiesDiffer) damaged("identity", "one of its two copies is damaged; a start uses the other");
     return identity;
   } catch (error) {
-    if (error instanceof DiskError || !(error instanceof Error) || !error.message.includes("damaged in both copies")) throw error;
+    if (!(error instanceof DamagedIdentity)) throw error;
     damaged("identity", "both its copies are damaged: nobody can say whose directory this is");
     return null;
   }

@@ -5,6 +5,8 @@
  */
 import type { SnapshotMetadata } from "../../core/output.js";
 import type { Index } from "../../core/types.js";
+import { StructuredError } from "../api/structured-error.js";
+import { hexadecimal } from "../cluster-id.js";
 import type { Checkpoint, CheckpointOwner } from "../group/durable-machine.js";
 import { SNAPSHOT_FOLDER } from "../group/snapshots/snapshot-file.js";
 import { openSnapshots, type SnapshotStore } from "../group/snapshots/snapshot-store.js";
@@ -184,8 +186,11 @@ function* openLocked(
   };
   const foreign = foreignOwner({ clusterId, name, incarnation: options.incarnation ?? owner.incarnation }, owner);
   if (foreign !== null)
-    throw new Error(
+    throw new StructuredError(
       `${disk.location} ${foreign}. Nothing was changed; check the directory, the founders and the cluster token; and, with leases, the election timeout`,
+      hexadecimal(owner.clusterId) === hexadecimal(clusterId)
+        ? {}
+        : { reason: "otherCluster", value: hexadecimal(owner.clusterId) },
     );
   if (found === null && segments > 0)
     throw new Error(`${disk.location} holds a log but no identity: this node's identity and votes are unknown. ${REMEDY}`);

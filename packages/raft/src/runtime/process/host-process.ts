@@ -8,7 +8,6 @@ import type { SnapshotMetadata } from "../../core/output.js";
 import type { Raft } from "../../core/raft.js";
 import type { MemberId, Micros } from "../../core/types.js";
 import { RaftError } from "../api/errors.js";
-import { invalid } from "../api/given-options.js";
 import type { NodeOptions } from "../api/options.js";
 import { isEveryAddress, unreachableIn } from "../api/reachable-address.js";
 import type { StateMachine } from "../api/state-machine.js";
@@ -120,7 +119,6 @@ export class HostProcess implements TransportHandler {
   #openDirectory(root: StoredGroup): Task<Directory> {
     const { options, clusterId } = this;
     const { transport } = this.#ports;
-    const wrong = unreachableIn(options);
     return openDirectory(
       {
         ...this.#ports,
@@ -129,7 +127,7 @@ export class HostProcess implements TransportHandler {
         segmentBytes: options.segmentBytes,
         joins: options.join,
         ...(options.discovered !== undefined && { incarnation: options.discovered.incarnation }),
-        refusalOfNew: wrong === null ? null : invalid(wrong),
+        refusalOfNew: unreachableIn(options),
         beforeChanges: (done) => {
           if (transport.check === undefined) done(null);
           else transport.check((error) => done(error === null ? null : asAddressError(error)));
@@ -345,7 +343,7 @@ export class HostProcess implements TransportHandler {
   greet(hello: Hello): string | null {
     const { name, clusterId } = hello;
     if (hexadecimal(clusterId) !== hexadecimal(this.clusterId))
-      return `${name} belongs to another cluster (${hexadecimal(clusterId)}, this is ${hexadecimal(this.clusterId)}): the initial members, the token or the use of leases differ; check --cluster, --cluster-token and --leases on both, and with leases --election-ms`;
+      return `${name} belongs to another cluster (${hexadecimal(clusterId)}, this is ${hexadecimal(this.clusterId)}): the initial members, the cluster token or the use of leases differ; compare them on both nodes, and with leases also the election timeout`;
     if (name === this.options.id)
       return `a peer calls itself ${name}, which is this node's name: check that each node has its own name and address`;
     if (this.peers.hasRestarted(hello)) this.#tellCores((raft, now) => raft.peerRestarted(now, memberOf(hello)));

@@ -7,9 +7,9 @@
  * This file is read first, so a directory from another version is rejected before anything else is examined. Each copy is an
  * owner block (owner-block.ts) followed by boot u64, record count u8, and for each record: name text, incarnation u64.
  */
-import { decoding } from "../../core/bytes.js";
+import { DecodeError } from "../../core/bytes.js";
 import type { Index } from "../../core/types.js";
-import { decodeOwnerBlock, encodeOwnerBlock, type Owner } from "../log/owner-block.js";
+import { decodeOwnerBlock, encodeOwnerBlock, OtherFormat, type Owner } from "../log/owner-block.js";
 import { ifThere, readWhole } from "../log/read.js";
 import { BLOCK_BYTES } from "../log/record.js";
 import { REMEDY } from "../log/remedy.js";
@@ -62,20 +62,26 @@ function decodeCopy(bytes: Uint8Array): Identity {
   return { ...owner, boot, founders, joined: own === undefined ? null : { takenInAt } };
 }
 
+/** Both copies of the identity are corrupt. */
+export class DamagedIdentity extends Error {}
+
 /** Returns null if there is no identity file yet. Throws, with the remedy, if both copies are corrupt. */
 export function* readIdentity(disk: Disk): Task<Identity | null> {
   const bytes = yield* ifThere(readWhole(disk, PATH, 2 * BLOCK_BYTES));
   if (bytes === null) return null;
-  const reasons: string[] = [];
+  const errors: DecodeError[] = [];
   for (const at of [0, BLOCK_BYTES]) {
-    const copy = decoding(() => decodeCopy(bytes.subarray(at, at + BLOCK_BYTES)));
-    if (copy.ok) return copy.value;
-    reasons.push(copy.reason);
+    try {
+      return decodeCopy(bytes.subarray(at, at + BLOCK_BYTES));
+    } catch (error) {
+      if (!(error instanceof DecodeError)) throw error;
+      errors.push(error);
+    }
   }
-  const other = reasons.find((reason) => reason.startsWith("has format"));
-  if (other !== undefined) throw new Error(`${disk.location} ${other}. Nothing was changed`);
-  throw new Error(
-    `${disk.location}/${PATH} is damaged in both copies (${reasons[0]}): this node's identity and votes are unknown. ${REMEDY}`,
+  const other = errors.find((error) => error instanceof OtherFormat);
+  if (other !== undefined) throw new Error(`${disk.location} ${other.message}. Nothing was changed`);
+  throw new DamagedIdentity(
+    `${disk.location}/${PATH} is damaged in both copies (${errors[0]?.message}): this node's identity and votes are unknown. ${REMEDY}`,
   );
 }
 

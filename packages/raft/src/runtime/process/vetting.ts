@@ -138,7 +138,7 @@ export class Vetting {
     // If the unreachable voters form a quorum, they may be running the cluster while this node is the partitioned one.
     const mayBeCutOff = quorumValue(raft.configuration, (voter) => (voter === raft.id || peers.reaches(voter) ? 0 : 1)) === 1;
     if (!mayBeCutOff && this.#isOverdue(inquiry)) return null;
-    return `the member's address ${home} does not respond. If it has moved, restart ${options.id} with ${address} in its cluster option (--cluster)`;
+    return `the member's address ${home} does not respond. If it has moved, restart ${options.id} with ${address} in its list of initial members`;
   }
 
   #isOverdue({ since }: Inquiry): boolean {

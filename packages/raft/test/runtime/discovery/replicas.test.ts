@@ -87,7 +87,7 @@ test("replicas with another clusterToken form their own cluster behind the same 
   const [first] = replicas.start(2);
   replicas.wait(5);
   expect(reasonOf(first)).toBe(
-    "discovered 2 of the 3 replicas that a new cluster needs (expect), and ignored 3 with another clusterToken",
+    "discovered 2 of the 3 replicas that a new cluster needs (expect), and ignored 3 with another cluster token",
   );
   replicas.start(1);
   replicas.untilReady();

@@ -1,0 +1,22 @@
+/** Parses and formats `host:port` addresses. */
+
+/** A TCP address. An IPv6 host has no brackets. */
+export interface HostAndPort {
+  readonly host: string;
+  readonly port: number;
+}
+
+/**
+ * Parses `host:port`, where an IPv6 host is in brackets. Returns null if the address is invalid. Pass a `minPort` of 0 for an
+ * address to listen on, where that port selects a free one.
+ */
+export function parseAddress(address: string, minPort: 0 | 1 = 1): HostAndPort | null {
+  const [, bracketed, host = bracketed, digits] = /^(?:\[([0-9a-fA-F:.]+)\]|([^:[\]\s]+)):(\d{1,5})$/.exec(address) ?? [];
+  const port = Number(digits);
+  return host === undefined || port < minPort || port > 65_535 ? null : { host, port };
+}
+
+/** The inverse of `parseAddress`. */
+export function formatAddress({ host, port }: HostAndPort): string {
+  return host.includes(":") ? `[${host}]:${port}` : `${host}:${port}`;
+}

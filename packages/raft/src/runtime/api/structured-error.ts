@@ -1,0 +1,62 @@
+/**
+ * Errors that code can examine without reading their messages. Messages are for people and may be reworded at any time, and each
+ * entry point has its own names for the options, such as `electionTimeoutMs`, `--election-ms` and `--election-timeout`.
+ */
+
+/** Narrows down an error's `code`. More reasons may be added. */
+export type ErrorReason =
+  /** `value` is not valid for `option`. */
+  | "invalidValue"
+  /** `option` is required, either always or because of another option. */
+  | "missingOption"
+  /** `option` does not exist, and looks like a misspelling. */
+  | "unknownOption"
+  /** `option` cannot be combined with another option. */
+  | "conflictingOptions"
+  /** Another process uses the data directory. */
+  | "directoryLocked"
+  /** The data directory belongs to another cluster, whose ID is in `value`. */
+  | "otherCluster";
+
+/** What an error is about. */
+export interface ErrorSubject {
+  readonly reason?: ErrorReason | undefined;
+  readonly option?: string | undefined;
+  readonly value?: unknown;
+}
+
+/** Returns the name by which the user knows an option. */
+export type OptionNamer = (option: string) => string;
+/** A message that mentions options. It must pass the name of each one through `name`. */
+export type Wording = (name: OptionNamer) => string;
+
+/** Words a message with the given option names, or by default with the options' own. */
+export function worded(message: string | Wording, name: OptionNamer = (option) => option): string {
+  return typeof message === "string" ? message : message(name);
+}
+
+/** The base class of Quorate's errors. Each of its properties is present only if it applies. */
+export class StructuredError extends Error {
+  declare readonly reason?: ErrorReason;
+  /** The option or argument at fault, such as "electionTimeoutMs" or "peerTls.certFile". */
+  declare readonly option?: string;
+  /** The offending value. It is absent if it may contain a secret. */
+  declare readonly value?: unknown;
+  readonly #wording: Wording | null;
+
+  constructor(
+    message: string | Wording = "",
+    { reason, option, value, cause }: ErrorSubject & { readonly cause?: unknown } = {},
+  ) {
+    super(worded(message), cause === undefined ? undefined : { cause });
+    this.#wording = typeof message === "string" ? null : message;
+    if (reason !== undefined) this.reason = reason;
+    if (option !== undefined) this.option = option;
+    if (value !== undefined) this.value = value;
+  }
+
+  /** Returns the message with other names for the options, such as the flags of your own command line. */
+  messageWith(name: OptionNamer): string {
+    return worded(this.#wording ?? this.message, name);
+  }
+}
