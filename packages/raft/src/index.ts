@@ -66,6 +66,7 @@ export {
   type CreateGroupOptions,
   type Discover,
   type DiscoveryOptions,
+  type Divergence,
   type DurableStorage,
   type ErrorReason,
   type Founder,
@@ -106,6 +107,7 @@ export {
   type StateMachine,
   StructuredError,
   type TlsPolicy,
+  withChecksums,
 } from "./runtime/index.js";
 
 /** Hooks for tests and tools. Applications do not need them. */

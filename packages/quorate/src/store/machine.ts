@@ -6,7 +6,7 @@
  * Reads do not go through the log: they use the current state, and the caller must ensure that it is recent enough. A
  * linearizable read first waits until the machine has applied everything that was committed when the read was requested.
  */
-import type { CommittedEntry, StateMachine } from "@quorate/raft/runtime";
+import { type CommittedEntry, type StateMachine, withChecksums } from "@quorate/raft/runtime";
 import { COMPACTED, FUTURE_REVISION, malformed, RESPONSE_TOO_LARGE, type StoreFault } from "../protocol/faults.js";
 import {
   checkDeleteRangeRequest,
@@ -225,33 +225,32 @@ export class KvMachine implements StateMachine {
     this.used = true;
     this.checkMemory();
     const results: Uint8Array[] = [];
+    const revisions: number[] = [];
     let bytes = 0;
     for (const { data: logged, index } of entries) {
       const data = this.cluster.auth.isAvailable ? admitCommand(this.cluster.auth, logged) : logged;
       if (!(data instanceof Uint8Array)) {
         results.push("code" in data ? encodeFault(data) : this.applyPut(data));
-        continue;
-      }
-      if (requiredVersion(data) > this.cluster.raisedVersion) {
+      } else if (requiredVersion(data) > this.cluster.raisedVersion) {
         // Every member rejects it, including older builds, to which the command really is unknown.
         results.push(unknownCommand(data));
-        continue;
-      }
-      if (!LONG_COMMANDS.has(data[0])) {
+      } else if (!LONG_COMMANDS.has(data[0])) {
         results.push(this.applyCommand(data, index));
-        continue;
+      } else {
+        if (bytes > STEP_TXN_BYTES) {
+          yield;
+          bytes = 0;
+        }
+        bytes += data.length;
+        results.push(yield* this.applyingCommand(data));
       }
-      if (bytes > STEP_TXN_BYTES) {
-        yield;
-        bytes = 0;
-      }
-      bytes += data.length;
-      results.push(yield* this.applyingCommand(data));
+      revisions.push(this.store.currentRevision);
     }
     yield* this.store.tidying.keepingUp();
     this.onAuthState?.(this.cluster.auth);
     this.observer?.changed(this.store);
-    return results;
+    // Results may differ between builds, for example in the wording of an error, but revisions must not.
+    return withChecksums(results, revisions);
   }
 
   snapshot(): Iterable<Uint8Array> {

@@ -43,6 +43,7 @@ const STATUS: NodeStatus = {
   recovering: null,
   warnings: [],
   obstacles: [],
+  divergences: [],
   peers: [{ name: "b", address: "127.0.0.1:22380", connected: true, matchIndex: null, nextIndex: null, state: null }],
   members: [],
   configuration: { index: 0, committed: true, joint: false, staged: null },

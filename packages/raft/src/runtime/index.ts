@@ -7,6 +7,7 @@ import { createNodeApi } from "./api/node-api.js";
 import { createHostApi } from "./api/raft-host.js";
 
 export * from "./api/address.js";
+export { withChecksums } from "./api/checksums.js";
 export * from "./api/errors.js";
 export type { MachineStatus } from "./api/executor.js";
 export { checkOptionNames, conflictingOptions, invalid, invalidOption, invalidValue, shown } from "./api/given-options.js";

@@ -162,6 +162,8 @@ export class RaftRules {
         );
       case "appliedDiffers":
         return this.#complain(`${name} finds that ${event.name} applied something else from ${event.first} to ${event.last}`);
+      case "diverged":
+        return this.#complain(`${name} finds that the results at ${event.index} differ between ${event.sides.join(" and ")}`);
       case "invariantViolated":
         return this.#complain(`${name} found a broken invariant (${event.invariant}): ${event.detail}`);
       default:

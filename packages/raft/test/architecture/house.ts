@@ -39,7 +39,7 @@ export interface Rule {
 }
 
 /** Functions of the library that a folder may import even if it is otherwise limited to types. */
-export const PURE_FUNCTIONS: ReadonlySet<string> = new Set(["crc32c", "decodeUtf8", "encodeUtf8Lossy"]);
+export const PURE_FUNCTIONS: ReadonlySet<string> = new Set(["crc32c", "decodeUtf8", "encodeUtf8Lossy", "withChecksums"]);
 
 export const RULES: Readonly<Record<Folder, Rule>> = {
   "raft/core": { imports: [] },

@@ -39,7 +39,7 @@ export class Tally implements StateMachine {
 export interface VirtualNode {
   readonly name: string;
   readonly address: string;
-  readonly virtualDisk: VirtualDisk;
+  virtualDisk: VirtualDisk;
   host: NodeHost<Tally>;
   clock: VirtualClock;
   events: NodeEvent[];
@@ -63,15 +63,15 @@ export class VirtualNodes {
     this.#options = options;
     this.#each = each;
     this.nodes = names.map((name) => {
-      const virtualDisk = new VirtualDisk({
-        scheduler: this.scheduler,
-        random: new SeededRandom(1, name.charCodeAt(0)),
-        location: `/${name}`,
-        syncMicros: 500,
-      });
+      const virtualDisk = this.emptyDisk(name);
       return { name, address: `${name}:7000`, virtualDisk, events: [], boots: 0 } as unknown as VirtualNode;
     });
     for (const node of this.nodes) this.start(node.name);
+  }
+
+  emptyDisk(name: string): VirtualDisk {
+    const random = new SeededRandom(1, name.charCodeAt(0));
+    return new VirtualDisk({ scheduler: this.scheduler, random, location: `/${name}`, syncMicros: 500 });
   }
 
   node(name: string): VirtualNode {

@@ -288,6 +288,14 @@ export interface NodeReadiness {
   readonly reason: string | null;
 }
 
+/** A command that had different effects on different members. See docs/guides/divergence.md. */
+export interface Divergence {
+  /** The command's log index. The states may have differed earlier without affecting a command. */
+  readonly index: Index;
+  /** The names of the members that agree with each other, largest side first. Members that have not been compared are omitted. */
+  readonly sides: readonly (readonly string[])[];
+}
+
 /** A node's current view of itself and its cluster. */
 export interface NodeStatus {
   readonly id: string;
@@ -342,8 +350,8 @@ export interface NodeStatus {
    */
   readonly recovering: string | null;
   /**
-   * Messages for the operator: all `obstacles`, and any problems found at startup, such as a discarded torn write or a damaged
-   * snapshot.
+   * Messages for the operator: all `obstacles` and `divergences`, and any problems found at startup, such as a discarded torn
+   * write or a damaged snapshot.
    */
   readonly warnings: readonly string[];
   /**
@@ -351,6 +359,8 @@ export interface NodeStatus {
    * a leader, oldest first.
    */
   readonly obstacles: readonly string[];
+  /** Where the members' state machines have diverged, according to the leader. At most eight, and empty once they are repaired. */
+  readonly divergences: readonly Divergence[];
   /** Write-ahead log activity since this node started. */
   readonly log: { readonly syncs: number; readonly batches: number; readonly entries: number; readonly bytes: number };
   /** The total size of the commands held in memory. See docs/reference/limits.md for its bounds. */
@@ -372,6 +382,9 @@ export type NodeEvent =
    * `last`. The event does not say which of the two nodes is wrong. It is emitted once per follower.
    */
   | { readonly type: "appliedDiffers"; readonly name: string; readonly first: Index; readonly last: Index }
+  /** Emitted on every member when the leader detects a divergence, and again whenever its sides change. */
+  | ({ readonly type: "diverged" } & Divergence)
+  | { readonly type: "divergenceResolved"; readonly index: Index }
   | { readonly type: "loopLate"; readonly byMs: number }
   | { readonly type: "warning"; readonly message: string }
   | { readonly type: "failed"; readonly reason: string };

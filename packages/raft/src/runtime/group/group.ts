@@ -304,6 +304,7 @@ export class Group<Machine extends StateMachine = StateMachine> {
     if (REACHES_OTHERS.has(event.type)) started?.notes.look();
     this.onEvent?.(event);
     this.events.publish(event);
+    started?.notes.divergence.happened(event);
     if (event.type === "leaderChanged") {
       started?.search.leaderChanged();
       started?.membership.leaderLost();

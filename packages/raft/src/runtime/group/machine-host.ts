@@ -55,6 +55,8 @@ export class MachineHost<Machine extends StateMachine> {
   entriesSinceSnapshot = 0;
   /** True while an on-disk state machine is receiving a snapshot. No transaction may stay open during that time. */
   isRestoring = false;
+  /** Sees the results of every batch before the callers do. */
+  onResults: ((commands: readonly CommittedEntry[], results: Results) => void) | null = null;
   #work: Work | null = null;
 
   /** `context` is needed only for an on-disk state machine. */
@@ -140,7 +142,7 @@ export class MachineHost<Machine extends StateMachine> {
     const { entries, commands } = work.batch;
     const step = guardApply("applyInSteps", entries, commands, () => work.steps.next());
     if (step.done !== true) return false;
-    const results = checkResults(step.value, entries, commands);
+    const results = this.#accept(step.value, work.batch);
     this.#work = null;
     end(work, results);
     return true;
@@ -159,13 +161,17 @@ export class MachineHost<Machine extends StateMachine> {
     return true;
   }
 
-  #applyAtOnce({ entries, commands }: Batch): Results {
+  #applyAtOnce(batch: Batch): Results {
+    const { entries, commands } = batch;
     if (commands.length === 0) return [];
-    return checkResults(
-      guardApply("apply", entries, commands, () => this.#machine.apply(commands)),
-      entries,
-      commands,
-    );
+    const returned = guardApply("apply", entries, commands, () => this.#machine.apply(commands));
+    return this.#accept(returned, batch);
+  }
+
+  #accept(returned: unknown, { entries, commands }: Batch): Results {
+    const results = checkResults(returned, entries, commands);
+    this.onResults?.(commands, results);
+    return results;
   }
 
   #sort(entries: readonly Entry[]): Batch {

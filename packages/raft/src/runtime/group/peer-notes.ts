@@ -1,16 +1,18 @@
 /**
  * The notes that a group exchanges with peers in addition to Raft messages: its log position, moved and removed members, and
- * checksums of applied entries. This file also decides which peers the group connects to.
+ * checksums of applied entries and their results. This file also decides which peers the group connects to.
  */
 import { isPlaceholder, type MemberRecord } from "../../core/membership/configuration.js";
 import { isLearner, isVoter } from "../../core/membership/quorum.js";
+import type { Message } from "../../core/message.js";
 import type { Entry, Index, MemberId } from "../../core/types.js";
 import type { StateMachine } from "../api/state-machine.js";
 import { memberOf } from "../member-id.js";
 import type { PeerHello } from "../ports.js";
-import { encodeNote, type GroupPayload, type PeerLog } from "../wire/payload.js";
+import { encodeNote, type GroupPayload, MACHINE_NOTES_SINCE, type PeerLog } from "../wire/payload.js";
 import { type AppliedBlock, AppliedChecksums, BLOCK_ENTRIES, REMEMBERED_BLOCKS } from "./applied-checksums.js";
 import type { CodeVersions } from "./code-versions.js";
+import { DivergenceDetection, type DivergenceNote } from "./divergence.js";
 import type { Group } from "./group.js";
 import type { MovedMembers } from "./moved-members.js";
 import type { StartedGroup } from "./start-group.js";
@@ -23,6 +25,7 @@ interface PeerNotesParts extends Pick<StartedGroup<StateMachine>, "raft" | "driv
 
 export class PeerNotes {
   readonly #parts: PeerNotesParts;
+  readonly divergence: DivergenceDetection;
   readonly #checksums = new AppliedChecksums();
   /** Followers whose divergence has already been reported. */
   readonly #differing = new Set<string>();
@@ -33,6 +36,19 @@ export class PeerNotes {
 
   constructor(parts: PeerNotesParts) {
     this.#parts = parts;
+    this.divergence = new DivergenceDetection({
+      raft: parts.raft,
+      send: (to, note) => this.#sendMachineNote(to, note),
+      publish: (event) => parts.group.publish(event),
+    });
+  }
+
+  /** Returns false if the note was not sent, for example because the member runs an earlier release. */
+  #sendMachineNote(to: MemberId, note: DivergenceNote): boolean {
+    const { hostProcess, number } = this.#parts.group;
+    const { peers } = hostProcess;
+    const way = peers.wayTo(to, "main");
+    return way !== null && peers.speaks(way, MACHINE_NOTES_SINCE) && peers.send(way, encodeNote(number, note));
   }
 
   /** Tells the process which peers this group needs, and their addresses. */
@@ -64,6 +80,7 @@ export class PeerNotes {
     driver.connected(member);
     this.#leadFirst();
     moved.opened(name, member);
+    this.divergence.connected(member);
     membership.consider();
   }
 
@@ -115,6 +132,10 @@ export class PeerNotes {
         this.#parts.versions?.heard(from, hello.boot, payload.code);
         driver.schedule();
         break;
+      case "results":
+      case "mismatches":
+        this.divergence.received(from, payload);
+        break;
       case "noSuchGroup":
         driver.disconnected(from);
         break;
@@ -149,9 +170,12 @@ export class PeerNotes {
   }
 
   /** Sends any pending checksums ahead of a message to this member. */
-  tellApplied(to: MemberId): void {
+  tellApplied(to: MemberId, message: Message): void {
     const { group, raft } = this.#parts;
-    if (this.#untold.length === 0 || to !== raft.leaderId) return;
+    if (to !== raft.leaderId) return;
+    // On a quiet cluster, a block may never fill up.
+    this.divergence.sendChecksums(to, message.type === "HeartbeatResponse");
+    if (this.#untold.length === 0) return;
     const { peers } = group.hostProcess;
     const way = peers.wayTo(to, "main");
     for (const block of this.#untold)

@@ -107,7 +107,7 @@ export function startGroup<Machine extends StateMachine>(
     publish: (event) => group.publish(event),
     fail: (reason, cause) => group.fail(reason, cause),
     send: (to, message) => {
-      notes.tellApplied(to);
+      notes.tellApplied(to, message);
       versions?.tell(to);
       return sender.send(to, message);
     },
@@ -134,6 +134,7 @@ export function startGroup<Machine extends StateMachine>(
   const removal = new RemovalDetection(group, raft, storage);
   const search = new LeaderSearch(group, raft);
   const notes = new PeerNotes({ group, raft, driver, membership, moved, removal, search, versions });
+  host.onResults = (commands, results) => notes.divergence.applied(commands, results);
   // The commit index on disk lags behind the acknowledged writes. A sole voter is about to commit its whole log; any other member
   // has to learn the rest from a leader, and must keep serving stale reads without one.
   const replayIndex = canLeadAlone(raft) ? raft.lastLogIndex : raft.commitIndex;

@@ -9,6 +9,7 @@ import { unreachableIn } from "../api/reachable-address.js";
 import { hexadecimal } from "../cluster-id.js";
 import { GROUP } from "../log/group-log.js";
 import { incarnationText, memberName } from "../member-id.js";
+import { describeDivergence } from "./divergence.js";
 import type { Group } from "./group.js";
 import { SessionTable } from "./sessions/table.js";
 
@@ -23,6 +24,7 @@ export function statusOf(group: Group): NodeStatus {
   const { executor } = group;
   const leader = group.running?.execution?.leader;
   const machineWarnings = [...(executor?.warnings() ?? []), ...(leader?.warnings() ?? [])];
+  const divergences = group.running?.notes.divergence.divergences ?? [];
   return {
     id: options.id,
     incarnation: incarnationText(storage?.incarnation ?? 0n),
@@ -52,8 +54,15 @@ export function statusOf(group: Group): NodeStatus {
     members,
     configuration: configurationStatusOf(raft),
     recovering: raft === null ? null : recoveringIn(raft),
-    warnings: [...(storage?.warnings ?? []), ...(wrong === null ? [] : [wrong]), ...machineWarnings, ...obstacles],
+    warnings: [
+      ...(storage?.warnings ?? []),
+      ...(wrong === null ? [] : [wrong]),
+      ...divergences.map(describeDivergence),
+      ...machineWarnings,
+      ...obstacles,
+    ],
     obstacles,
+    divergences,
     logBytesInMemory: raft?.logBytes ?? 0,
     log: storage?.counters() ?? { syncs: 0, batches: 0, entries: 0, bytes: 0 },
   };

@@ -67,7 +67,7 @@ export function checksumOfReceived(payload: Uint8Array): number | null {
 }
 
 /** Attaches the cached checksums to the entries of a received message. */
-export function withChecksums(payload: Uint8Array, entries: readonly Entry[]): void {
+export function cacheChecksums(payload: Uint8Array, entries: readonly Entry[]): void {
   const checksums = received.get(payload);
   if (checksums === undefined) return;
   let place = 0;

@@ -6,14 +6,17 @@
  * Layout: kind u8, group u32, and then the fields of that kind.
  */
 import { ByteReader, ByteWriter, decoding } from "../../core/bytes.js";
+import { MAX_MEMBERS } from "../../core/membership/configuration-codec.js";
 import type { Message } from "../../core/message.js";
 import type { Index, Term } from "../../core/types.js";
 import type { CodeVersion } from "../api/executor.js";
 import type { AppliedBlock } from "../group/applied-checksums.js";
+import type { DivergenceNote, Mismatch } from "../group/divergence.js";
 import type { Moved } from "../group/moved-members.js";
+import type { ResultRun } from "../group/result-checksums.js";
 import type { FoundingNotice } from "../process/founding.js";
-import { withChecksums } from "./append-checksums.js";
-import { constant, type Field, flag, struct, text, u8, u32, u64 } from "./fields.js";
+import { cacheChecksums } from "./append-checksums.js";
+import { constant, type Field, flag, i32, listOf, struct, text, u8, u32, u64 } from "./fields.js";
 import { founders } from "./handshake.js";
 import { MAX_MEMBER_ID_BYTES, readMessage } from "./messages.js";
 
@@ -43,7 +46,8 @@ type GroupNote =
   /** The sender's process does not host this group, or no longer does. */
   | { readonly kind: "noSuchGroup" }
   /** Announces that a member's address differs from the one in the log. */
-  | { readonly kind: "moved"; readonly moved: Moved };
+  | { readonly kind: "moved"; readonly moved: Moved }
+  | DivergenceNote;
 
 /** Notes between processes, which apply to all their groups. They are sent as group 0. */
 type ProcessNote =
@@ -63,7 +67,29 @@ export const MOVED_SINCE = 7;
 /** The first protocol version with the notes about state machines, which are not sent to older peers either. */
 export const MACHINE_NOTES_SINCE = 9;
 
+/** A leader ignores further mismatches. It records only the first one between two members, so few clusters can reach this limit. */
+export const MAX_MISMATCHES = 8;
+/** A run of checksums never spans two blocks of entries. */
+const MAX_RUN_CHECKSUMS = 256;
+
 const address = text(256);
+
+const checksums: Field<Int32Array> = {
+  write(writer, values) {
+    writer.u32(values.length);
+    for (const value of values) i32.write(writer, value);
+  },
+  read(reader) {
+    const values = new Int32Array(reader.count(4, MAX_RUN_CHECKSUMS));
+    for (let place = 0; place < values.length; place += 1) values[place] = i32.read(reader);
+    return values;
+  },
+};
+
+const mismatch = struct<Mismatch>({
+  index: u64,
+  reports: listOf(struct({ member: text(MAX_MEMBER_ID_BYTES), checksum: i32 }), MAX_MEMBERS, "members"),
+});
 
 /** Ordered by kind number. Numbers are never reassigned, and lower ones belong to the core's messages. */
 const NOTES: { readonly [Kind in Note["kind"]]: Field<Extract<Note, { readonly kind: Kind }>> } = {
@@ -79,6 +105,8 @@ const NOTES: { readonly [Kind in Note["kind"]]: Field<Extract<Note, { readonly k
   noSuchGroup: struct({ kind: constant("noSuchGroup") }),
   moved: struct({ kind: constant("moved"), moved: struct<Moved>({ id: text(MAX_MEMBER_ID_BYTES), address }) }),
   codeVersion: struct({ kind: constant("codeVersion"), code: struct<CodeVersion>({ version: u32, allowed: u32 }) }),
+  results: struct({ kind: constant("results"), run: struct<ResultRun>({ first: u64, checksums }) }),
+  mismatches: struct({ kind: constant("mismatches"), term: u64, mismatches: listOf(mismatch, MAX_MISMATCHES, "mismatches") }),
 };
 const FIRST_NOTE = 64;
 const NOTE_KINDS = Object.keys(NOTES) as Note["kind"][];
@@ -105,7 +133,7 @@ export function decodePayload(bytes: Uint8Array): Payload {
         : { ok: true, group, ...NOTES[kind].read(reader) };
     reader.end();
     if (payload.ok && payload.kind === "message" && payload.message.type === "AppendEntries")
-      withChecksums(bytes, payload.message.entries);
+      cacheChecksums(bytes, payload.message.entries);
     return payload;
   });
   return decoded.ok ? decoded.value : { ok: false, reason: `it ${decoded.reason}` };

@@ -210,6 +210,16 @@ const NOTES: readonly (readonly [string, Uint8Array, string])[] = [
     encodeNote(2, { kind: "moved", moved: { id: member.id, address: member.address } }),
     "470200000012006423303030303030303030303030303064640d0031302e302e302e343a37343030",
   ],
+  [
+    "results",
+    encodeNote(2, { kind: "results", run: { first: 257, checksums: Int32Array.of(5, -3) } }),
+    "490200000001010000000000000200000005000000fdffffff",
+  ],
+  [
+    "mismatches",
+    encodeNote(2, { kind: "mismatches", term: 3, mismatches: [{ index: 7, reports: [{ member: "d#1", checksum: -3 }] }] }),
+    "4a020000000300000000000000010700000000000000010300642331fdffffff",
+  ],
 ];
 
 test.each(MESSAGES)("a message is written as ever, and read: %o", (message, bytes) => {
