@@ -11,6 +11,7 @@
 import { createClock, createDisk, createRandom, createTransport } from "./platform/index.js";
 import { warnOfProblems } from "./replica.js";
 import { MEMBER_ALIASES, resolveAliases } from "./runtime/api/member-options.js";
+import { logHost, logNode, writerOf } from "./platform/log/logger.js";
 import {
   createGroupHost,
   createHostApi,
@@ -82,6 +83,7 @@ export {
   type MembershipResult,
   type NewMember,
   type NodeEvent,
+  type NodeLogger,
   type NodeReadiness,
   type NodeStatus,
   type OpenSessionOptions,
@@ -142,8 +144,10 @@ export async function openRaftNode<Machine extends StateMachine>(
       own,
       () => portsOf(own, extras),
       (error, node) => {
-        if (error !== null || node === null) refused(error ?? new Error("the node could not be opened"));
-        else opened(createNodeApi(node));
+        if (error !== null || node === null) return refused(error ?? new Error("the node could not be opened"));
+        const write = writerOf(options.logger);
+        if (write !== null) logNode(node, write);
+        opened(createNodeApi(node));
       },
       extras.clusterId,
     );
@@ -162,8 +166,10 @@ export async function openRaftHost<Machine extends StateMachine>(
   return await new Promise<RaftHost<Machine>>((opened, refused) => {
     const host = createGroupHost(own, () => portsOf(own, extras));
     host.open((error) => {
-      if (error === null) opened(createHostApi(host));
-      else refused(error);
+      if (error !== null) return refused(error);
+      const write = writerOf(options.logger);
+      if (write !== null) logHost(host, write);
+      opened(createHostApi(host));
     });
   }).catch(rethrow);
 }

@@ -9,6 +9,7 @@ import {
   defaultReplicaName,
   findOwnAddress,
 } from "./platform/index.js";
+import { logNode, writerOf } from "./platform/log/logger.js";
 import { peerSecurityOf } from "./platform/tls/peer-security.js";
 import { PEER_ALIASES, resolveAliases } from "./runtime/api/member-options.js";
 import {
@@ -23,6 +24,7 @@ import {
   type ReplicaStatus,
   type StateMachine,
 } from "./runtime/index.js";
+import { exposition, type Metric } from "./runtime/prometheus.js";
 
 /** A member of a self-managing cluster. See docs/guides/discovery.md. */
 export interface Replica<Machine extends StateMachine = StateMachine> extends AsyncDisposable {
@@ -33,6 +35,8 @@ export interface Replica<Machine extends StateMachine = StateMachine> extends As
   /** Resolves with the error if the replica fails, and stays pending otherwise. Close the replica when it resolves. */
   readonly failed: Promise<Error>;
   status(): ReplicaStatus;
+  /** The metrics of the replica and, once it has started, of its node, in Prometheus's text format. */
+  metrics(): string;
   /**
    * Gives up this replica's vote, which takes at most five election timeouts, and then closes the node. Call it on SIGTERM. With
    * `leave: false`, the replica keeps its vote, which suits an immediate restart.
@@ -42,11 +46,23 @@ export interface Replica<Machine extends StateMachine = StateMachine> extends As
 
 /** Hooks of `openReplica`. */
 export interface ReplicaExtras {
-  /** Receives membership decisions, alarms, and what the replica is waiting for. By default, problems become process warnings. */
+  /**
+   * Receives membership decisions, alarms, and what the replica is waiting for. By default they go to the option `logger`. Without
+   * one, problems become process warnings.
+   */
   readonly log?: (level: "info" | "warn" | "error", message: string) => void;
   /** Wraps the node's I/O ports, for example to record metrics. */
   readonly wrapPorts?: (ports: Ports) => Ports;
 }
+
+const REPLICA_METRICS: readonly Metric<ReplicaStatus>[] = [
+  ["replica_ready", "Whether calls through the replica succeed.", ({ ready }) => ready],
+  [
+    "replica_alarms",
+    "1 for each type of active discovery alarm.",
+    ({ alarms }) => [...new Set(alarms.map(({ type }) => type))].map((type) => [{ type }, 1]),
+  ],
+];
 
 /** Throws the RaftError that `openReplica` would reject with because of its options. It opens nothing. */
 export function validateReplicaOptions(given: ReplicaOptions): void {
@@ -72,10 +88,12 @@ export function validateReplicaOptions(given: ReplicaOptions): void {
  */
 export async function openReplica<Machine extends StateMachine>(
   given: ReplicaOptions<Machine>,
-  { log = warnOfProblems, wrapPorts }: ReplicaExtras = {},
+  { log: givenLog, wrapPorts }: ReplicaExtras = {},
 ): Promise<Replica<Machine>> {
   // The transport may be created much later, so its credentials are checked now too.
   validateReplicaOptions(given);
+  const write = writerOf(given.logger);
+  const log = givenLog ?? (write === null ? warnOfProblems : (level, message) => write(level, {}, message));
   const { options } = resolveAliases<ReplicaOptions<Machine>>(given, PEER_ALIASES, (message) => log("warn", message));
   const settings = checkReplicaOptions(options, defaultReplicaName());
   for (const warning of settings.warnings) log("warn", warning);
@@ -98,6 +116,7 @@ export async function openReplica<Machine extends StateMachine>(
   let node: RaftNode<Machine> | null = null;
   const host = new ReplicaHost(settings, ports, options.stateMachine, {
     started(opened) {
+      if (write !== null) logNode(opened, write);
       node = createNodeApi(opened);
       started.resolve(node);
     },
@@ -120,6 +139,10 @@ export async function openReplica<Machine extends StateMachine>(
     ready: ready.promise,
     failed: failed.promise,
     status: () => host.status(),
+    metrics() {
+      const status = host.status();
+      return exposition(REPLICA_METRICS, [[{ member: status.name }, status]]) + (node?.metrics() ?? "");
+    },
     close,
     [Symbol.asyncDispose]: () => close(),
   };

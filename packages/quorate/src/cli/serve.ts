@@ -4,8 +4,7 @@
  */
 import { hostname } from "node:os";
 import type { NodeEvent, NodeStatus, ReplicaExtras } from "@quorate/raft";
-import { describeEvent, type EventLine, formatEventLine, roleWord } from "../server/log/event-lines.js";
-import { RepeatedWarnings } from "../server/log/repeated-warnings.js";
+import { describeEvent, type EventLine, RepeatedWarnings, roleWord } from "@quorate/raft/log";
 import { refuseEtcdDirectory } from "./etcd/etcd-directory.js";
 import { CommandFailure, type ExitCode, inOptionWords } from "./failure.js";
 import type { Report, StatusReport } from "./report.js";
@@ -262,4 +261,9 @@ export function statusReport(settings: ServeSettings, status: NodeStatus): Statu
     connectedPeers: status.peers.filter((peer) => peer.connected).length,
     peers: status.peers.length,
   };
+}
+
+/** `12:03:04.123 a warning: …` */
+function formatEventLine(name: string, line: EventLine, at: Date): string {
+  return `${at.toISOString().slice(11, 23)} ${name} ${line.level === "info" ? "" : `${line.level}: `}${line.text}`;
 }

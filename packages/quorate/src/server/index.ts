@@ -13,8 +13,6 @@ export { type EtcdExtras, PEER_AUTO_TLS_KEY } from "./etcd-extras.js";
 export { foreignOption } from "./foreign-options.js";
 export { checkGatewayOptions, type GatewayOptions } from "./gateway/options.js";
 export type { Listener } from "./listen.js";
-export { describeEvent, type EventLine } from "./log/event-lines.js";
-export { RepeatedWarnings } from "./log/repeated-warnings.js";
 export { untilReplayed } from "./member-tasks.js";
 export { allowV8Flags } from "./memory/garbage.js";
 export { availableMemory, planMemory } from "./memory/plan.js";

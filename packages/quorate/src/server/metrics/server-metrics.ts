@@ -127,7 +127,7 @@ export class ServerMetrics implements HealthTally {
     this.#facts = await factsOf(this.#backend());
     for (const { name, address } of this.#facts?.node.members ?? [])
       if (name !== this.#facts?.node.id) this.#probe.probe(name, address);
-    return [await this.#registry.metrics(), this.#latencies()].join("\n");
+    return [await this.#registry.metrics(), this.#latencies(), this.#backend()?.node.metrics() ?? ""].join("\n");
   }
 
   #registerServer(): void {

@@ -4,6 +4,7 @@
  */
 import type { Group } from "../group/group.js";
 import type { WantedChange } from "../group/membership.js";
+import { metricsOf } from "../group/metrics.js";
 import type { SettleProposal } from "../group/proposal.js";
 import { notExecuted, unknownOutcome } from "../group/proposals.js";
 import {
@@ -131,6 +132,7 @@ export function createNodeApi<Machine extends StateMachine>(node: Group<Machine>
     stepDown: () => node.stepDown(),
     backup: (takenAt = "") => backup(node, takenAt),
     status: () => node.status(),
+    metrics: () => metricsOf([node]),
     readiness,
     events: (): AsyncIterableIterator<NodeEvent> => node.events.listen(),
     close,

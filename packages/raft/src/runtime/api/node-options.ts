@@ -44,6 +44,14 @@ export interface TlsPolicy {
   readonly judge?: (chain: readonly Uint8Array[]) => string | null;
 }
 
+/** A logger such as `console`, or one from pino or winston. See docs/guides/monitoring.md. */
+export interface NodeLogger {
+  debug?(message: string): unknown;
+  info(message: string): unknown;
+  warn(message: string): unknown;
+  error(message: string): unknown;
+}
+
 /** Options for `openRaftNode`. */
 export interface RaftNodeOptions<Machine extends StateMachine = StateMachine> {
   /** The name of this node. It is either listed in `cluster`, or is the name of a member that joins later. */
@@ -85,6 +93,8 @@ export interface RaftNodeOptions<Machine extends StateMachine = StateMachine> {
    * To rotate it, pass several secrets, as a list or separated by commas. The node connects with the first and accepts all.
    */
   readonly secret?: string | readonly string[] | undefined;
+  /** Receives elections, snapshots, warnings and failures. By default, the node logs nothing. */
+  readonly logger?: NodeLogger | undefined;
 
   /** The interval between a leader's heartbeats, at most half of `electionTimeoutMs`. 5 to 60,000, default 100. */
   readonly heartbeatIntervalMs?: number;

@@ -431,6 +431,14 @@ export interface RaftNode<Machine extends StateMachine = StateMachine> extends A
   backup(takenAt?: string): AsyncIterableIterator<Uint8Array>;
   status(): NodeStatus;
   /**
+   * The node's metrics in Prometheus's text format. See docs/guides/monitoring.md.
+   *
+   * ```ts
+   * app.get("/metrics", (_request, response) => response.type("text/plain").send(node.metrics()));
+   * ```
+   */
+  metrics(): string;
+  /**
    * Whether calls through this node succeed now, for a readiness probe. An ordinary election does not change the result. The first
    * call starts a background check, and reports that the node is not ready until that check has succeeded.
    *

@@ -66,8 +66,11 @@ export interface DiscoveredCluster {
   readonly founding: Configuration | null;
 }
 
-/** The non-numeric options. The type makes an omission a compile error. */
-const OTHERS: { readonly [Name in Exclude<keyof RaftNodeOptions, keyof typeof NUMERIC_OPTIONS>]-?: true } = {
+/**
+ * The non-numeric options. The type makes an omission a compile error. `logger` is left out, because released programs may pass
+ * keys that would count as misspellings of it.
+ */
+const OTHERS: { readonly [Name in Exclude<keyof RaftNodeOptions, keyof typeof NUMERIC_OPTIONS | "logger">]-?: true } = {
   id: true,
   address: true,
   join: true,

@@ -2,6 +2,7 @@
 /** The public types of RaftHost, and its promise-based wrapper around ../process/group-host.ts. */
 
 import type { Group } from "../group/group.js";
+import { metricsOf } from "../group/metrics.js";
 import type { Ports } from "../ports.js";
 import { GroupHost, type HostedGroup } from "../process/group-host.js";
 import { checkOptionNames, invalid } from "./given-options.js";
@@ -70,6 +71,8 @@ export interface RaftHost<Machine extends StateMachine = StateMachine> extends A
    */
   readonly membership: Membership;
   status(): RaftHostStatus;
+  /** The metrics of the host and all its groups, in Prometheus's text format. */
+  metrics(): string;
   /** Streams the events of the host itself, without those of its groups. */
   events(): AsyncIterableIterator<NodeEvent>;
   /**
@@ -141,6 +144,7 @@ export function createHostApi<Machine extends StateMachine>(host: GroupHost<Mach
     },
     membership: root.membership,
     status: () => ({ host: root.status(), groups: [...host.groups].map(describe).sort((a, b) => (a.name < b.name ? -1 : 1)) }),
+    metrics: () => metricsOf([host.root, ...[...host.groups].map(({ node }) => node)]),
     events: () => root.events(),
     close,
     [Symbol.asyncDispose]: () => close(),

@@ -27,6 +27,7 @@ import { asError, runTask, type Task } from "../task.js";
 import type { GroupPayload, PeerLog } from "../wire/payload.js";
 import { handOver } from "./hand-over.js";
 import type { MembershipWork } from "./membership.js";
+import { EventCounts } from "./metrics.js";
 import { Proposals } from "./proposals.js";
 import { Readiness } from "./readiness.js";
 import { Reads } from "./reads.js";
@@ -52,6 +53,8 @@ const CONCERNS_MEMBERS: ReadonlySet<NodeEvent["type"]> = new Set([...REACHES_OTH
 export interface GroupParts<Machine extends StateMachine> {
   /** The group number. Defaults to the first group, which every process has. */
   readonly number?: number;
+  /** The name that a host's user gave the group. */
+  readonly name?: string;
   /**
    * The group's initial configuration, which must be the same on every node. Null means the cluster's initial members
    * (process/founding.ts).
@@ -65,6 +68,7 @@ export interface GroupParts<Machine extends StateMachine> {
 /** The local replica of a Raft group, with a callback interface. */
 export class Group<Machine extends StateMachine = StateMachine> {
   readonly number: number;
+  readonly name: string | null;
   readonly founding: Configuration | null;
   /** @internal */
   readonly hostProcess: HostProcess;
@@ -82,6 +86,7 @@ export class Group<Machine extends StateMachine = StateMachine> {
   readonly reads = new Reads();
   readonly transfers = new Transfers();
   readonly events = new EventStream();
+  readonly counts = new EventCounts();
   /** Callbacks that run once, when the node closes or fails. */
   readonly whenStopped = new Set<() => void>();
   /** @internal */
@@ -108,9 +113,10 @@ export class Group<Machine extends StateMachine = StateMachine> {
   onEvent: ((event: NodeEvent) => void) | null = null;
   onFailure: ((reason: string) => void) | null = null;
 
-  constructor(hostProcess: HostProcess, { number = GROUP, founding = null, newMachine, newRaft }: GroupParts<Machine>) {
+  constructor(hostProcess: HostProcess, { number = GROUP, name, founding = null, newMachine, newRaft }: GroupParts<Machine>) {
     this.hostProcess = hostProcess;
     this.number = number;
+    this.name = name ?? null;
     this.founding = founding;
     this.mayReturn = number !== GROUP || hostProcess.options.discovered !== undefined;
     this.newMachine = () => checkEntryLimit(makeMachine(newMachine), hostProcess.options.maxEntryBytes);
@@ -302,6 +308,7 @@ export class Group<Machine extends StateMachine = StateMachine> {
     if (event.type === "recoveryWaits") this.#tellRecovery();
     if (event.type === "configurationCommitted") started?.notes.tellStrangers();
     if (REACHES_OTHERS.has(event.type)) started?.notes.look();
+    this.counts.add(event);
     this.onEvent?.(event);
     this.events.publish(event);
     started?.notes.divergence.happened(event);

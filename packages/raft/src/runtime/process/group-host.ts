@@ -106,7 +106,7 @@ export class GroupHost<Machine extends StateMachine> {
   #host(record: GroupRecord): HostedGroup<Machine> {
     const { group: number, name, founding } = record;
     const newMachine = (): Machine => this.#options.newMachine(name, number);
-    const node = new Group<Machine>(this.#process, { number, founding, newMachine });
+    const node = new Group<Machine>(this.#process, { number, name, founding, newMachine });
     node.onEvent = (event) => this.onGroupEvent?.(record, event);
     node.onFailure = (reason) => this.root.warning(`group "${name}" has stopped here: ${reason}`);
     const hosted: HostedGroup<Machine> = { record, node, state: "opening", refusal: null };

@@ -10,6 +10,7 @@ interface Held<Line> {
   count: number;
 }
 
+/** Passes lines on to `tell`, and combines repeated warnings. */
 export class RepeatedWarnings<Line extends EventLine = EventLine> {
   readonly #tell: (line: Line) => void;
   readonly #held = new Map<string, Held<Line>>();
@@ -28,7 +29,7 @@ export class RepeatedWarnings<Line extends EventLine = EventLine> {
     const held = this.#held.get(kind);
     if (held === undefined) {
       this.#tell(line);
-      const timer = setInterval(() => this.#tellHeld(kind), EVERY_MS);
+      const timer = setInterval(() => this.#tellHeld(kind), EVERY_MS).unref();
       this.#held.set(kind, { timer, line: null, count: 0 });
       return;
     }

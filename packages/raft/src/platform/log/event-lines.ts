@@ -1,6 +1,8 @@
 /** Formats a node's events as log lines. Most events are meant for programs and are not logged. */
-import type { NodeEvent } from "@quorate/raft";
+import { describeDivergence } from "../../runtime/group/divergence.js";
+import { memberName, type NodeEvent } from "../../runtime/index.js";
 
+/** A log line, without the time and the member's name. */
 export interface EventLine {
   readonly level: "info" | "warning" | "error";
   readonly text: string;
@@ -8,14 +10,9 @@ export interface EventLine {
   readonly weight?: number;
 }
 
-/** A member's id is its name, `#`, and its incarnation. */
-export function nameOfMember(id: string): string {
-  const hash = id.lastIndexOf("#");
-  return hash === -1 ? id : id.slice(0, hash);
-}
-
 const ROLE_WORDS = { follower: "follower", preCandidate: "pre-candidate", candidate: "candidate", leader: "leader" } as const;
 
+/** A role as it is written in log lines. */
 export function roleWord(role: keyof typeof ROLE_WORDS): string {
   return ROLE_WORDS[role];
 }
@@ -29,16 +26,16 @@ export function describeEvent(event: NodeEvent): EventLine | null {
       return info(
         event.leader === null
           ? `knows no leader in term ${event.term}`
-          : `leader is ${nameOfMember(event.leader)}, term ${event.term}`,
+          : `leader is ${memberName(event.leader)}, term ${event.term}`,
       );
     case "founded":
-      return info(`the cluster is founded: ${event.voters.map(nameOfMember).join(", ")}`);
+      return info(`the cluster is founded: ${event.voters.join(", ")}`);
     case "snapshotTaken":
       return info(`took a snapshot up to index ${event.lastIncludedIndex} (${event.bytes} bytes)`);
     case "snapshotRestored":
       return info(`restored a snapshot up to index ${event.lastIncludedIndex}`);
     case "snapshotSending":
-      return info(`sends ${nameOfMember(event.peer)} a snapshot up to index ${event.lastIncludedIndex}`);
+      return info(`sends ${memberName(event.peer)} a snapshot up to index ${event.lastIncludedIndex}`);
     case "peerConnected":
       return info(`connected to ${event.name}`);
     case "peerDisconnected":
@@ -47,7 +44,7 @@ export function describeEvent(event: NodeEvent): EventLine | null {
       return warning(`no longer hears from a majority: steps down in term ${event.term}`);
     case "durableRegressed":
       return warning(
-        `${nameOfMember(event.peer)} came back with an older copy of its disk (its log ends at ${event.durableIndex}, and it had confirmed other entries up to ${event.matchIndex}): it is sent the rest`,
+        `${memberName(event.peer)} came back with an older copy of its disk (its log ends at ${event.durableIndex}, and it had confirmed other entries up to ${event.matchIndex}): it is sent the rest`,
       );
     case "diskWentBack":
       return warning(
@@ -55,7 +52,7 @@ export function describeEvent(event: NodeEvent): EventLine | null {
       );
     case "followerRecovering":
       return warning(
-        `${nameOfMember(event.peer)} has lost part of its log (its log ends at ${event.durableIndex}, and it had confirmed other entries up to ${event.matchIndex}): it is being repaired`,
+        `${memberName(event.peer)} has lost part of its log (its log ends at ${event.durableIndex}, and it had confirmed other entries up to ${event.matchIndex}): it is being repaired`,
       );
     case "recovered":
       return info(`its log is complete again, up to index ${event.lastIndex}`);
@@ -63,6 +60,10 @@ export function describeEvent(event: NodeEvent): EventLine | null {
       return warning(
         `${event.name} has applied something else than this node, from index ${event.first} to ${event.last}: one of the two is wrong; compare their data before you trust either`,
       );
+    case "diverged":
+      return warning(describeDivergence(event));
+    case "divergenceResolved":
+      return info(`the members agree again on the command at index ${event.index}`);
     case "loopLate":
       return {
         ...warning(`was delayed by ${Math.round(event.byMs)} ms: the machine is overloaded, or the process was paused`),
@@ -89,9 +90,4 @@ function info(text: string): EventLine {
 
 function warning(text: string): EventLine {
   return { level: "warning", text };
-}
-
-/** `12:03:04.123 a warning: …` */
-export function formatEventLine(name: string, line: EventLine, at: Date): string {
-  return `${at.toISOString().slice(11, 23)} ${name} ${line.level === "info" ? "" : `${line.level}: `}${line.text}`;
 }

@@ -1,7 +1,7 @@
 /** Warnings that come several times a second are told now and then, and none is lost without a trace. */
 import { afterEach, beforeEach, expect, it, vi } from "vitest";
-import type { EventLine } from "../../src/server/log/event-lines.js";
-import { RepeatedWarnings } from "../../src/server/log/repeated-warnings.js";
+import type { EventLine } from "../../src/platform/log/event-lines.js";
+import { RepeatedWarnings } from "../../src/platform/log/repeated-warnings.js";
 
 beforeEach(() => void vi.useFakeTimers());
 afterEach(() => void vi.useRealTimers());

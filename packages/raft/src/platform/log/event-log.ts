@@ -1,0 +1,63 @@
+/** Decides which of a member's events are logged, and at which level. */
+import type { NodeEvent, NodeStatus } from "../../runtime/index.js";
+import { describeEvent, type EventLine } from "./event-lines.js";
+import { RepeatedWarnings } from "./repeated-warnings.js";
+
+/** Writes one line. It must not throw. */
+export type WriteLog = (level: "debug" | "info" | "warn" | "error", fields: object, message: string) => void;
+
+/** Details of elections and membership changes. Events that occur for every write are never logged. */
+const DEBUG_EVENTS: ReadonlySet<NodeEvent["type"]> = new Set([
+  "termChanged",
+  "electionTimeout",
+  "voteCast",
+  "voteRefused",
+  "voteReceived",
+  "transferStarted",
+  "transferEnded",
+  "configurationChanged",
+  "configurationCommitted",
+  "logCompacted",
+]);
+
+interface Subject {
+  readonly event: NodeEvent;
+  readonly group?: string;
+}
+
+/** Logs the events of one member, and of the groups that it hosts. */
+export class EventLog {
+  readonly #write: WriteLog;
+  readonly #member: string;
+  readonly #lines = new RepeatedWarnings<EventLine & { readonly subject: Subject }>(({ level, text, subject }) =>
+    this.#line(level === "warning" ? "warn" : level, subject, text),
+  );
+
+  /** Starts with the member's role, and the warnings from before it was open. */
+  constructor(write: WriteLog, { id: member, role, currentTerm: term, warnings }: NodeStatus) {
+    this.#write = write;
+    this.#member = member;
+    write("info", { member, role, term }, `member ${member}: started as ${role}, term ${term}`);
+    for (const message of warnings) this.log({ type: "warning", message });
+  }
+
+  log(event: NodeEvent, group?: string): void {
+    const line = describeEvent(event);
+    if (line === null && !DEBUG_EVENTS.has(event.type)) return;
+    const subject = group === undefined ? { event } : { group, event };
+    if (line === null) this.#line("debug", subject, event.type);
+    // A host can have thousands of groups, each of which sees every connection and has its own elections.
+    else if (line.level === "info" && group !== undefined) this.#line("debug", subject, line.text);
+    else this.#lines.say({ ...line, subject });
+  }
+
+  /** Writes the warnings that are still held back. */
+  close(): void {
+    this.#lines.close();
+  }
+
+  #line(level: Parameters<WriteLog>[0], subject: Subject, text: string): void {
+    const group = subject.group === undefined ? "" : `, group ${subject.group}`;
+    this.#write(level, { member: this.#member, ...subject }, `member ${this.#member}${group}: ${text}`);
+  }
+}

@@ -1,0 +1,61 @@
+/** Connects a node to the application's logger. */
+import { shown } from "../../runtime/api/given-options.js";
+import type { Group, GroupHost, NodeLogger, StateMachine } from "../../runtime/index.js";
+import { EventLog, type WriteLog } from "./event-log.js";
+
+const REQUIRED_METHODS = ["info", "warn", "error"] as const;
+
+/** Reads the option `logger`. Returns null if there is none. */
+export function writerOf(logger: NodeLogger | undefined): WriteLog | null {
+  if (logger === undefined || logger === null) return null;
+  // Earlier releases ignored this key, so a program may pass something else under it.
+  if (REQUIRED_METHODS.some((level) => typeof logger[level] !== "function")) {
+    warn(`logger is ${shown(logger)}, and is ignored: pass an object with the methods ${REQUIRED_METHODS.join(", ")}`);
+    return null;
+  }
+  const argumentsOf = conventionOf(logger);
+  let hasFailed = false;
+  const failed = (error: unknown): void => {
+    if (!hasFailed)
+      warn(`the logger failed, so log lines may be missing: ${error instanceof Error ? error.message : shown(error)}`);
+    hasFailed = true;
+  };
+  return (level, fields, message) => {
+    try {
+      const method: unknown = Reflect.get(logger, level);
+      const returned: unknown = typeof method === "function" && Reflect.apply(method, logger, argumentsOf(fields, message));
+      if (returned instanceof Promise) returned.catch(failed);
+    } catch (error) {
+      failed(error);
+    }
+  };
+}
+
+/**
+ * Every logger accepts a message alone. Those with `child` also take fields: winston, which has `log` too, after the message, and
+ * pino and bunyan before it.
+ */
+function conventionOf(logger: NodeLogger): (fields: object, message: string) => readonly unknown[] {
+  if (!("child" in logger)) return (_fields, message) => [message];
+  return "log" in logger ? (fields, message) => [message, fields] : (fields, message) => [fields, message];
+}
+
+function warn(message: string): void {
+  process.emitWarning(message, "QuorateWarning");
+}
+
+/** Logs the events of an open node until it stops. */
+export function logNode(node: Group, write: WriteLog): EventLog {
+  const log = new EventLog(write, node.status());
+  node.onEvent = (event) => log.log(event);
+  node.whenStopped.add(() => log.close());
+  return log;
+}
+
+/** Logs the events of an open host and of its groups. */
+export function logHost(host: GroupHost<StateMachine>, write: WriteLog): void {
+  const log = logNode(host.root, write);
+  for (const { record, node } of host.groups)
+    for (const message of node.status().warnings) log.log({ type: "warning", message }, record.name);
+  host.onGroupEvent = ({ name }, event) => log.log(event, name);
+}

@@ -1,0 +1,73 @@
+/** A node's Prometheus metrics, which docs/guides/monitoring.md lists. They are computed on request, from its status. */
+import type { NodeEvent, NodeStatus, PeerStatus } from "../api/node.js";
+import { exposition, type Labels, type Metric } from "../prometheus.js";
+import type { Group } from "./group.js";
+
+/** Counts the events that the status does not reflect. */
+export class EventCounts {
+  leaderChanges = 0;
+  snapshotsTaken = 0;
+  snapshotsInstalled = 0;
+
+  add(event: NodeEvent): void {
+    if (event.type === "leaderChanged" && event.leader !== null) this.leaderChanges += 1;
+    else if (event.type === "snapshotTaken") this.snapshotsTaken += 1;
+    else if (event.type === "snapshotRestored") this.snapshotsInstalled += 1;
+  }
+}
+
+const ROLES = ["follower", "preCandidate", "candidate", "leader"] as const;
+
+const METRICS: readonly Metric<NodeStatus & { readonly counts: EventCounts }>[] = [
+  ["up", "Whether the node is a running member.", ({ state }) => state === "running"],
+  ["role", "1 for the node's current role.", (node) => ROLES.map((role) => [{ role }, role === node.role])],
+  ["has_leader", "Whether the node knows a leader.", ({ leader }) => leader !== null],
+  ["term", "The current term.", ({ currentTerm }) => currentTerm],
+  ["leader_changes_total", "New leaders that the node has seen.", ({ counts }) => counts.leaderChanges],
+  ["commit_index", "The highest index that is known to be committed.", ({ commitIndex }) => commitIndex],
+  ["applied_index", "The highest index that has been applied.", ({ lastApplied }) => lastApplied],
+  ["last_log_index", "The index of the last log entry.", ({ lastLogIndex }) => lastLogIndex],
+  ["durable_index", "The highest index that is synced to disk.", ({ durableIndex }) => durableIndex],
+  ["snapshot_index", "The last index that the newest snapshot covers.", ({ snapshotIndex }) => snapshotIndex],
+  ["pending_proposals", "Proposals that are waiting on this node.", ({ pendingProposals }) => pendingProposals],
+  ["pending_reads", "Reads that are waiting on this node.", ({ pendingReads }) => pendingReads],
+  ["voters", "Voters in the latest configuration.", ({ voters }) => voters.length],
+  ["learners", "Learners in the latest configuration.", ({ learners }) => learners.length],
+  ["peer_connected", "Whether the node is connected to the peer.", (node) => perPeer(node, ({ connected }) => connected)],
+  ["peer_match_index", "The highest index that the peer has stored.", (node) => perPeer(node, ({ matchIndex }) => matchIndex)],
+  ["sessions", "Open sessions.", ({ sessions }) => sessions.open],
+  ["sessions_expired_total", "Sessions that expired.", ({ sessions }) => sessions.expired],
+  ["sessions_refused_total", "Sessions that were rejected because of maxSessions.", ({ sessions }) => sessions.refused],
+  ["session_retries_total", "Retries that received a stored result.", ({ sessions }) => sessions.answeredAgain],
+  ["snapshots_taken_total", "Snapshots that the node has taken.", ({ counts }) => counts.snapshotsTaken],
+  ["snapshots_installed_total", "Snapshots that the node has received and installed.", ({ counts }) => counts.snapshotsInstalled],
+  ["log_syncs_total", "Syncs of the write-ahead log.", ({ log }) => log.syncs],
+  ["log_written_bytes_total", "Bytes written to the write-ahead log.", ({ log }) => log.bytes],
+  ["log_memory_bytes", "The size of the commands held in memory.", ({ logBytesInMemory }) => logBytesInMemory],
+  ["warnings", "Warnings in the node's status.", ({ warnings }) => warnings.length],
+  ["diverged", "Whether the members' state machines have diverged.", ({ divergences }) => divergences.length > 0],
+  [
+    "divergence_members",
+    "The size of each side of a divergence, by the log index at which it was found.",
+    ({ divergences }) =>
+      divergences.flatMap(({ index, sides }) =>
+        sides.map((side) => [{ index: String(index), members: side.join(",") }, side.length] as const),
+      ),
+  ],
+];
+
+/** While a member is being replaced, two peers can have the same name, but Prometheus rejects a repeated series. */
+function perPeer({ peers }: NodeStatus, read: (peer: PeerStatus) => number | boolean | null): [Labels, number | boolean][] {
+  const values = new Map(peers.toReversed().map((peer) => [peer.name || peer.address, read(peer)]));
+  return [...values].flatMap(([peer, value]) => (value === null ? [] : [[{ peer }, value]]));
+}
+
+export function metricsOf(groups: readonly Group[]): string {
+  return exposition(
+    METRICS,
+    groups.map((group) => [
+      { member: group.options.id, ...(group.name !== null && { group: group.name }) },
+      { ...group.status(), counts: group.counts },
+    ]),
+  );
+}
