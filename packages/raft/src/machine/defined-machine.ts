@@ -1,7 +1,9 @@
 /** The state machine of a definition without `version`: every member runs each command, atomically. */
+import { withChecksums } from "../runtime/api/checksums.js";
 import { EXECUTOR, type Executor } from "../runtime/api/executor.js";
 import { shown } from "../runtime/api/given-options.js";
 import type { CommittedEntry, Results, StateMachine } from "../runtime/api/state-machine.js";
+import { checksumOfChanges, FAILED, REJECTED, withResult } from "./checksum.js";
 import { classicSnapshot } from "./classic-snapshot.js";
 import type { MachineCodec } from "./codec.js";
 import { Draft } from "./draft.js";
@@ -37,6 +39,8 @@ export class Machine<State extends object> implements DefinedMachine<State> {
   protected readonly codec: MachineCodec;
   readonly #commands: ReadonlyMap<string, Handler>;
   #chunks: Uint8Array[] = [];
+  /** The checksum of the entry being applied. It stays null if no command runs here, as with replicated changes. */
+  #checksum: number | null = null;
 
   constructor(initial: Uint8Array, commands: ReadonlyMap<string, Handler>, codec: MachineCodec, isReadOnly = false) {
     this.tree = new StateTree(decode(codec, initial) as State, isReadOnly);
@@ -65,19 +69,29 @@ export class Machine<State extends object> implements DefinedMachine<State> {
   }
 
   apply(entries: readonly CommittedEntry[]): Results {
-    return entries.map((entry) => this.applyEntry(entry));
+    const checksums: (number | null)[] = [];
+    const results = entries.map((entry) => this.#applyWithChecksum(entry, checksums));
+    return withChecksums(results, checksums);
   }
 
   *applyInSteps(entries: readonly CommittedEntry[]): Generator<undefined, Results, undefined> {
     const results: (Uint8Array | undefined)[] = [];
+    const checksums: (number | null)[] = [];
     let bytes = 0;
     for (const entry of entries) {
       bytes += entry.data.length;
-      if (results.push(this.applyEntry(entry)) % ENTRIES_PER_STEP !== 0 && bytes < BYTES_PER_STEP) continue;
+      if (results.push(this.#applyWithChecksum(entry, checksums)) % ENTRIES_PER_STEP !== 0 && bytes < BYTES_PER_STEP) continue;
       bytes = 0;
       yield;
     }
-    return results;
+    return withChecksums(results, checksums);
+  }
+
+  #applyWithChecksum(entry: CommittedEntry, checksums: (number | null)[]): Uint8Array | undefined {
+    this.#checksum = null;
+    const result = this.applyEntry(entry);
+    checksums.push(this.#checksum);
+    return result;
   }
 
   snapshot(): Iterable<Uint8Array> {
@@ -109,6 +123,7 @@ export class Machine<State extends object> implements DefinedMachine<State> {
       return this.#run(handler, args);
     } catch (error) {
       if (isStackOverflow(error)) throw error;
+      this.#checksum = FAILED;
       return encodeFailure(`the command ${command.name} failed and changed nothing: ${describeThrown(error)}`);
     }
   }
@@ -119,12 +134,14 @@ export class Machine<State extends object> implements DefinedMachine<State> {
     try {
       result = handler(draft.view, ...args);
     } catch (error) {
-      if (error instanceof Rejection) return encodeRejection(this.codec, error);
-      throw error;
+      if (!(error instanceof Rejection)) throw error;
+      this.#checksum = REJECTED;
+      return encodeRejection(this.codec, error);
     }
     if (isPromise(result)) throw new InvalidValue(RETURNED_PROMISE);
     const changes = draft.changes();
     const bytes = encodeResult(this.codec, result);
+    this.#checksum = withResult(checksumOfChanges(changes), this.codec, result, bytes);
     for (const change of changes) this.tree.apply(change);
     return bytes;
   }

@@ -24,3 +24,14 @@ export function mixedBytes(seed: number, bytes: Uint8Array): number {
   for (; at < length; at += 1) hash = mixed(hash, bytes[at] as number);
   return hash;
 }
+
+export function mixedText(seed: number, text: string): number {
+  const { length } = text;
+  let hash = mixed(seed, length);
+  let at = 0;
+  for (; at + 2 <= length; at += 2) {
+    if (at === END_LENGTH) at = Math.max(at, length - END_LENGTH);
+    hash = mixed(hash, text.charCodeAt(at) | (text.charCodeAt(at + 1) << 16));
+  }
+  return at < length ? mixed(hash, text.charCodeAt(at)) : hash;
+}

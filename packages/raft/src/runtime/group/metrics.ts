@@ -45,6 +45,10 @@ const METRICS: readonly Metric<NodeStatus & { readonly counts: EventCounts }>[] 
   ["log_written_bytes_total", "Bytes written to the write-ahead log.", ({ log }) => log.bytes],
   ["log_memory_bytes", "The size of the commands held in memory.", ({ logBytesInMemory }) => logBytesInMemory],
   ["warnings", "Warnings in the node's status.", ({ warnings }) => warnings.length],
+  ["machine_version", "The version of this member's definition.", ({ machine }) => machine?.version ?? []],
+  ["machine_state_version", "The version of the replicated state.", ({ machine }) => machine?.stateVersion ?? []],
+  ["machine_timers", "Timers that have not fired.", ({ machine }) => machine?.timers ?? []],
+  ["machine_events", "Events that have not been handled.", ({ machine }) => machine?.events ?? []],
   ["diverged", "Whether the members' state machines have diverged.", ({ divergences }) => divergences.length > 0],
   [
     "divergence_members",

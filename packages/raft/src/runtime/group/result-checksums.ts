@@ -34,7 +34,7 @@ export function areComparable(one: number, other: number): boolean {
 export class ResultChecksums {
   /** Keyed by the block's first index, in increasing order. */
   readonly #blocks = new Map<Index, Int32Array>();
-  /** The index of the last command. */
+  /** The index of the last command that has a checksum. */
   last: Index = 0;
 
   /**
@@ -46,12 +46,14 @@ export class ResultChecksums {
     let block: Int32Array | null = null;
     let start = 0;
     for (let place = 0; place < commands.length; place += 1) {
+      const checksum = given === null ? ofResult(results[place]) : ofGiven(given[place]);
+      if (checksum === UNKNOWN) continue;
       const { index } = commands[place] as CommittedEntry;
       if (block === null || index >= start + BLOCK_ENTRIES) {
         start = blockStart(index);
         block = this.#blocks.get(start) ?? this.#addBlock(start, logStart);
       }
-      block[index - start] = given === null ? ofResult(results[place]) : ofGiven(given[place]);
+      block[index - start] = checksum;
       this.last = index;
     }
   }

@@ -6,8 +6,9 @@ export const MACHINE: readonly Mutant[] = [
     id: "TM01",
     title: "a command whose result cannot be encoded keeps its changes",
     file: "machine/defined-machine.ts",
-    find: "const bytes = encodeResult(this.codec, result);\n    for (const change of changes) this.tree.apply(change);",
-    replace: "for (const change of changes) this.tree.apply(change);\n    const bytes = encodeResult(this.codec, result);",
+    find: "const bytes = encodeResult(this.codec, result);",
+    replace:
+      "for (const change of changes.splice(0)) this.tree.apply(change);\n    const bytes = encodeResult(this.codec, result);",
     difficulty: "easy",
     kind: "safety",
     fromRuleAlone: false,

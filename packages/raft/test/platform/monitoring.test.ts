@@ -1,0 +1,183 @@
+/** The option `logger` and the method `metrics`, on real nodes, hosts and replicas. */
+import { mkdtempSync, readFileSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { freePorts } from "@quorate/test-support";
+import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
+import { defineMachine, type NodeLogger, openRaftHost, openRaftNode, openReplica } from "../../src/index.js";
+
+const PATIENCE = { timeout: 30_000 };
+const counter = defineMachine({ initial: { count: 0 }, commands: { add: (state) => (state.count += 1) } });
+
+let root: string;
+const opened: { close(): Promise<void> }[] = [];
+
+beforeEach(() => {
+  root = mkdtempSync(join(tmpdir(), "quorate-monitoring-"));
+});
+afterEach(async () => {
+  await Promise.all(opened.splice(0).map((each) => each.close()));
+  rmSync(root, { recursive: true });
+  vi.restoreAllMocks();
+});
+
+async function closedLater<Closable extends (typeof opened)[number]>(opening: Promise<Closable>): Promise<Closable> {
+  const closable = await opening;
+  opened.push(closable);
+  return closable;
+}
+
+async function optionsOf(...names: string[]) {
+  const ports = await freePorts(names.length);
+  const cluster = names.map((name, place) => ({ name, address: `127.0.0.1:${ports[place]}` }));
+  return (place = 0) => ({ id: names[place] ?? "", cluster, directory: join(root, String(place)), stateMachine: counter });
+}
+
+/** Records its calls. Its methods need their receiver, as those of real loggers do. */
+class Recorder {
+  readonly calls: unknown[][] = [];
+  info(...args: unknown[]): void {
+    this.calls.push(["info", ...args]);
+  }
+  warn(...args: unknown[]): void {
+    this.calls.push(["warn", ...args]);
+  }
+  error(...args: unknown[]): void {
+    this.calls.push(["error", ...args]);
+  }
+}
+
+/** Returns the series, after checking that each is unique and follows its metric's only HELP and TYPE lines. */
+function parse(text: string): Map<string, number> {
+  const series = new Map<string, number>();
+  const names = new Set<string>();
+  for (const family of text.split(/^# HELP /m).slice(1)) {
+    const [help = "", type, ...lines] = family.trimEnd().split("\n");
+    const [name = ""] = help.split(" ");
+    expect(names).not.toContain(name);
+    names.add(name);
+    expect(type).toBe(`# TYPE ${name} ${name.endsWith("_total") ? "counter" : "gauge"}`);
+    for (const line of lines) {
+      expect(line).toMatch(new RegExp(String.raw`^${name}\{(\w+="([^"\\]|\\["\\n])*",?)+\} \d+$`));
+      const key = line.slice("quorate_raft_".length, line.lastIndexOf(" "));
+      expect(series.has(key)).toBe(false);
+      series.set(key, Number(line.slice(line.lastIndexOf(" "))));
+    }
+  }
+  const guide = readFileSync(new URL("../../../../docs/guides/monitoring.md", import.meta.url), "utf8");
+  expect([...names].filter((name) => !guide.includes(`\`${name.slice("quorate_raft_".length)}\``))).toEqual([]);
+  return series;
+}
+
+describe("logger", () => {
+  const message = "member a: leader is a, term 1";
+  const fields = { member: "a", event: expect.objectContaining({ type: "leaderChanged" }) };
+
+  test.each([
+    ["console", {}, [message]],
+    ["pino", { child: vi.fn() }, [fields, message]],
+    ["winston", { child: vi.fn(), log: vi.fn() }, [message, fields]],
+  ])("one like %s is called in its own convention, and never per command", async (_name, methods, expected) => {
+    const logger = Object.assign(new Recorder(), methods);
+    const node = await closedLater(openRaftNode({ ...(await optionsOf("a"))(), logger }));
+    await counter.client(node).add();
+    expect(logger.calls).toContainEqual(["info", ...expected]);
+    const infos = (): number => logger.calls.filter(([level]) => level === "info").length;
+    const before = infos();
+    await counter.client(node).add();
+    expect(infos()).toBe(before);
+  });
+
+  const broken = (): never => {
+    throw new Error("the disk is full");
+  };
+  const rejecting = (): Promise<never> => Promise.reject(new Error("the disk is full"));
+
+  test.each<[string, NodeLogger, string]>([
+    ["throws", { debug: broken, info: broken, warn: broken, error: broken }, "the logger failed"],
+    ["rejects", { info: rejecting, warn: rejecting, error: rejecting }, "the logger failed"],
+    ["is no logger", "verbose" as unknown as NodeLogger, 'logger is "verbose", and is ignored'],
+  ])("one that %s causes one process warning, and the node keeps running", async (_what, logger, warning) => {
+    const emitWarning = vi.spyOn(process, "emitWarning").mockReturnValue();
+    const node = await closedLater(openRaftNode({ ...(await optionsOf("a"))(), logger }));
+    expect(await counter.client(node).add()).toBe(1);
+    expect(emitWarning.mock.calls).toEqual([[expect.stringContaining(warning), "QuorateWarning"]]);
+  });
+
+  test("a failure is logged as an error", async () => {
+    const logger = new Recorder();
+    const stateMachine = () => ({ apply: broken, snapshot: () => [], restore: broken });
+    const node = await closedLater(openRaftNode({ ...(await optionsOf("a"))(), stateMachine, logger }));
+    await expect(node.propose(Uint8Array.of(1))).rejects.toMatchObject({ code: "failed" });
+    expect(logger.calls).toContainEqual(["error", expect.stringMatching(/^member a: failed: .*the disk is full/)]);
+  });
+});
+
+test("a node's metrics follow its status, with escaped labels", async () => {
+  const versioned = defineMachine({ version: 1, initial: { count: 0 }, commands: { add: (state) => (state.count += 1) } });
+  const node = await closedLater(openRaftNode({ ...(await optionsOf('a"\\\n'))(), stateMachine: versioned }));
+  await versioned.client(node).add();
+  await node.backup().next();
+  const member = String.raw`member="a\"\\\n"`;
+  expect(Object.fromEntries(parse(node.metrics()))).toMatchObject({
+    [`up{${member}}`]: 1,
+    [`role{${member},role="leader"}`]: 1,
+    [`role{${member},role="follower"}`]: 0,
+    [`leader_changes_total{${member}}`]: 1,
+    [`applied_index{${member}}`]: node.status().lastApplied,
+    [`snapshots_taken_total{${member}}`]: 1,
+    [`machine_state_version{${member}}`]: 1,
+    [`diverged{${member}}`]: 0,
+  });
+  await node.close();
+  expect(parse(node.metrics()).get(`up{${member}}`)).toBe(0);
+});
+
+test("a random number that no result shows is reported in the log and the metrics of every member", async () => {
+  const lottery = defineMachine({ initial: { ticket: 0 }, commands: { draw: (state) => void (state.ticket = Math.random()) } });
+  const options = await optionsOf("a", "b");
+  const loggers = [new Recorder(), new Recorder()];
+  const nodes = await Promise.all(
+    loggers.map((logger, place) => closedLater(openRaftNode({ ...options(place), stateMachine: lottery, logger }))),
+  );
+  await lottery.client(nodes[0] ?? expect.unreachable(), { timeoutMs: PATIENCE.timeout }).draw();
+  for (const [place, node] of nodes.entries()) {
+    await expect.poll(() => node.status().divergences, PATIENCE).toHaveLength(1);
+    const { id, divergences, peers } = node.status();
+    const index = divergences[0]?.index;
+    expect(loggers[place]?.calls).toContainEqual([
+      "warn",
+      expect.stringContaining(`index ${index} had different effects on [a] and [b]`),
+    ]);
+    expect(Object.fromEntries(parse(node.metrics()))).toMatchObject({
+      [`diverged{member="${id}"}`]: 1,
+      [`divergence_members{member="${id}",index="${index}",members="b"}`]: 1,
+      [`peer_connected{member="${id}",peer="${peers[0]?.name}"}`]: 1,
+    });
+  }
+});
+
+test("a host reports each of its groups, and logs their elections at the debug level", async () => {
+  const debug = vi.fn();
+  const host = await closedLater(openRaftHost({ ...(await optionsOf("a"))(), logger: Object.assign(new Recorder(), { debug }) }));
+  for (const name of ["one", "two"]) await counter.client(await host.createGroup(name)).add();
+  const leaders = [...parse(host.metrics()).keys()].filter((key) => key.startsWith("has_leader"));
+  expect(leaders).toEqual(["", ',group="one"', ',group="two"'].map((group) => `has_leader{member="a"${group}}`));
+  expect(host.group("two")?.metrics()).toContain('quorate_raft_has_leader{member="a",group="two"} 1');
+  expect(debug).toHaveBeenCalledWith("member a, group two: leader is a, term 1");
+});
+
+test("a replica logs discovery and its node, and has metrics before it has started", async () => {
+  const { cluster, directory } = (await optionsOf("a"))();
+  const discover = cluster.map(({ address }) => address);
+  const logger = new Recorder();
+  const options = { directory, discover, expect: 1, insecure: true, electionTimeoutMs: 200, stateMachine: counter, logger };
+  const replica = await closedLater(openReplica({ ...options, address: discover[0] ?? "" }));
+  const member = `member="${replica.status().name}"`;
+  expect(parse(replica.metrics()).get(`replica_ready{${member}}`)).toBe(0);
+  await replica.ready;
+  expect(Object.fromEntries(parse(replica.metrics()))).toMatchObject({ [`replica_ready{${member}}`]: 1, [`up{${member}}`]: 1 });
+  const lines = logger.calls.map(([, line]) => String(line));
+  expect(lines).toContainEqual(expect.stringContaining("leader is"));
+  expect(lines.filter((line) => !line.startsWith("member "))).not.toEqual([]);
+});
