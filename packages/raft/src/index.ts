@@ -9,9 +9,9 @@
  */
 
 import { createClock, createDisk, createRandom, createTransport } from "./platform/index.js";
+import { logHost, logNode, writerOf } from "./platform/log/logger.js";
 import { warnOfProblems } from "./replica.js";
 import { MEMBER_ALIASES, resolveAliases } from "./runtime/api/member-options.js";
-import { logHost, logNode, writerOf } from "./platform/log/logger.js";
 import {
   createGroupHost,
   createHostApi,

@@ -6,7 +6,8 @@
  * Reads do not go through the log: they use the current state, and the caller must ensure that it is recent enough. A
  * linearizable read first waits until the machine has applied everything that was committed when the read was requested.
  */
-import { type CommittedEntry, type StateMachine, withChecksums } from "@quorate/raft/runtime";
+import type { CommittedEntry, StateMachine } from "@quorate/raft/runtime";
+import { withChecksums } from "@quorate/raft/runtime";
 import { COMPACTED, FUTURE_REVISION, malformed, RESPONSE_TOO_LARGE, type StoreFault } from "../protocol/faults.js";
 import {
   checkDeleteRangeRequest,

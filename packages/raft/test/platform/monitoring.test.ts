@@ -114,7 +114,11 @@ describe("logger", () => {
 });
 
 test("a node's metrics follow its status, with escaped labels", async () => {
-  const versioned = defineMachine({ version: 1, initial: { count: 0 }, commands: { add: (state) => (state.count += 1) } });
+  const versioned = defineMachine({
+    version: 1,
+    initial: { count: 0 },
+    commands: { add: (state: { count: number }) => (state.count += 1) },
+  });
   const node = await closedLater(openRaftNode({ ...(await optionsOf('a"\\\n'))(), stateMachine: versioned }));
   await versioned.client(node).add();
   await node.backup().next();
@@ -134,7 +138,10 @@ test("a node's metrics follow its status, with escaped labels", async () => {
 });
 
 test("a random number that no result shows is reported in the log and the metrics of every member", async () => {
-  const lottery = defineMachine({ initial: { ticket: 0 }, commands: { draw: (state) => void (state.ticket = Math.random()) } });
+  const lottery = defineMachine({
+    initial: { ticket: 0 },
+    commands: { draw: (state) => void Object.assign(state, { ticket: Math.random() }) },
+  });
   const options = await optionsOf("a", "b");
   const loggers = [new Recorder(), new Recorder()];
   const nodes = await Promise.all(
@@ -167,17 +174,17 @@ test("a host reports each of its groups, and logs their elections at the debug l
   expect(debug).toHaveBeenCalledWith("member a, group two: leader is a, term 1");
 });
 
-test("a replica logs discovery and its node, and has metrics before it has started", async () => {
+test("a replica logs its own messages and its node's events, and has metrics before it has started", async () => {
   const { cluster, directory } = (await optionsOf("a"))();
   const discover = cluster.map(({ address }) => address);
   const logger = new Recorder();
   const options = { directory, discover, expect: 1, insecure: true, electionTimeoutMs: 200, stateMachine: counter, logger };
-  const replica = await closedLater(openReplica({ ...options, address: discover[0] ?? "" }));
+  const replica = await closedLater(openReplica({ ...options, address: discover[0] ?? "", zone: "z".repeat(65) }));
   const member = `member="${replica.status().name}"`;
   expect(parse(replica.metrics()).get(`replica_ready{${member}}`)).toBe(0);
   await replica.ready;
   expect(Object.fromEntries(parse(replica.metrics()))).toMatchObject({ [`replica_ready{${member}}`]: 1, [`up{${member}}`]: 1 });
   const lines = logger.calls.map(([, line]) => String(line));
   expect(lines).toContainEqual(expect.stringContaining("leader is"));
-  expect(lines.filter((line) => !line.startsWith("member "))).not.toEqual([]);
+  expect(lines).toContainEqual(expect.stringMatching(/^zone is .* ignored/));
 });
