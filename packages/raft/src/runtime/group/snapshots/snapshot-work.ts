@@ -24,6 +24,7 @@ import { causeOf, guard } from "../user-code.js";
 import { positionOf } from "./snapshot-file.js";
 import type { SnapshotStore, SnapshotWriting } from "./snapshot-store.js";
 import { createTakeover } from "./snapshot-takeover.js";
+import { STAGGERED_BYTES, Stagger } from "./stagger.js";
 
 export interface SnapshotParts<Machine extends StateMachine> {
   readonly group: Group<Machine>;
@@ -82,7 +83,15 @@ export function createSnapshotWork<Machine extends StateMachine>(parts: Snapshot
   let workBytes = 0;
   let doneBytes = 0;
   let failedAt = Number.NEGATIVE_INFINITY;
-  const pace = new Pace(clock, 3, () => stopped || isAwaited || waiting.length > 0 || isBehind());
+  /** How much the log may grow while a snapshot is in progress. */
+  const mostGrown = Math.min(options.snapshotLogBytes, options.maxSnapshotLogBytes);
+  const isUrgent = (): boolean => stopped || isAwaited || waiting.length > 0;
+  const pace = new Pace(clock, 3, () => isUrgent() || isBehind());
+  const stagger = new Stagger(clock, raft, mayWait);
+  const hurry = (): void => {
+    stagger.review();
+    pace.hurry();
+  };
 
   const ended = (error: Error | null): void => {
     taking = null;
@@ -128,9 +137,15 @@ export function createSnapshotWork<Machine extends StateMachine>(parts: Snapshot
    * spare for that.
    */
   function isBehind(): boolean {
-    const mostGrown = Math.min(options.snapshotLogBytes, options.maxSnapshotLogBytes);
     if (Math.min(workBytes, mostGrown) < LARGE_BYTES) return true;
     return host.bytesSinceSnapshot * workBytes > Math.min(doneBytes, workBytes) * mostGrown;
+  }
+
+  /** Waiting uses only a share of the allowed log growth, so that the snapshot still finishes before the next one is due. */
+  function mayWait(share: number): boolean {
+    if (isUrgent() || mostGrown < LARGE_BYTES || barrier() > raft.snapshot.lastIncludedIndex) return false;
+    const bytes = host.bytesSinceSnapshot / share;
+    return bytes < mostGrown && !isDue(host.entriesSinceSnapshot / share, bytes);
   }
 
   /**
@@ -191,7 +206,8 @@ export function createSnapshotWork<Machine extends StateMachine>(parts: Snapshot
     if (metadata.configuration.voters.length === 0) return;
     const pieces = orFail(() => host.freeze());
     if (pieces === null) return;
-    workBytes = 2 * (files.bytesOf(positionOf(raft.snapshot)) + host.bytesSinceSnapshot);
+    const lastBytes = files.bytesOf(positionOf(raft.snapshot));
+    workBytes = 2 * (lastBytes + host.bytesSinceSnapshot);
     doneBytes = 0;
     // Reset the counters only if this file allows the log to be compacted.
     if (host.durable === null) host.countAnew();
@@ -219,6 +235,13 @@ export function createSnapshotWork<Machine extends StateMachine>(parts: Snapshot
         // The next snapshot may already be due, and there may be no later entry to trigger it.
         considerTaking();
       });
+    let hasWaited = false;
+    // Unless the previous snapshot was large, this one is known to be large only once that much of it has been written.
+    const nextStep = (): void => {
+      if (hasWaited || Math.max(lastBytes, written) < STAGGERED_BYTES) return inTurn(step);
+      hasWaited = true;
+      stagger.awaitTurn(Math.max(workBytes / 2, written), () => inTurn(step));
+    };
     const step = (): void => {
       pace.begin();
       for (let together = 0; ; ) {
@@ -232,13 +255,13 @@ export function createSnapshotWork<Machine extends StateMachine>(parts: Snapshot
         const added = (error: Error | null): void => {
           if (stopped || taking !== writing) return;
           if (error !== null) failed(error);
-          else if (isLast) pace.rest(() => inTurn(step));
+          else if (isLast) pace.rest(nextStep);
         };
         writing.add(bytes, added, part);
         if (isLast) return;
       }
     };
-    inTurn(step);
+    nextStep();
   }
 
   /** See `StateMachine.logBarrier`. */
@@ -264,6 +287,7 @@ export function createSnapshotWork<Machine extends StateMachine>(parts: Snapshot
     for (const each of postponed.splice(0)) each();
     compactToBarrier();
     if (taking !== null && host.durable === null) {
+      stagger.review();
       if (isBehind()) pace.hurry();
       return;
     }
@@ -299,7 +323,11 @@ export function createSnapshotWork<Machine extends StateMachine>(parts: Snapshot
 
   /** Replaces a corrupt snapshot file with a new one from the state in memory. None of the corrupt data was sent. */
   function replace(index: Index): void {
-    if (stopped || taking !== null || index !== raft.snapshot.lastIncludedIndex) return;
+    if (stopped || index !== raft.snapshot.lastIncludedIndex) return;
+    if (taking !== null) {
+      isAwaited = true;
+      return hurry();
+    }
     group.warning(`the snapshot at ${index} is damaged; nothing of it was sent, and a new one is taken`);
     take(true);
   }
@@ -366,13 +394,14 @@ export function createSnapshotWork<Machine extends StateMachine>(parts: Snapshot
     if (taking !== null) {
       // The snapshot in progress started earlier, and may lack the latest entries.
       waiting.push(() => takeNow(done));
-      pace.hurry();
+      hurry();
       return;
     }
     const position = { index: raft.lastApplied, term: raft.termAt(raft.lastApplied) ?? 0 };
     take();
     if (taking === null) return done(nothingToTake(), null);
     waiting.push((error) => done(error, error === null ? position : null));
+    hurry();
   }
 
   // The log on disk may begin before the barrier of the restored state.
@@ -409,7 +438,7 @@ export function createSnapshotWork<Machine extends StateMachine>(parts: Snapshot
     dropPartial,
     stop() {
       stopped = true;
-      pace.hurry();
+      hurry();
       for (const each of postponed.splice(0)) each();
       securing?.();
       taking?.abort();
