@@ -6,7 +6,7 @@ import { CountReporter } from "./scripts/count-reporter.ts";
 
 /** Slow files, which `npm test` leaves out. They run with `TESTS=all`, as in `.ci/run`, or when they are named on the command line. */
 const LONG = [
-  "examples/test/{bank,feature-flags,many-groups,nightly-job,on-disk,payment,simulate}.test.ts",
+  "examples/test/{bank,feature-flags,many-groups,nightly-job,on-disk,payment,seats,simulate}.test.ts",
   "packages/quorate/test/cli/{auth-processes,check,hold,offline,processes,simulate,standard-output,supervisor}.test.ts",
   "packages/quorate/test/cli/etcd/processes.test.ts",
   "packages/quorate/test/client/{docs,failover,failures,held,login,watch}.test.ts",

@@ -3,11 +3,12 @@ import type { AbortSignalLike, ProposeOptions, RaftNode, ReadOptions, Session } 
 import type { MachineCodec } from "./codec.js";
 import type { DefinedMachine } from "./defined-machine.js";
 import type {
-  CheckedCommands,
-  CommandContext,
+  EarlyContext,
   EventHandlers,
   EventHandling,
   HandleOptions,
+  UnversionedCommands,
+  VersionedCommands,
   VersioningOptions,
 } from "./versioned/types.js";
 
@@ -35,8 +36,8 @@ export interface MachineOptions<State, Commands, Events = Record<never, never>, 
   readonly initial: State;
   /** Synchronous functions. A command that throws changes nothing. Without `version`, they must also be deterministic. */
   readonly commands: Commands &
-    ThisType<Commands & Omit<CommandContext<Commands, Events>, keyof Commands>> &
-    NoInfer<[Version] extends [number] ? CheckedCommands<Commands> : unknown>;
+    ([Version] extends [number] ? VersionedCommands<Commands, Events> : UnversionedCommands<Commands>) &
+    ThisType<EarlyContext<State, Events>>;
   /**
    * Encodes arguments, results and snapshots. The default supports the values of JSON, and also undefined, NaN, Infinity, -0,
    * bigint, Date, Map, Set, Uint8Array and Buffer.

@@ -5,4 +5,11 @@ export type { DefinedMachine } from "./defined-machine.js";
 export type * from "./definition.js";
 export { CommandError, Rejection } from "./errors.js";
 export { describeCommand } from "./versioned/entries.js";
-export type * from "./versioned/types.js";
+export type {
+  CommandContext,
+  EventContext,
+  EventHandlers,
+  EventHandling,
+  HandleOptions,
+  VersioningOptions,
+} from "./versioned/types.js";

@@ -5,7 +5,7 @@ import fc from "fast-check";
 import { expect, test } from "vitest";
 import { defineMachine, type MachineCodec, Rejection } from "../../src/index.js";
 import { SeededRandom } from "../../src/sim/index.js";
-import { localClient, restored } from "./local.js";
+import { LocalLeader, localClient, replayed, restored } from "./local.js";
 
 type Container = Record<string, unknown> | unknown[] | Map<unknown, unknown> | Set<unknown>;
 
@@ -83,22 +83,20 @@ function changesTo(target: Container, key: string, index: number, value: unknown
   ];
 }
 
-test.each<[string, { codec?: MachineCodec }]>([
+const CODECS: [string, { codec?: MachineCodec }][] = [
   ["the default codec", {}],
   ["V8's serializer", { codec: { encode: serialize, decode: deserialize } }],
-])("random commands match plain JavaScript, with %s", async (_, options) => {
-  const initial: Record<string, unknown> = { a: [1, 2, [3]], b: new Map([["a", { c: new Date(0) }]]), c: new Set(["b", "a"]) };
-  const definition = defineMachine({
-    initial,
-    commands: {
-      run(state, seed: number, rejects: boolean) {
-        const seen = mutate(state, seed);
-        if (rejects) throw new Rejection("no", seen);
-        return seen;
-      },
-    },
-    ...options,
-  });
+];
+const initial: Record<string, unknown> = { a: [1, 2, [3]], b: new Map([["a", { c: new Date(0) }]]), c: new Set(["b", "a"]) };
+
+function run(state: Record<string, unknown>, seed: number, rejects: boolean): string[] {
+  const seen = mutate(state, seed);
+  if (rejects) throw new Rejection("no", seen);
+  return seen;
+}
+
+test.each(CODECS)("random commands match plain JavaScript, with %s", async (_, options) => {
+  const definition = defineMachine({ initial, commands: { run }, ...options });
   const commands = fc.array(fc.tuple(fc.nat(), fc.boolean()), { minLength: 10, maxLength: 25 });
   const property = fc.asyncProperty(commands, async (steps) => {
     let model = unshared(initial) as Container;
@@ -118,3 +116,37 @@ test.each<[string, { codec?: MachineCodec }]>([
   });
   await fc.assert(property, { seed: 23, numRuns: 30 });
 });
+
+test.each(CODECS)("random batches of a versioned machine match plain JavaScript, with %s", (_, options) => {
+  const definition = defineMachine({ version: 1, initial, commands: { run }, ...options });
+  const batch = fc.array(fc.tuple(fc.nat(), fc.boolean()), { minLength: 1, maxLength: 8 });
+  const property = fc.property(fc.array(batch, { minLength: 3, maxLength: 6 }), (batches) => {
+    let model = unshared(initial) as Container;
+    const running = new LocalLeader(definition).settle();
+    for (const steps of batches) {
+      const before = text(model);
+      const snapshot = running.machine.snapshot();
+      const prepared = steps.map(([seed, rejects]) => definition.prepare("run", seed, rejects));
+      const entries = running.batch(prepared.map(({ command }) => command));
+      expect(text(unshared(running.machine.state))).toBe(before);
+      const results = running.apply(entries);
+      for (const [index, [seed, rejects]] of steps.entries()) {
+        const next = unshared(model) as Container;
+        expect(outcomeOf(() => prepared[index]?.decode(results[index] as Uint8Array))).toEqual(mutate(next, seed));
+        if (!rejects) model = unshared(next) as Container;
+      }
+      expect(text(running.machine.read((state) => state))).toBe(text(model));
+      expect(text(unshared(restored(definition, [...snapshot]).state))).toBe(before);
+    }
+    expect(text(unshared(replayed(definition, running.log).state))).toBe(text(model));
+  });
+  fc.assert(property, { seed: 29, numRuns: 30 });
+});
+
+function outcomeOf(decode: () => unknown): unknown {
+  try {
+    return decode();
+  } catch (error) {
+    return error instanceof Rejection ? error.details : error;
+  }
+}

@@ -24,9 +24,9 @@ export function checkVersioning(options: VersioningOptions<never, unknown> & { r
   const { migrations = {}, limits = {} } = options;
   if (options.version === undefined) {
     // Released versions ignored unknown options, so these cannot be errors.
-    const needsVersion = Object.keys(options).find((name) => /^(versions?|verison|migrations|holdAtVersion|events)$/i.test(name));
-    if (needsVersion !== undefined)
-      process.emitWarning(`defineMachine ignores ${needsVersion}, because version is not set: add version: 1`, "QuorateWarning");
+    for (const [name, value] of Object.entries(options))
+      if (value !== undefined && /^(versions?|verison|migrations|holdAtVersion|events)$/i.test(name))
+        process.emitWarning(`defineMachine ignores ${name}, because version is not set: add version: 1`, "QuorateWarning");
     return null;
   }
   checkOptionNames("defineMachine", options, NAMES, "{ version }");

@@ -1,6 +1,6 @@
 /// <reference lib="esnext.disposable" preserve="true" />
 /** The public types that only versioned machines use. */
-import type { CommandArguments } from "../definition.js";
+import type { CommandArguments, MachineCommands } from "../definition.js";
 
 /** The options of `defineMachine` that require `version`. */
 export interface VersioningOptions<State, Events> {
@@ -8,7 +8,7 @@ export interface VersioningOptions<State, Events> {
    * Functions that change the state's shape, keyed by the version that they produce. Each runs once, on the leader, when every member
    * runs at least that version. A version without a migration leaves the state unchanged.
    */
-  readonly migrations?: Readonly<Record<number, (state: NoInfer<State>) => void>>;
+  readonly migrations?: Readonly<Record<number, (state: State) => void>>;
   /**
    * Keeps the state from being migrated beyond this version while any member has the option, so that you can still roll back. With 0,
    * it keeps an unversioned state from being converted.
@@ -53,18 +53,35 @@ export interface CommandContext<Commands, Events> {
   emit<Name extends keyof Events & string>(name: Name, payload: Events[Name]): void;
 }
 
-/** Makes the compiler report, at the definition, a command that is asynchronous or has an argument without a type. */
-export type CheckedCommands<Commands> = {
-  readonly [Name in keyof Commands]: Commands[Name] extends (state: never, ...args: infer Arguments) => infer Result
-    ? true extends { [Index in keyof Arguments]: [Arguments[Index]] extends [never] ? true : false }[number]
-      ? "each argument after the state needs a type annotation"
-      : 0 extends 1 & Result
+/**
+ * Gives `this` its type, and makes the compiler report a command that is asynchronous or has an argument without a type. The
+ * condition holds while `Commands` is still being inferred.
+ */
+export type VersionedCommands<Commands, Events> = string extends keyof Commands
+  ? unknown
+  : { readonly [Name in keyof Commands]: CheckedCommand<Commands[Name]> } & ThisType<
+      Commands & Omit<CommandContext<Commands, Events>, keyof Commands>
+    >;
+
+export type UnversionedCommands<Commands> = string extends keyof Commands ? unknown : ThisType<Commands>;
+
+/**
+ * The type of `this` in the expressions from which the compiler infers a command's result. It must not mention the commands, whose
+ * type is not known at that point.
+ */
+export type EarlyContext<State, Events> = MachineCommands<State> &
+  CommandContext<Record<string, (state: State, ...args: unknown[]) => unknown>, Events>;
+
+/** The type that a command must also have: an error message if it has a mistake, and otherwise `unknown`. */
+export type CheckedCommand<Command> = Command extends (state: never, ...args: infer Arguments) => infer Result
+  ? true extends { [Index in keyof Arguments]: [Arguments[Index]] extends [never] ? true : false }[number]
+    ? "each argument after the state needs a type annotation"
+    : 0 extends 1 & Result
+      ? unknown
+      : [Extract<Result, PromiseLike<unknown>>] extends [never]
         ? unknown
-        : [Extract<Result, PromiseLike<unknown>>] extends [never]
-          ? unknown
-          : "a command must be synchronous"
-    : unknown;
-};
+        : "a command must be synchronous"
+  : unknown;
 
 /** The second argument of an event handler. */
 export interface EventContext {

@@ -1,0 +1,324 @@
+/** Versioned machines on real nodes: forwarding, sessions, deploys, watches and events. */
+import { mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { freePorts, GENEROUS_MS } from "@quorate/test-support";
+import { describe, expect, onTestFinished, test, vi } from "vitest";
+import {
+  type DefinedMachine,
+  defineMachine,
+  openRaftNode,
+  type RaftNode,
+  type RaftNodeOptions,
+  Rejection,
+} from "../../src/index.js";
+import type { Ports } from "../../src/runtime/index.js";
+
+const PATIENT = { timeoutMs: GENEROUS_MS };
+const eventually = <Value>(look: () => Value) => expect.poll(look, { timeout: GENEROUS_MS });
+
+type Node<State> = RaftNode<DefinedMachine<State>>;
+
+async function startCluster(size: number, tuning: Partial<RaftNodeOptions> = {}) {
+  const directory = mkdtempSync(join(tmpdir(), "quorate-versioned-"));
+  const cluster = (await freePorts(size)).map((port, index) => ({ name: "abc"[index] as string, address: `127.0.0.1:${port}` }));
+  const nodes = new Map<string, RaftNode>();
+  onTestFinished(async () => {
+    await Promise.all(Array.from(nodes.values(), (node) => node.close({ handOver: false })));
+    rmSync(directory, { recursive: true });
+  });
+  /** The members that drop everything that they receive. */
+  const deaf = new Set<string>();
+  const wrapPortsOf = (id: string) => (ports: Ports) => {
+    const start = ports.transport.start.bind(ports.transport);
+    ports.transport.start = (handler) => {
+      const received = handler.received.bind(handler);
+      start(Object.assign(handler, { received: (...args: Parameters<typeof received>) => deaf.has(id) || received(...args) }));
+    };
+    return ports;
+  };
+  /** Starts a member, or restarts it with another definition. */
+  const deploy = async <State>(id: string, stateMachine: () => DefinedMachine<State>): Promise<Node<State>> => {
+    await nodes.get(id)?.close();
+    const node = await openRaftNode(
+      { ...tuning, id, cluster, directory: join(directory, id), stateMachine },
+      { wrapPorts: wrapPortsOf(id) },
+    );
+    nodes.set(id, node);
+    return node;
+  };
+  const deployAll = async <State>(stateMachine: () => DefinedMachine<State>) => {
+    const opened = await Promise.all(cluster.map(({ name }) => deploy(name, stateMachine)));
+    await lead(opened[0] as Node<State>);
+    return opened as [Node<State>, Node<State>, Node<State>];
+  };
+  return { deploy, deployAll, deaf };
+}
+
+async function lead(node: RaftNode): Promise<void> {
+  const { id } = node.status();
+  await eventually(() => node.transferLeadership({ to: id })).toBe(id);
+}
+
+function counter(options: { version?: number; holdAtVersion?: number } = {}, onRun = (): void => undefined) {
+  return defineMachine({
+    ...options,
+    initial: { count: 0 },
+    commands: {
+      add(state, by: number) {
+        onRun();
+        if (by < 0) throw new Rejection("negative");
+        state.count += by;
+        return state.count;
+      },
+    },
+  });
+}
+
+describe("commands", () => {
+  test("commands from every member run once, on the leader, and a restart runs none", async () => {
+    const { deploy, deployAll } = await startCluster(3);
+    const onRun = vi.fn();
+    const machine = counter({ version: 1 }, onRun);
+    const nodes = await deployAll(machine);
+    const results = await Promise.all(
+      nodes.flatMap((node) => Array.from({ length: 300 }, () => machine.client(node, PATIENT).add(1))),
+    );
+    expect(new Set(results).size).toBe(900);
+    expect(await machine.client(await deploy("b", machine), PATIENT).read(({ count }) => count)).toBe(900);
+    expect(onRun).toHaveBeenCalledTimes(900);
+  });
+
+  test("a retry in a session gets the first result without running, and an expired session affects no other command", async () => {
+    const { deployAll } = await startCluster(3);
+    const onRun = vi.fn();
+    const machine = counter({ version: 1 }, onRun);
+    const [a, b] = await deployAll(machine);
+    const { id } = await b.openSession({ keepAlive: false, ...PATIENT });
+    const expired = await b.openSession({ keepAlive: false, expireAfterMs: 1, ...PATIENT });
+    await machine.client(b, PATIENT).read(() => null);
+    const { command, decode } = machine.prepare("add", 1);
+    const attempt = async (node: RaftNode, session: number, sequence: number): Promise<number> =>
+      decode((await node.propose(command, { session: { id: session, sequence, lowestWaiting: 1 }, ...PATIENT })).result);
+    const openedAt = performance.now();
+    await eventually(() => performance.now() - openedAt).toBeGreaterThan(100);
+    const batch = await Promise.allSettled([attempt(b, expired.id, 1), attempt(b, id, 1), attempt(b, id, 1), attempt(b, id, 2)]);
+    expect(batch).toMatchObject([{ reason: { code: "sessionExpired" } }, { value: 1 }, { value: 1 }, { value: 2 }]);
+    expect(await attempt(a, id, 1)).toBe(1);
+    expect(onRun).toHaveBeenCalledTimes(2);
+  });
+
+  test("a leader without a quorum neither rejects a command nor shows its changes", async () => {
+    const { deployAll } = await startCluster(3, { electionTimeoutMs: 3000 });
+    const machine = counter({ version: 1 });
+    const [a, b, c] = await deployAll(machine);
+    await machine.client(a, PATIENT).add(1);
+    await Promise.all([b.close(), c.close()]);
+    const impatient = machine.client(a, { timeoutMs: 200 });
+    const outcomes = await Promise.allSettled([impatient.add(-1), impatient.add(5)]);
+    expect(outcomes).toMatchObject([{ reason: { code: "timeout" } }, { reason: { code: "timeout" } }]);
+    expect(await impatient.read(({ count }) => count, { consistency: "stale" })).toBe(1);
+  });
+
+  test("a batch of slow commands lets the event loop run between them", async () => {
+    const { deployAll } = await startCluster(1);
+    const seenAt = new Set<number>();
+    let turns = 0;
+    const machine = counter({ version: 1 }, () => {
+      seenAt.add(turns);
+      Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 11);
+    });
+    const [node] = await deployAll(machine);
+    const ticker = setInterval(() => (turns += 1), 1);
+    onTestFinished(() => clearInterval(ticker));
+    await Promise.all(Array.from({ length: 10 }, () => machine.client(node, PATIENT).add(1)));
+    // The node can run twice in one iteration of the event loop: from a timer, and from setImmediate.
+    expect(seenAt.size).toBeGreaterThanOrEqual(5);
+  });
+
+  test("a batch that exceeds maxPendingBytes refuses its remaining commands", async () => {
+    const { deployAll } = await startCluster(1, { maxPendingBytes: 4096, maxEntryBytes: 4096 });
+    const machine = defineMachine({
+      version: 1,
+      initial: [] as string[],
+      commands: { grow: (list) => list.push("x".repeat(3000)) },
+    });
+    const client = machine.client((await deployAll(machine))[0], PATIENT);
+    const outcomes = await Promise.allSettled([client.grow(), client.grow(), client.grow()]);
+    expect(outcomes).toMatchObject([{ value: 1 }, { value: 2 }, { reason: { code: "overloaded", outcome: "not-executed" } }]);
+  });
+
+  test("the first read of a new cluster returns the initial state that is logged", async () => {
+    const { deploy } = await startCluster(3);
+    const machines = ["a", "b", "c"].map((name) => defineMachine({ version: 1, initial: { name }, commands: { noop() {} } }));
+    const reads = machines.map(async (machine) =>
+      machine.client(await deploy(machine().state.name, machine), PATIENT).read(({ name }) => name),
+    );
+    expect(new Set(await Promise.all(reads)).size).toBe(1);
+  });
+
+  test("a maxEntryBytes that cannot hold an error is refused", async () => {
+    const { deploy } = await startCluster(1, { maxEntryBytes: 100 });
+    await expect(deploy("a", counter({ version: 1 }))).rejects.toThrow(
+      "maxEntryBytes is 100: a versioned state machine needs at least 1024",
+    );
+  });
+});
+
+describe("deploys", () => {
+  test("a member that is rolled back after the migration refuses calls, says why, and does not keep leading", async () => {
+    const { deploy, deployAll } = await startCluster(3);
+    const [v1, v2] = [counter({ version: 1 }), counter({ version: 2 })];
+    await v1.client((await deployAll(v1))[0], PATIENT).add(1);
+    const a = await deploy("a", v2);
+    await deploy("b", counter({ version: 2, holdAtVersion: 1 }));
+    await lead(a);
+    await v2.client(a, PATIENT).add(1);
+    await eventually(() => a.status().machine).toEqual({
+      version: 2,
+      stateVersion: 1,
+      timers: 0,
+      events: 0,
+      waitingFor: ["b", "c"],
+    });
+    await deploy("b", v2);
+    await deploy("c", v2);
+    await eventually(() => a.status().machine?.stateVersion).toBe(2);
+
+    const old = await deploy("c", v1);
+    const outdated = { code: "outdated", outcome: "not-executed", message: expect.stringContaining("deploy version 2 or later") };
+    await expect(v1.client(old, PATIENT).read(({ count }) => count)).rejects.toMatchObject(outdated);
+    await expect(v1.client(old, PATIENT).add(1)).rejects.toMatchObject(outdated);
+    expect(old.readiness()).toEqual({ ready: false, reason: outdated.message });
+    expect(old.status().warnings).toContainEqual(outdated.message);
+    await lead(old);
+    await eventually(() => old.status().role).toBe("follower");
+    expect(await v2.client(a, { session: await a.openSession(PATIENT), ...PATIENT }).add(1)).toBe(3);
+  });
+
+  test("an unversioned cluster is converted one member at a time, and its old log is dropped", async () => {
+    const { deploy, deployAll } = await startCluster(3);
+    const [classic, versioned] = [counter(), counter({ version: 1 })];
+    const [, , c] = await deployAll(classic);
+    await classic.client(c, PATIENT).add(1);
+    const a = await deploy("a", versioned);
+    await deploy("b", versioned);
+    await lead(a);
+    expect(await classic.client(c, PATIENT).add(1)).toBe(2);
+    expect(a.status().machine).toMatchObject({ stateVersion: 0, waitingFor: ["c"] });
+    const { lastLogIndex } = a.status();
+    const converted = await deploy("c", versioned);
+    await eventually(() => converted.status().firstLogIndex).toBeGreaterThan(lastLogIndex);
+    expect(converted.status().machine?.stateVersion).toBe(1);
+    expect(await versioned.client(converted, PATIENT).add(1)).toBe(3);
+    await expect(deploy("c", classic)).rejects.toThrow("deploy the definition with version");
+  });
+});
+
+describe("watch", () => {
+  test.each([{}, { version: 1 }])(
+    "with %o, it yields the current result, skips to the latest, and ends with the node",
+    async (options) => {
+      const { deployAll } = await startCluster(3);
+      const machine = counter(options);
+      const [a, b] = await deployAll(machine);
+      await machine.client(a, PATIENT).add(10);
+      const tens = machine.watch(b, ({ count }) => ({ tens: Math.floor(count / 10) }));
+      expect((await tens.next()).value).toEqual({ tens: 1 });
+      const next = tens.next();
+      for (const by of [1, 1, 8]) await machine.client(a, PATIENT).add(by);
+      expect((await next).value).toEqual({ tens: 2 });
+      for (const by of [10, 10]) await machine.client(b, PATIENT).add(by);
+      expect((await tens.next()).value).toEqual({ tens: 4 });
+      const last = tens.next();
+      await b.close();
+      expect((await last).done).toBe(true);
+    },
+  );
+
+  test("it continues when a snapshot replaces the state, and ends when its signal is aborted", async () => {
+    const { deployAll, deaf } = await startCluster(3, { snapshotLogEntries: 5, trailingEntries: 0 });
+    const machine = counter({ version: 1 });
+    const [a, , c] = await deployAll(machine);
+    const stop = new AbortController();
+    const seen: number[] = [];
+    const watching = (async () => {
+      for await (const count of machine.watch(c, (state) => state.count, { signal: stop.signal })) seen.push(count);
+    })();
+    await eventually(() => seen).toEqual([0]);
+    const before = await c.read((instance) => instance, PATIENT);
+    deaf.add("c");
+    let count = 0;
+    while (a.status().firstLogIndex < 20) count = await machine.client(a, PATIENT).add(1);
+    deaf.clear();
+    await eventually(() => seen.at(-1)).toBe(count);
+    expect(await c.read((instance) => instance, PATIENT)).not.toBe(before);
+    stop.abort();
+    await watching;
+  });
+});
+
+describe("timers and events", () => {
+  const post = defineMachine({
+    version: 1,
+    initial: { sent: 0 },
+    events: {} as { letter: { to: string } },
+    commands: {
+      send(state, to: string) {
+        state.sent += 1;
+        this.emit("letter", { to });
+      },
+      sendLater(_state, to: string, delayMs: number) {
+        this.after(delayMs, "send", to);
+      },
+    },
+  });
+
+  test("a timer survives its leader, and an event that was in progress is delivered again with the same key", async () => {
+    const { deployAll } = await startCluster(3);
+    const [a, b, c] = await deployAll(post);
+    const started: { key: string; signal: AbortSignal }[] = [];
+    const handled: [string, string][] = [];
+    post.handle(a, { letter: (_, context) => new Promise(() => started.push(context)) });
+    for (const node of [b, c]) post.handle(node, { letter: ({ to }, { key }) => handled.push([to, key]) });
+    await post.client(b, PATIENT).send("ada");
+    await eventually(() => started.length).toBe(1);
+    await post.client(b, PATIENT).sendLater("bob", 500);
+    await a.close({ handOver: false });
+    await eventually(() => b.status().machine).toMatchObject({ timers: 0, events: 0 });
+    expect(new Map(handled).get("ada")).toBe(started[0]?.key);
+    expect([...new Map(handled).keys()]).toEqual(["ada", "bob"]);
+    expect(started[0]?.signal.aborted).toBe(true);
+    expect(await post.client(c, PATIENT).read(({ sent }) => sent)).toBe(2);
+  });
+
+  test("a handler that throws or times out is retried, and does not delay other events", async () => {
+    const [node] = await (await startCluster(1)).deployAll(post);
+    const handled: string[] = [];
+    const errors: string[] = [];
+    const letter = async ({ to }: { to: string }, { attempt }: { attempt: number }): Promise<void> => {
+      if (to === "flaky" && attempt === 1) throw new Error("refused");
+      if (to === "flaky" && attempt === 2) await new Promise(() => undefined);
+      handled.push(to);
+    };
+    await Promise.all(["flaky", "fine"].map((to) => post.client(node, PATIENT).send(to)));
+    const onError = (error: unknown): number => errors.push((error as Error).message);
+    post.handle(node, { letter }, { retryDelayMs: 5, timeoutMs: 50, onError });
+    await eventually(() => node.status().machine?.events).toBe(0);
+    expect(handled).toEqual(["fine", "flaky"]);
+    expect(errors).toEqual(["refused", "the handler did not finish within timeoutMs (50)"]);
+    expect(() => post.handle(node, { letter })).toThrow("handle was already called for this node");
+  });
+
+  test("concurrency is limited, and close waits for the running handlers and records their success", async () => {
+    const [node] = await (await startCluster(1)).deployAll(post);
+    await Promise.all(["a", "b", "c", "d", "e"].map((to) => post.client(node, PATIENT).send(to)));
+    const letter = vi.fn(
+      (_: unknown, { signal }: { signal: AbortSignal }) => new Promise((done) => signal.addEventListener("abort", done)),
+    );
+    const handling = post.handle(node, { letter }, { concurrency: 2 });
+    await eventually(() => letter.mock.calls.length).toBe(2);
+    await handling.close();
+    expect([letter.mock.calls.length, node.status().machine?.events]).toEqual([2, 3]);
+  });
+});
