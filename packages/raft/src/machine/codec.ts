@@ -10,7 +10,6 @@ export interface MachineCodec {
   decode(bytes: Uint8Array): unknown;
 }
 
-const encoder = new TextEncoder();
 const decoder = new TextDecoder();
 
 /**
@@ -18,8 +17,12 @@ const decoder = new TextDecoder();
  * must not change.
  */
 export const defaultCodec: MachineCodec = {
-  encode: (value) => encoder.encode(JSON.stringify(toJson(value))),
-  decode: (bytes): unknown => fromJson(JSON.parse(decoder.decode(bytes))),
+  // For short texts, Buffer.from is several times faster than TextEncoder, because it allocates from a pool.
+  encode: (value) => Buffer.from(JSON.stringify(toJson(value))),
+  decode(bytes): unknown {
+    const text = decoder.decode(bytes);
+    return text.includes('"$"') ? fromJson(JSON.parse(text)) : JSON.parse(text);
+  },
 };
 
 interface Tagged {

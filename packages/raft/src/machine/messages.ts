@@ -25,7 +25,7 @@ const encoder = new TextEncoder();
 const decoder = new TextDecoder();
 
 export function encodeCommand(codec: MachineCodec, name: string, args: readonly unknown[]): Uint8Array {
-  const nameBytes = encoder.encode(name);
+  const nameBytes = Buffer.from(name);
   return joined([COMMAND, nameBytes.length, ...nameBytes], encodeList(codec, args, "arguments"));
 }
 
