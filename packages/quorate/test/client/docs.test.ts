@@ -25,7 +25,7 @@ test.concurrent.each([
 });
 
 test.each([
-  ["state-machines.md", ["70", "30", "insufficient funds { balance: 30 }", "65", "nothing found"]],
+  ["state-machines.md", ["70", "30", "insufficient funds { balance: 30 }", "65", "sending the ticket for A1", "nothing found"]],
   ["state-machine-interface.md", ["reserved", "Ada", "Ada", "nothing found"]],
 ])(
   "the state machine of docs/guides/%s is one program with its nodes and its simulation",
@@ -39,6 +39,17 @@ test.each([
   },
   300_000,
 );
+
+test.each([
+  ["README.md", /```js\n(import { defineMachine.*?)```/s, ["booked"]],
+  ["packages/raft/README.md", /```ts\n(.*?)```/s, ["5"]],
+])("the state machine of %s runs", async (page, pattern, expected) => {
+  const [, example = ""] = pattern.exec(readFileSync(join(ROOT, page), "utf8")) ?? [];
+  const [port] = await freePorts(1);
+  expect(example).toContain("version: 1");
+  const isTyped = page !== "README.md";
+  expect(await runProgram(`${isTyped ? "" : "// @ts-nocheck\n"}${example.replace("7400", String(port))}`)).toEqual(expected);
+});
 
 const ROOT = fileURLToPath(new URL("../../../../", import.meta.url));
 const processes = new Processes();
