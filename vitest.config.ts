@@ -8,7 +8,7 @@ import { CountReporter } from "./scripts/count-reporter.ts";
 const LONG = [
   "examples/test/{bank,feature-flags,many-groups,nightly-job,on-disk,payment,seats,simulate}.test.ts",
   "packages/quorate/test/cli/{auth-processes,check,hold,offline,processes,simulate,standard-output,supervisor}.test.ts",
-  "packages/quorate/test/cli/etcd/processes.test.ts",
+  "packages/quorate/test/cli/{custom-machine,etcd/processes}.test.ts",
   "packages/quorate/test/client/{docs,failover,failures,held,login,watch}.test.ts",
   "packages/console/test/console/{cluster,login,page}.test.ts",
   "packages/console/test/playground/**",

@@ -50,6 +50,12 @@ export const SUITES = {
     numbers: { seeds: "WATCH_SEEDS", "first-seed": "WATCH_FIRST_SEED" },
     env: { WATCH_SEEDS: "200" },
   },
+  versioned: {
+    about: "versioned state machines under simulated faults, rolling deploys and rollbacks",
+    files: [`${RAFT}/sim/versioned`],
+    numbers: { seeds: "VERSIONED_SEEDS", "first-seed": "VERSIONED_FIRST_SEED" },
+    env: { VERSIONED_SEEDS: "1000" },
+  },
   deployment: {
     about: "simulated self-managing clusters under deploys, scaling, lost disks and faults",
     files: [`${RAFT}/sim/deployment`],

@@ -5,32 +5,23 @@
  *
  * Each command is prefixed with an operation number. A wrapper around the user's state machine strips the number, reports the
  * command here, and stores its position in the order in each snapshot.
+ *
+ * For a versioned machine, the order consists of the entries that leaders computed (checked-executor.ts). This file then also
+ * checks Fresh base: no entry is applied after an entry that its leader did not take into account.
  */
 import { ByteReader, ByteWriter } from "../core/bytes.js";
 import type { Index, Term } from "../core/types.js";
+import { EXECUTOR, type Executor, executorOf } from "../runtime/api/executor.js";
 import type { CommittedEntry, DurableStorage, Results, StateMachine } from "../runtime/api/state-machine.js";
 import { crc32c } from "../runtime/crc32c.js";
+import { checkedExecutor } from "./checked-executor.js";
+import type { Surroundings } from "./controlled-globals.js";
 import type { Evidence } from "./evidence.js";
+import { NUMBER_BYTES, numberOf, OWN_OPERATION } from "./numbering.js";
 import { type StateMachineDisk, type StateMachineDiskTiming, storageOn } from "./state-machine-disk.js";
 import type { SimulatedProcess } from "./workload.js";
 
-const NUMBER_BYTES = 8;
 const EMPTY = new Uint8Array(0);
-
-/** A command with its number. */
-export function numbered(operation: number, command: Uint8Array): Uint8Array {
-  const bytes = new Uint8Array(NUMBER_BYTES + command.length);
-  const view = new DataView(bytes.buffer);
-  view.setUint32(0, operation % 2 ** 32, true);
-  view.setUint32(4, Math.floor(operation / 2 ** 32), true);
-  bytes.set(command, NUMBER_BYTES);
-  return bytes;
-}
-
-export function numberOf(command: Uint8Array): number {
-  const view = new DataView(command.buffer, command.byteOffset, command.byteLength);
-  return view.getUint32(0, true) + view.getUint32(4, true) * 2 ** 32;
-}
 
 /** One command in the order that all nodes share. */
 export interface Applied {
@@ -45,22 +36,36 @@ export interface Applied {
   readonly chain: number;
 }
 
+/** The program that one process runs. */
+export interface Code {
+  /** Selects the definition: 0 is the workload's `stateMachine`, and the rest are its `deploys`. */
+  readonly deployed: number;
+  readonly surroundings: Surroundings;
+}
+
+/** Without `owner`, it creates a machine that is used only for comparison. */
+type NewMachine<Machine> = (owner?: SimulatedProcess, deployed?: number) => Machine;
+
 export class ApplyOrderChecker<Machine extends StateMachine> {
   readonly #complain: (text: string) => never;
-  readonly #newMachine: (owner?: SimulatedProcess) => Machine;
+  readonly #newMachine: NewMachine<Machine>;
   readonly #invariant: ((machine: Machine) => string | null) | null;
   /** In increasing index order, with gaps where the log has entries other than commands. */
   readonly order: Applied[] = [];
   readonly #placeOf = new Map<number, number>();
   /** Checksums of whole states, by the number of commands applied. */
   readonly #states = new Map<number, number>();
+  /** The place that each entry of a versioned machine was computed for, by the entry's checksum. */
+  readonly #computedFor = new Map<number, number>();
   /** Called when the first node applies an operation. */
   onFirst: ((operation: number, index: Index) => void) | null = null;
+  /** Called when a node has applied a migration. */
+  onMigrated: ((version: number) => void) | null = null;
   /** Set while a failing run is replayed to explain it. */
   evidence: Evidence | null = null;
 
   constructor(
-    newMachine: (owner?: SimulatedProcess) => Machine,
+    newMachine: NewMachine<Machine>,
     invariant: ((machine: Machine) => string | null) | null,
     complain: (text: string) => never,
   ) {
@@ -74,8 +79,31 @@ export class ApplyOrderChecker<Machine extends StateMachine> {
     owner: SimulatedProcess,
     disk: { readonly at: StateMachineDisk; readonly timing: StateMachineDiskTiming } | null,
     slices: Slices | null = null,
+    code: Code | null = null,
   ): CheckedMachine<Machine> {
-    return new CheckedMachine(owner.node, () => this.#newMachine(owner), this, disk, slices);
+    const newInner = (): Machine => this.#newMachine(owner, code?.deployed);
+    return new CheckedMachine(owner.node, newInner, this, { disk, slices, surroundings: code?.surroundings ?? null });
+  }
+
+  /** Wraps the executor of a node's machine. */
+  executorFor(name: string, inner: Executor, surroundings: Surroundings | null, place: () => number): Executor {
+    return checkedExecutor(inner, {
+      name,
+      surroundings,
+      place,
+      contains: (operation) => this.placeOf(operation) >= 0 && this.placeOf(operation) < place(),
+      computed: (entry, at) => {
+        const digest = crc32c(entry);
+        // Two entries may have the same checksum, and the later place is the weaker claim.
+        this.#computedFor.set(digest, Math.max(at, this.#computedFor.get(digest) ?? 0));
+      },
+      complain: this.#complain,
+    });
+  }
+
+  /** Whether any leader has computed an entry for a versioned machine. */
+  get hasExecuted(): boolean {
+    return this.#computedFor.size > 0;
   }
 
   /** Reports a read in the middle of a batch. Batches must appear atomic. */
@@ -100,6 +128,11 @@ export class ApplyOrderChecker<Machine extends StateMachine> {
         this.#complain(`${name} applied index ${entry.index} after index ${before?.index ?? "nothing"} of another node`);
       if (this.#placeOf.has(operation))
         this.#complain(`operation ${operation} is in the log twice, again at index ${entry.index}`);
+      // An earlier place is possible: the session of a previous command in the batch may have expired.
+      if (place > (this.#computedFor.get(digest) ?? place))
+        this.#complain(
+          `operation ${operation} at index ${entry.index} was computed before the entries that precede it were applied`,
+        );
       const chain = chained(before?.chain ?? 0, digest);
       this.order.push({
         index: entry.index,
@@ -110,6 +143,7 @@ export class ApplyOrderChecker<Machine extends StateMachine> {
         resultDigest,
         chain,
       });
+      if (operation === OWN_OPERATION) return chain;
       this.#placeOf.set(operation, place);
       this.onFirst?.(operation, entry.index);
       return chain;
@@ -172,12 +206,19 @@ export interface Slices {
   readonly done: () => void;
 }
 
+interface MachineSetting {
+  readonly disk?: { readonly at: StateMachineDisk; readonly timing: StateMachineDiskTiming } | null;
+  readonly slices?: Slices | null;
+  readonly surroundings?: Surroundings | null;
+}
+
 /** Wraps the user's state machine, and tracks its position in the global order. */
 export class CheckedMachine<Machine extends StateMachine> implements StateMachine {
   #inner: Machine;
   readonly applyInSteps?: (entries: readonly CommittedEntry[]) => Iterator<unknown, Results, undefined>;
   #isBetweenSlices = false;
   readonly durable?: DurableStorage;
+  readonly [EXECUTOR]: Executor | null | undefined;
   readonly #newInner: () => Machine;
   /**
    * The state that a snapshot is being restored into. The current state stays in use until then. Only for machines that keep
@@ -198,13 +239,14 @@ export class CheckedMachine<Machine extends StateMachine> implements StateMachin
     name: string,
     newInner: () => Machine,
     applyOrder: ApplyOrderChecker<Machine>,
-    disk: { readonly at: StateMachineDisk; readonly timing: StateMachineDiskTiming } | null = null,
-    slices: Slices | null = null,
+    { disk = null, slices = null, surroundings = null }: MachineSetting = {},
   ) {
     this.#name = name;
     this.#newInner = newInner;
     this.#inner = newInner();
     this.#applyOrder = applyOrder;
+    const executor = executorOf(this.#inner);
+    this[EXECUTOR] = executor == null ? executor : applyOrder.executorFor(name, executor, surroundings, () => this.place);
     if (slices !== null) this.applyInSteps = (entries) => this.#applySliced(entries, slices);
     if (disk === null) return;
     const state = {
@@ -217,6 +259,11 @@ export class CheckedMachine<Machine extends StateMachine> implements StateMachin
       },
     };
     this.durable = storageOn(disk.at, state, disk.timing);
+  }
+
+  /** A versioned machine relies on its barrier, so that later code never replays the commands from before a conversion. */
+  get logBarrier(): number {
+    return this[EXECUTOR] == null ? 0 : (this.#inner.logBarrier ?? 0);
   }
 
   get inner(): Machine {
@@ -245,7 +292,9 @@ export class CheckedMachine<Machine extends StateMachine> implements StateMachin
       this.place,
       entries.map(({ index, data }) => ({ index, operation: numberOf(data), command: data.slice(NUMBER_BYTES) })),
     );
+    const before = this.#stateVersion;
     const results = this.inner.apply(commands);
+    if (before > 0 && this.#stateVersion > before) this.#applyOrder.onMigrated?.(this.#stateVersion);
     evidence?.applied(this.#name, this.inner, results);
     for (const [at, entry] of entries.entries()) {
       this.chain = this.#applyOrder.applied(this.#name, this.place, entry, results[at]);
@@ -254,6 +303,10 @@ export class CheckedMachine<Machine extends StateMachine> implements StateMachin
     }
     this.#applyOrder.checkInvariant(this.#name, this.inner);
     return results;
+  }
+
+  get #stateVersion(): number {
+    return this[EXECUTOR]?.status().stateVersion ?? 0;
   }
 
   snapshot(): Iterable<Uint8Array> {

@@ -6,27 +6,33 @@
  * - Linearizability: each operation has one position in the log, which determines its result. An operation that starts after
  *   another has returned observes a state at least as recent.
  * - True refusals: a request that was refused as "not executed" is never executed.
+ * - Current code: a member whose code is older than the state serves no read.
  * - Everything settles: a running node settles every request by its deadline.
  */
 import type { Operation } from "../check/index.js";
 import type { Index, Micros, Term } from "../core/types.js";
+import { EXECUTOR } from "../runtime/api/executor.js";
 import { crc32c } from "../runtime/crc32c.js";
 import type { SettleProposal } from "../runtime/group/proposal.js";
 import { submitProposal, submitQuery, submitRead } from "../runtime/group/requests.js";
 import type { NodeHost, ProposeResult, RaftError, StateMachine } from "../runtime/index.js";
-import { type ApplyOrderChecker, type CheckedMachine, numbered } from "./apply-order-checker.js";
+import type { ApplyOrderChecker, CheckedMachine } from "./apply-order-checker.js";
+import { isOutdated } from "./checked-executor.js";
 import type { Coverage } from "./coverage.js";
 import { operationText } from "./evidence.js";
+import { numbered } from "./numbering.js";
 import type { PlannedClients } from "./plan.js";
 import { SeededRandom } from "./random.js";
 import type { Scheduler } from "./scheduler.js";
 import { SessionClient, type SessionWrite } from "./session-client.js";
-import type { ClientOperation, ReadOperation, Workload, WriteOperation } from "./workload.js";
+import type { ClientOperation, ClientView, ReadOperation, Workload, WriteOperation } from "./workload.js";
 
 /** A node that a client can talk to, until its process ends. */
 export interface ReachableNode<Machine extends StateMachine> {
   readonly name: string;
   readonly host: NodeHost<CheckedMachine<Machine>>;
+  /** Which of the workload's definitions the process runs. Default 0. */
+  readonly deployed?: number;
   readonly isPaused: () => boolean;
   /** True once the process has exited and will never respond. */
   readonly isOver: () => boolean;
@@ -237,10 +243,14 @@ export class Clients<Machine extends StateMachine, State> {
     const { again: repeated } = client;
     client.again = null;
     if (repeated !== null) coverage.note("writeRepeated");
-    const operation = repeated ?? workload.operation(client.random, { client: client.number, number: this.#operations });
+    const operation = repeated ?? workload.operation(client.random, this.#viewOf(client, node));
     if ("query" in operation) this.#read(client, node, operation, again);
-    else if (client.session !== null) this.#writeInSession(client, client.session, operation, again);
+    else if (client.session !== null) this.#writeInSession(client, client.session, node, operation, again);
     else this.#write(client, node, operation, this.#operations, again);
+  }
+
+  #viewOf(client: Client<Machine>, { host, deployed = 0 }: ReachableNode<Machine>): ClientView {
+    return { client: client.number, number: this.#operations, deployed, stateVersion: host.executor?.status().stateVersion ?? 0 };
   }
 
   /** The node that was asked last, or another. */
@@ -303,12 +313,18 @@ export class Clients<Machine extends StateMachine, State> {
    * Writes a burst that starts with this operation. Each operation gets its own process number, because a process has only one
    * operation in flight.
    */
-  #writeInSession(client: Client<Machine>, session: SessionClient<Machine>, first: WriteOperation, again: () => void): void {
+  #writeInSession(
+    client: Client<Machine>,
+    session: SessionClient<Machine>,
+    node: ReachableNode<Machine>,
+    first: WriteOperation,
+    again: () => void,
+  ): void {
     const { plan, workload } = this.#options;
     const writes = [this.#begin(client, first, this.#operations)];
     for (let more = client.random.between(1, plan.sessions?.burst ?? 1); more > 1; more -= 1) {
       this.#operations += 1;
-      const operation = workload.operation(client.random, { client: client.number, number: this.#operations });
+      const operation = workload.operation(client.random, this.#viewOf(client, node));
       if ("query" in operation) continue;
       client.process = this.#newProcess();
       writes.push(this.#begin(client, operation, this.#operations));
@@ -341,7 +357,8 @@ export class Clients<Machine extends StateMachine, State> {
         this.#seen = Math.max(this.#seen, place + 1);
         client.lastIndex = index;
         this.writes += 1;
-        record(write.answer?.(result) ?? null, scheduler.now());
+        const output = outputOf(write, result);
+        if (output !== NOT_EXECUTED) record(output, scheduler.now());
       },
       refused: (error) => {
         this.#refused(number, error?.message ?? "several times");
@@ -371,11 +388,14 @@ export class Clients<Machine extends StateMachine, State> {
     const call = scheduler.now();
     const floor = this.#seen;
     const pending = this.#expect(client, node, again);
-    const query = (machine: CheckedMachine<Machine>): ReadAnswer => ({
-      place: machine.place,
-      appliedIndex: machine.appliedIndex,
-      output: read.query(machine.inner),
-    });
+    const query = (machine: CheckedMachine<Machine>): ReadAnswer | null => {
+      const executor = machine[EXECUTOR];
+      if (executor != null && isOutdated(executor))
+        complain(`${node.name} served a read, although its code is older than the state`);
+      // The client of a versioned machine does not read its local `initial`, because the leader may log a different one.
+      if ("isPristine" in machine.inner && machine.inner.isPristine === true) return null;
+      return { place: machine.place, appliedIndex: machine.appliedIndex, output: read.query(machine.inner) };
+    };
     if (node.host.running?.host.isBusy === true) coverage.note("readWaitedForSlices");
     submitQuery(node.host, consistency, plan.timeoutMs, query, (error, answer) => {
       if (!this.#pending.delete(pending) || pending.givenUp) return;
@@ -383,6 +403,7 @@ export class Clients<Machine extends StateMachine, State> {
         coverage.note(error?.code === "overloaded" ? "overloaded" : "readRefused");
         return again();
       }
+      if (answer.value === null) return again();
       const { place, output, appliedIndex } = answer.value;
       if (consistency === "linearizable" || consistency === "lease") {
         if (place < floor)
@@ -471,6 +492,18 @@ export class Clients<Machine extends StateMachine, State> {
     }
     this.#sweeping = this.#active || this.busy;
     if (this.#sweeping) scheduler.schedule(SWEEP_MICROS, () => this.#sweep());
+  }
+}
+
+const NOT_EXECUTED = Symbol("not executed");
+
+/** A versioned machine's leader can log that it did not run a command. Such an operation is left out of the history. */
+function outputOf(write: WriteOperation, result: Uint8Array): unknown {
+  try {
+    return write.answer?.(result) ?? null;
+  } catch (error) {
+    if ((error as Partial<RaftError> | null)?.outcome === "not-executed") return NOT_EXECUTED;
+    throw error;
   }
 }
 

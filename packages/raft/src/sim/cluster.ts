@@ -15,6 +15,7 @@ import { checkNodeOptions } from "../runtime/api/options.js";
 import { type NodeEvent, NodeHost, type RaftNodeOptions, type StateMachine, type Transport } from "../runtime/index.js";
 import { decodePayload } from "../runtime/wire/payload.js";
 import type { ApplyOrderChecker, CheckedMachine, Slices } from "./apply-order-checker.js";
+import type { Surroundings } from "./controlled-globals.js";
 import type { Coverage } from "./coverage.js";
 import type { Member, NodeInstance } from "./member.js";
 import { electionTimeoutMs, type Plan } from "./plan.js";
@@ -64,10 +65,14 @@ export interface ClusterOptions<Machine extends StateMachine> {
   readonly withoutSync: boolean;
   /** Called when a process ends, for whatever reason. */
   readonly instanceEnded: (instance: NodeInstance<Machine>) => void;
+  /** Called when a node stops. Returns true if its definition explains that, in which case the node is started again. */
+  readonly stoppedByOldCode?: (member: Member<Machine>) => boolean;
   readonly report: (text: string) => void;
 }
 
 const RESTART_MICROS = 100_000;
+/** The wall-clock time at which every run starts: 2030-01-01T00:00:00Z. */
+const EPOCH_MS = 1_893_456_000_000;
 
 export class Cluster<Machine extends StateMachine> {
   readonly #options: ClusterOptions<Machine>;
@@ -92,6 +97,7 @@ export class Cluster<Machine extends StateMachine> {
       stateMachineDisk: new StateMachineDisk(),
       instance: null,
       starts: 0,
+      deployed: 0,
       founded: false,
       damaged: false,
       repaired: false,
@@ -181,7 +187,14 @@ export class Cluster<Machine extends StateMachine> {
       options.stateMachine,
       (start) => this.#newRaft(member, start),
     );
-    const instance: NodeInstance<Machine> = { clock, host, opened: false, hadDiskFault: false, failed: false };
+    const instance: NodeInstance<Machine> = {
+      clock,
+      host,
+      deployed: member.deployed,
+      opened: false,
+      hadDiskFault: false,
+      failed: false,
+    };
     member.instance = instance;
     let raft: Raft | null = null;
     const noticeCore = (): void => {
@@ -356,7 +369,8 @@ export class Cluster<Machine extends StateMachine> {
   #failed(member: Member<Machine>, instance: NodeInstance<Machine>, reason: string): void {
     // A removed node ends by itself; see #configured.
     if (member.instance !== instance || instance.host.state === "removed") return;
-    if (!instance.hadDiskFault && !member.damaged) this.#options.complain(`${member.name} has failed: ${reason}`);
+    const isOldCode = this.#options.stoppedByOldCode?.(member) === true;
+    if (!instance.hadDiskFault && !member.damaged && !isOldCode) this.#options.complain(`${member.name} has failed: ${reason}`);
     instance.failed = true;
     this.#options.report(`${member.name} fails: ${reason}`);
     this.#options.scheduler.schedule(0, () => {
@@ -369,7 +383,7 @@ export class Cluster<Machine extends StateMachine> {
 
   #refused(member: Member<Machine>, instance: NodeInstance<Machine>, reason: string): void {
     const { coverage, complain, report, scheduler } = this.#options;
-    if (instance.hadDiskFault) {
+    if (this.#options.stoppedByOldCode?.(member) === true || instance.hadDiskFault) {
       report(`${member.name} can't open its directory: ${reason}`);
       this.kill(member);
       member.virtualDisk.repair();
@@ -406,16 +420,27 @@ export class Cluster<Machine extends StateMachine> {
       },
     };
     const owner = { node: member.name };
+    const code = { deployed: member.deployed, surroundings: this.#surroundings(member, clock) };
     return {
       id: member.name,
       cluster: this.#founders.map(({ name }) => ({ name, address: firstAddress(name) })),
       address: member.address,
       join: member.joins,
       directory: member.name,
-      stateMachine: () => applyOrder.machineFor(owner, plan.onDisk === true ? disk : null, this.#slices(clock)),
+      stateMachine: () => applyOrder.machineFor(owner, plan.onDisk === true ? disk : null, this.#slices(clock), code),
       ...plan.options,
       electionTimeoutMs: electionTimeoutMs(plan, member.place),
       priority: plan.priorities[member.place] ?? 1,
+    };
+  }
+
+  #surroundings({ place, starts }: Member<Machine>, clock: VirtualClock): Surroundings {
+    const { seed, skewMs } = this.#options.plan;
+    const startedAt = clock.now();
+    return {
+      wallMs: () => EPOCH_MS + (skewMs?.[place] ?? 0) + Math.floor(clock.now() / 1000),
+      monotonicMs: () => (clock.now() - startedAt) / 1000,
+      random: new SeededRandom(seed, 2_000_000 + 1000 * place + starts),
     };
   }
 

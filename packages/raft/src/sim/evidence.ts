@@ -4,6 +4,7 @@
  */
 import type { Index, Micros } from "../core/types.js";
 import type { StateMachine } from "../runtime/api/state-machine.js";
+import { OWN_OPERATION } from "./numbering.js";
 import { copyState, differences, type StateCopy, valueText } from "./state-diff.js";
 import type { WriteOperation } from "./workload.js";
 
@@ -128,6 +129,7 @@ export class Evidence {
 
   #callText({ operation, command, result }: SeenStep): string {
     const write = this.#operations.get(operation);
+    if (operation === OWN_OPERATION) return "a timer, a migration or the initial state";
     const call = write === undefined ? valueText(command) : operationText(write);
     if (result === null || result.length === 0) return call;
     try {

@@ -14,6 +14,7 @@ import type { Member } from "./member.js";
 import type { Operator } from "./operator.js";
 import type { Incident, Moment } from "./plan.js";
 import type { SeededRandom } from "./random.js";
+import type { Rollout } from "./rollout.js";
 import type { Scheduler } from "./scheduler.js";
 import type { VirtualNetwork } from "./virtual-network.js";
 
@@ -29,6 +30,7 @@ export interface FaultInjectorOptions<Machine extends StateMachine> {
   readonly founders: number;
   /** Changes the members. */
   readonly operator: Operator<Machine>;
+  readonly rollout: Rollout<Machine>;
   readonly report: (text: string) => void;
 }
 
@@ -172,9 +174,17 @@ export class FaultInjector<Machine extends StateMachine> {
         return this.#admin.stepDown(node(incident.node));
       case "close":
         return this.#admin.close(node(incident.node), incident.down);
+      case "deploy":
+        return this.#deploy(node(incident.node), incident);
       case "refuse":
         return this.#refuse(node(incident.node), incident.sides, incident.lasts);
     }
+  }
+
+  #deploy(member: Member<Machine>, { deployed, graceful, down }: Extract<Incident, { kind: "deploy" }>): void {
+    if (!this.#options.rollout.select(member, deployed)) return;
+    if (graceful) this.#admin.close(member, down);
+    else this.#takeDown(member, false, down);
   }
 
   /** Refuses connections to this node, as a firewall does. Connections that it dials itself work. */

@@ -10,6 +10,8 @@ import type { VirtualDisk } from "./virtual-disk.js";
 export interface NodeInstance<Machine extends StateMachine> {
   readonly clock: VirtualClock;
   readonly host: NodeHost<CheckedMachine<Machine>>;
+  /** The definition that this process runs. */
+  readonly deployed: number;
   opened: boolean;
   /** A disk fault was injected during this run of the process, so it may fail. */
   hadDiskFault: boolean;
@@ -28,6 +30,8 @@ export interface Member<Machine extends StateMachine> {
   readonly stateMachineDisk: StateMachineDisk;
   instance: NodeInstance<Machine> | null;
   starts: number;
+  /** The definition for its next start: 0 is the workload's `stateMachine`, and the rest are its `deploys`. */
+  deployed: number;
   /** True once its log has been durable, after which it no longer needs the other initial members to start. */
   founded: boolean;
   /** Its disk was damaged. Until the log is repaired, the node may refuse to start, or fail, and is not counted. */

@@ -55,6 +55,14 @@ export type Incident = At &
     | { readonly kind: "wipe"; readonly node: number; readonly down: Micros }
     /** `node` is asked to transfer leadership to `to`, or to the best candidate if `to` is null. */
     | { readonly kind: "transfer"; readonly node: number; readonly to: number | null; readonly timeout: Micros }
+    /** Restarts `node` with another of the workload's definitions: 0 is its `stateMachine`, and the rest are its `deploys`. */
+    | {
+        readonly kind: "deploy";
+        readonly node: number;
+        readonly deployed: number;
+        readonly graceful: boolean;
+        readonly down: Micros;
+      }
     | { readonly kind: "stepDown"; readonly node: number }
     | { readonly kind: "close"; readonly node: number; readonly down: Micros }
     /** `node` refuses connections from the nodes on the other side while its process runs. */
@@ -117,7 +125,8 @@ export type Incident = At &
       }
   );
 
-export type IncidentKind = Incident["kind"];
+/** The faults that a seed draws. Deploys depend on the workload instead. */
+export type IncidentKind = Exclude<Incident["kind"], "deploy">;
 
 /** Node options that vary between runs. They are the same on each node, except for `patience`. */
 export interface PlannedOptions {
@@ -137,6 +146,8 @@ export interface PlannedOptions {
   /** Absent in plans from earlier versions, which send a snapshot as a single chunk. */
   readonly snapshotChunkBytes?: number;
   readonly snapshotBytesPerSecond?: number;
+  /** Never drawn. Lower it to make a versioned machine log a small state in several parts. */
+  readonly maxEntryBytes?: number;
   readonly leases: boolean;
   readonly clockDriftPerMille: number;
 }
@@ -200,6 +211,8 @@ export interface Plan {
   readonly syncMicros: Micros;
   /** For each node, by how many parts per million its clock is fast. */
   readonly drift: readonly number[];
+  /** For each node, by how much the wall clock that versioned commands read is ahead. Default 0. */
+  readonly skewMs?: readonly number[];
   /**
    * Each node's election timeout, as a percentage of the one in `options`. Defaults to 100 for all nodes, which leases require.
    */

@@ -72,7 +72,7 @@ function removeInHalves(current: () => readonly Incident[], attempt: (rest: read
   }
 }
 
-function calmerWorlds({ weather, drift, syncMicros, clients }: Plan): readonly Partial<Plan>[] {
+function calmerWorlds({ weather, drift, syncMicros, clients, skewMs }: Plan): readonly Partial<Plan>[] {
   const { lossPerMille, duplicatePerMille, reorderPerMille, maxQueueBytes } = FAIR_WEATHER;
   const worlds: Partial<Plan>[] = [
     { weather: FAIR_WEATHER, drift: drift.map(() => 0) },
@@ -87,7 +87,7 @@ function calmerWorlds({ weather, drift, syncMicros, clients }: Plan): readonly P
     { clients: { ...clients, pauseHigh: Math.max(clients.pauseHigh, 60_000) } },
     { clients: { ...clients, sessions: null } },
   ];
-  return worlds;
+  return skewMs === undefined ? worlds : [...worlds, { skewMs: [] }];
 }
 
 /** Two failures are of the same kind if their messages differ only in node names and numbers. */

@@ -5,7 +5,7 @@
  *   if (result.failure !== null) throw new Error(result.failure.timeline.join("\n"));
  */
 import type { Micros } from "../core/types.js";
-import { checkOptionNames, invalid } from "../runtime/api/given-options.js";
+import { checkOptionNames, invalid, shown } from "../runtime/api/given-options.js";
 import { checkFactory, makeMachine } from "../runtime/api/machine-factory.js";
 import type { StateMachine } from "../runtime/api/state-machine.js";
 import type { Observer } from "./cluster.js";
@@ -18,6 +18,7 @@ import type { TraceRecord } from "./reference/index.js";
 import { RunTimeline } from "./run-timeline.js";
 import { shrink } from "./shrink.js";
 import type { Workload } from "./workload.js";
+import { type Definitions, definitionsOf } from "./workload-plan.js";
 import { Finding, type RunReport, World } from "./world.js";
 
 /** Options of `simulate`. */
@@ -44,7 +45,7 @@ const NAMES: { readonly [Name in keyof SimulationOptions<StateMachine>]-?: true 
   standby: true,
 };
 const OPTION_NAMES = Object.keys(NAMES);
-const WORKLOAD_NAMES = ["name", "stateMachine", "operation", "model", "invariant", "program", "eventually", "owed"];
+const WORKLOAD_NAMES = ["name", "stateMachine", "deploys", "operation", "model", "invariant", "program", "eventually", "owed"];
 
 /** A failure, and the plan that reproduces it. */
 export interface SimulationFailure {
@@ -157,13 +158,18 @@ export function explainPlan<Machine extends StateMachine, State>(
 }
 
 /** Validates a workload up front, so that mistakes do not surface deep inside a node or after thousands of events. */
-function checkWorkload(workload: { readonly operation: unknown; readonly stateMachine: () => StateMachine }): void {
+function checkWorkload(workload: Definitions & { readonly operation: unknown }): void {
   const needed = "{ name, stateMachine, operation }";
   checkOptionNames("the workload", workload, WORKLOAD_NAMES, needed);
   if (typeof workload.operation !== "function")
     throw invalid("the workload has no function operation: it says what a client does next");
-  checkFactory(workload.stateMachine);
-  makeMachine(workload.stateMachine);
+  const { deploys = [] } = workload;
+  if (!Array.isArray(deploys) || deploys.some((each) => typeof each !== "function"))
+    throw invalid(`deploys is ${shown(deploys)}: it must be a list of definitions, such as [seatsV2]`);
+  for (const definition of definitionsOf(workload)) {
+    checkFactory(definition);
+    makeMachine(definition);
+  }
 }
 
 function checkWhole(name: string, value: number, lowest: number): void {

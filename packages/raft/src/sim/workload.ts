@@ -36,6 +36,10 @@ export interface ClientView {
   readonly client: number;
   /** Counts all operations of the run. Useful for values that must be unique. */
   readonly number: number;
+  /** How many of the workload's `deploys` the client's node has received. */
+  readonly deployed?: number;
+  /** The version of a versioned machine's state, as the client's node knows it. Otherwise 0. */
+  readonly stateVersion?: number;
 }
 
 /**
@@ -67,6 +71,12 @@ export interface Workload<Machine extends StateMachine, State = unknown> {
    * comparison.
    */
   readonly stateMachine: (owner?: SimulatedProcess) => Machine;
+  /**
+   * Later definitions of the state machine, in the order in which they are deployed. During the faults, the nodes restart one at a
+   * time with the next definition, and are sometimes rolled back. They all end on the last one. Queries and the invariant must
+   * accept the machines of every definition.
+   */
+  readonly deploys?: readonly ((owner?: SimulatedProcess) => StateMachine)[];
   /** Returns the next operation of a client. Use no randomness but `random`, so that the seed determines the run. */
   readonly operation: (random: SeededRandom, view: ClientView) => ClientOperation<Machine>;
   /**

@@ -25,6 +25,7 @@ import { watchCheckQuorum } from "./check-quorum.js";
 import { ruleObserver, traceCheck } from "./checks.js";
 import { Clients, type ReachableNode } from "./clients.js";
 import { Cluster, type Note, nameAt, type Observer } from "./cluster.js";
+import { withControlledGlobals } from "./controlled-globals.js";
 import { Coverage, type Situation } from "./coverage.js";
 import { EventHash } from "./event-hash.js";
 import type { Evidence } from "./evidence.js";
@@ -37,11 +38,12 @@ import { runPrograms } from "./programs.js";
 import { RaftRules } from "./raft-rules.js";
 import { SeededRandom } from "./random.js";
 import type { TraceRecord } from "./reference/index.js";
+import { Rollout } from "./rollout.js";
 import { Scheduler } from "./scheduler.js";
 import { watchSituations } from "./situations.js";
 import { FAIR_WEATHER, type NetworkIncident, VirtualNetwork } from "./virtual-network.js";
 import type { Workload } from "./workload.js";
-import { planOf } from "./workload-plan.js";
+import { codesOf, factoryOf, planOf } from "./workload-plan.js";
 
 const SECOND = 1_000_000;
 /** Once the faults end, the cluster must recover within this many election timeouts plus PATIENCE_MICROS. */
@@ -124,6 +126,8 @@ export class World<Machine extends StateMachine, State> {
   readonly #cluster: Cluster<Machine>;
   readonly #clients: Clients<Machine, State>;
   readonly #faults: FaultInjector<Machine>;
+  readonly #rollout: Rollout<Machine>;
+  readonly #isVersioned: boolean;
   readonly #report: (text: string) => void;
   #complaint: string | null = null;
   #undecided = false;
@@ -134,7 +138,10 @@ export class World<Machine extends StateMachine, State> {
   #healed: { core: readonly Member<Machine>[]; readonly away: Map<Member<Machine>, () => void> } | null = null;
 
   constructor(options: WorldOptions<Machine, State>) {
-    const { plan, workload, withoutSync = false, observers = [], report = options.told } = options;
+    const { workload, withoutSync = false, observers = [], report = options.told } = options;
+    const codes = codesOf(workload);
+    this.#isVersioned = codes.some(({ version }) => version > 0);
+    const plan = planOf(options.plan, workload, this.#isVersioned);
     this.#plan = plan;
     this.#workload = workload;
     this.#random = new SeededRandom(plan.seed, 2);
@@ -149,22 +156,10 @@ export class World<Machine extends StateMachine, State> {
       weather: plan.weather,
     });
     this.#network.onIncident = (what) => this.#noteNetwork(what);
-    this.#applyOrder = new ApplyOrderChecker<Machine>(workload.stateMachine, workload.invariant ?? null, complain);
+    this.#applyOrder = new ApplyOrderChecker<Machine>(factoryOf(workload, codes), workload.invariant ?? null, complain);
     this.#applyOrder.evidence = options.evidence ?? null;
     this.#rules = new RaftRules(complain);
     const persistentState = new PersistentStateChecker(complain);
-    const situations = watchSituations<Machine>({
-      coverage: this.#coverage,
-      cluster: () => this.#cluster,
-      isOnDisk: plan.onDisk === true,
-      isCutOff: (name) => this.#faults.isCutOff(name),
-      isLeading: (id) =>
-        this.#cluster.members.some((member) => {
-          const raft = this.#cluster.raftOf(member);
-          return raft?.id === id && raft.role === "leader";
-        }),
-      leadersNow: () => this.#rules.leadersNow((name) => this.#isAlive(name)),
-    });
     this.#cluster = new Cluster<Machine>({
       plan,
       scheduler: this.#scheduler,
@@ -174,7 +169,7 @@ export class World<Machine extends StateMachine, State> {
       observers: [
         this.#hashing(),
         ruleObserver(this.#rules, persistentState),
-        situations,
+        this.#situations(),
         watchCheckQuorum({
           coverage: this.#coverage,
           complain,
@@ -197,8 +192,17 @@ export class World<Machine extends StateMachine, State> {
         this.#coverage.noteSessions(host.status().sessions);
         this.#clients.nodeGone(host);
       },
+      stoppedByOldCode: (member) => this.#rollout.upgradeIfStopped(member),
       report: this.#report,
     });
+    this.#rollout = new Rollout({
+      codes,
+      cluster: this.#cluster,
+      hasExecuted: () => this.#applyOrder.hasExecuted,
+      complain,
+      report: this.#report,
+    });
+    if (plan.standby === 0) this.#applyOrder.onMigrated = (version) => this.#rollout.migrated(version);
     this.#clients = new Clients<Machine, State>({
       seed: plan.seed,
       plan: plan.clients,
@@ -221,6 +225,7 @@ export class World<Machine extends StateMachine, State> {
     this.#faults = new FaultInjector<Machine>({
       founders: plan.nodes,
       operator,
+      rollout: this.#rollout,
       cluster: this.#cluster,
       network: this.#network,
       scheduler: this.#scheduler,
@@ -239,6 +244,10 @@ export class World<Machine extends StateMachine, State> {
 
   /** Runs the whole plan. Throws a `Finding` at the first broken guarantee. */
   run(): RunReport {
+    return this.#isVersioned ? withControlledGlobals(() => this.#run()) : this.#run();
+  }
+
+  #run(): RunReport {
     try {
       this.#injectFaults();
       this.#healMajority();
@@ -246,7 +255,7 @@ export class World<Machine extends StateMachine, State> {
       this.#checkHistory();
     } catch (error) {
       const text = error instanceof Error ? error.message : String(error);
-      throw new Finding(planOf(this.#plan, this.#workload), this.#scheduler.now(), this.#complaint ?? text, error);
+      throw new Finding(this.#plan, this.#scheduler.now(), this.#complaint ?? text, error);
     }
     return {
       seed: this.#plan.seed,
@@ -305,6 +314,7 @@ export class World<Machine extends StateMachine, State> {
       "equal states when all nodes are back",
       () => !this.#clients.busy && agree(this.#cluster, this.#cluster.inService, true),
     );
+    this.#rollout.complete((what, isDone) => this.#waitFor(what, isDone));
     compareStates(this.#cluster, this.#applyOrder, (complaint) => this.#fail(complaint));
     const { eventually, owed } = this.#workload;
     if (eventually !== undefined) this.#waitFor(eventually.what, eventually.holds);
@@ -407,13 +417,14 @@ export class World<Machine extends StateMachine, State> {
     }
   }
 
-  #waitFor(what: string, isDone: () => boolean, moreMicros: Micros = 0): void {
+  #waitFor(what: string | (() => string), isDone: () => boolean, moreMicros: Micros = 0): void {
     const slowestMicros = Math.max(...this.#cluster.members.map(({ place }) => 1000 * electionTimeoutMs(this.#plan, place)));
     const patience = PATIENCE_MICROS + PATIENCE_TIMEOUTS * slowestMicros + moreMicros;
     let done = false;
     let grown = false;
     const probe = (): void => {
       grown ||= this.#growCore();
+      this.#rollout.upgradeOutdated();
       done = isDone();
       if (!done) this.#scheduler.schedule(PROBE_MICROS, probe);
     };
@@ -426,7 +437,9 @@ export class World<Machine extends StateMachine, State> {
     } while (grown && !done);
     if (done) return;
     const states = this.#cluster.members.map((member) => `${member.name}: ${describeMember(member)}`);
-    this.#fail(`this did not happen within ${patience / SECOND} s: ${what}\n${states.join("\n")}`);
+    this.#fail(
+      `this did not happen within ${patience / SECOND} s: ${typeof what === "string" ? what : what()}\n${states.join("\n")}`,
+    );
   }
 
   #runFor(micros: Micros, events: number): void {
@@ -465,6 +478,7 @@ export class World<Machine extends StateMachine, State> {
       if (instance.host.state === "joining" || instance.host.state === "removed") continue;
       reachableNodes.push({
         name,
+        deployed: instance.deployed,
         host: instance.host,
         isPaused: () => instance.clock.isPaused,
         isOver: () => member.instance !== instance,
@@ -479,6 +493,21 @@ export class World<Machine extends StateMachine, State> {
     else if (what === "reordered") this.#coverage.note("messageReordered");
     else if (what === "arrivedLate") this.#coverage.note("arrivedLate");
     else if (what === "queueFull") this.#coverage.note("queueFull");
+  }
+
+  #situations(): Observer {
+    return watchSituations<Machine>({
+      coverage: this.#coverage,
+      cluster: () => this.#cluster,
+      isOnDisk: this.#plan.onDisk === true,
+      isCutOff: (name) => this.#faults.isCutOff(name),
+      isLeading: (id) =>
+        this.#cluster.members.some((member) => {
+          const raft = this.#cluster.raftOf(member);
+          return raft?.id === id && raft.role === "leader";
+        }),
+      leadersNow: () => this.#rules.leadersNow((name) => this.#isAlive(name)),
+    });
   }
 
   #hashing(): Observer {

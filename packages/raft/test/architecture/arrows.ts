@@ -78,7 +78,11 @@ export function wrongInRuntime(sources: Sources): string[] {
   return wrong;
 }
 
+/** Imports the module that the user names with `quorate simulate --workload`. */
+const LOADS_USER_MODULE = "packages/quorate/src/cli/simulate/workloads.ts";
+
 function complain(path: string, folder: Folder, { specifier, typeOnly, names }: Import, allowed: Allowed): string | null {
+  if (specifier === null && path === LOADS_USER_MODULE) return null;
   if (specifier === null) return "an import must name its module, a computed one can't be checked";
   if (specifier.startsWith(".")) return complainOfFile(path, folder, specifier, typeOnly);
   if (specifier.startsWith("node:")) {

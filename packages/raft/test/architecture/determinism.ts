@@ -55,13 +55,16 @@ export const PROMISE_FACE: ReadonlySet<string> = new Set([
   "packages/raft/src/runtime/api/event-stream.ts",
 ]);
 
+/** Replaces the global clocks and random sources with simulated ones, so it has to name them. */
+const REPLACES_GLOBALS = "packages/raft/src/sim/controlled-globals.ts";
+
 /** Uses of banned names, one line each. */
 export function bannedUses(sources: ReadonlyMap<string, string>): string[] {
   const found: string[] = [];
   for (const [path, text] of sources) {
     const folder = folderOf(path);
     const bans = (folder === null ? [] : (BANS[folder] ?? [])).filter((ban) => ban !== "promises" || !PROMISE_FACE.has(path));
-    if (bans.length === 0) continue;
+    if (bans.length === 0 || path === REPLACES_GLOBALS) continue;
     const tokens = tokenize(text);
     tokens.forEach((token, at) => {
       const name = usedName(tokens, at);

@@ -5,7 +5,7 @@ export type { WantedChange } from "../../../../raft/src/runtime/group/membership
 export { submitChange, submitProposal, submitRead, submitTransfer } from "../../../../raft/src/runtime/group/requests.js";
 export type { CommittedEntry, NodeEvent, RaftError, StateMachine } from "../../../../raft/src/runtime/index.js";
 export { memberName } from "../../../../raft/src/runtime/index.js";
-export { ApplyOrderChecker, numbered, numberOf } from "../../../../raft/src/sim/apply-order-checker.js";
+export { ApplyOrderChecker } from "../../../../raft/src/sim/apply-order-checker.js";
 export { ruleObserver, traceCheck } from "../../../../raft/src/sim/checks.js";
 export { Cluster, firstAddress, nameAt } from "../../../../raft/src/sim/cluster.js";
 export { EventHash } from "../../../../raft/src/sim/event-hash.js";
@@ -25,6 +25,7 @@ export {
   World,
 } from "../../../../raft/src/sim/index.js";
 export type { NodeInstance } from "../../../../raft/src/sim/member.js";
+export { numbered, numberOf } from "../../../../raft/src/sim/numbering.js";
 export { PersistentStateChecker } from "../../../../raft/src/sim/persistent-state-checker.js";
 export { RaftRules } from "../../../../raft/src/sim/raft-rules.js";
 export type { TraceMessage } from "../../../../raft/src/sim/reference/trace.js";

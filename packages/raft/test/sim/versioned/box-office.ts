@@ -1,0 +1,141 @@
+/**
+ * Four releases of one state machine, for the simulator to deploy over each other. The state keeps its own accounts, so that an
+ * invariant notices a lost or repeated change.
+ */
+import { randomBytes, randomInt, randomUUID } from "node:crypto";
+import { defineMachine, Rejection } from "../../../src/index.js";
+
+export const SEATS = 12;
+/** The lowest value allowed, so that the state takes several entries, and one command can exceed it. */
+export const MAX_ENTRY_BYTES = 1024;
+
+interface Seat {
+  customer: number;
+  code?: string;
+  at?: Date;
+}
+
+export interface BoxOffice {
+  /** Differs between the releases' `initial`. */
+  edition: string;
+  tickets: number;
+  seats: Map<number, Seat>;
+  booked: number;
+  released: number;
+  /** Since version 2. */
+  reminders?: Reminders;
+  /** Since version 3. */
+  prices?: number[];
+}
+
+interface Reminders {
+  pending: Map<string, { timer: number; due: number }>;
+  fired: number;
+  canceled: number;
+  /** What commands and migrations found wrong. */
+  mistakes: string[];
+}
+
+function initial(edition: string): BoxOffice {
+  return { edition, tickets: 0, seats: new Map(), booked: 0, released: 0 };
+}
+
+function noReminders(): Reminders {
+  return { pending: new Map(), fired: 0, canceled: 0, mistakes: [] };
+}
+
+function remindersOf({ reminders }: BoxOffice): Reminders {
+  if (reminders === undefined) throw new Rejection("there are no reminders before version 2");
+  return reminders;
+}
+
+function take(state: BoxOffice, seat: number, booking: Seat): void {
+  // Counted first, so that the rejection has a change to discard.
+  state.booked += 1;
+  if (state.seats.has(seat)) throw new Rejection("taken", { by: state.seats.get(seat)?.customer });
+  state.seats.set(seat, booking);
+}
+
+const deterministic = {
+  ticket: (state: BoxOffice): number => (state.tickets += 1),
+  book: (state: BoxOffice, seat: number, customer: number): void => take(state, seat, { customer }),
+  release(state: BoxOffice, seat: number): void {
+    if (!state.seats.delete(seat)) throw new Rejection("free");
+    state.released += 1;
+  },
+};
+
+export const unversioned = defineMachine({ initial: initial("first"), commands: deterministic });
+
+export const version1 = defineMachine({ version: 1, initial: initial("first"), commands: deterministic });
+
+/** Version 3 changes the rule for booking codes, and has a migration that is too large for one entry. */
+function laterVersion(version: 2 | 3, holdAtVersion?: number) {
+  const prices = (): number[] => Array.from({ length: 60 }, () => Math.random());
+  const edited: BoxOffice = { ...initial(`edition ${version}`), reminders: noReminders() };
+  if (version === 3) edited.prices = [1];
+  return defineMachine({
+    version,
+    holdAtVersion,
+    initial: edited,
+    migrations: {
+      2: (state) => {
+        state.reminders = noReminders();
+        state.edition = `migrated on ${new Date().toISOString()}`;
+      },
+      ...(version === 3 && {
+        3: (state: BoxOffice) => {
+          if (state.prices !== undefined) state.reminders?.mistakes.push("the migration ran twice");
+          state.prices = prices();
+        },
+      }),
+    },
+    events: {} as { reminded: number },
+    commands: {
+      ...deterministic,
+      book(state, seat: number, customer: number) {
+        if (this.version > version) state.reminders?.mistakes.push(`code of version ${version} ran on a later state`);
+        const code = version === 2 ? randomBytes(3).toString("hex") : `${randomInt(1000)}-${Math.round(performance.now())}`;
+        take(state, seat, { customer, code, at: new Date() });
+        return code;
+      },
+      remind(state, maxDelayMs: number) {
+        const { pending } = remindersOf(state);
+        if (pending.size >= 8) throw new Rejection("too many reminders");
+        const [id, delayMs] = [randomUUID().slice(0, 13), Math.floor(Math.random() * maxDelayMs)];
+        pending.set(id, { due: Date.now() + delayMs, timer: this.after(delayMs, "fire", id) });
+      },
+      fire(state, id: string) {
+        const reminders = remindersOf(state);
+        const due = reminders.pending.get(id)?.due;
+        if (due === undefined) reminders.mistakes.push(`reminder ${id} fired twice, or after it was canceled`);
+        else if (Date.now() < due) reminders.mistakes.push(`reminder ${id} fired early`);
+        reminders.pending.delete(id);
+        reminders.fired += 1;
+        this.emit("reminded", reminders.fired);
+      },
+      cancel(state) {
+        const reminders = remindersOf(state);
+        const [oldest] = reminders.pending;
+        if (oldest === undefined) throw new Rejection("no reminder");
+        const [id, { timer }] = oldest;
+        if (!this.cancelTimer(timer) || this.cancelTimer(timer)) reminders.mistakes.push(`timer ${timer} was not canceled once`);
+        reminders.pending.delete(id);
+        reminders.canceled += 1;
+      },
+      /** Its entry may just fit. */
+      echo: (_state, bytes: number) => "x".repeat(bytes),
+      /** Fails after it has made changes: it throws, or its changes are too large. */
+      fail(state, bytes: number) {
+        state.booked += 1;
+        this.after(0, "fire", "of a failed command");
+        if (bytes === 0) throw new TypeError("a bug");
+        state.edition = "x".repeat(bytes);
+      },
+    },
+  });
+}
+
+export const version2 = laterVersion(2);
+export const version3Held = laterVersion(3, 2);
+export const version3 = laterVersion(3);

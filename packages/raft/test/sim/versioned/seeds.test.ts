@@ -1,0 +1,26 @@
+/** Versioned machines with non-deterministic commands, under faults and rolling deploys. `npm run suite -- versioned` runs more. */
+import { expect, test } from "vitest";
+import { World } from "../../../src/sim/index.js";
+import { runOf } from "./workload.js";
+
+const SEEDS = Number(process.env["VERSIONED_SEEDS"] ?? 6);
+const FIRST_SEED = Number(process.env["VERSIONED_FIRST_SEED"] ?? 1);
+
+test("every check passes while releases are deployed and rolled back", { timeout: 120_000 + 10_000 * SEEDS }, () => {
+  const total = { writes: 0, fired: 0, canceled: 0, migrated: 0, rolledBack: 0, retried: 0 };
+  for (let seed = FIRST_SEED; seed < FIRST_SEED + SEEDS; seed += 1) {
+    const { plan, workload, reached } = runOf(seed);
+    const report = (_at: number, text: string): void => {
+      if (text.includes("is rolled back")) total.rolledBack += 1;
+    };
+    const { writes, coverage } = new World({ plan, workload, report }).run();
+    total.writes += writes;
+    total.retried += coverage.sessionResumed;
+    total.fired += reached.fired;
+    total.canceled += reached.canceled;
+    if (reached.stateVersion > 1) total.migrated += 1;
+  }
+  console.log(`${SEEDS} seeds: ${JSON.stringify(total)}`);
+  // Without this activity, passing would mean nothing.
+  for (const [name, count] of Object.entries(total)) expect(count, name).toBeGreaterThanOrEqual(Math.floor(SEEDS / 3));
+});
