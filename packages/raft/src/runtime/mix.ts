@@ -4,25 +4,41 @@
  */
 
 /** How many bytes or characters are read at each end of a long input. */
-const END_LENGTH = 128;
+const END_LENGTH = 64;
+const MIN_VIEW_BYTES = 16;
+const MULTIPLIER = 0x9e3779b1 | 0;
+
+const scratch = new Uint8Array(2048);
+const scratchView = new DataView(scratch.buffer);
 
 /** Adds a 32-bit integer to a hash. For a given hash, different integers give different results. */
 export function mixed(hash: number, value: number): number {
-  const product = Math.imul(hash ^ value, 0x9e3779b1);
+  const product = Math.imul(hash ^ value, MULTIPLIER);
   return ((product ^ (product >>> 15)) + 0x7f4a7c15) | 0;
 }
 
 export function mixedBytes(seed: number, bytes: Uint8Array): number {
   const { length } = bytes;
-  let hash = mixed(seed, length);
-  let at = 0;
-  for (; at + 4 <= length; at += 4) {
-    if (at === END_LENGTH) at = Math.max(at, length - END_LENGTH);
-    const low = (bytes[at] as number) | ((bytes[at + 1] as number) << 8);
-    hash = mixed(hash, low | ((bytes[at + 2] as number) << 16) | ((bytes[at + 3] as number) << 24));
+  let head = seed;
+  let tail = length;
+  if (length < MIN_VIEW_BYTES) {
+    for (let at = 0; at < length; at += 1) head = (Math.imul(head, MULTIPLIER) + (bytes[at] as number)) | 0;
+  } else {
+    const view = viewOf(bytes);
+    // Reading from both ends at once lets the processor overlap the multiplications.
+    for (let at = 0; at < END_LENGTH && 2 * at < length; at += 4) {
+      head = (Math.imul(head, MULTIPLIER) + view.getInt32(at, true)) | 0;
+      tail = (Math.imul(tail, MULTIPLIER) + view.getInt32(length - 4 - at, true)) | 0;
+    }
   }
-  for (; at < length; at += 1) hash = mixed(hash, bytes[at] as number);
-  return hash;
+  return mixed(mixed(0, head), tail);
+}
+
+/** Copying a short array is faster than creating a view of it. */
+function viewOf(bytes: Uint8Array): DataView {
+  if (bytes.length > scratch.length) return new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
+  scratch.set(bytes);
+  return scratchView;
 }
 
 export function mixedText(seed: number, text: string): number {

@@ -296,8 +296,8 @@ describe("checksums", () => {
   };
 
   test("cover every byte of a short result, and the length and both ends of a long one", () => {
-    for (const length of [1, 5, 131, 255, 256, 10_001]) {
-      const places = Array.from({ length }, (_, place) => place).filter((place) => place < 128 || place >= length - 128);
+    for (const length of [1, 15, 16, 17, 67, 127, 128, 10_001]) {
+      const places = Array.from({ length }, (_, place) => place).filter((place) => place < 64 || place >= length - 64);
       const variants = places.map((place) => new Uint8Array(length).fill(1, place, place + 1));
       const all = [new Uint8Array(length), new Uint8Array(length + 1), ...variants];
       expect(new Set(all.map(of)).size).toBe(all.length);

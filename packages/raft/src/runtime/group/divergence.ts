@@ -109,7 +109,7 @@ export class DivergenceDetection {
 
   #report(leader: MemberId, mismatch: Mismatch, checksum: number): void {
     if (checksum === UNKNOWN || checksum === checksumOf(mismatch, this.#parts.raft.id)) return;
-    this.#parts.send(leader, { kind: "results", run: { first: mismatch.index, checksums: Int32Array.of(checksum) } });
+    this.#parts.send(leader, { kind: "results", run: { first: mismatch.index, checksums: [checksum] } });
   }
 
   // ---- The leader ----

@@ -20,11 +20,13 @@ export const UNKNOWN = 0;
 const SOURCE_MASK = 3;
 const FROM_RESULT = 1;
 const FROM_MACHINE = 2;
+/** Leaves out the highest bit too, because the engine would box larger numbers. */
+const HASH_MASK = 0x7ffffffc;
 
 /** The checksums of consecutive entries within one block. */
 export interface ResultRun {
   readonly first: Index;
-  readonly checksums: Int32Array;
+  readonly checksums: readonly number[];
 }
 
 export function areComparable(one: number, other: number): boolean {
@@ -32,8 +34,8 @@ export function areComparable(one: number, other: number): boolean {
 }
 
 export class ResultChecksums {
-  /** Keyed by the block's first index, in increasing order. */
-  readonly #blocks = new Map<Index, Int32Array>();
+  /** Keyed by the block's first index, in increasing order. Typed arrays would take several times as long to allocate. */
+  readonly #blocks = new Map<Index, number[]>();
   /** The index of the last command that has a checksum. */
   last: Index = 0;
 
@@ -43,7 +45,7 @@ export class ResultChecksums {
    */
   add(commands: readonly CommittedEntry[], results: Results, logStart: Index): void {
     const given = checksumsOf(results);
-    let block: Int32Array | null = null;
+    let block: number[] | null = null;
     let start = 0;
     for (let place = 0; place < commands.length; place += 1) {
       const checksum = given === null ? ofResult(results[place]) : ofGiven(given[place]);
@@ -58,12 +60,12 @@ export class ResultChecksums {
     }
   }
 
-  #addBlock(start: Index, logStart: Index): Int32Array {
+  #addBlock(start: Index, logStart: Index): number[] {
     for (const oldest of this.#blocks.keys()) {
       if (this.#blocks.size < REMEMBERED_BLOCKS || oldest + BLOCK_ENTRIES > logStart) break;
       this.#blocks.delete(oldest);
     }
-    const block = new Int32Array(BLOCK_ENTRIES);
+    const block = new Array<number>(BLOCK_ENTRIES).fill(UNKNOWN);
     this.#blocks.set(start, block);
     return block;
   }
@@ -81,7 +83,7 @@ export class ResultChecksums {
     const block = start === undefined ? undefined : this.#blocks.get(start);
     if (start === undefined || block === undefined) return null;
     const first = Math.max(start, index + 1);
-    return { first, checksums: block.subarray(first - start, this.last - start + 1) };
+    return { first, checksums: block.slice(first - start, this.last - start + 1) };
   }
 
   /** The first index at which another member's checksum contradicts this node's, or null if there is none. */
@@ -110,11 +112,11 @@ function blockStart(index: Index): Index {
 
 function ofResult(result: Uint8Array | null | undefined): number {
   if (result === undefined || result === null || result.length === 0) return FROM_RESULT;
-  return isV8Serialized(result) ? UNKNOWN : (mixedBytes(0, result) & ~SOURCE_MASK) | FROM_RESULT;
+  return isV8Serialized(result) ? UNKNOWN : (mixedBytes(0, result) & HASH_MASK) | FROM_RESULT;
 }
 
 function ofGiven(checksum: unknown): number {
-  return typeof checksum === "number" ? (mixed(0, checksum) & ~SOURCE_MASK) | FROM_MACHINE : UNKNOWN;
+  return typeof checksum === "number" ? (mixed(0, checksum) & HASH_MASK) | FROM_MACHINE : UNKNOWN;
 }
 
 /**

@@ -11,7 +11,6 @@ export interface Field<T> {
 
 export const u8: Field<number> = { write: (writer, value) => writer.u8(value), read: (reader) => reader.u8() };
 export const u32: Field<number> = { write: (writer, value) => writer.u32(value), read: (reader) => reader.u32() };
-export const i32: Field<number> = { write: (writer, value) => writer.u32(value >>> 0), read: (reader) => reader.u32() | 0 };
 export const u64: Field<number> = { write: (writer, value) => writer.u64(value), read: (reader) => reader.u64() };
 export const big64: Field<bigint> = { write: (writer, value) => writer.big64(value), read: (reader) => reader.big64() };
 export const flag: Field<boolean> = { write: (writer, value) => writer.u8(value ? 1 : 0), read: (reader) => reader.flag() };

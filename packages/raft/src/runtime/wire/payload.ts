@@ -16,7 +16,7 @@ import type { Moved } from "../group/moved-members.js";
 import type { ResultRun } from "../group/result-checksums.js";
 import type { FoundingNotice } from "../process/founding.js";
 import { cacheChecksums } from "./append-checksums.js";
-import { constant, type Field, flag, i32, listOf, struct, text, u8, u32, u64 } from "./fields.js";
+import { constant, type Field, flag, listOf, struct, text, u8, u32, u64 } from "./fields.js";
 import { founders } from "./handshake.js";
 import { MAX_MEMBER_ID_BYTES, readMessage } from "./messages.js";
 
@@ -74,21 +74,21 @@ const MAX_RUN_CHECKSUMS = 256;
 
 const address = text(256);
 
-const checksums: Field<Int32Array> = {
+const checksums: Field<readonly number[]> = {
   write(writer, values) {
     writer.u32(values.length);
-    for (const value of values) i32.write(writer, value);
+    for (const value of values) writer.u32(value);
   },
   read(reader) {
-    const values = new Int32Array(reader.count(4, MAX_RUN_CHECKSUMS));
-    for (let place = 0; place < values.length; place += 1) values[place] = i32.read(reader);
+    const values = new Array<number>(reader.count(4, MAX_RUN_CHECKSUMS));
+    for (let place = 0; place < values.length; place += 1) values[place] = reader.u32();
     return values;
   },
 };
 
 const mismatch = struct<Mismatch>({
   index: u64,
-  reports: listOf(struct({ member: text(MAX_MEMBER_ID_BYTES), checksum: i32 }), MAX_MEMBERS, "members"),
+  reports: listOf(struct({ member: text(MAX_MEMBER_ID_BYTES), checksum: u32 }), MAX_MEMBERS, "members"),
 });
 
 /** Ordered by kind number. Numbers are never reassigned, and lower ones belong to the core's messages. */
@@ -113,7 +113,7 @@ const NOTE_KINDS = Object.keys(NOTES) as Note["kind"][];
 
 /** Notes that concern the whole process are sent as group 0. */
 export function encodeNote(group: number, note: Note): Uint8Array {
-  const writer = new ByteWriter(64);
+  const writer = new ByteWriter(note.kind === "results" ? 64 + 4 * note.run.checksums.length : 64);
   writer.u8(FIRST_NOTE + NOTE_KINDS.indexOf(note.kind));
   writer.u32(group);
   (NOTES[note.kind] as Field<Note>).write(writer, note);

@@ -212,13 +212,17 @@ const NOTES: readonly (readonly [string, Uint8Array, string])[] = [
   ],
   [
     "results",
-    encodeNote(2, { kind: "results", run: { first: 257, checksums: Int32Array.of(5, -3) } }),
-    "490200000001010000000000000200000005000000fdffffff",
+    encodeNote(2, { kind: "results", run: { first: 257, checksums: [5, 0x7ffffffd] } }),
+    "490200000001010000000000000200000005000000fdffff7f",
   ],
   [
     "mismatches",
-    encodeNote(2, { kind: "mismatches", term: 3, mismatches: [{ index: 7, reports: [{ member: "d#1", checksum: -3 }] }] }),
-    "4a020000000300000000000000010700000000000000010300642331fdffffff",
+    encodeNote(2, {
+      kind: "mismatches",
+      term: 3,
+      mismatches: [{ index: 7, reports: [{ member: "d#1", checksum: 0x7ffffffd }] }],
+    }),
+    "4a020000000300000000000000010700000000000000010300642331fdffff7f",
   ],
 ];
 
