@@ -21,7 +21,7 @@ async function alone(): Promise<ServerOptions> {
   return { name: "a", cluster, directory: join(folder, "a"), listenClient: "127.0.0.1:0" };
 }
 
-test("a program opens a server, a client writes and reads, and the data is there the next time", async () => {
+test("a program opens a server, a client writes and reads, and the data survives a restart", async () => {
   const options = await alone();
   {
     await using server = await openServer(options);
@@ -59,7 +59,7 @@ test("a single member that restarts after a crash serves its last write to reads
   etcd.close();
 });
 
-test("a server with a large quota and little memory takes large values on and on", async () => {
+test("a server with a large quota and little memory keeps accepting large values", async () => {
   const MEBIBYTE = 1024 * 1024;
   const limits = { memoryBytes: 160 * MEBIBYTE, quotaBytes: 26 * MEBIBYTE };
   await using server = await openServer({ ...(await alone()), directory: join(folder, "large"), ...limits });
@@ -70,7 +70,7 @@ test("a server with a large quota and little memory takes large values on and on
   etcd.close();
 });
 
-test("while a server opens its data /health answers, and gRPC clients hear nothing", async () => {
+test("while a server loads its data, /health responds and gRPC clients wait", async () => {
   const [port = 0] = await freePorts(1);
   const options = { ...(await alone()), directory: join(folder, "slow"), listenClient: `127.0.0.1:${port}` };
   let continueSending = (): void => undefined;

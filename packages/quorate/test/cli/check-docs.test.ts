@@ -15,7 +15,7 @@ function block(begin: string): string {
   return DOCS.slice(from, DOCS.indexOf("```", from));
 }
 
-it("the session: the history, the command, what it prints, and the exit code", () => {
+it("the guide's example history gives the documented output and exit code", () => {
   const folder = mkdtempSync(join(tmpdir(), "quorate-docs-"));
   try {
     writeFileSync(join(folder, "history.jsonl"), block("```json\n"));
@@ -34,6 +34,6 @@ it("the session: the history, the command, what it prints, and the exit code", (
   }
 });
 
-it("every model has its row", () => {
+it("the guide lists every model", () => {
   for (const name of MODEL_NAMES) expect(DOCS).toContain(`| \`${name}\` |`);
 });

@@ -92,14 +92,14 @@ describe("the exit code is the verdict", () => {
     expect(said).toEqual({ code: 0, out: "linearizable: 1 operations, 1 steps\nchecked in 0.00 s\n", error: "" });
   });
 
-  it("1: not, and why", async () => {
+  it("1: not linearizable, with an explanation", async () => {
     const { code, out, error } = await say([file("stale.jsonl", STALE), "--model", "register"]);
     expect({ code, error }).toEqual({ code: 1, error: "" });
     expect(out).toContain("not linearizable: 2 operations");
     expect(out).toContain("  x process 1: read -> null [3, 4]");
   });
 
-  it("2: unknown, when the time is over; and what to do", async () => {
+  it("2: unknown after a timeout, with advice", async () => {
     let now = 0;
     const said = await say(["-", "--model", "register", "--max-seconds", "3"], hard(24), () => {
       now += 500;
@@ -111,13 +111,13 @@ describe("the exit code is the verdict", () => {
     );
   });
 
-  it("2: unknown, when the memory is used up", async () => {
+  it("2: unknown when memory runs out", async () => {
     const said = await say(["-", "--model", "register", "--max-memory-mb", "2"], hard(24));
     expect(said).toMatchObject({ code: 2, error: "" });
     expect(said.out).toMatch(/^unknown, out of memory: .*\nthat is neither good nor bad: give more than --max-memory-mb 2,/);
   });
 
-  it("2: a mistake of its own, with the stack", async () => {
+  it("2: an internal error, with its stack", async () => {
     const settings = checkSettings(file("good.jsonl", GOOD), { model: "register", maxSeconds: "1", maxMemoryMb: "1" }, 4000);
     const model = {
       ...settings.model,
@@ -135,7 +135,7 @@ describe("the exit code is the verdict", () => {
 });
 
 describe("histories", () => {
-  it("come from standard input", async () => {
+  it("can be read from standard input", async () => {
     expect(await say(["-", "--model", "register"], GOOD)).toMatchObject({ code: 0 });
   });
 
@@ -176,19 +176,19 @@ describe("histories", () => {
     expect(said.out).toMatch(/^linearizable: 0 operations.*\nno operation in it can have happened: make sure/);
   });
 
-  it.each(["utf16le", "utf16be"])("as Windows saves them: %s", async (encoding) => {
+  it.each(["utf16le", "utf16be"])("may use Windows encodings: %s", async (encoding) => {
     const bytes = Buffer.from(`\uFEFF${GOOD.replaceAll("\n", "\r\n")}`, "utf16le");
     if (encoding === "utf16be") bytes.swap16();
     expect(await say([file("windows", bytes), "--model", "register"])).toMatchObject({ code: 0, error: "" });
   });
 
-  it("a byte order mark is none of it", async () => {
+  it("may start with a byte order mark", async () => {
     expect(await say(["-", "--model", "register"], `\uFEFF${GOOD}`)).toMatchObject({ code: 0 });
   });
 });
 
-describe("what it says for programs and pages", () => {
-  it("--json: one line with the verdict", async () => {
+describe("JSON and HTML output", () => {
+  it("--json prints one line with the verdict", async () => {
     const good = await say(["-", "--model", "register", "--json"], GOOD);
     expect(JSON.parse(good.out)).toEqual({
       verdict: "linearizable",
@@ -215,7 +215,7 @@ describe("what it says for programs and pages", () => {
     expect(JSON.parse(unknown.out)).toMatchObject({ verdict: "unknown", reason: "memory", undecided: [null] });
   });
 
-  it("--html: a page", async () => {
+  it("--html writes a report", async () => {
     const page = join(folder, "why.html");
     const said = await say(["-", "--model", "register", "--html", page], STALE);
     expect(said.code).toBe(1);
@@ -226,7 +226,7 @@ describe("what it says for programs and pages", () => {
     expect(readFileSync(page, "utf8")).toContain("<title>Linearizable: standard input</title>");
   });
 
-  it("--html that can't be written: the verdict is said, and the exit code is not the one of a bad history", async () => {
+  it("an unwritable --html file still prints the verdict, and does not exit like a non-linearizable history", async () => {
     const page = join(folder, "nowhere", "why.html");
     const said = await say(["-", "--model", "register", "--html", page], STALE);
     expect(said.code).toBe(2);
@@ -235,7 +235,7 @@ describe("what it says for programs and pages", () => {
   });
 });
 
-describe("what can't be used: one sentence, exit code 2, and no verdict", () => {
+describe("invalid input gives a one-line error, exit code 2 and no verdict", () => {
   it.each<readonly [string, readonly string[], string]>([
     ["", ["-"], "required option '--model <name>' not specified; see quorate check --help"],
     ["", ["--model", "register"], "missing required argument 'history'; see quorate check --help"],
@@ -285,7 +285,7 @@ describe("what can't be used: one sentence, exit code 2, and no verdict", () => 
     expect(said.error).toContain(`quorate: ${sentence}`);
   });
 
-  it("a file that can't be read", async () => {
+  it("an unreadable file", async () => {
     const missing = join(folder, "missing.jsonl");
     const missed = await say([missing, "--model", "register"]);
     expect(missed).toEqual({ code: 2, out: "", error: `quorate: ${missing} can't be read: there is no such file\n` });
@@ -296,7 +296,7 @@ describe("what can't be used: one sentence, exit code 2, and no verdict", () => 
     expect(binary).toMatchObject({ code: 2, error: expect.stringContaining("is not valid UTF-8") });
   });
 
-  it("more memory than Node.js would give", () => {
+  it("a memory budget above the Node.js heap limit", () => {
     const words = { model: "register", maxSeconds: "1", maxMemoryMb: "3000" };
     expect(() => checkSettings("-", words, 4000)).toThrow(
       "--max-memory-mb is 3000, but the Node.js heap is limited to 4000 MB: set NODE_OPTIONS=--max-old-space-size=4286",
@@ -314,7 +314,7 @@ describe("the program", () => {
     return { status, stdout, stderr };
   };
 
-  it("ends with the verdict, also behind a pipe", () => {
+  it("exits with the verdict's code, even in a pipeline", () => {
     expect(program(["-", "--model", "register"], GOOD)).toMatchObject({ status: 0, stderr: "" });
     expect(program(["-", "--model", "register"], STALE)).toMatchObject({ status: 1, stderr: "" });
     const unknown = program(["-", "--model", "register", "--max-seconds", "1", "--max-memory-mb", "16"], hard(30));
@@ -323,7 +323,7 @@ describe("the program", () => {
     expect(program(["-", "--model", "register"], "nothing")).toMatchObject({ status: 2, stdout: "" });
   });
 
-  it("help says what the exit codes mean, and names every option", () => {
+  it("explains the exit codes and every option in its help", () => {
     const { status, stdout } = program(["--help"], "");
     expect(status).toBe(0);
     for (const word of [

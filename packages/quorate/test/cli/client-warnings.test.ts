@@ -2,7 +2,7 @@ import { setImmediate } from "node:timers/promises";
 import { expect, test } from "vitest";
 import { showClientWarnings } from "../../src/cli/client-warnings.js";
 
-test("warnings of the client name options of the command line; others stay as they are", async () => {
+test("client warnings name command-line flags instead of options, and other warnings are unchanged", async () => {
   const others: string[] = [];
   const other = ({ message }: Error): void => void others.push(message);
   process.on("warning", other);

@@ -53,7 +53,7 @@ describe.each([
     expect(out).toContain(`command       ${says}`);
   });
 
-  it("commands for the store refuse, and write nothing", async () => {
+  it("store commands fail, and write nothing", async () => {
     const target = join(folder, "refused");
     for (const words of [
       ["restore", backup, "--name", "a", "--cluster", `a=${address}`, "--data", target, ...BUMP],

@@ -46,8 +46,8 @@ function state(nodes: readonly NodeView[], recent: ViewState["recent"] = []): Vi
   return { directory: "/data", nodes, recent };
 }
 
-describe("the picture on a terminal", () => {
-  it("three nodes with a leader", () => {
+describe("the terminal view", () => {
+  it("shows three nodes with a leader", () => {
     expect(renderView(state([A, B, C]), 200)).toEqual([
       "quorate dev: 3 nodes, data in /data",
       "",
@@ -64,7 +64,7 @@ describe("the picture on a terminal", () => {
     ]);
   });
 
-  it("with TLS the commands to copy name the authority", () => {
+  it("includes the CA in the suggested commands with TLS", () => {
     const secure = { ...state([A, B]), authority: "data/tls/ca.crt" };
     expect(renderView(secure, 200).slice(6, 10)).toEqual([
       "leader: a (term 2), clients: https://127.0.0.1:2379,https://127.0.0.1:22379",
@@ -75,7 +75,7 @@ describe("the picture on a terminal", () => {
     expect(renderView(secure, 90)).toContain("or: etcdctl --cacert=data/tls/ca.crt --endpoints=https://127.0.0.1:2379 put k v");
   });
 
-  it("a dead one and one that starts; nobody can lead", () => {
+  it("shows a dead node, a starting node, and that no leader can be elected", () => {
     const dead = node("a", { pid: null, processState: { phase: "dead", how: "SIGKILL", reason: null } }, { role: "leader" });
     const starting = node("c", { report: null, silentMs: 0 });
     expect(renderView(state([dead, B, starting], [{ source: "node", name: "b", level: "warning", text: "slow" }]), 200)).toEqual([
@@ -116,17 +116,17 @@ describe("the picture on a terminal", () => {
     ["joining", node("b", {}, { state: "joining", leader: null }), "joining: waits until a leader adds it"],
     ["founding", node("b", {}, { state: "founding", leader: null, connectedPeers: 1 }), "founding: 1 of 2 peers connected"],
     ["without a leader", node("b", {}, { leader: null, role: "preCandidate" }), "running, without a leader"],
-  ])("the state of one that is %s", (_, view, words) => {
+  ])("shows the state of a node that is %s", (_, view, words) => {
     expect(renderView(state([view]), 300)[3]?.endsWith(`  ${words}`)).toBe(true);
   });
 
-  it("a paused one that led is not shown beside its successor as a second leader", () => {
+  it("does not show a paused former leader as a second leader", () => {
     const paused = node("a", { processState: { phase: "paused" } }, { role: "leader" });
     const rows = renderView(state([paused, node("b", {}, { role: "leader", term: 9 }), C]), 200).slice(3, 6);
     expect(rows.filter((row) => row.includes("leader")).length).toBe(1);
   });
 
-  it("the leader of the highest term is shown; one that is paused or silent is none", () => {
+  it("shows the leader of the highest term, unless it is paused or silent", () => {
     const newer = node("b", {}, { role: "leader", term: 3 });
     expect(renderView(state([A, newer, C]), 200)[7]).toContain("leader: b (term 3)");
     expect(renderView(state([node("a", { processState: { phase: "paused" } }, { role: "leader" }), B, C]), 200)[7]).toBe(
@@ -135,7 +135,7 @@ describe("the picture on a terminal", () => {
     expect(renderView(state([node("a", { silentMs: 1e6 }, { role: "leader" }), B, C]), 200)[7]).toBe("leader: none yet");
   });
 
-  it("nothing is cut off at 80 columns", () => {
+  it("truncates nothing at 80 columns", () => {
     const dead = node("b", { pid: null, processState: { phase: "dead", how: "SIGKILL", reason: null } });
     const recent = { source: "node", name: "c", level: "warning", text: `${"long ".repeat(20)}end` } as const;
     const lines = renderView(state([A, dead, C], [recent]), 79);
@@ -149,14 +149,14 @@ describe("the picture on a terminal", () => {
     expect(lines).toContain("try: etcdctl --endpoints=127.0.0.1:2379,127.0.0.1:22379,127.0.0.1:32379 put k v");
   });
 
-  it("a terminal that is not high enough loses what was said first", () => {
+  it("drops the oldest messages if the terminal is too short", () => {
     const recent = ["first", "second", "last"].map((text) => ({ source: "node", name: "a", level: "info", text }) as const);
     const lines = renderView(state([A, B, C], recent), 200, 14);
     expect(lines).toHaveLength(14);
     expect(lines.slice(-2)).toEqual(["a: second", "a: last"]);
   });
 
-  it("a line is folded after a word or a comma, and anywhere if it has neither", () => {
+  it("wraps a line after a word or a comma, or anywhere if it has neither", () => {
     expect(foldLine("one two three", 9, 2)).toEqual(["one two", "  three"]);
     expect(foldLine("one:1,two:2,three:3", 12, 2)).toEqual(["one:1,two:2,", "  three:3"]);
     expect(foldLine("0123456789", 4, 2)).toEqual(["0123", "  45", "  67", "  89"]);
@@ -165,8 +165,8 @@ describe("the picture on a terminal", () => {
   });
 });
 
-describe("the lines for a pipe", () => {
-  it("first all nodes, then only what differs", () => {
+describe("piped output", () => {
+  it("lists all nodes first, and then only changes", () => {
     const first = reportChanges(null, state([A, B]), true);
     expect(first.lines).toEqual([
       "a: pid 6379, leader, term 2, commit 17, applied 17, http://127.0.0.1:2379, running",
@@ -178,7 +178,7 @@ describe("the lines for a pipe", () => {
     ]);
   });
 
-  it("indexes that move are told only when it is time, and none is forgotten", () => {
+  it("reports index changes only periodically, but misses none", () => {
     const first = reportChanges(null, state([A, B]), true);
     const moved = state([A, node("b", {}, { commitIndex: 18 })]);
     const quiet = reportChanges(first.known, moved, false);
@@ -195,7 +195,7 @@ describe("the lines for a pipe", () => {
     ).toEqual(["b: pid 26379, follower, term 2, commit 18, applied 17, http://127.0.0.1:22379, running"]);
   });
 
-  it("a first leader is announced with what to try, a lost one with what is missing", () => {
+  it("announces the first leader with commands to try, and a lost leader with what is missing", () => {
     const waiting = reportChanges(null, state([node("a", {}, { leader: null }), B, C]), true);
     const led = reportChanges(waiting.known, state([A, B, C]), true);
     expect(led.lines.slice(1)).toEqual([

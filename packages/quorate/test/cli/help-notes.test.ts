@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { foldNotes } from "../../src/cli/help-notes.js";
 
-test("paragraphs are wrapped again, and text to copy stays as it is", () => {
+test("paragraphs are rewrapped, and text to copy is left unchanged", () => {
   const text = "\nOne two three\nfour five:\n  quorate put a long line that is copied\n  quorate get a\n\nSix.\n";
   expect(foldNotes(text, 16)).toBe(
     "\nOne two three\nfour five:\n  quorate put a long line that is copied\n  quorate get a\n\nSix.\n",

@@ -95,7 +95,7 @@ test.concurrent("locks lists holders and waiters", async () => {
   await waiting;
 });
 
-test.concurrent("the command has a token and standard input, and its exit code is passed on", async () => {
+test.concurrent("the command gets a fencing token and standard input, and its exit code is passed on", async () => {
   const first = hold(["lock", "tokens"], 'echo "$QUORATE_TOKEN"; read -r line; echo "$line"; exit 7');
   const token = Number(await first.waitForLine(() => true, "its token"));
   const late = hold(["lock", "tokens", "--timeout-ms", "50"], "echo never");
@@ -110,14 +110,14 @@ test.concurrent("the command has a token and standard input, and its exit code i
   expect(await next.ended).toMatchObject({ code: 0 });
 });
 
-test.concurrent("signals reach the command, which may end as it likes", async () => {
+test.concurrent("signals are forwarded to the command, which decides how to exit", async () => {
   const child = hold(["lead", "signals"], 'trap "exit 5" TERM; echo $$; while :; do sleep 0.1; done');
   await pidOf(child);
   child.kill("SIGTERM");
   expect(await child.ended).toMatchObject({ code: 5 });
 });
 
-test.concurrent("a signal ends what still waits, and nothing is left of it", async () => {
+test.concurrent("a signal stops a waiter, and removes it from the queue", async () => {
   const holder = hold(["lock", "waits"], "echo $$; read -r _");
   await pidOf(holder);
   const waiting = hold(["lock", "waits"], "echo never");
@@ -136,7 +136,7 @@ test.concurrent("a signal ends what still waits, and nothing is left of it", asy
 /** Prints the id of a process that does not end by itself, nor by SIGTERM. */
 const STUBBORN = `sh -c 'trap "" TERM; echo $$; while :; do sleep 0.1; done' & wait`;
 
-test.concurrent("a lost lock ends all processes of the command, also one that does not listen", async () => {
+test.concurrent("losing the lock kills all of the command's processes, even one that ignores signals", async () => {
   const child = hold(["lock", "lost", "--ttl", "5"], STUBBORN);
   const pid = await pidOf(child);
   await takeAway("lost");
@@ -145,7 +145,7 @@ test.concurrent("a lost lock ends all processes of the command, also one that do
   expect(stateOf(pid)).toSatisfy(isGone);
 });
 
-test.concurrent("a leader that has lost its place runs its command again when it leads again", async () => {
+test.concurrent("a deposed leader runs its command again when it is reelected", async () => {
   // Short sleeps: a shell that gets SIGINT while it starts a command waits until that command has ended.
   const child = hold(["lead", "places", "--ttl", "5"], 'echo "$QUORATE_TOKEN"; while :; do sleep 0.1; done');
   const token = await pidOf(child);
@@ -155,14 +155,14 @@ test.concurrent("a leader that has lost its place runs its command again when it
   expect(await child.ended).toMatchObject({ code: 130 });
 });
 
-test.concurrent("the command does not outlive who holds its lock", async () => {
+test.concurrent("the command does not outlive the process that holds its lock", async () => {
   const child = hold(["lock", "killed", "--ttl", "5"], STUBBORN);
   const pid = await pidOf(child);
   child.kill("SIGKILL");
   await untilState(pid, isGone);
 });
 
-test.concurrent("Ctrl-Z stops the command too, and it goes on only with the lock", async () => {
+test.concurrent("Ctrl-Z suspends the command too, and it resumes only while the lock is held", async () => {
   const children = Object.entries({ kept: "600", lapsed: "5" }).map(([name, ttl]) =>
     hold(["lock", name, "--ttl", ttl], "echo $$; read -r line; echo $line"),
   );
@@ -328,13 +328,13 @@ test.skipIf(!hasScript).concurrent("under nohup, the command survives the loss o
   expect(readFileSync(log, "utf8")).not.toContain("hangup");
 });
 
-test.concurrent("a cluster that is not there is not waited for", async () => {
+test.concurrent("an unreachable cluster is an immediate error", async () => {
   const child = processes.node("nobody", MAIN, ["lock", "nobody", "--endpoints", "127.0.0.1:1", "--", "true"]);
   expect(await child.ended).toMatchObject({ code: 125 });
   expect(child.errors).toMatch(/^quorate: no server is reachable: 127.0.0.1:1: connection refused/);
 });
 
-test.concurrent("a command that can't be run has the exit codes of a shell", async () => {
+test.concurrent("a command that cannot be run gives the same exit codes as a shell", async () => {
   const run = (command: string): Child =>
     processes.node(command, MAIN, ["lock", command, "--endpoints", cluster.endpoints.join(), "--", command]);
   const [missing, directory] = [run("no-such-command"), run("/tmp")];

@@ -85,7 +85,7 @@ it("writes, reads and deletes, as text and as JSON", async () => {
   expect(await quorate(["alarm", "list", "--json"])).toMatchObject(good('{"alarms":[]}\n'));
 });
 
-it("a transaction, as etcdctl takes it", async () => {
+it("runs a transaction in etcdctl's syntax", async () => {
   const text = 'value("t") = ""\n\nput t "two words"\n\nget t\nget t --print-value-only\n';
   expect(await quorate(["put", "t", ""])).toMatchObject(good("OK\n"));
   expect(await quorate(["txn"], text)).toMatchObject(good("SUCCESS\n\nOK\n"));
@@ -102,7 +102,7 @@ it("a transaction, as etcdctl takes it", async () => {
   });
 });
 
-it("a read whose answer is lost is sent to the next endpoint, a write is not: it may have been done", async () => {
+it("a read whose response is lost is retried at the next endpoint, but a write is not, because it may have been executed", async () => {
   let calls = 0;
   const handle = (): never => {
     calls += 1;
@@ -125,14 +125,14 @@ it("a read whose answer is lost is sent to the next endpoint, a write is not: it
   }
 });
 
-describe("the words of a transaction", () => {
+describe("tokenizing a transaction", () => {
   it.each([
     ["put a b", ["put", "a", "b"]],
     [`put "a b" 'c "d"' e"f g"`, ["put", "a b", 'c "d"', "ef g"]],
     [String.raw`put "say \"hi\"\n" ""`, ["put", 'say "hi"\n', ""]],
   ])("%s", (line, words) => expect(splitWords(line)).toEqual(words));
 
-  it("a quotation mark without its end", () => expect(() => splitWords('put "a b')).toThrow("has an unclosed quotation mark"));
+  it("an unterminated quote is rejected", () => expect(() => splitWords('put "a b')).toThrow("has an unclosed quotation mark"));
 
   it.each([
     ['mod("k") > "7"', { target: 2, result: 1, number: 7 }],

@@ -72,7 +72,7 @@ async function real() {
 }
 
 describe("quorate member, with real nodes", () => {
-  it("add stays until the new member votes, and tells what it waits for; remove by way of the one that is left", async () => {
+  it("add reports progress until the new member votes, and remove works through the remaining member", async () => {
     const { single, endpoint, addressB, endpointB, startB } = await real();
     const adding = run([endpoint], { kind: "add", members: [{ address: addressB }], learner: false });
     await until(
@@ -115,7 +115,7 @@ describe("quorate member, with real nodes", () => {
     expect(await single.server.failed).toMatch(/^this member was removed/);
   });
 
-  it("what is refused for the moment is asked again until its time is up", async () => {
+  it("a temporarily rejected change is retried until the timeout", async () => {
     const { endpoint, addressB, single } = await real();
     const { membership } = single.server.node;
     await membership.add({ address: "127.0.0.1:2" }, { learner: true, waitFor: "committed" });
@@ -136,7 +136,7 @@ describe("quorate member, with real nodes", () => {
     expect(single.server.node.status().members).toHaveLength(1);
   });
 
-  it("whom nobody waits for any more is taken off the list", async () => {
+  it("cancel removes a member that has not started", async () => {
     const { endpoint, addressB, single } = await real();
     await single.server.node.membership.add({ address: addressB }, { waitFor: "committed" });
     const cancelling = run([endpoint], { kind: "cancel" });
@@ -162,7 +162,7 @@ describe("quorate member, with real nodes", () => {
     await expect(run([endpoint], change as unknown as WantedMemberChange).code).rejects.toThrow(sentence);
   });
 
-  it("a member that is needed can't leave while others are down", async () => {
+  it("a member that the quorum needs cannot be removed while others are down", async () => {
     const { single, endpoint, addressB, startB } = await real();
     const b = await startB();
     await single.server.node.membership.add({ address: addressB });
@@ -177,7 +177,7 @@ describe("quorate member, with real nodes", () => {
     );
   });
 
-  it("requests that are none", async () => {
+  it("malformed HTTP requests are rejected", async () => {
     const { endpoint } = await real();
     const ask = async (path: string, init: RequestInit = {}): Promise<string> => {
       const response = await fetch(`http://${endpoint}/quorate/v1/members${path}`, {
@@ -251,8 +251,8 @@ async function played(
 
 const REMOVE_B: WantedMemberChange = { kind: "remove", names: ["b"] };
 
-describe("quorate member, with nodes that fail in the middle", () => {
-  it("a connection lost after the change was handed over: it looks, and does not ask twice", async () => {
+describe("quorate member, with nodes that fail during a change", () => {
+  it("after losing the connection, checks the membership instead of submitting the change twice", async () => {
     let asked = 0;
     let views = 0;
     const endpoint = await played(
@@ -271,7 +271,7 @@ describe("quorate member, with nodes that fail in the middle", () => {
     expect(lines).toEqual([expect.stringMatching(/^not yet: the connection was /), "done (configuration 9): voters a"]);
   });
 
-  it("… and follows it while it is under way, by waiting and not by asking again", async () => {
+  it("after an unknown outcome, waits for the change in progress instead of submitting it again", async () => {
     const bodies: unknown[] = [];
     const underWay: MembersView = { ...VIEW, configuration: { ...VIEW.configuration, joint: true } };
     const endpoint = await played(
@@ -291,7 +291,7 @@ describe("quorate member, with nodes that fail in the middle", () => {
     expect(drawn).toEqual(["not yet: the leader was lost", ""]);
   });
 
-  it("a question that the end of its time cuts short does not hide why it was not done", async () => {
+  it("a final request that times out does not hide why the change failed", async () => {
     let isAsked = false;
     const endpoint = await played(
       (response) => {
@@ -306,7 +306,7 @@ describe("quorate member, with nodes that fail in the middle", () => {
     await expect(run([endpoint], REMOVE_B, 2000).code).rejects.toThrow("timed out after 2000 ms: b is not ready");
   });
 
-  it("--json: the members in the end, and nothing on the way", async () => {
+  it("--json prints only the final membership, without progress", async () => {
     let asked = false;
     const endpoint = await played(
       (response) => response.end(JSON.stringify(asked ? WITHOUT_B : VIEW)),
@@ -326,7 +326,7 @@ describe("quorate member, with nodes that fail in the middle", () => {
     }
   });
 
-  it("an answer that can't be read, and one that never comes", async () => {
+  it("reports an unparsable response, and a missing one", async () => {
     const rubbish = await played(
       (response) => response.end("{}"),
       () => {},
@@ -352,8 +352,8 @@ describe("quorate member, with nodes that fail in the middle", () => {
   });
 });
 
-describe("what it shows", () => {
-  it("members, their roles and what becomes of them", () => {
+describe("the output of quorate member", () => {
+  it("lists members with their roles and pending changes", () => {
     expect(renderMembers(VIEW)).toEqual([
       "NAME  ID  ROLE     PEERS AT  CLIENTS AT  LOG",
       "a     1   leader   h:1       http://h:2  1,234 of 1,234",
@@ -409,7 +409,7 @@ describe("what it shows", () => {
     expect(renderProgress(shown, true)).toBe(line);
   });
 
-  it("a pipe gets no bar, and a line for every tenth", () => {
+  it("has no progress bar in a pipe, but a line for every 10 percent", () => {
     expect(renderProgress(progress({ catchingUp: [learner] }), false)).toBe("d catches up 50 % (500 of 1,000 entries)");
     const at = (matchIndex: number): string => stageOf(progress({ catchingUp: [{ ...learner, matchIndex }] }));
     expect(at(510)).toBe(at(599));

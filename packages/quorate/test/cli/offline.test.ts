@@ -119,7 +119,7 @@ afterAll(() => processes.endAll());
 const expected = (): ReadonlyMap<string, string> => acknowledged;
 
 describe("log", () => {
-  it("verify says in one line that a directory is whole, and inspect shows what is in it", async () => {
+  it("verify reports an intact directory in one line, and inspect shows its contents", async () => {
     const verified = await quorate("log", "verify", path("a"));
     expect(verified).toMatchObject({ code: 0, errors: "" });
     expect(verified.out).toMatch(/a: whole \(\d+ entries, the last \d+ of term \d+; known to be committed up to \d+\)$/);
@@ -135,7 +135,7 @@ describe("log", () => {
     expect(facts).toMatchObject({ verdict: "note", blocked: null, commitIndex: expect.any(Number) });
   });
 
-  it("a node that runs has the directory", async () => {
+  it("the directory of a running node is rejected", async () => {
     const child = serve("x", path("x"), ports[11] ?? 0, ["--cluster", `x=127.0.0.1:${ports[10]}`]);
     await until(
       () => existsSync(join(path("x"), "identity")),
@@ -146,7 +146,7 @@ describe("log", () => {
     await stop(child);
   });
 
-  it("damage is told with its place, and is exit code 2; a directory that is not there, too", async () => {
+  it("corruption is reported with its location and exit code 2, as is a missing directory", async () => {
     cpSync(path("b"), path("damaged"), { recursive: true, filter: (from) => !/\/lock\./.test(from) });
     const segment =
       readdirSync(join(path("damaged"), "log"))
@@ -170,7 +170,7 @@ describe("log", () => {
 });
 
 describe("recover", () => {
-  it("two of three are gone: the third goes on, everything acknowledged is there, and the old ones are refused", async () => {
+  it("the last survivor of three continues with every acknowledged write, and rejects the old members", async () => {
     const asked = await quorate(
       "recover",
       path("c"),
@@ -229,7 +229,7 @@ describe("recover", () => {
 });
 
 describe("backup and restore", () => {
-  it("a backup of a stopped directory becomes a cluster again, with its revision", async () => {
+  it("a backup of a stopped node is restored as a new cluster, with its revision", async () => {
     const file = path("one.backup");
     const taken = await quorate("backup", path("b"), file, "--uncommitted");
     expect(taken).toMatchObject({ code: 0, errors: "" });

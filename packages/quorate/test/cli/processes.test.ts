@@ -59,7 +59,7 @@ async function occupy(port: number): Promise<void> {
   ends.push(() => server.close());
 }
 
-it("a node whose parent was gone before it could listen stops all the same", { timeout: 60_000 }, async () => {
+it("a node stops even if its parent disconnected before it could listen", { timeout: 60_000 }, async () => {
   const [peer = 0, client = 0] = await freePorts(2);
   const words = ["--name", "a", "--cluster", `a=127.0.0.1:${peer}`, "--client-listen", `127.0.0.1:${client}`];
   const child = spawn(process.execPath, [MAIN, "serve", ...words, "--data", join(folder, "orphan")], {
@@ -89,7 +89,7 @@ describe("quorate serve", () => {
     return { words: ["serve", ...Object.entries(options).flat()], client, peer };
   }
 
-  it("serves, says so, and stops in good order at SIGTERM", async () => {
+  it("serves, announces it, and shuts down gracefully on SIGTERM", async () => {
     const { words, client } = await alone();
     const child = quorate(words);
     await child.waitForLine((line) => line.includes(`a serves clients at http://${client}`), "where it serves");
@@ -103,7 +103,7 @@ describe("quorate serve", () => {
     expect(child.errors).toBe("");
   });
 
-  it("--json-status: lines of reports and nothing else on standard output; SIGINT stops it too", async () => {
+  it("--json-status prints only reports on standard output, and SIGINT also stops the server", async () => {
     const { words } = await alone();
     const child = quorate([...words, "--json-status"]);
     const all: unknown[] = [];
@@ -122,7 +122,7 @@ describe("quorate serve", () => {
     expect(child.errors).toContain("a stopped");
   });
 
-  it("under nohup it goes on when the terminal closes", async () => {
+  it("keeps running under nohup when the terminal closes", async () => {
     const { words, client } = await alone();
     const child = processes.start("nohup quorate serve", "nohup", [process.execPath, MAIN, ...words]);
     await child.waitForLine((line) => line.includes("a is leader"), "that it leads");
@@ -137,7 +137,7 @@ describe("quorate serve", () => {
     ["--heartbeat-ms", "900", 2, /^quorate: --heartbeat-ms is 900: it must be at most half of --election-ms \(1000\)[^\n]*\n$/],
     ["--segment-bytes", "7", 2, /^quorate: --segment-bytes is 7: it must be a whole number from 65536 to [^\n]*\n$/],
     ["--name", "b", 2, /^quorate: --name is "b", which is not in --cluster \(a\)[^\n]*\n$/],
-  ])("%s %s: one sentence, and nothing on disk", async (option, value, code, sentence) => {
+  ])("%s %s: a one-line error, and nothing is written to disk", async (option, value, code, sentence) => {
     const { words } = await alone({ [option]: value });
     const ended = await outcome(words);
     expect(ended.errors).toMatch(sentence);
@@ -145,18 +145,21 @@ describe("quorate serve", () => {
     expect(existsSync(join(folder, "a"))).toBe(false);
   });
 
-  it.each(["client", "peer"] as const)("the %s port is in use: one sentence that names it, exit code 1", async (which) => {
-    const ready = await alone();
-    await occupy(Number(ready[which].split(":")[1]));
-    const ended = await outcome(ready.words);
-    expect(ended.code).toBe(1);
-    expect(ended.errors).toMatch(/^quorate: [^\n]+\n$/);
-    expect(ended.errors).toContain(ready[which]);
-    expect(ended.errors).toMatch(/in use|listens there/);
-    expect(ended.errors).not.toMatch(/listenClient|listenPeer/);
-  });
+  it.each(["client", "peer"] as const)(
+    "the %s port is in use: a one-line error that names it, and exit code 1",
+    async (which) => {
+      const ready = await alone();
+      await occupy(Number(ready[which].split(":")[1]));
+      const ended = await outcome(ready.words);
+      expect(ended.code).toBe(1);
+      expect(ended.errors).toMatch(/^quorate: [^\n]+\n$/);
+      expect(ended.errors).toContain(ready[which]);
+      expect(ended.errors).toMatch(/in use|listens there/);
+      expect(ended.errors).not.toMatch(/listenClient|listenPeer/);
+    },
+  );
 
-  it("a directory that can't be made: one sentence that names it, exit code 1", async () => {
+  it("a directory that cannot be created: a one-line error that names it, and exit code 1", async () => {
     writeFileSync(join(folder, "file"), "");
     for (const directory of [join(folder, "file", "a"), "/proc/quorate/a"]) {
       const { words } = await alone({ "--data": directory });
@@ -167,7 +170,7 @@ describe("quorate serve", () => {
     }
   });
 
-  it("the directory of another node: one sentence, exit code 1", async () => {
+  it("another node's directory: a one-line error, and exit code 1", async () => {
     const first = await alone();
     const child = quorate(first.words);
     await child.waitForLine((line) => line.includes("a is leader"), "that it leads");
@@ -241,7 +244,7 @@ describe("quorate dev", () => {
 
   const THREE_UP = /^leader: [abc] \(term \d+\), clients: http:\S+,http:\S+,http:\S+$/;
 
-  it("a cluster that survives the death of its leader, and keeps what was written over runs", async () => {
+  it("runs a cluster that survives its leader's death, and keeps its data between runs", async () => {
     const bases = await freeBases();
     const first = start(bases);
     const leader = /^leader: (.)/.exec(await first.hear(THREE_UP))?.[1] ?? "";
@@ -279,7 +282,7 @@ describe("quorate dev", () => {
     expect(second.pids().filter(isAlive)).toEqual([]);
   });
 
-  it.skipIf(!hasOpenssl)("with --tls the commands that it prints work, and the authority's key is gone", async () => {
+  it.skipIf(!hasOpenssl)("with --tls, the printed commands work, and the CA's key is not kept", async () => {
     const { child, hear } = start(await freeBases(), ["--tls"]);
     const words = (await hear(/^try: quorate put k v --cacert /)).split(" ").slice(2);
     expect(await outcome(words)).toMatchObject({ code: 0, out: ["OK"] });
@@ -289,7 +292,7 @@ describe("quorate dev", () => {
     expect(await child.ended).toEqual({ code: 0, signal: null });
   });
 
-  it("a node that is frozen is shown, and stops with the others", async () => {
+  it("a paused node is shown, and stops with the others", async () => {
     const { child, said, hear, pids } = start(await freeBases());
     await hear(THREE_UP);
     const from = said.length;
@@ -300,7 +303,7 @@ describe("quorate dev", () => {
     expect(pids().filter(isAlive)).toEqual([]);
   });
 
-  it("if it is killed itself, its nodes stop", async () => {
+  it("its nodes stop if it is killed", async () => {
     const { child, hear, pids } = start(await freeBases());
     await hear(THREE_UP);
     expect(pids()).toHaveLength(3);
@@ -312,7 +315,7 @@ describe("quorate dev", () => {
     );
   });
 
-  it("a port that is taken: one sentence that says which and whose, exit code 1, nothing on disk", async () => {
+  it("a port in use: a one-line error that names the port and the node, exit code 1, and nothing on disk", async () => {
     const bases = await freeBases();
     await occupy(bases.client + 20_000);
     const { child } = start(bases);
@@ -323,7 +326,7 @@ describe("quorate dev", () => {
     expect(existsSync(join(folder, "data"))).toBe(false);
   });
 
-  it("a directory with another cluster: one sentence, exit code 2", async () => {
+  it("another cluster's directory: a one-line error, and exit code 2", async () => {
     mkdirSync(join(folder, "data"));
     writeFileSync(join(folder, "data", "dev.json"), '{"nodes":5,"basePeerPort":2380}');
     const { child } = start(await freeBases());
@@ -333,14 +336,14 @@ describe("quorate dev", () => {
     );
   });
 
-  it("a directory that can't be made: one sentence, exit code 1", async () => {
+  it("a directory that cannot be created: a one-line error, and exit code 1", async () => {
     writeFileSync(join(folder, "data"), "");
     const { child } = start(await freeBases());
     expect(await child.ended).toEqual({ code: 1, signal: null });
     expect(child.errors).toBe(`quorate: ${join(folder, "data")} exists and is not a directory: choose another path\n`);
   });
 
-  it("a directory that the system refuses: one sentence, exit code 1", async () => {
+  it("a directory that the system denies access to: a one-line error, and exit code 1", async () => {
     // Nobody makes folders there, not even root; and a naive recursive mkdir never returns.
     const ended = await outcome(["dev", "--data", "/proc/quorate/data", ...(await freeBaseWords())]);
     expect(ended.code).toBe(1);

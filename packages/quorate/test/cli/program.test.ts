@@ -101,7 +101,7 @@ const CLUSTER = "a=127.0.0.1:2380,b=127.0.0.1:22380,c=127.0.0.1:32380";
 const SERVE = ["serve", "--name", "a", "--cluster", CLUSTER, "--data", "./a"];
 
 describe("the commands", () => {
-  it("recover makes the new directory beside the old one, and asks; a token is drawn where none is given", async () => {
+  it("recover defaults to a sibling directory, a confirmation prompt and a generated token", async () => {
     const said = await say(["recover", "data/c/", "--name", "c", "--peer-address", "h:1"]);
     const cluster = { name: "c", address: "h:1", token: null };
     expect(said.offline).toEqual([
@@ -109,7 +109,7 @@ describe("the commands", () => {
     ]);
   });
 
-  it("lock and lead run what follows --, with its options", async () => {
+  it("lock and lead run the command after --, with its own options", async () => {
     const endpoints = ["127.0.0.1:2379"];
     const lock = { kind: "lock", name: "backups", command: ["./backup.sh", "--full", "-x"], endpoints, ttlMs: 10_000 };
     expect((await say(["lock", "backups", "--", "./backup.sh", "--full", "-x"])).held).toEqual([
@@ -130,7 +130,7 @@ describe("the commands", () => {
     }
   });
 
-  it("watch takes ranges as get does", async () => {
+  it("watch accepts the same ranges as get", async () => {
     expect((await say(["watch", "config/", "--prefix", "--rev", "7", "--json"])).watched).toEqual([
       {
         endpoints: ["127.0.0.1:2379"],
@@ -142,7 +142,7 @@ describe("the commands", () => {
     expect(await say(["watch", "a", "b", "--prefix"])).toMatchObject({ code: 2, watched: [] });
   });
 
-  it("every help fits into 80 columns", async () => {
+  it("every help text fits into 80 columns", async () => {
     const seen: string[] = [];
     const look = async (path: readonly string[]): Promise<void> => {
       const { out } = await say([...path, "--help"]);
@@ -179,7 +179,7 @@ describe("the commands", () => {
     expect(help.out).toBe((await say(option)).out);
   });
 
-  it("help names every command, and each command its options", async () => {
+  it("the help lists every command, and each command's help lists its options", async () => {
     const help = await say(["--help"]);
     expect(help.code).toBe(0);
     expect(help.error).toBe("");
@@ -208,7 +208,7 @@ describe("the commands", () => {
     }
   });
 
-  it("simulate: as many seeds as asked for, or one, or as long as asked for", async () => {
+  it("simulate accepts a number of seeds, a single seed or a duration", async () => {
     const plain = await say(["simulate", "--jobs", "2", "--first-seed", "7"]);
     expect(plain.simulated).toMatchObject([{ seeds: 100, minutes: null, firstSeed: 7, nodes: null, jobs: 2, coverage: false }]);
     const one = await say(["simulate", "--seed", "42", "--nodes", "5"]);
@@ -224,19 +224,19 @@ describe("the commands", () => {
     [["--seeds", "none"], /--seeds is "none"/],
     [["--workload", "queues"], /--workload is "queues": it must be one of/],
     [["--jobs", "0"], /--jobs is "0"/],
-  ])("simulate %j makes no sense", async (words, sentence) => {
+  ])("simulate %j is rejected", async (words, sentence) => {
     const said = await say(["simulate", ...words]);
     expect(said).toMatchObject({ code: 2, simulated: [] });
     expect(said.error).toMatch(sentence);
   });
 
-  it("--version prints the version alone", async () => {
+  it("--version prints only the version", async () => {
     const said = await say(["--version"]);
     expect(said).toMatchObject({ code: 0, error: "" });
     expect(said.out).toMatch(/^\d+\.\d+\.\d+\n$/);
   });
 
-  it("serve: what is not given is left to the server", async () => {
+  it("serve leaves omitted options to the server's defaults", async () => {
     const { code, served } = await say(SERVE);
     expect(code).toBe(0);
     expect(served).toEqual([
@@ -257,7 +257,7 @@ describe("the commands", () => {
     ]);
   });
 
-  it("serve: everything given arrives", async () => {
+  it("serve passes every option on", async () => {
     const addresses = "--client-listen 0.0.0.0:1 --advertise-client http://h:1/ --peer-listen [::1]:9 --cluster-token t";
     const numbers = "--heartbeat-ms 50 --election-ms 500 --snapshot-entries 10 --snapshot-bytes 2048 --trailing-entries 0";
     const { code, served } = await say([...SERVE, ...`${addresses} ${numbers} --segment-bytes 65536 --json-status`.split(" ")]);
@@ -279,7 +279,7 @@ describe("the commands", () => {
     });
   });
 
-  it("serve: certificates under the names that etcd has for them", async () => {
+  it("serve accepts etcd's names for the certificate flags", async () => {
     const clients = ["--cert-file", "a.crt", "--key-file", "a.key"];
     const peers = ["--peer-cert-file", "p.crt", "--peer-key-file", "p.key", "--peer-trusted-ca-file", "p.ca"];
     const as = { certFile: "a.crt", keyFile: "a.key" };
@@ -309,7 +309,7 @@ describe("the commands", () => {
       expect(await say([...SERVE, ...words])).toMatchObject({ code: 2, served: [], error: expect.stringContaining(sentence) });
   });
 
-  it("commands for clients take an authority and a certificate, and then speak TLS", async () => {
+  it("client commands accept a CA and a certificate, and then use TLS", async () => {
     const shown = ["--cacert", "ca.crt", "--cert", "c.crt", "--key", "c.key"];
     const tls = { trustedCaFile: "ca.crt", certFile: "c.crt", keyFile: "c.key" };
     const reached = { endpoints: ["https://h:1", "https://h:2", "h:3"], tls };
@@ -324,7 +324,7 @@ describe("the commands", () => {
     expect((await say(["get", "a", "--endpoints", "https://h:1"])).kv[0]).toMatchObject({ endpoints: ["https://h:1"] });
   });
 
-  it("serve: a node that joins, and a founder that comes back with an empty disk or from another address", async () => {
+  it("serve accepts a joining node, and an initial member that returns with an empty disk or a new address", async () => {
     const joins = await say([...SERVE, "--name", "d", "--join", "--peer-address", "10.0.0.4:2380"]);
     expect(joins.served[0]?.settings).toMatchObject({ name: "d", join: true, peerAddress: "10.0.0.4:2380" });
     expect((await say([...SERVE, "--join"])).served[0]?.settings).toMatchObject({ name: "a", join: true });
@@ -333,7 +333,7 @@ describe("the commands", () => {
     expect(moved.served[0]?.settings).not.toHaveProperty("join");
   });
 
-  it("dev: three nodes on the ports of etcd's own example", async () => {
+  it("dev defaults to three nodes on the ports of etcd's own example", async () => {
     const { planned } = await say(["dev", "--data", "/tmp/x"]);
     expect(planned[0]?.nodes).toEqual([
       { name: "a", clientAddress: "127.0.0.1:2379", peerAddress: "127.0.0.1:2380", directory: "/tmp/x/a" },
@@ -342,25 +342,25 @@ describe("the commands", () => {
     ]);
   });
 
-  it("dev: five nodes at the highest base still have ports", async () => {
+  it("dev finds valid ports for five nodes at the highest base port", async () => {
     const { planned } = await say(["dev", "--nodes", "5", "--base-client-port", "15535", "--base-peer-port", "15534"]);
     expect(planned[0]?.nodes.map(({ clientAddress }) => clientAddress).at(-1)).toBe("127.0.0.1:65535");
   });
 
-  it("dev: from a base above that, the ports are close together", async () => {
+  it("dev uses adjacent ports if the base port is too high for the usual spacing", async () => {
     const { planned } = await say(["dev", "--base-client-port", "42379", "--base-peer-port", "42380"]);
     const ports = planned[0]?.nodes.map((each) => [each.clientAddress, each.peerAddress]);
     expect(ports).toEqual([42379, 42389, 42399].map((port) => [`127.0.0.1:${port}`, `127.0.0.1:${port + 1}`]));
   });
 
-  it("status: endpoints with and without http://, and the exit code of the action", async () => {
+  it("status accepts endpoints with and without http://, and passes on the exit code", async () => {
     const { code, asked } = await say(["status", "--endpoints", "127.0.0.1:2379,http://localhost:22379/", "--timeout-ms", "5"]);
     expect(code).toBe(1);
     expect(asked).toEqual([{ endpoints: ["127.0.0.1:2379", "localhost:22379"], timeoutMs: 5, json: false }]);
   });
 });
 
-describe("member: what is asked of the cluster", () => {
+describe("parsing member commands", () => {
   const asked = async (...words: string[]) => (await say(["member", ...words])).members[0];
 
   it.each([
@@ -384,7 +384,7 @@ describe("member: what is asked of the cluster", () => {
     });
   });
 
-  it("where, and for how long", async () => {
+  it("reads the endpoints and the timeout", async () => {
     expect(await asked("wait", "--endpoints", "h:1,http://h:2", "--timeout-ms", "5")).toMatchObject({
       endpoints: ["h:1", "h:2"],
       timeoutMs: 5,
@@ -392,7 +392,7 @@ describe("member: what is asked of the cluster", () => {
   });
 });
 
-describe("bad input: one sentence, exit code 2, nothing done", () => {
+describe("invalid input gives a one-line error and exit code 2, and runs nothing", () => {
   const without = (option: string): string[] => {
     const at = SERVE.indexOf(option);
     return [...SERVE.slice(0, at), ...SERVE.slice(at + 2)];
@@ -534,18 +534,18 @@ describe("bad input: one sentence, exit code 2, nothing done", () => {
     });
   });
 
-  it("no command at all: the help, on standard error", async () => {
+  it("a missing command prints the help on standard error", async () => {
     const said = await say([]);
     expect(said).toMatchObject({ code: 2, out: "" });
     expect(said.error).toContain("Usage: quorate");
   });
 
-  it("what was given is cut short in the sentence", async () => {
+  it("a long value is truncated in the error", async () => {
     expect((await say([...SERVE, "--client-listen", "x".repeat(10_000)])).error.length).toBeLessThan(200);
   });
 });
 
-describe("failures from below", () => {
+describe("errors from commands", () => {
   class Below extends Error {
     readonly code: string;
     readonly outcome = "not-executed";
@@ -614,7 +614,7 @@ describe("failures from below", () => {
     expect(await say(SERVE, thrown)).toMatchObject({ code, out: "", error: `quorate: ${sentence}\n` });
   });
 
-  it("what nobody foresaw is not dressed up", async () => {
+  it("an unexpected error is rethrown unchanged", async () => {
     await expect(say(SERVE, new TypeError("a mistake of ours"))).rejects.toThrow("a mistake of ours");
   });
 });

@@ -4,7 +4,7 @@ import type { ReadStream, WriteStream } from "node:tty";
 import { expect, it } from "vitest";
 import { TerminalScreen } from "../../src/cli/screen.js";
 
-it("a terminal that closes ends the command, and one without a size shows everything", () => {
+it("closing the terminal quits the command, and a terminal without a size shows everything", () => {
   const input = new PassThrough();
   const output = Object.assign(new PassThrough(), { columns: 0, rows: 0 });
   let quits = 0;

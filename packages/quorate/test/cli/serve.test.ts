@@ -117,7 +117,7 @@ function play(status = STATUS) {
 }
 
 describe("quorate serve", () => {
-  it("says where it serves, reports its state, and stops in good order when it is told to", async () => {
+  it("prints its address, reports its state, and shuts down gracefully on request", async () => {
     const { server, lines, reports, stop, done, reportThat } = play();
     await reportThat(() => true);
     stop("SIGTERM");
@@ -149,7 +149,7 @@ describe("quorate serve", () => {
     expect(parseReport(JSON.parse(JSON.stringify(reports[0])))).toEqual(reports[0]);
   });
 
-  it("prints and reports events; a change of leader shows in the very next report", async () => {
+  it("prints and reports events, and the next report reflects a leader change", async () => {
     const { server, lines, reports, stop, done, reportThat } = play();
     await reportThat(() => true);
     server.now = { ...STATUS, role: "leader", currentTerm: 2, leader: { name: "a", address: "127.0.0.1:2380" } };
@@ -173,7 +173,7 @@ describe("quorate serve", () => {
     ]);
   });
 
-  it("reports again without an event, as a sign of life and because indexes move", async () => {
+  it("reports periodically without events, as a heartbeat and to update the indexes", async () => {
     const { server, reports, stop, done, reportThat } = play();
     server.now = { ...STATUS, commitIndex: 9 };
     await reportThat((report) => report.type === "status" && report.commitIndex === 9);
@@ -183,7 +183,7 @@ describe("quorate serve", () => {
     expect(await done).toBe(0);
   });
 
-  it("a node that does not close is not waited for without end", async () => {
+  it("does not wait forever for a node that fails to close", async () => {
     const server = new PlayedServer();
     server.close = () => new Promise(() => {});
     const host = { print: () => {}, report: () => {}, stopRequested: Promise.resolve("SIGTERM") };
@@ -192,7 +192,7 @@ describe("quorate serve", () => {
     );
   });
 
-  it("tells what the server has to say beside its node", async () => {
+  it("prints and reports the server's own warnings", async () => {
     const { server, lines, reports, stop, done, reportThat } = play();
     await reportThat(() => true);
     server.warn("a client asked for too much");
@@ -202,7 +202,7 @@ describe("quorate serve", () => {
     expect(lines).toContain("a warning: a client asked for too much");
   });
 
-  it("tells what the node found at its start", async () => {
+  it("prints what the node found at startup", async () => {
     const { lines, reports, stop, done, reportThat } = play({ ...STATUS, warnings: ["a torn write was left out"] });
     await reportThat((report) => report.type === "status");
     stop("SIGTERM");
@@ -211,7 +211,7 @@ describe("quorate serve", () => {
     expect(reports[0]).toEqual({ type: "event", level: "warning", text: "a torn write was left out" });
   });
 
-  it("a node that fails is closed, and the command fails with its reason", async () => {
+  it("closes a failed node, and fails with its reason", async () => {
     const { server, reports, done } = play();
     server.now = { ...STATUS, state: "failed", failure: "fdatasync failed: EIO" };
     server.fail("fdatasync failed: EIO");
@@ -220,7 +220,7 @@ describe("quorate serve", () => {
     expect(reports.at(-1)).toMatchObject({ type: "status", state: "failed", failure: "fdatasync failed: EIO" });
   });
 
-  it("a node that joins says what it waits for, and what it has become", async () => {
+  it("a joining node reports what it is waiting for, and its new role", async () => {
     const { server, lines, stop, done, reportThat } = play({ ...STATUS, state: "joining", voters: [] });
     await reportThat(() => true);
     server.now = { ...STATUS, voters: ["b"], learners: ["a"] };
@@ -240,7 +240,7 @@ describe("quorate serve", () => {
     ]);
   });
 
-  it("a founder is a voter from the start, and does not say so at each change", async () => {
+  it("an initial member does not announce that it is a voter at every membership change", async () => {
     const { server, lines, stop, done, reportThat } = play({ ...STATUS, state: "founding", voters: [] });
     await reportThat(() => true);
     server.now = STATUS;
@@ -257,7 +257,7 @@ describe("quorate serve", () => {
     ]);
   });
 
-  it("a node that was removed says so, and the command ends with an exit code of its own", async () => {
+  it("a removed node says so, and the command exits with a distinct code", async () => {
     const { server, lines, done } = play();
     const reason = "this member was removed from the cluster (configuration 9); its data directory can be deleted";
     server.now = { ...STATUS, state: "removed", failure: reason };
@@ -271,7 +271,7 @@ describe("quorate serve", () => {
     expect(lines.filter((line) => line.includes("error"))).toEqual([`a error: removed: ${reason}`]);
   });
 
-  it("a message that is no report is none", () => {
+  it("a malformed report is ignored", () => {
     for (const message of [null, 7, "status", {}, { type: "status" }, { type: "event", level: "loud", text: "" }]) {
       expect(parseReport(message)).toBeNull();
     }

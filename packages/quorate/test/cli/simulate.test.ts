@@ -24,7 +24,7 @@ async function simulate(...words: readonly string[]): Promise<{ code: number | n
   return { code, out: child.lines.join("\n"), errors: child.errors };
 }
 
-it("runs seeds on several threads, sums up, and shows which rare situations came", async () => {
+it("runs seeds on several threads, prints a summary, and shows which rare situations occurred", async () => {
   const { code, out, errors } = await simulate("--seeds", "4", "--first-seed", "1", "--jobs", "2", "--coverage");
   expect({ code, errors }).toEqual({ code: 0, errors: "" });
   expect(out).toMatch(/^quorate simulate: registers, first seed 1, 2 threads$/m);
@@ -33,7 +33,7 @@ it("runs seeds on several threads, sums up, and shows which rare situations came
   expect(out).toMatch(/^nothing was found$/m);
 });
 
-it("a finding is told in at most ten lines, written down, and played again to the same end", async () => {
+it("a finding is described in at most ten lines, saved, and replayed with the same result", async () => {
   const { code, out } = await simulate("--workload", "forgetful-registers", "--seeds", "20", "--first-seed", "1");
   expect(code).toBe(1);
   const [, story = ""] = out.split("making it small …\n\n");
@@ -110,7 +110,7 @@ it("refuses a module that is missing or exports no workload", async () => {
   expect(await simulate("--workload", file)).toMatchObject({ code: 2, errors: expect.stringContaining("it must export") });
 });
 
-it("a file that holds no plan is refused with one sentence", async () => {
+it("a file without a plan is rejected with a one-line error", async () => {
   const file = join(folder, "nonsense.json");
   writeFileSync(file, "[1, 2]");
   const { code, out, errors } = await simulate("--replay", file);

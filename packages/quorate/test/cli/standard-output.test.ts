@@ -47,18 +47,18 @@ function shell(line: string) {
   return { status, stdout, stderr };
 }
 
-it("a pipe gets all of it", () => {
+it("a pipe receives the complete output", () => {
   const { status, stdout } = shell("$inspect | cat");
   expect(status).toBe(0);
   expect(stdout.length).toBeGreaterThan(200_000);
   expect((JSON.parse(stdout) as { readonly entries: readonly unknown[] }).entries.length).toBeGreaterThanOrEqual(ENTRIES);
 });
 
-it("a reader that has seen enough ends it, without a word and with its own exit code", () => {
+it("the command exits silently with its own exit code if the reader closes the pipe", () => {
   expect(shell(`$inspect | head -c 1; echo " \${PIPESTATUS[0]}"`)).toEqual({ status: 0, stdout: "{ 0\n", stderr: "" });
 });
 
-it("a disk that takes nothing, or not all, is an error", () => {
+it("a failed or partial write to a file is an error", () => {
   expect(shell("$inspect > /dev/full")).toMatchObject({
     status: 4,
     stderr: expect.stringMatching(/^quorate: the output is incomplete: ENOSPC[^\n]*\n$/),

@@ -92,7 +92,7 @@ async function ask(endpoints: readonly string[], timeoutMs = 30_000, json = fals
 }
 
 describe("quorate status", () => {
-  it("a table of those that answer; member ids use all 64 bits", async () => {
+  it("prints a table of the responding members, with full 64-bit IDs", async () => {
     const members = memberListResponse([
       [0xffff_ffff_ffff_fff1n, "a"],
       [2n, "b"],
@@ -124,7 +124,7 @@ describe("quorate status", () => {
     });
   });
 
-  it("a member that is being repaired says what it waits for", async () => {
+  it("shows what a member under repair is waiting for", async () => {
     const { server, port, close } = await openSingle();
     ends.push(close);
     const now = server.node.status();
@@ -133,7 +133,7 @@ describe("quorate status", () => {
     expect(lines.at(-1)).toBe(`127.0.0.1:${port} says: recovering: entry 7 of term 2 is lost here`);
   });
 
-  it("a node that can't list members still shows; a learner is one", async () => {
+  it("shows a node that cannot list members, and marks a learner", async () => {
     const endpoint = await grpcServer({
       "Maintenance/Status": () => statusResponse({ memberId: 3n, leader: 1n, isLearner: true }),
     });
@@ -142,7 +142,7 @@ describe("quorate status", () => {
     expect(lines[1]).toMatch(/ {2}- {5}3 .*learner/);
   });
 
-  it("one sentence for each that can't be reached, and exit code 1", async () => {
+  it("prints one line for each unreachable endpoint, and exits with code 1", async () => {
     const good = await grpcServer({ "Maintenance/Status": () => statusResponse({ memberId: 1n, leader: 1n }) });
     const closed = await closedPort();
     const mute = await rawServer(createServer((socket) => socket.on("error", () => {}).resume()));
@@ -160,7 +160,7 @@ describe("quorate status", () => {
     ]);
   });
 
-  it("what is no such server says so", async () => {
+  it("reports an endpoint that is not a compatible server", async () => {
     const refusing = await grpcServer({
       "Maintenance/Status": () => {
         throw new GrpcError(GrpcCode.UNAVAILABLE, "etcdserver: zu früh");

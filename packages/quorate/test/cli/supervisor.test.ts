@@ -95,7 +95,7 @@ function isGone(pid: number | null): boolean {
 }
 
 describe("the supervisor", () => {
-  it("shows what its children report, hands on what they say, and ignores rubbish", async () => {
+  it("shows its children's reports, forwards their output, and ignores garbage", async () => {
     const all = supervise({ a: "", b: "" });
     await Promise.all([reports(all, "a"), reports(all, "b")]);
     for (const view of all.views()) {
@@ -109,7 +109,7 @@ describe("the supervisor", () => {
     ]);
   });
 
-  it("one that is killed stays dead and the others live; it is started again on request", async () => {
+  it("leaves a killed child dead without affecting the others, and restarts it on request", async () => {
     const all = supervise({ a: "", b: "" });
     await Promise.all([reports(all, "a"), reports(all, "b")]);
     const before = all.child("a").view().pid;
@@ -126,7 +126,7 @@ describe("the supervisor", () => {
     expect(all.child("a").view().pid).not.toBe(before);
   });
 
-  it("a kill from outside is seen too", async () => {
+  it("detects a child that was killed externally", async () => {
     const all = supervise({ a: "" });
     await reports(all, "a");
     process.kill(all.child("a").view().pid ?? 0, "SIGABRT");
@@ -137,7 +137,7 @@ describe("the supervisor", () => {
     expect(all.child("a").view().processState).toMatchObject({ phase: "dead", how: "SIGABRT" });
   });
 
-  it("freezes and thaws; a frozen one says nothing, and still stops when all stop", async () => {
+  it("pauses and resumes a child, which is silent while paused and still stops at shutdown", async () => {
     const all = supervise({ a: "" });
     const a = all.child("a");
     await reports(all, "a");
@@ -156,7 +156,7 @@ describe("the supervisor", () => {
     expect(a.view().processState).toEqual({ phase: "stopped" });
   });
 
-  it("restarting one that runs ends it in good order first; asked twice, it is done once", async () => {
+  it("stops a running child gracefully before a restart, and restarts it once if asked twice", async () => {
     const all = supervise({ a: "" });
     await reports(all, "a");
     const before = all.child("a").view().pid;
@@ -166,7 +166,7 @@ describe("the supervisor", () => {
     expect(all.child("a").alive).toBe(true);
   });
 
-  it("one that is being restarted when all stop is not started again", async () => {
+  it("does not start a restarting child again during shutdown", async () => {
     const all = supervise({ a: "" });
     await reports(all, "a");
     const restarted = all.child("a").restart();
@@ -175,7 +175,7 @@ describe("the supervisor", () => {
     expect(all.child("a").alive).toBe(false);
   });
 
-  it("one that does not stop is killed after the grace", async () => {
+  it("kills a child that does not stop within the grace period", async () => {
     const all = supervise({ a: "deaf", b: "" }, 3_000);
     await Promise.all([reports(all, "a"), reports(all, "b")]);
     const pids = all.views().map(({ pid }) => pid);
@@ -185,7 +185,7 @@ describe("the supervisor", () => {
     expect(pids.map(isGone)).toEqual([true, true]);
   });
 
-  it("tells why nothing could be started", async () => {
+  it("reports why a child could not be started", async () => {
     const all = supervise({ a: "failsToStart", b: "failsToStart" });
     expect(all.allFailedToStart).toBe(false);
     await until(
@@ -199,7 +199,7 @@ describe("the supervisor", () => {
     });
   });
 
-  it("last words: the last line, without the program's name", () => {
+  it("takes a child's last line of output as its error, without the program name", () => {
     expect(lastSentence("")).toBeNull();
     expect(lastSentence("\n \n")).toBeNull();
     expect(lastSentence("one\nquorate: two\n\n")).toBe("two");

@@ -16,13 +16,13 @@ describe("ask", () => {
   });
 });
 
-describe("a line over the last", () => {
-  it("is folded, and takes the place of all that was there", () => {
+describe("a redrawn line", () => {
+  it("is wrapped, and replaces all of the previous text", () => {
     const line = new RedrawnLine();
     expect(line.replace("it waits: start d", 11)).toBe("\r\x1b[Jit waits:\n  start d");
     expect(line.replace("done", 11)).toBe("\x1b[1A\r\x1b[Jdone");
     expect(line.replace("", 11)).toBe("\r\x1b[J");
   });
-  it("lost its last letter where the terminal has no size", () =>
+  it("keeps its last character if the terminal has no size", () =>
     expect(new RedrawnLine().replace("waits (here)", 0)).toBe("\r\x1b[Jwaits (here)"));
 });

@@ -54,7 +54,7 @@ test("changes are printed byte for byte, and as JSON", async () => {
   ]);
 });
 
-test("without a revision it begins with the next change", async () => {
+test("without a revision, a watch starts at the next change", async () => {
   await store.put("next", Buffer.from("old"));
   let out = "";
   const seen = printed(["next"], "last\n").then((text) => {

@@ -25,7 +25,7 @@ test.each<[unknown, string]>([
   );
 });
 
-test("servers that are down, or stand still, are passed over", async () => {
+test("servers that are down or stalled are skipped", async () => {
   const server = await openSingle();
   const [nobody = 0] = await freePorts(1);
   // The system takes connections for it, and it never says a word.
@@ -40,7 +40,7 @@ test("servers that are down, or stand still, are passed over", async () => {
   await server.close();
 });
 
-test("when nobody answers the error names each server, and says that nothing was done", async () => {
+test("if no server responds, the error names each one, and says that nothing was executed", async () => {
   const ports = await freePorts(2);
   const store = connect({ endpoints: ports.map((port) => `http://127.0.0.1:${port}`) });
   // Long enough to try both on a busy machine.
@@ -74,7 +74,7 @@ test("an attempt that had no time left does not hide why the others failed", asy
 test.each([
   [504, { code: "timeout", outcome: "unknown" }],
   [404, { code: "refused", outcome: "unknown" }],
-])("a write that a proxy answers with HTTP status %d is sent once, and the error is honest", async (status, error) => {
+])("a write that gets HTTP status %d from a proxy is sent once, and the error has the correct outcome", async (status, error) => {
   let requests = 0;
   const proxy = createHttp2Server();
   proxy.on("stream", (stream, headers) => {

@@ -28,7 +28,7 @@ test.each([
   ["state-machines.md", ["70", "30", "insufficient funds { balance: 30 }", "65", "sending the ticket for A1", "nothing found"]],
   ["state-machine-interface.md", ["reserved", "Ada", "Ada", "nothing found"]],
 ])(
-  "the state machine of docs/guides/%s is one program with its nodes and its simulation",
+  "the state machine of docs/guides/%s runs as one program with its nodes and its simulation",
   async (page, expected) => {
     const examples = examplesIn(`docs/guides/${page}`);
     const [port] = await freePorts(3);
@@ -55,7 +55,7 @@ const ROOT = fileURLToPath(new URL("../../../../", import.meta.url));
 const processes = new Processes();
 afterAll(() => processes.endAll());
 
-test("the README begins with three stories, which run as they are printed", async () => {
+test("the README's three opening examples run as printed", async () => {
   const [, program = ""] = /```js\n(.*?)```/s.exec(readFileSync(join(ROOT, "README.md"), "utf8")) ?? [];
   const [opening = "", ...stories] = program.split("\n\n");
   expect(stories.length).toBe(3);

@@ -33,7 +33,7 @@ const harm: readonly (readonly [string, (leader: ClusterNode) => Promise<() => P
   ],
 ];
 
-test.each(harm)("a watch misses nothing when the leader %s, and writes go on", async (what, hurt) => {
+test.each(harm)("a watch misses nothing when the leader %s, and writes continue", async (what, hurt) => {
   await using store = connect({ endpoints: cluster.endpoints });
   const key = `key/${what}`;
   // Each of them may have its stream at any of the servers.
@@ -74,7 +74,7 @@ test.each(harm)("a watch misses nothing when the leader %s, and writes go on", a
   expect(unknown).toBeLessThanOrEqual(3);
 });
 
-test.each(harm)("transactions are made once when the leader %s", async (what, hurt) => {
+test.each(harm)("transactions execute once when the leader %s", async (what, hurt) => {
   await using store = connect({ endpoints: cluster.endpoints });
   const key = `count/${what}`;
   let made = 0;

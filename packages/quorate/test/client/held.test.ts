@@ -5,7 +5,7 @@ import { connect } from "quorate";
 import { startCluster } from "quorate/testing";
 import { expect, test } from "vitest";
 
-test("locks outlive their time and the change of leaders", async () => {
+test("held locks outlast their TTL across leader changes", async () => {
   await using cluster = await startCluster({ nodes: 3 });
   await using store = connect({ endpoints: cluster.endpoints });
   await using other = connect({ endpoints: cluster.endpoints });

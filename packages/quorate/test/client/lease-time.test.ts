@@ -77,7 +77,7 @@ afterEach(async () => {
   vi.useRealTimers();
 });
 
-test("a third of the time passes between renewals", () => {
+test("a lease is renewed every third of its TTL", () => {
   for (let round = 0; round < 10; round += 1) {
     vi.advanceTimersByTime(TTL_MS / 3);
     server.streamNow.listener.message(answer(TTL_MS / 1000));
@@ -87,7 +87,7 @@ test("a third of the time passes between renewals", () => {
   expect(lostAt).toBeNull();
 });
 
-test("the time counts from when the last renewal was sent, and the signal fires a tenth early", () => {
+test("the TTL counts from when the last renewal was sent, and the signal fires 10 percent early", () => {
   vi.advanceTimersByTime(3000);
   vi.advanceTimersByTime(2500);
   server.streamNow.listener.message(answer(TTL_MS / 1000));
@@ -96,7 +96,7 @@ test("the time counts from when the last renewal was sent, and the signal fires 
   expect(() => lease.check()).toThrow("could not be renewed in time");
 });
 
-test("a renewal without an answer goes to another server, soon enough", () => {
+test("a renewal without a response is retried on another server in time", () => {
   vi.advanceTimersByTime(3000);
   vi.advanceTimersByTime(3100);
   expect(server.streams.map(({ end }) => end)).toEqual(["silent", null]);
@@ -106,7 +106,7 @@ test("a renewal without an answer goes to another server, soon enough", () => {
   expect(lostAt).toBeNull();
 });
 
-test("a stream that ends is opened again", () => {
+test("a keep-alive stream that ends is reopened", () => {
   vi.advanceTimersByTime(3000);
   server.streamNow.listener.ended(new CallError(CallCode.UNAVAILABLE, "etcdserver: no leader"));
   vi.advanceTimersByTime(100);
@@ -120,7 +120,7 @@ test("a lease that the cluster does not know is lost at once", () => {
   expect(lostAt).toBe(3000);
 });
 
-test("the signal fires after the machine has slept, also when its clock was set back before", () => {
+test("the signal fires after the machine was suspended, even if its clock had been set back", () => {
   const setBack = Date.now() - 3_600_000;
   vi.setSystemTime(setBack);
   vi.advanceTimersByTime(3000);

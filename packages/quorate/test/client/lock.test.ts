@@ -11,7 +11,7 @@ describe.concurrent.each(WAYS)("%s", (_, reach) => {
   });
   afterAll(() => reached.close());
 
-  test("keys go with their lease", async () => {
+  test("keys are deleted with their lease", async () => {
     const { store } = reached;
     const lease = await store.lease({ ttlMs: 5000 });
     await store.put("workers/1", "here", { lease });
@@ -23,7 +23,7 @@ describe.concurrent.each(WAYS)("%s", (_, reach) => {
     await expect(store.put("workers/1", "here", { lease })).rejects.toMatchObject({ code: "lost", outcome: "not-executed" });
   });
 
-  test("a lock is one's at a time, and its token grows", async () => {
+  test("a lock has one holder at a time, and its token increases", async () => {
     const { store, other } = reached;
     let holders = 0;
     const tokens: number[] = [];
@@ -40,7 +40,7 @@ describe.concurrent.each(WAYS)("%s", (_, reach) => {
     expect(new Set(tokens).size).toBe(5);
   });
 
-  test("data and other locks below its name are nothing to wait for", async () => {
+  test("a lock does not wait for data or other locks under its name", async () => {
     const { store, other } = reached;
     await store.put("reports/a", "1");
     await using lease = await store.lease();
@@ -61,7 +61,7 @@ describe.concurrent.each(WAYS)("%s", (_, reach) => {
     await expect.poll(() => lock.signal.aborted, { timeout: 30_000 }).toBe(true);
   });
 
-  test("a function runs under a lock, and hears when it was not alone", async () => {
+  test("a function runs under a lock, and learns if it was not exclusive", async () => {
     const { store } = reached;
     expect(await store.lock("short", ({ token }) => token)).toBeGreaterThan(0);
     await expect(store.lock("short", () => Promise.reject(new Error("broken")))).rejects.toThrow("broken");
@@ -78,7 +78,7 @@ describe.concurrent.each(WAYS)("%s", (_, reach) => {
     await expect(store.lock("short", interrupted, { ttlMs: 5000 })).rejects.toMatchObject({ code: "lost", outcome: "unknown" });
   });
 
-  test("who waits for a lock may give up, and leaves the queue", async () => {
+  test("a waiter can give up, and leaves the queue", async () => {
     const { store, other } = reached;
     const lock = await store.lock("busy", { value: "me" });
     await expect(other.lock("busy", { timeoutMs: 50 })).rejects.toMatchObject({ code: "timeout", outcome: "not-executed" });
@@ -91,7 +91,7 @@ describe.concurrent.each(WAYS)("%s", (_, reach) => {
     expect(next.token).toBeGreaterThan(lock.token);
   });
 
-  test("a lock whose lease was ended by somebody else is lost", async () => {
+  test("a lock is lost if another client revokes its lease", async () => {
     const { store, other } = reached;
     const lock = await store.lock("taken", { ttlMs: 5000 });
     const lost = new Promise((resolve) => lock.signal.addEventListener("abort", resolve));
@@ -102,7 +102,7 @@ describe.concurrent.each(WAYS)("%s", (_, reach) => {
     expect(lock.signal.reason).toBeInstanceOf(StoreError);
   });
 
-  test("lead gives what the work returns, and passes an error on; then others lead", async () => {
+  test("lead returns the function's result or error, and then another candidate leads", async () => {
     const { store, other } = reached;
     const tokens: number[] = [];
     const result = await store.lead("report", ({ token, signal }) => {
@@ -119,7 +119,7 @@ describe.concurrent.each(WAYS)("%s", (_, reach) => {
     expect(tokens).toEqual(tokens.toSorted((a, b) => a - b));
   });
 
-  test("who has a lock hears that its key was deleted", async () => {
+  test("a holder learns that its key was deleted", async () => {
     const { store, other } = reached;
     const lock = await store.lock("deleted", { ttlMs: 600_000 });
     const lost = new Promise((resolve) => lock.signal.addEventListener("abort", resolve));
@@ -130,7 +130,7 @@ describe.concurrent.each(WAYS)("%s", (_, reach) => {
     await (await other.lock("deleted", { timeoutMs: 60_000 })).release();
   });
 
-  test("who has lost leadership while it worked leads again, and works again", async () => {
+  test("a leader that is deposed during its work is reelected, and runs the work again", async () => {
     const { store } = reached;
     const rounds: string[] = [];
     await store.lead(
@@ -148,7 +148,7 @@ describe.concurrent.each(WAYS)("%s", (_, reach) => {
     expect(rounds).toEqual(["begun", "lost", "begun"]);
   });
 
-  test("the keys of locks are no data", async () => {
+  test("lock keys are not listed as data", async () => {
     const { store } = reached;
     const watch = store.watch("jobs/", { after: await store.revision() });
     const lock = await store.lock("jobs/lock");
@@ -386,7 +386,7 @@ describe.concurrent.each(WAYS)("%s", (_, reach) => {
   });
 
   // This test waits for a lease to expire, so it belongs among the concurrent tests.
-  test("a key with ttlMs expires, unless it is overwritten without", async ({ expect }) => {
+  test("a key with ttlMs expires, unless it is overwritten without a TTL", async ({ expect }) => {
     const { store } = reached;
     const begin = performance.now();
     await store.put("ttl/kept", "1", { ttlMs: 2000 });

@@ -12,7 +12,7 @@ afterAll(() => rmSync(folder, { recursive: true, force: true }));
 
 const SINGLE_MEMBER_TIMEOUTS = { electionTimeoutMs: 200, heartbeatIntervalMs: 20, segmentBytes: 1024 * 1024 };
 
-test("three processes are the same program with a name and the cluster", async () => {
+test("three processes form a cluster from the same program, given a name and the cluster", async () => {
   const ports = await freePorts(3);
   const cluster = ["a", "b", "c"].map((name, position) => `${name}=127.0.0.1:${ports[position]}`).join();
   const open = (name: string): ReturnType<typeof openStore> =>
@@ -24,7 +24,7 @@ test("three processes are the same program with a name and the cluster", async (
   await Promise.all([a.close(), b.close(), c.close()]);
 });
 
-test.skipIf(!hasOpenssl)("they talk through TLS, and so do clients elsewhere, if they are given certificates", async () => {
+test.skipIf(!hasOpenssl)("members and remote clients use TLS if they are given certificates", async () => {
   const certificates = new CertificateFolder();
   const tls = certificates.authority("ours").issue("all");
   const ports = await freePorts(2);
@@ -41,7 +41,7 @@ test.skipIf(!hasOpenssl)("they talk through TLS, and so do clients elsewhere, if
   certificates.remove();
 });
 
-test("others join what one process began alone", async () => {
+test("other processes can join a store that started alone", async () => {
   const directory = join(folder, "grown");
   const alone = await openStore({ directory });
   await alone.put("greeting", "hello");
@@ -80,7 +80,7 @@ test("others join what one process began alone", async () => {
   });
 });
 
-test("closing a store ends what goes on in it, frees its locks, and waits for work that leads", async () => {
+test("closing a store ends its calls, releases its locks, and waits for a leader's work", async () => {
   const directory = join(folder, "closed");
   const store = await openStore({ directory });
   const steps: string[] = [];
@@ -112,7 +112,7 @@ test("closing a store ends what goes on in it, frees its locks, and waits for wo
   await again.close();
 });
 
-test("closing a store frees a lock only when the function that has it has ended", async () => {
+test("closing a store releases a lock only when the function that holds it has finished", async () => {
   const store = await openStore({ directory: join(folder, "function"), listenClient: "127.0.0.1:0" });
   await using other = connect({ endpoints: store.clientAddress ?? "" });
   const steps: string[] = [];
@@ -131,7 +131,7 @@ test("closing a store frees a lock only when the function that has it has ended"
   expect(steps).toEqual(["has stopped", "closed"]);
 });
 
-test("waiting for the others can be given up", async () => {
+test("waiting for the other members can be aborted", async () => {
   const [first, second] = await freePorts(2);
   const cluster = `a=127.0.0.1:${first},b=127.0.0.1:${second}`;
   const opened = openStore({

@@ -47,7 +47,7 @@ if (process.argv[2] === "busy") {
 console.log("locked " + lock.token);
 `;
 
-test.concurrent.each(["idle", "busy"])("SIGSTOP, while the holder is %s", async (kind) => {
+test.concurrent.each(["idle", "busy"])("a holder that is paused by SIGSTOP while %s loses its lock", async (kind) => {
   const endpoints = server.server.clientAddress;
   // There from the pause on.
   const paused = join(processes.folder(), "paused");
@@ -66,7 +66,7 @@ test.concurrent.each(["idle", "busy"])("SIGSTOP, while the holder is %s", async 
   await store.close();
 });
 
-test("time in which the machine slept counts, though the monotonic clock stood still", async () => {
+test("time in which the machine slept counts, although the monotonic clock was stopped", async () => {
   let fired = false;
   const lost = new AbortController();
   exposeSignal(lost.signal).addEventListener("abort", () => {

@@ -3,7 +3,7 @@ import { connect } from "quorate";
 import { expect, test } from "vitest";
 import { openSingle } from "../server/single.js";
 
-test("many watches and calls with one signal give no warning of a leak", async () => {
+test("many watches and calls on one signal cause no listener leak warning", async () => {
   const warnings: Error[] = [];
   const warned = (warning: Error): void => void warnings.push(warning);
   process.on("warning", warned);

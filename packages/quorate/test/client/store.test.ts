@@ -28,7 +28,7 @@ describe.each(WAYS)("%s", (_, reach) => {
     expect(await store.get("one/a", { stale: true })).toBeUndefined();
   });
 
-  test('a name that ends in "/" stands for all keys below it', async () => {
+  test('a name that ends in "/" selects all keys under it', async () => {
     const { store } = reached;
     for (const key of ["two/a", "two/b", "two/b/c", "twofold"]) await store.put(key, key);
     const keys = async (of: Parameters<typeof store.list>[0]): Promise<readonly string[]> =>
@@ -42,7 +42,7 @@ describe.each(WAYS)("%s", (_, reach) => {
     expect(await keys({ prefix: "two" })).toEqual(["twofold"]);
   });
 
-  test("a long list comes whole and in order", async () => {
+  test("a long list is complete and ordered", async () => {
     const { store } = reached;
     const keys = Array.from({ length: 350 }, (_each, position) => `long/${String(position).padStart(4, "0")}`);
     for (let start = 0; start < keys.length; start += 50)
@@ -52,7 +52,7 @@ describe.each(WAYS)("%s", (_, reach) => {
     expect((await store.list("long/")).map(({ key }) => key)).toEqual(keys);
   });
 
-  test("values are text, bytes or JSON, of one and the same store", async () => {
+  test("one store can hold text, bytes and JSON values", async () => {
     const { store } = reached;
     const settings = store.as(json<{ readonly limit: number }>());
     await settings.put("three", { limit: 5 });
@@ -68,7 +68,7 @@ describe.each(WAYS)("%s", (_, reach) => {
     });
   });
 
-  test("compareAndSwap writes only what nobody else has changed", async () => {
+  test("compareAndSwap writes only if the value is unchanged", async () => {
     const { store } = reached;
     const first = await store.compareAndSwap("four", 0, "1");
     expect(first).toBeGreaterThan(0);
@@ -78,7 +78,7 @@ describe.each(WAYS)("%s", (_, reach) => {
     expect(await store.get("four")).toBe("2");
   });
 
-  test("transactions that meet each other lose nothing", async () => {
+  test("conflicting transactions lose no update", async () => {
     const { store, other } = reached;
     const add = (each: typeof store): Promise<void> =>
       each.transact(async (transaction) => {
@@ -92,7 +92,7 @@ describe.each(WAYS)("%s", (_, reach) => {
     expect(await store.get("five/count")).toBe("10");
   });
 
-  test("a transaction that reads a range is stopped by a new key and by a deleted one", async () => {
+  test("a transaction that reads a range conflicts with an inserted key and with a deleted one", async () => {
     const { store } = reached;
     await store.put("six/a", "");
     for (const disturb of [() => store.put("six/b", ""), () => store.delete("six/a")]) {
@@ -106,7 +106,7 @@ describe.each(WAYS)("%s", (_, reach) => {
     }
   });
 
-  test("errors say what has become of the call", async () => {
+  test("errors report the outcome of the call", async () => {
     const { store } = reached;
     const refused = async (action: Promise<unknown>, error: object): Promise<void> => {
       await expect(action).rejects.toMatchObject(error);

@@ -53,7 +53,7 @@ async function failure(address: string, tls?: ConnectTlsOptions): Promise<string
 }
 
 describe.skipIf(!hasOpenssl)("connect", () => {
-  test("reads, writes and watches through TLS, by name and by address", async () => {
+  test("reads, writes and watches over TLS, by host name and by IP address", async () => {
     const address = await start(server, true);
     await using store = connect({ endpoints: [address, `https://${address.replace("127.0.0.1", "localhost")}`], tls: client });
     const changes = store.watch("a");
@@ -63,7 +63,7 @@ describe.skipIf(!hasOpenssl)("connect", () => {
     await store.lock("l", async ({ token }) => expect(token).toBeGreaterThan(0));
   });
 
-  test("does not trust a server whose certificate is not right", async () => {
+  test("does not trust a server with an invalid certificate", async () => {
     const trustsOurs = { trustedCaFile: ours.certFile };
     const address = await start(server);
     expect(await failure(address, trustsOurs)).toBeNull();
@@ -87,7 +87,7 @@ describe.skipIf(!hasOpenssl)("connect", () => {
     expect(await failure(`https://127.0.0.1:${plain.port}`)).toMatch(/it does not speak TLS: use http:\/\/ in its address/);
   });
 
-  test("without a certificate, where one is asked for, it hears so; replaced files are taken up for new connections", async () => {
+  test("reports a missing client certificate, and uses replaced files for new connections", async () => {
     const address = await start(server, true);
     expect(await failure(address, { trustedCaFile: ours.certFile })).toMatch(/^this server requires a client certificate/);
     const stranger = folder.authority("strangers").issue("stranger");

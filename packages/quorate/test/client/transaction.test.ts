@@ -30,7 +30,7 @@ function open(server: TestStore, afterRead: () => void): Store {
   return Store.over(channel, text);
 }
 
-test("ranges that are read at the same time are of one state, and a new key in either stops the transaction", async () => {
+test("concurrent range reads see one revision, and a new key in either range causes a conflict", async () => {
   const server = new TestStore();
   server.put({ key: "b/1", value: "" });
   await using store = open(server, () => void server.put({ key: "a/1", value: "" }));
@@ -47,7 +47,7 @@ test("ranges that are read at the same time are of one state, and a new key in e
   expect(await store.get("keys")).toBe("2");
 });
 
-test("a transaction that only reads sees one state too", async () => {
+test("a read-only transaction also sees one revision", async () => {
   const server = new TestStore();
   const write = (value: string): void => {
     server.txn({ success: ["one", "other"].map((key) => ({ kind: "put", request: putRequest({ key, value }) })) });

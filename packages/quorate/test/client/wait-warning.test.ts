@@ -8,7 +8,7 @@ afterEach(() => {
   vi.restoreAllMocks();
 });
 
-test("a warning comes when no server was of use for ten seconds, and again only after one was", () => {
+test("a warning is logged after ten seconds without a usable server, and again only after a success", () => {
   vi.useFakeTimers({ toFake: ["performance"] });
   const warn = vi.spyOn(process, "emitWarning").mockReturnValue();
   const waitWarning = new WaitWarning(PROCESS_LOG.warn);

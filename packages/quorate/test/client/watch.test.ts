@@ -25,7 +25,7 @@ describe.each(WAYS)("%s", (_, reach) => {
   });
   afterAll(() => reached.close());
 
-  test("begins with what is there, and goes on with every change", async () => {
+  test("starts with the existing keys, and continues with every change", async () => {
     await store.put("one/a", "1");
     await store.put("one/b", "2");
     const watch = store.watch("one/");
@@ -37,7 +37,7 @@ describe.each(WAYS)("%s", (_, reach) => {
     await watch.return();
   });
 
-  test("with `after` come only the changes behind that revision", async () => {
+  test("with `after`, delivers only the changes after that revision", async () => {
     const revision = await store.put("two", "1");
     await store.put("two", "2");
     await store.put("two", "3");
@@ -46,7 +46,7 @@ describe.each(WAYS)("%s", (_, reach) => {
     await watch.return();
   });
 
-  test("what is written at once comes at once, in the order of its keys", async () => {
+  test("delivers the changes of one transaction together, in key order", async () => {
     const watch = store.watch("three/", { after: await store.revision() });
     await store.transact((transaction) => {
       for (const key of ["a", "b", "c"]) transaction.put(`three/${key}`, "");
@@ -57,7 +57,7 @@ describe.each(WAYS)("%s", (_, reach) => {
     await watch.return();
   });
 
-  test("says so when the history is gone", async () => {
+  test("fails if the history was compacted", async () => {
     const revision = await store.put("four", "1");
     await store.put("four", "2");
     await reached.compact(await store.put("four", "3"));
@@ -67,7 +67,7 @@ describe.each(WAYS)("%s", (_, reach) => {
     await watch.return();
   });
 
-  test("a signal ends it with an error", async () => {
+  test("fails with an error when its signal is aborted", async () => {
     const leave = new AbortController();
     const watch = store.watch("five/", { signal: leave.signal });
     const next = watch.next();

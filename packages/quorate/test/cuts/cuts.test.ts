@@ -36,7 +36,9 @@ afterEach(async () => {
   processes = new Processes();
 });
 
-test.skipIf(PLAN.kinds.length > 0)("cuts between real processes: npm run suite -- partitions", (context) => context.skip());
+test.skipIf(PLAN.kinds.length > 0)("network partitions between real processes: npm run suite -- partitions", (context) =>
+  context.skip(),
+);
 
 for (const kind of PLAN.kinds) {
   for (const servers of [3, 5]) {
@@ -44,7 +46,7 @@ for (const kind of PLAN.kinds) {
     if (cuts.length === 0) continue;
     const seconds = cuts.reduce((sum, cut) => sum + cut.seconds, 0);
     const timeout = 300_000 + 1000 * seconds + 60_000 * cuts.length;
-    test(`${kind}, ${servers} servers, ${cuts.length} cuts`, { timeout }, async () => {
+    test(`${kind}, ${servers} servers, ${cuts.length} partitions`, { timeout }, async () => {
       const network = new Network(["a", "b", "c", "d", "e"].slice(0, servers));
       const cluster = new Cluster(kind, network, processes);
       try {

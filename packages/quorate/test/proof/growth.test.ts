@@ -29,7 +29,7 @@ function dataMegabytes({ pid }: Child): number {
 }
 
 test.skipIf(MEGABYTES === 0 || !canLimit)(
-  "three small servers outlive what is written to them",
+  "three servers with little memory survive sustained writes",
   { timeout: 10_800_000 },
   async () => {
     const ports = await freePorts(2 * NAMES.length);

@@ -41,7 +41,7 @@ afterEach(async () => {
   processes = new Processes();
 });
 
-test.skipIf(OLD === "")("up and back again, one server after the other, under load", { timeout: 600_000 }, async () => {
+test.skipIf(OLD === "")("a rolling upgrade and rollback succeed under load", { timeout: 600_000 }, async () => {
   const words = ["--snapshot-entries", "400", "--trailing-entries", "100", "--segment-bytes", "1048576"];
   const servers = await Servers.make(processes, { words });
   servers.startAll(OLD);
@@ -115,7 +115,7 @@ async function untilAlarmed(client: ReturnType<typeof connect>): Promise<void> {
 }
 
 test.skipIf(OLD === "")(
-  "an alarm stands over an upgrade, and members that know none stay equal",
+  "an alarm survives an upgrade, and members without alarm support do not diverge",
   { timeout: 600_000 },
   async () => {
     const words = ["--snapshot-entries", "20", "--trailing-entries", "5", "--segment-bytes", "1048576"];
@@ -181,7 +181,7 @@ async function grantLease(endpoint: string): Promise<Pick<Answer, "code" | "text
   return { code, text };
 }
 
-test.skipIf(OLD === "")("leases are granted once all members know them, and not before", { timeout: 600_000 }, async () => {
+test.skipIf(OLD === "")("leases are granted only once all members support them", { timeout: 600_000 }, async () => {
   const servers = await Servers.make(processes);
   servers.startAll(OLD);
   await servers.waitForLeader();

@@ -56,7 +56,7 @@ async function restartFollower(servers: Servers): Promise<void> {
   await settled(servers);
 }
 
-test(`${LEADERS} leaders fall, and ${WATCHES} watches and ${HELD} locks go on`, {
+test(`${WATCHES} watches and ${HELD} locks survive the loss of ${LEADERS} leaders`, {
   timeout: 120_000 + LEADERS * 60_000,
 }, async () => {
   const seed = Math.floor(Math.random() * 2 ** 32);

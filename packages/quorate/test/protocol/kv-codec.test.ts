@@ -55,7 +55,7 @@ const responses = [
 ][];
 
 describe("requests", () => {
-  it.each(requests)("%s comes back as it was", (_name, arbitrary, encode, decode) => {
+  it.each(requests)("%s round-trips", (_name, arbitrary, encode, decode) => {
     fc.assert(
       fc.property(arbitrary, (request) => {
         expect(plain(decode(encode(request)))).toEqual(plain(request));
@@ -63,7 +63,7 @@ describe("requests", () => {
     );
   });
 
-  it.each(requests)("%s: protobufjs reads and writes the same", (name, arbitrary, encode, decode) => {
+  it.each(requests)("%s is encoded and decoded as protobufjs does", (name, arbitrary, encode, decode) => {
     fc.assert(
       fc.property(arbitrary, (request) => {
         const bytes = encode(request);
@@ -79,7 +79,7 @@ describe("requests", () => {
 });
 
 describe("responses", () => {
-  it.each(responses)("%s comes back as it was", (_name, arbitrary, encode, decode) => {
+  it.each(responses)("%s round-trips", (_name, arbitrary, encode, decode) => {
     fc.assert(
       fc.property(arbitrary, any.header, (response, header) => {
         const decoded = decode(encode(response, header));
@@ -88,7 +88,7 @@ describe("responses", () => {
     );
   });
 
-  it.each(responses)("%s: protobufjs reads the same", (name, arbitrary, encode, decode) => {
+  it.each(responses)("%s is decoded identically by protobufjs", (name, arbitrary, encode, decode) => {
     fc.assert(
       fc.property(arbitrary, any.header, (response, header) => {
         const type = theirs(name);
@@ -98,7 +98,7 @@ describe("responses", () => {
     );
   });
 
-  it("gives the answers inside a transaction's answer the revision alone", () => {
+  it("nested responses in a transaction have only the revision in their header", () => {
     const put: protocol.ResponseOp = { kind: "put", response: { prevKv: null } };
     const bytes = protocol.encodeTxnResponse(
       { succeeded: true, responses: [put, { kind: "txn", response: { succeeded: false, responses: [put] } }] },
@@ -114,7 +114,7 @@ describe("responses", () => {
   });
 });
 
-describe("the wire", () => {
+describe("the wire format", () => {
   it("writes a put as etcd's clients do", () => {
     const bytes = protocol.encodePutRequest({
       key: new Uint8Array([0x66, 0x6f, 0x6f]),
@@ -127,7 +127,7 @@ describe("the wire", () => {
     expect(Buffer.from(bytes).toString("hex")).toBe("0a03666f6f12016218ac022001");
   });
 
-  it("reads integers beyond the safe ones as the nearest safe one, and leases exactly", () => {
+  it("clamps unsafe integers to the safe range, but reads lease IDs exactly", () => {
     const type = theirs("RangeRequest");
     const extremes = type.fromObject({ maxModRevision: "9223372036854775807", minModRevision: "-9223372036854775808" });
     const read = protocol.decodeRangeRequest(type.encode(extremes).finish());
@@ -137,7 +137,7 @@ describe("the wire", () => {
     expect(lease).toBe(9223372036854775807n);
   });
 
-  it("skips fields it does not know, groups too", () => {
+  it("skips unknown fields, including groups", () => {
     const unknown = [
       0xf8, 0x07, 0x05, 0xfa, 0x07, 0x01, 0xff, 0xfb, 0x07, 0x08, 0x01, 0xfc, 0x07, 0xfd, 0x07, 1, 2, 3, 4, 0xf9, 0x07, 1, 2, 3,
       4, 5, 6, 7, 8,
@@ -146,7 +146,7 @@ describe("the wire", () => {
     expect(plain(read)).toEqual({ key: "bytes:61", rangeEnd: "bytes:62", prevKv: false });
   });
 
-  it("takes the last alternative of a union, and an operand of another target as left out", () => {
+  it("uses the last field of a oneof, and treats an operand for another target as absent", () => {
     // target VERSION; version = 3, then mod_revision = 9
     const read = protocol.decodeTxnRequest(new Uint8Array([0x0a, 7, 0x1a, 1, 0x61, 0x20, 3, 0x30, 9]));
     expect(read.compare[0]?.number).toBe(0);
@@ -168,7 +168,7 @@ describe("the wire", () => {
     expect(() => protocol.decodePutRequest(new Uint8Array(bytes))).toThrow(ProtobufError);
   });
 
-  it("refuses transactions nested too deeply, and takes them up to the limit", () => {
+  it("accepts nested transactions up to the depth limit, and rejects deeper ones", () => {
     const nested = (depth: number): protocol.TxnRequest =>
       depth === 0
         ? { compare: [], success: [], failure: [] }
@@ -177,7 +177,7 @@ describe("the wire", () => {
     expect(() => protocol.decodeTxnRequest(protocol.encodeTxnRequest(nested(TXN_DEPTH_LIMIT + 1)))).toThrow(ProtobufError);
   });
 
-  it("answers rubbish with a ProtobufError and nothing else", () => {
+  it("throws only ProtobufError for garbage", () => {
     const decoders = [...requests.map((each) => each[3]), ...responses.map((each) => each[3])];
     /** What came out of the decoders that is neither a message nor a refusal. */
     const strange = (bytes: Uint8Array): unknown[] =>

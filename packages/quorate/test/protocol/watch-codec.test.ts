@@ -35,7 +35,7 @@ function again(name: string, message: Uint8Array): Uint8Array {
   return type.encode(type.decode(message)).finish();
 }
 
-it("come back as they were, and protobufjs reads and writes the same", () => {
+it("watch messages round-trip, and match protobufjs in both directions", () => {
   const sameRequest = (given: WatchRequest): void => {
     const encoded = encodeWatchRequest(given);
     expect(plain(decodeWatchRequest(encoded))).toEqual(plain(given));
@@ -50,7 +50,7 @@ it("come back as they were, and protobufjs reads and writes the same", () => {
   fc.assert(fc.property(response, sameResponse));
 });
 
-it("takes filters that come as a field each", () => {
+it("filters are accepted as unpacked repeated fields", () => {
   const read = decodeWatchRequest(new Uint8Array([0x0a, 4, 0x28, 0, 0x28, 1]));
   expect(read).toMatchObject({ kind: "create", request: { filters: [0, 1] } });
 });

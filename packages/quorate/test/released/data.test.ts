@@ -74,13 +74,16 @@ async function check(
 
 const OPENINGS = RELEASES.flatMap((each) => [false, true].map((discovers) => ({ ...each, discovers })));
 
-test.each(OPENINGS)("a directory of the $release release (discovery: $discovers)", async ({ stored, leases, discovers }) => {
-  const directory = mkdtempSync(join(folder, "directory-"));
-  unpackDirectory(stored.directory, directory);
-  await check("a", directory, "", EXPECTED, leases, discovers);
-});
+test.each(OPENINGS)(
+  "a directory of the $release release opens (discovery: $discovers)",
+  async ({ stored, leases, discovers }) => {
+    const directory = mkdtempSync(join(folder, "directory-"));
+    unpackDirectory(stored.directory, directory);
+    await check("a", directory, "", EXPECTED, leases, discovers);
+  },
+);
 
-test.each(RELEASES)("a backup of the $release release", async ({ release, stored, leases }) => {
+test.each(RELEASES)("a backup of the $release release is restored", async ({ release, stored, leases }) => {
   const file = join(folder, `${release}.backup`);
   writeFileSync(file, unpacked(stored.backup));
   const directory = join(folder, `${release}-restored`);

@@ -19,17 +19,17 @@ function play(settings: AutoCompaction, minutes: number): readonly string[] {
 }
 
 describe("automatic compaction", () => {
-  test("keeps the history of a period, which it takes before the first one", () => {
+  test("retains one period of history, and waits that long before the first compaction", () => {
     expect(play({ mode: "periodic", periodMs: 60 * MINUTE }, 240)).toEqual(["60: 1", "120: 61", "180: 121", "240: 181"]);
     expect(play({ mode: "periodic", periodMs: 10 * MINUTE }, 40)).toEqual(["10: 1", "20: 11", "30: 21", "40: 31"]);
     expect(play({ mode: "periodic", periodMs: 180 * MINUTE }, 300)).toEqual(["180: 1", "240: 61", "300: 121"]);
   });
 
-  test("keeps a number of revisions, and looks every five minutes", () => {
+  test("retains a number of revisions, and checks every five minutes", () => {
     expect(play({ mode: "revision", revisions: 10 }, 20)).toEqual(["10: 1", "15: 6", "20: 11"]);
   });
 
-  test("is asked for in etcd's words", () => {
+  test("is configured with etcd's option values", () => {
     const compaction = (mode: string | undefined, retention: string | undefined): unknown =>
       spaceSettings({
         ...(mode !== undefined && { autoCompactionMode: mode }),

@@ -219,7 +219,7 @@ function keyValueRequest(): Asked {
   return { method: "Compact", body, decode: decodeCompactionResponse };
 }
 
-test.skipIf(missing)("a real etcd and this server answer alike", { timeout: 300_000 + REQUESTS * 50 }, async () => {
+test.skipIf(missing)("this server responds like a real etcd", { timeout: 300_000 + REQUESTS * 50 }, async () => {
   const lines = [etcdPort, single.port].map((port) => new Line(port));
   let late = 0;
   for (let count = 0; count < REQUESTS; count += 1) {

@@ -27,19 +27,19 @@ function clientPort(more: Partial<ClientPortOptions> = {}): ClientPort {
 const get = async (url: string): Promise<string> => (await fetch(url, { headers: { connection: "close" } })).text();
 const hasIpv6 = Object.values(networkInterfaces()).some((each) => each?.some(({ address }) => address === "::1"));
 
-test("localhost is answered on both of its addresses, wherever the system sends its name", async () => {
+test("localhost is served on both IPv4 and IPv6, whichever the name resolves to", async () => {
   const port = await clientPort().listen("localhost", 0);
   expect(await get(`http://127.0.0.1:${port}`)).toBe("here");
   if (hasIpv6) expect(await get(`http://[::1]:${port}`)).toBe("here");
   await expect(clientPort().listen("localhost", port)).rejects.toMatchObject({ code: "EADDRINUSE" });
 });
 
-test("the limit of connections is one for all addresses", async () => {
+test("the connection limit is shared by all addresses", async () => {
   const port = await clientPort({ connections: new ConnectionLimit(0) }).listen("localhost", 0);
   expect((await call(port, "/test.Test/Echo", frame(Buffer.from("hello")))).code).toBeNull();
 });
 
-test("gRPC is answered once the member can serve, and plain HTTP before that", async () => {
+test("gRPC is served once the member is ready, and plain HTTP before that", async () => {
   let setReady = (): void => undefined;
   const ready = new Promise<void>((resolve) => {
     setReady = resolve;
@@ -59,7 +59,7 @@ test("gRPC is answered once the member can serve, and plain HTTP before that", a
   silent.destroy();
 });
 
-test("a gRPC client that gives up before the member can serve leaves its place to others", async () => {
+test("a gRPC client that gives up before the member is ready frees its connection slot", async () => {
   const connections = new ConnectionLimit(1);
   const port = await clientPort({ ready: new Promise(() => {}), connections }).listen("127.0.0.1", 0);
   for (let client = 0; client < 3; client++) {
@@ -78,7 +78,7 @@ test.each([
   ["headers without an end", "GET / HTTP/1.1\r\nhost: a\r\n"],
   ["a body that is cut short", "POST / HTTP/1.1\r\nhost: a\r\ncontent-length: 10\r\n\r\n123"],
   ["a second request, after a whole one", "GET / HTTP/1.1\r\nhost: a\r\n\r\nGET / HTTP/1.1\r\n"],
-])("an HTTP/1.1 request that is not complete in time ends with its connection: %s", async (_what, bytes) => {
+])("an HTTP/1.1 request that is not completed in time closes its connection: %s", async (_what, bytes) => {
   const port = await clientPort({ requestTimeoutMs: 100 }).listen("127.0.0.1", 0);
   const socket = connect(port, "127.0.0.1", () => socket.write(bytes));
   socket.resume();

@@ -24,7 +24,7 @@ const LIMIT_MS = 300_000;
 const shown = (format: Format, text: string): string =>
   format === "json" ? Buffer.from(text.slice(0, text.length - (text.length % 3))).toString("base64") : text;
 
-describe.skipIf(programs.length === 0)("etcdctl keeps what it has when the leader is killed", () => {
+describe.skipIf(programs.length === 0)("etcdctl keeps what it holds when the leader is killed", () => {
   const cluster = new ClientCluster();
   const processes = new Processes();
   beforeAll(() => cluster.start());

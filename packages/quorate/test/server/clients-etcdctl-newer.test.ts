@@ -57,7 +57,7 @@ describe.skipIf(programs.length === 0)("newer versions of etcdctl", () => {
       }
     });
 
-    test("grants, asks for, renews and revokes leases, and finds equal histories", () => {
+    test("grants, inspects, renews and revokes leases, and finds equal history hashes", () => {
       const [, id = ""] = /^lease ([0-9a-f]{16}) granted with TTL\(100s\)/.exec(etcdctl(["lease", "grant", "100"])) ?? [];
       etcdctl(["put", `${name}/leased`, "x", `--lease=${id}`]);
       expect(etcdctl(["lease", "timetolive", id, "--keys"])).toMatch(/remaining\(9\ds\), attached keys\(\[.*\/leased\]\)/);

@@ -28,7 +28,7 @@ describe.skipIf(missing)("etcdctl", () => {
     return ran.stdout;
   }
 
-  test("snapshot save gives a backup of ours, whole", async () => {
+  test("snapshot save writes a complete Quorate backup", async () => {
     const { endpoints } = cluster.servers;
     etcdctl(endpoints, ["put", "saved", "yes"]);
     const folder = mkdtempSync(join(tmpdir(), "quorate-save-"));
@@ -119,7 +119,7 @@ describe.skipIf(missing)("etcdctl", () => {
     }
   });
 
-  test("endpoint hashkv gives the same number at every member", () => {
+  test("endpoint hashkv gives the same hash at every member", () => {
     // A linearizable read: each has all that was written.
     for (const endpoint of cluster.servers.endpoints) etcdctl([endpoint], ["get", "a"]);
     const lines = etcdctl(cluster.servers.endpoints, ["endpoint", "hashkv"]).trim().split("\n");
@@ -127,7 +127,7 @@ describe.skipIf(missing)("etcdctl", () => {
     expect(lines).toHaveLength(3);
   });
 
-  test("move-leader moves it, and a leader that is told to stop hands over before it goes", async () => {
+  test("move-leader transfers leadership, and a stopping leader transfers it before it exits", async () => {
     const { servers } = cluster;
     const old = await servers.waitForLeader();
     const next = servers.names.find((name) => name !== old) ?? "a";
@@ -156,7 +156,7 @@ describe.skipIf(missing)("etcdctl", () => {
     await cluster.restart(next);
   });
 
-  test("and at those that are left when the leader was killed, and at that one when it is back", async () => {
+  test("commands work at the survivors after the leader is killed, and at the old leader after its restart", async () => {
     const { servers } = cluster;
     etcdctl([servers.endpoint("a")], ["put", "kept", "through all of it"]);
     const { killed, rest } = await cluster.killLeader();
@@ -185,7 +185,7 @@ describe.skipIf(missing)("etcdctl", () => {
     });
   }
 
-  test("members are added, listed, updated, promoted and removed, as its manual has it", async () => {
+  test("members are added, listed, updated, promoted and removed as etcd's manual describes", async () => {
     const { servers } = cluster;
     const { endpoints } = servers;
     const run = (...words: string[]): string => etcdctl(endpoints, ["member", ...words]);

@@ -19,7 +19,7 @@ const goClient = process.env["GO_CLIENT"];
 if (goClient === undefined) console.log("skipped: Go's client is not built (npm run suite -- etcdctl builds it, with Go)");
 if (!hasOpenssl) console.log("skipped: openssl is not installed");
 
-describe.skipIf(!hasOpenssl)("through TLS", () => {
+describe.skipIf(!hasOpenssl)("over TLS", () => {
   const folder = new CertificateFolder();
   let client: Certificate;
   let stranger: Certificate;
@@ -50,7 +50,7 @@ describe.skipIf(!hasOpenssl)("through TLS", () => {
   }
 
   test.each(programs.map((program) => [basename(program), program] as const))(
-    "%s reads, writes, and asks every member",
+    "%s reads, writes, and queries every member",
     (name, program) => {
       expect(etcdctl(program, client, ["put", name, "one"])).toMatchObject({ status: 0, stdout: "OK\n" });
       expect(etcdctl(program, client, ["get", name])).toMatchObject({ status: 0, stdout: `${name}\none\n` });

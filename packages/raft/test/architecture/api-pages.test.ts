@@ -16,6 +16,6 @@ test("there are no other pages", () => {
   expect(readdirSync(FOLDER).sort()).toEqual([...pages.keys()].sort());
 });
 
-test("every export says what it is", () => {
+test("every export is documented", () => {
   expect(undocumented()).toEqual([]);
 });

@@ -67,7 +67,7 @@ describe("the scanner", () => {
     ]);
   });
 
-  it("finds none where there is none", () => {
+  it("reports nothing for code without imports", () => {
     const text = [
       '// import "./comment.js"',
       '/* import "./comment.js"; */',
@@ -86,7 +86,7 @@ describe("the scanner", () => {
     expect(importsIn(text)).toEqual([]);
   });
 
-  it("looks inside the holes of templates", () => {
+  it("looks inside template literal expressions", () => {
     expect(importsIn('const text = `a ${ { b: `c ${ await import("./nested.js") }` } } d`; import "./after.js"')).toEqual([
       "dynamic ./nested.js 1",
       "import ./after.js 1",
@@ -94,7 +94,7 @@ describe("the scanner", () => {
   });
 });
 
-describe("the rules", () => {
+describe("the import rules", () => {
   it.each([
     ["packages/raft/src/core/log.ts", 'import { a } from "./types.js";'],
     ["packages/raft/src/runtime/group/driver.ts", 'import { Raft } from "../core/raft.js";'],
@@ -107,7 +107,7 @@ describe("the rules", () => {
     ["packages/quorate/src/api/kv.ts", 'import { RaftNode } from "@quorate/raft"; import { S } from "../store/index.js";'],
     ["packages/quorate/src/cli/main.ts", 'import { simulate } from "@quorate/raft/sim"; import { s } from "../server/index.js";'],
     ["packages/quorate/src/index.ts", 'export { open } from "./client/index.js"; import { join } from "node:path";'],
-  ])("allow what the house allows: %s", (path, text) => {
+  ])("accept a permitted import: %s", (path, text) => {
     expect(wrongWith(path, text)).toEqual([]);
   });
 
@@ -156,11 +156,11 @@ describe("the rules", () => {
     ["packages/quorate/src/api/kv.ts", 'import { openServer } from "../server/index.js";', "may not import quorate/server"],
     ["packages/quorate/src/client/kv.ts", 'import { main } from "../cli/main.js";', "may not import quorate/cli"],
     ["packages/quorate/src/client/kv.ts", 'import { open } from "../index.js";', "may not import quorate "],
-  ])("refuse what it does not: %s: %s", (path, text, complaint) => {
+  ])("reject a forbidden import: %s: %s", (path, text, complaint) => {
     expect(wrongWith(path, text)).toEqual([expect.stringContaining(complaint)]);
   });
 
-  it("find a circle and tell it once", () => {
+  it("report an import cycle once", () => {
     const ring = new Map([
       ["packages/raft/src/core/a.ts", 'import { b } from "./b.js"; import "./d.js";'],
       ["packages/raft/src/core/b.ts", 'import { type C } from "./c.js"; import "./d.js";'],
@@ -180,11 +180,11 @@ describe("the rules", () => {
     ["api/options.ts", 'import { Driver } from "../group/driver.js";', "options, errors and helpers may not load group"],
     ["group/sub/store.ts", 'import { createNodeApi } from "../../api/node-api.js";', "group may not load promises"],
     ["extra/deep/file.ts", "", "no such part of the runtime"],
-  ])("refuse in the runtime: %s: %s", (path, text, complaint) => {
+  ])("reject an import within the runtime: %s: %s", (path, text, complaint) => {
     expect(wrongInRuntime(new Map([[`packages/raft/src/runtime/${path}`, text]]))).toEqual([expect.stringContaining(complaint)]);
   });
 
-  it("allow the runtime's parts those below them, and all types", () => {
+  it("let a runtime layer import lower layers, and types from any layer", () => {
     const text = 'import type { Peers } from "../process/peers.js"; import { openLog } from "../log/write-ahead-log.js";';
     expect(wrongInRuntime(new Map([["packages/raft/src/runtime/group/group.ts", text]]))).toEqual([]);
   });
@@ -194,21 +194,21 @@ describe("the rules", () => {
   });
 });
 
-describe("the house", () => {
+describe("the source tree", () => {
   it("has sources to check", () => {
     expect(sources.size).toBeGreaterThan(30);
     expect([...sources.keys()]).toContain("packages/raft/src/core/raft.ts");
   });
 
-  it("keeps to its arrows", () => {
+  it("follows the import rules", () => {
     expect(wrongImports(sources, { dependencies })).toEqual([]);
   });
 
-  it("keeps to the order of the runtime's parts", () => {
+  it("follows the order of the runtime's layers", () => {
     expect(wrongInRuntime(sources)).toEqual([]);
   });
 
-  it("has no import circles", () => {
+  it("has no import cycles", () => {
     expect(circles(sources)).toEqual([]);
   });
 });

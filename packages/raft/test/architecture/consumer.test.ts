@@ -33,13 +33,13 @@ async function complaints(name: string, text: string, types: readonly string[]):
   );
 }
 
-test("the types need nothing that a program may not have: they named AsyncDisposable, which ES2022 does not know", async () => {
+test("the type declarations compile against ES2022, which has no AsyncDisposable", async () => {
   const doors = ["", "/core", "/runtime", "/sim", "/check"];
   const text = doors.map((door, place) => `export * as door${place} from "@quorate/raft${door}";\n`).join("");
   expect(await complaints("doors", text, [])).toBe("");
 });
 
-test("quorate's types need Node's and nothing else", async () => {
+test("quorate's type declarations depend only on Node's", async () => {
   const text =
     'import { openServer, type QuorateServer } from "quorate";\nexport const open: (name: string) => Promise<QuorateServer> =\n  (name) => openServer({ name, cluster: [], directory: "" });\n';
   expect(await complaints("server", text, ["node"])).toBe("");
@@ -48,7 +48,7 @@ test("quorate's types need Node's and nothing else", async () => {
   expect(await complaints("testing", testing, ["node"])).toBe("");
 });
 
-test("the example in Getting started compiles as it stands", async () => {
+test("the example in Getting started compiles unchanged", async () => {
   const page = readFileSync(join(ROOT, "docs/guides/getting-started.md"), "utf8");
   const example = /```ts\n(.*?)```/s.exec(page)?.[1] ?? "";
   expect(example).toContain("openRaftNode");

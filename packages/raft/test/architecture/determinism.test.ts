@@ -5,7 +5,7 @@ import { exists, readSources } from "./house.js";
 
 const uses = (path: string, text: string): string[] => bannedUses(new Map([[path, text]]));
 
-describe("the ban", () => {
+describe("the determinism check", () => {
   it.each([
     ["core", "const now = Date.now();", "Date (time)"],
     ["core", "const at: Date = given;", "Date (time)"],
@@ -29,13 +29,13 @@ describe("the ban", () => {
     ["sim", "setImmediate(() => world.step());", "setImmediate (time)"],
     ["sim", "console.log(story);", "console (platform)"],
     ["check", "const began = performance.now();", "performance (time)"],
-  ])("sees it in %s: %s", (folder, text, expected) => {
+  ])("reports a violation in %s: %s", (folder, text, expected) => {
     expect(uses(`packages/raft/src/${folder}/example.ts`, text)).toEqual([
       `packages/raft/src/${folder}/example.ts:1: ${expected}`,
     ]);
   });
 
-  it("sees it in the store", () => {
+  it("reports a violation in the store", () => {
     expect(uses("packages/quorate/src/store/lease.ts", "\nreturn new Date();")).toEqual([
       "packages/quorate/src/store/lease.ts:2: Date (time)",
     ]);
@@ -53,22 +53,22 @@ describe("the ban", () => {
     ["sim", "export async function simulate(): Promise<void> { await run(); }"],
     ["check", "return new Promise((resolve) => resolve(1));"],
     ["platform", "setTimeout(f, 1); const now = performance.now();"],
-  ])("lets this be in %s: %s", (folder, text) => {
+  ])("accepts this code in %s: %s", (folder, text) => {
     expect(uses(`packages/raft/src/${folder}/example.ts`, text)).toEqual([]);
   });
 
-  it("lets the promise face make promises, and nothing else", () => {
+  it("lets the promise API create promises, and grants it no other exemption", () => {
     const text = "const x = new Promise((resolve) => setTimeout(resolve, 1));";
     for (const path of PROMISE_FACE) expect(uses(path, text)).toEqual([`${path}:1: setTimeout (time)`]);
   });
 });
 
-describe("the house", () => {
-  it("has every file that may make promises", () => {
+describe("the source tree", () => {
+  it("contains every file that is allowed to create promises", () => {
     expect([...PROMISE_FACE].filter((path) => !exists(path))).toEqual([]);
   });
 
-  it("is deterministic where it says so", () => {
+  it("uses no nondeterministic API in its deterministic layers", () => {
     expect(bannedUses(readSources())).toEqual([]);
   });
 });

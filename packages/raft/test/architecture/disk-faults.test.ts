@@ -23,11 +23,11 @@ const FILES: Readonly<Record<string, readonly string[]>> = {
   cluster: ["disk-faults-cluster.test.ts"],
 };
 
-test("the page has every row once", () => {
+test("the disk faults page lists every fault once", () => {
   expect([...rows.keys()]).toEqual(Array.from({ length: 33 }, (_, place) => `D${place + 1}`));
 });
 
-test("every row has tests exactly where the page says", () => {
+test("every fault is tested in exactly the files that the page names", () => {
   const found = new Map(
     Object.entries(FILES).map(([name, files]) => [name, new Set(files.flatMap((file) => [...rowsIn(file)]))]),
   );
@@ -39,7 +39,7 @@ test("every row has tests exactly where the page says", () => {
   }
 });
 
-test("no test is for a row that is not on the page, and no file of them is left out", () => {
+test("every tested fault is on the page, and every disk fault test file is checked", () => {
   const files = Object.values(FILES).flat();
   const there = readdirSync(FOLDER).filter((name) => /^disk-faults-.*\.test\.ts$/.test(name));
   for (const name of there) expect(files).toContain(name);

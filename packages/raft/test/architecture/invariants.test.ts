@@ -50,7 +50,7 @@ function namesInCore(): ReadonlyMap<string, ReadonlySet<string>> {
   return names;
 }
 
-test("every invariant of the core has a row that leads to where it is enforced, and every row is true", () => {
+test("the documented invariants match those of the core, and link to the files that enforce them", () => {
   const names = namesInCore();
   expect(names.size).toBeGreaterThan(20);
   const rows = rowsOf("Per-node invariants");
@@ -58,7 +58,7 @@ test("every invariant of the core has a row that leads to where it is enforced, 
   for (const { name, files } of rows) expect([...files].sort(), name).toEqual([...(names.get(name) ?? [])].sort());
 });
 
-test("every rule of the simulator leads to a file that leads back", () => {
+test("every cluster-wide invariant links to a simulator file that refers back to the page", () => {
   const rows = rowsOf("Cluster-wide invariants");
   expect(rows.length).toBeGreaterThan(10);
   for (const { name, files } of rows) {

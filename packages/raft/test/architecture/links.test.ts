@@ -20,7 +20,7 @@ function linked(page: string, text = readFileSync(join(ROOT, page), "utf8")): re
     .map((target) => join(dirname(page), target));
 }
 
-test.each(PAGES)("%s leads only to what is there", (page) => {
+test.each(PAGES)("%s links only to files that exist", (page) => {
   expect(linked(page).filter((target) => !existsSync(join(ROOT, target)))).toEqual([]);
 });
 
@@ -36,7 +36,7 @@ function anchors(page: string): readonly string[] {
   );
 }
 
-test.each(PAGES)("%s leads only to headings that are there", (page) => {
+test.each(PAGES)("%s links only to headings that exist", (page) => {
   const text = readFileSync(join(ROOT, page), "utf8");
   const wrong = [...text.matchAll(/\]\(([^)#\s:]*)#([^)\s]+)\)/g)].filter(([, target = "", anchor = ""]) => {
     const other = target === "" ? page : join(dirname(page), target);

@@ -48,7 +48,7 @@ const manifest = (path: string): Manifest => readJson(path) as Manifest;
 const lock = readJson("package-lock.json") as { readonly packages: Readonly<Record<string, Locked>> };
 
 describe("packages", () => {
-  it("@quorate/raft depends on nothing", () => {
+  it("@quorate/raft has no dependencies", () => {
     const { dependencies, peerDependencies, optionalDependencies } = manifest("packages/raft/package.json");
     expect({ ...dependencies, ...peerDependencies, ...optionalDependencies }).toEqual({});
   });
@@ -62,7 +62,7 @@ describe("packages", () => {
   });
 
   // `npm install git+…` packs the root. npm can't see what the packages inside need, so the root must say it.
-  it("the root depends on both packages and on all that they depend on", () => {
+  it("the root depends on both packages and on all their dependencies", () => {
     const { "@quorate/raft": _raft, ...theirs } = manifest("packages/quorate/package.json").dependencies ?? {};
     const both = { "@quorate/raft": "file:packages/raft", quorate: "file:packages/quorate" };
     expect(manifest("package.json").dependencies).toEqual({ ...theirs, ...both });
@@ -73,12 +73,12 @@ describe("packages", () => {
     expect(manifest(`packages/${name}/package.json`).devDependencies).toBeUndefined();
   });
 
-  it.each(["raft", "quorate"])("%s carries the licence and a README of its own", (name) => {
+  it.each(["raft", "quorate"])("%s includes the license and its own README", (name) => {
     expect(readText(`packages/${name}/LICENSE`)).toBe(readText("LICENSE"));
     expect(readText(`packages/${name}/README.md`)).toMatch(new RegExp(`^# ${manifest(`packages/${name}/package.json`).name}\n`));
   });
 
-  it.each(["raft", "quorate"])("%s exports what exists, source first", (name) => {
+  it.each(["raft", "quorate"])("%s exports only files that exist, and lists the source first", (name) => {
     const { exports = {}, engines, sideEffects } = manifest(`packages/${name}/package.json`);
     expect({ engines, sideEffects }).toEqual({ engines: { node: ">=20.19" }, sideEffects: false });
     for (const [door, target] of Object.entries(exports)) {
@@ -92,7 +92,7 @@ describe("packages", () => {
     }
   });
 
-  it("no package of ours runs anything when it is installed; only the root builds itself, from git", () => {
+  it("no package has an install script; only the root builds itself when it is installed from git", () => {
     for (const path of MANIFESTS) {
       const scripts = Object.keys(manifest(path).scripts ?? {});
       const run = scripts.filter((name) => /^(pre|post)?(install|prepare)$/.test(name));
@@ -100,7 +100,7 @@ describe("packages", () => {
     }
   });
 
-  it("the lock file names versions and digests, no addresses", () => {
+  it("the lock file has versions and digests, but no registry URLs", () => {
     const entries = Object.entries(lock.packages).filter(([path]) => path.startsWith("node_modules/"));
     expect(entries.length).toBeGreaterThan(50);
     for (const [path, { link, resolved, integrity, optional, dev }] of entries) {
@@ -116,7 +116,7 @@ describe("packages", () => {
     }
   });
 
-  it("nothing that is shipped has an install script, and none that is only for development may run it", () => {
+  it("no production dependency has an install script, and those of dev dependencies are disabled", () => {
     const { allowScripts = {} } = manifest("package.json");
     expect(Object.values(allowScripts).filter((allowed) => allowed)).toEqual([]);
     for (const [path, { hasInstallScript, dev }] of Object.entries(lock.packages)) {
@@ -135,19 +135,19 @@ describe("compiler projects", () => {
   const project = (folder: Folder): Project => readJsonWithComments(projectPath(folder)) as Project;
   const byDirectory = new Map(FOLDERS.map((folder) => [new URL(`file:///${projectPath(folder)}`).pathname, folder]));
 
-  it("the base knows neither Node nor the DOM", () => {
+  it("the base configuration includes neither Node nor DOM types", () => {
     const { compilerOptions } = readJsonWithComments("tsconfig.base.json") as Project;
     expect(compilerOptions).toMatchObject({ types: [], lib: ["ES2023", "ESNext.Disposable"] });
   });
 
-  it.each(FOLDERS)("%s compiles with no more than it may know", (folder) => {
+  it.each(FOLDERS)("%s compiles with only its permitted libraries and types", (folder) => {
     const { extends: base, compilerOptions } = project(folder);
     const knowsNode = RULES[folder].node === true || folder === "raft";
     expect(base).toMatch(knowsNode ? /\/tsconfig\.node\.json$/ : /\/tsconfig\.base\.json$/);
     expect({ types: compilerOptions?.types, lib: compilerOptions?.lib }).toEqual({ types: undefined, lib: undefined });
   });
 
-  it.each(FOLDERS)("%s refers only to what it may import", (folder) => {
+  it.each(FOLDERS)("%s references only the projects that it may import", (folder) => {
     const directory = new URL(`file:///${projectPath(folder)}`);
     const roots: readonly Folder[] = ["raft", "quorate"];
     for (const { path } of project(folder).references ?? []) {

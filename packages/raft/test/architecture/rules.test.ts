@@ -12,7 +12,7 @@ function named(text: string): string[] {
   return [...joined.matchAll(/[(;] ?rule: ([a-z][^()`;]*)[);]/g)].map(([, name = ""]) => name);
 }
 
-test("every rule that a comment names is on the page", () => {
+test("every rule that a comment cites is documented", () => {
   const unknown = [...readSources()].flatMap(([path, text]) =>
     named(text)
       .filter((name) => !names.has(name))

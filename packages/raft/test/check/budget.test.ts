@@ -90,15 +90,15 @@ describe("a linearizable history of 10,000 operations by 8 clients of another ob
   );
 });
 
-describe("a budget", () => {
-  test("of steps: what it does not decide is unknown", () => {
+describe("the search budget", () => {
+  test("the verdict is unknown when the step budget runs out", () => {
     const result = checkHistory(hopeless(20, "a"), register, { maxSteps: 5000 });
     expect(result).toMatchObject({ verdict: "unknown", reason: "steps", steps: 5000 });
     expect(result.groups).toMatchObject([{ key: "a", verdict: "undecided", order: [] }]);
     expect(explain(result)).toContain("unknown, out of steps");
   });
 
-  test("of steps: exactly enough is enough, and one less is not", () => {
+  test("the exact number of steps is enough, and one fewer is not", () => {
     for (const operations of [hopeless(5, "a"), hopeless(5, "a").slice(0, 5)]) {
       const { verdict, steps } = checkHistory(operations, register);
       expect(verdict).not.toBe("unknown");
@@ -107,7 +107,7 @@ describe("a budget", () => {
     }
   });
 
-  test("of memory: it is not exceeded, and what it does not decide is unknown", () => {
+  test("the memory budget is never exceeded, and the verdict is unknown when it runs out", () => {
     const maxMemoBytes = 2 ** 20;
     const result = checkHistory(hopeless(24, "a"), register, { maxMemoBytes });
     expect(result).toMatchObject({ verdict: "unknown", reason: "memory" });
@@ -116,7 +116,7 @@ describe("a budget", () => {
     expect(result.groups[0]?.configurations).toBeLessThan(maxMemoBytes / 16);
   });
 
-  test("of memory: the group with the most memory gives up, and the others are decided", () => {
+  test("when memory runs out, the largest group gives up and the others are decided", () => {
     const easy = (key: string): Operation[] => hopeless(12, key).slice(0, 12);
     const operations = [...hopeless(24, "hard"), ...easy("first"), ...hopeless(10, "second").slice(0, 10)];
     const result = checkHistory(operations, register, { maxMemoBytes: 2 ** 20 });
@@ -124,13 +124,13 @@ describe("a budget", () => {
     expect(result.groups.map(({ verdict }) => verdict)).toEqual(["undecided", "linearizable", "linearizable"]);
   });
 
-  test("of memory: a history is refuted even after another group gave up", () => {
+  test("a violation is found even after another group has run out of memory", () => {
     const operations = [...hopeless(24, "hard"), ...hopeless(10, "bad")];
     const result = checkHistory(operations, register, { maxMemoBytes: 2 ** 20 });
     expect(result).toMatchObject({ verdict: "not", failure: { key: "bad" } });
   });
 
-  test("a hard history is unknown within it, and never wrong, whichever budget ends first", () => {
+  test("a hard history gets an unknown verdict, never a wrong one, whichever budget runs out first", () => {
     // To refute it, the search must go through all subsets of 24 additions, far more than the budget allows.
     const hard = Array.from({ length: 24 }, (_, at): Operation => {
       return { process: at, key: null, f: "add", input: 2 ** at, output: null, call: 0, return: 10 };
@@ -145,7 +145,7 @@ describe("a budget", () => {
     }
   });
 
-  test("of time, by a callback", () => {
+  test("a callback can enforce a time limit", () => {
     let asked = 0;
     const expired = (): boolean => {
       asked += 1;
@@ -157,7 +157,7 @@ describe("a budget", () => {
   });
 
   test.each([{ maxSteps: 0 }, { maxSteps: 1.5 }, { maxMemoBytes: 1000 }, { maxMemoBytes: Number.NaN }])(
-    "an invalid one is refused: %o",
+    "an invalid budget is rejected: %o",
     (options) => {
       expect(() => checkHistory([], register, options)).toThrow(RangeError);
     },
@@ -165,7 +165,7 @@ describe("a budget", () => {
 });
 
 describe("groups take turns", () => {
-  test("an easily refuted group is refuted, whatever comes before it", () => {
+  test("an easy violation is found, whatever groups come before it", () => {
     const operations = [...hopeless(24, "hard"), ...hopeless(24, "harder"), ...wrong("easy")];
     const result = checkHistory(operations, register);
     expect(result).toMatchObject({ verdict: "not", failure: { key: "easy" } });
@@ -173,7 +173,7 @@ describe("groups take turns", () => {
   });
 });
 
-describe("the memo", () => {
+describe("memoization", () => {
   test("makes the work grow with the subsets of operations, not with their orders", () => {
     // 12 writes have 479,001,600 orders. Subsets with a last write are only 12 * 2^11, plus the initial state.
     const result = checkHistory(hopeless(12, "a"), register);
@@ -181,7 +181,7 @@ describe("the memo", () => {
     expect(result.groups[0]?.configurations).toBe(12 * 2 ** 11);
   });
 
-  test("counts configurations correctly if the set has several words", () => {
+  test("counts configurations correctly if the bit set spans several words", () => {
     // 40 reads one after the other, then 6 concurrent writes: subsets and last writes after the reads.
     const reads = Array.from({ length: 40 }, (_, at): Operation => {
       return { process: 0, key: null, f: "read", input: null, output: null, call: at - 100, return: at - 100 };

@@ -4,7 +4,7 @@ import { HistoryError } from "../../src/check/index.js";
 
 const read = (text: string): unknown[] => [...readEdnForms(text)].map(({ value }) => value);
 
-describe("EDN becomes plain data", () => {
+describe("parsing EDN into plain data", () => {
   test.each<readonly [string, unknown]>([
     ["nil", null],
     ["true", true],
@@ -45,7 +45,7 @@ describe("EDN becomes plain data", () => {
     expect(read(`nil ${text}`)).toEqual([null, value]);
   });
 
-  test("a key named __proto__ is a key", () => {
+  test("__proto__ is an ordinary key", () => {
     expect(Object.keys(read("nil {:__proto__ 1}")[1] as object)).toEqual(["__proto__"]);
   });
 
@@ -53,14 +53,14 @@ describe("EDN becomes plain data", () => {
     expect(read("nil #{[2] :a 1}")[1]).toEqual(read("nil #{1 [2] :a}")[1]);
   });
 
-  test("a single vector or list stands for its content, and comments and discarded forms are ignored", () => {
+  test("a single top-level vector or list is unwrapped, and comments and discarded forms are ignored", () => {
     expect(read("; a history\n[1 #_ 2 3 ; four\n #_ #_ 5 6 7 #_ 8]\n; the end")).toEqual([1, 3, 7]);
     expect(read("(1,2)")).toEqual([1, 2]);
     expect(read("")).toEqual([]);
     expect(read("#_ [1] {:a #_ :b 2}")).toEqual([{ a: 2 }]);
   });
 
-  test("forms know their line", () => {
+  test("each form records its line number", () => {
     const lines = [...readEdnForms('[1\n\n{:a\n"x\ny"} ; b\n3 4]')].map(({ line }) => line);
     expect(lines).toEqual([1, 3, 6, 6]);
   });

@@ -44,8 +44,8 @@ function failureOf<State>(result: CheckResult<State>): Failure<State> {
   return result.failure;
 }
 
-describe("the page of a history that is not linearizable", () => {
-  test("shows every operation of a small one, their order, and what can't come next", () => {
+describe("the HTML report for a non-linearizable history", () => {
+  test("shows every operation of a small history, their order, and the operations that cannot come next", () => {
     const html = explainHtml(checkHistory(five, register), { title: "five.jsonl" });
     checkTags(html);
     expect(html).toContain("<title>Not linearizable: five.jsonl</title>");
@@ -69,7 +69,7 @@ describe("the page of a history that is not linearizable", () => {
     expect(html.match(/ checked>/g)).toHaveLength(1);
   });
 
-  test("needs nothing else, and has no scripts", () => {
+  test("is self-contained, and has no scripts", () => {
     const html = explainHtml(checkHistory(five, register));
     expect(html.replaceAll('xmlns="http://www.w3.org/2000/svg"', "")).not.toMatch(
       /https?:|\b(src|href)=|url\(|@import|<script|\bon\w+=/,
@@ -90,7 +90,7 @@ describe("the page of a history that is not linearizable", () => {
     expect(html).toContain("&#60;script&#62;");
   });
 
-  test("is not longer for five thousand operations than for fifty: it shows a window around the failure", () => {
+  test("shows only a window around the failure, so it is no longer for 5,000 operations than for 50", () => {
     const history = randomHistory(11, { kind: "cas-register", operations: 5000, clients: 8, openPerMille: 10, values: 0 });
     const at = history.findIndex(({ f, output }, place) => place > 3000 && f === "read" && output !== null);
     const wrong = {
@@ -122,15 +122,15 @@ describe("the page of a history that is not linearizable", () => {
   });
 });
 
-describe("other pages", () => {
-  test("a history that is linearizable", () => {
+describe("the HTML report for other verdicts", () => {
+  test("reports a linearizable history", () => {
     const html = explainHtml(checkHistory(five.slice(0, 4), register));
     checkTags(html);
     expect(html).toContain('<h1><span class="good">Linearizable</span></h1>');
     expect(html).not.toContain("<svg");
   });
 
-  test("an undecided one says why, and for which keys", () => {
+  test("says why a history is undecided, and for which keys", () => {
     const history = Array.from({ length: 20 }, (_, at) => ({ ...operation(at, "write", at, null, 0, 1), key: `k${at % 2}` }));
     const html = explainHtml(
       checkHistory([...history, { ...operation(0, "read", null, 99, 2, 3), key: "k0" }], register, { maxSteps: 50 }),
@@ -142,7 +142,7 @@ describe("other pages", () => {
   });
 });
 
-describe("the drawing", () => {
+describe("the timeline", () => {
   const failures = Array.from({ length: 400 }, (_, seed) => {
     const kind = seed % 2 === 0 ? "register" : "cas-register";
     const shape = {
@@ -155,7 +155,7 @@ describe("the drawing", () => {
     return checkHistory(mutateRegister(seed, randomHistory(seed, shape)), kind === "register" ? register : casRegister);
   }).filter((result) => result.verdict === "not");
 
-  test("keeps the order of time, and operations that touch overlap", () => {
+  test("preserves the order in time, and draws operations that touch as overlapping", () => {
     expect(failures.length).toBeGreaterThan(50);
     for (const result of failures) {
       const { operations, prefixes } = failureOf(result);
@@ -174,7 +174,7 @@ describe("the drawing", () => {
     }
   });
 
-  test("lets every operation of the order take effect within its bar, in order", () => {
+  test("places each linearization point within its operation's bar, in order", () => {
     for (const result of failures) {
       const { operations, prefixes } = failureOf(result);
       for (const prefix of prefixes) {

@@ -36,14 +36,14 @@ describe("EDN as Jepsen prints it", () => {
     { ...common, process: 7, f: "write", input: 2, output: null, call: 8, return: null },
   ];
 
-  test("one map per line, or all in one vector or list", () => {
+  test("accepts one map per line, or all maps in one vector or list", () => {
     expect(parseJepsenEdn(events.join("\n"))).toEqual(operations);
     expect(parseJepsenEdn(`[${events.join("\n ")}]`)).toEqual(operations);
     expect(parseJepsenEdn(`; it begins\n(${events.join(" ")})`)).toEqual(operations);
     expect(parseJepsenEdn(events.map((event) => `#jepsen.history.Op${event}`).join("\n"))).toEqual(operations);
   });
 
-  test("the order of the events counts, not their times", () => {
+  test("uses the order of the events, not their timestamps", () => {
     const text = (first: number, second: number): string =>
       `{:process 0 :type :invoke :f :write :value 1 :time ${first}} {:process 0 :type :ok :f :write :value 1 :time ${second}}
        {:process 1 :type :invoke :f :read :value nil :time ${second}} {:process 1 :type :ok :f :read :value nil :time ${second}}`;
@@ -51,7 +51,7 @@ describe("EDN as Jepsen prints it", () => {
     expect(verdictOf(text(20, 10))).toBe("not");
   });
 
-  test("keys are in pairs with the values, as jepsen.independent writes them", () => {
+  test("accepts [key value] pairs, as jepsen.independent writes them", () => {
     const text = `
       {:process 0 :type :invoke :f :write :value [:x 1]} {:process 0 :type :ok :f :write :value [:x 1]}
       {:process 0 :type :invoke :f :cas :value [2 [1 3]]} {:process 0 :type :info :f :cas :value :timeout}
@@ -68,13 +68,13 @@ describe("EDN as Jepsen prints it", () => {
     expect(parseJepsenEdn(text.split("\n").slice(0, 4).join("\n"))).toEqual(keyed);
   });
 
-  test("a swap is not taken for a key and a value", () => {
+  test("does not mistake the arguments of a cas for a [key value] pair", () => {
     const text = "{:process 0 :type :invoke :f :cas :value [0 1]} {:process 0 :type :ok :f :cas :value [0 1]}";
     expect(parseJepsenEdn(text)).toMatchObject([{ key: null, input: [0, 1] }]);
     expect(() => parseJepsenEdn(text.replace("[0 1]}", "0}"), { keyed: true })).toThrow("line 1: the value must be [key value]");
   });
 
-  test("or events have a :key", () => {
+  test("accepts events with a :key field", () => {
     const text = `{:process 0, :type :invoke, :f :append, :key "4", :value "x 0 1 y"}
 {:process 0, :type :ok, :f :append, :key "4", :value "x 0 1 y"}
 {:process 0, :type :invoke, :f :get, :key "4", :value nil}
@@ -85,7 +85,7 @@ describe("EDN as Jepsen prints it", () => {
     expect(checkHistory(parseHistory(text), keyValueModel())).toMatchObject({ verdict: "not", failure: { key: "5" } });
   });
 
-  test("transactions of micro-operations", () => {
+  test("accepts transactions of micro-operations", () => {
     const text = (read: string): string => `[
       {:type :invoke, :f :txn, :value [[:w :x 1] [:w :y 1]], :process 0, :index 0}
       {:type :invoke, :f :txn, :value [[:r :x nil] [:r :y nil]], :process 1, :index 1}
@@ -133,7 +133,7 @@ describe("EDN as Jepsen prints it", () => {
   });
 });
 
-describe("lines of a log", () => {
+describe("Jepsen log lines", () => {
   const log = [
     "INFO  jepsen.core - Running test",
     "INFO  jepsen.util - 0\t:invoke\t:read\tnil",
@@ -147,7 +147,7 @@ describe("lines of a log", () => {
     "12\t:invoke\t:read\tnil\r",
   ].join("\n");
 
-  test("with any text before them", () => {
+  test("may have any prefix", () => {
     expect(parseJepsenLog(log)).toEqual([
       { ...common, f: "read", input: null, output: 1, call: 2, return: 5 },
       { ...common, process: 1, f: "cas", input: [1, 2], output: null, call: 3, return: null },
@@ -156,7 +156,7 @@ describe("lines of a log", () => {
     ]);
   });
 
-  test("keyed values", () => {
+  test("may have keyed values", () => {
     expect(parseJepsenLog("0 :invoke :read [5 nil]\n0 :ok :read [5 1]")).toMatchObject([{ key: 5, input: null, output: 1 }]);
     expect(parseJepsenLog("0 :invoke :read [5 nil]\n0 :ok :read [5 1]", { keyed: false })).toMatchObject([{ key: null }]);
   });
@@ -173,7 +173,7 @@ describe("lines of a log", () => {
   });
 });
 
-describe("the format is recognised", () => {
+describe("format detection", () => {
   test.each([
     ['{"process": 0, "type": "invoke", "f": "read"}', "jsonl"],
     ['\n{\n"process": 0}', "jsonl"],
@@ -193,7 +193,7 @@ describe("the format is recognised", () => {
     expect(guessFormat(text)).toBe(format);
   });
 
-  test("an unknown format is refused, unless it is named", () => {
+  test("an unrecognized format is rejected, unless the caller specifies the format", () => {
     expect(() => parseHistory("nothing")).toThrow("this looks like none of the formats jsonl, edn, jepsen-log");
     expect(parseHistory("nothing", { format: "jepsen-log" })).toEqual([]);
     expect(() => parseHistory("nothing", { format: "jsonl" })).toThrow("line 1: not JSON");

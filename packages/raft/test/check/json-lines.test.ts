@@ -9,8 +9,8 @@ function lines(...events: readonly object[]): string {
 const common = { process: 0, f: "write", key: "a", input: 1, output: null, call: 10 };
 const invoke = { process: 0, type: "invoke", f: "write", key: "a", value: 1, time: 10 };
 
-describe("reading", () => {
-  test("pairs each request with its answer", () => {
+describe("parsing", () => {
+  test("pairs each request with its response", () => {
     const text = lines(
       invoke,
       { process: 1, type: "invoke", f: "read", key: "a", time: 11 },
@@ -23,7 +23,7 @@ describe("reading", () => {
     ]);
   });
 
-  test("leaves out what did not happen, and leaves unknown outcomes open", () => {
+  test("omits failed operations, and leaves those with unknown outcomes open", () => {
     const second = { ...invoke, time: 21 };
     const third = { ...invoke, process: 1, time: 22 };
     expect(
@@ -55,7 +55,7 @@ describe("reading", () => {
     expect(parseJsonLines(text)).toEqual([{ process: 3, f: "read", key: null, input: null, output: null, call: 1, return: 2 }]);
   });
 
-  test("accepts any line ends, and an empty text", () => {
+  test("accepts any line endings, and empty input", () => {
     expect(parseJsonLines(`${JSON.stringify(invoke)}\r\n{"process":0,"type":"ok","time":11}\r\n`)).toHaveLength(1);
     expect(parseJsonLines("")).toEqual([]);
   });
@@ -82,7 +82,7 @@ describe("reading", () => {
     ['f is "read", but "write" in line 1', 2, lines(invoke, { ...ok, f: "read" })],
     ['key is "b", but "a" in line 1', 2, lines(invoke, { ...ok, key: "b" })],
     ["time is before that of line 1", 2, lines(invoke, { ...ok, time: 9 })],
-  ])("refuses, and names the line: %s (%i)", (message, line, text) => {
+  ])("rejects invalid input with its line number: %s (%i)", (message, line, text) => {
     const error = errorOf(() => parseJsonLines(text));
     expect(error).toBeInstanceOf(HistoryError);
     expect(error.message).toContain(`line ${line}: `);
@@ -91,7 +91,7 @@ describe("reading", () => {
   });
 });
 
-describe("other layouts of events", () => {
+describe("other event layouts", () => {
   const events = [
     { process: 0, type: "invoke", f: "write", value: "]\n{" },
     { process: 1, type: "invoke", f: "read" },
@@ -126,7 +126,7 @@ describe("other layouts of events", () => {
     ["never closed", 1, '[{"process":0,"type":"invoke","f":"x"}'],
     ["more after the end", 1, '[{"process":0,"type":"invoke","f":"x"}]\n{}'],
     ['type is "invok"', 3, '[\n{"process":0,"type":"invoke","f":"x"},\n{"process":1,"type":"invok","f":"x"}]'],
-  ])("refuses: %s (%i)", (message, line, text) => {
+  ])("rejects invalid input: %s (%i)", (message, line, text) => {
     const error = errorOf(() => parseJsonLines(text));
     expect(error.message).toContain(message);
     expect(error.line).toBe(line);
@@ -134,7 +134,7 @@ describe("other layouts of events", () => {
 });
 
 describe("printing", () => {
-  test("is the reverse of parsing", () => {
+  test("is the inverse of parsing", () => {
     const kinds: readonly Kind[] = ["register", "cas-register", "versioned-register"];
     for (let seed = 1; seed <= 150; seed += 1) {
       const kind = kinds[seed % 3] ?? "register";
@@ -163,7 +163,7 @@ describe("printing", () => {
     expect(parseJsonLines(printJsonLines(operations))).toEqual(operations);
   });
 
-  test("refuses a process with two operations at once", () => {
+  test("rejects a process with two concurrent operations", () => {
     const operations = [
       { ...common, return: 20 },
       { ...common, call: 15, return: 25 },

@@ -21,7 +21,7 @@ import {
 import { checkCases, operation, type Times } from "./cases.js";
 
 function refuses(model: Parameters<typeof checkHistory>[1], cases: readonly (readonly [string, Operation])[]): void {
-  test.each(cases)("says what is wrong with an operation: %s", (message, wrong) => {
+  test.each(cases)("an invalid operation is explained: %s", (message, wrong) => {
     expect(() => checkHistory([wrong], model)).toThrow(HistoryError);
     expect(() => checkHistory([wrong], model)).toThrow(message);
   });
@@ -279,7 +279,7 @@ describe("counter", () => {
     ["one of them was called too late", "not", [add([0, null], 5), add([5, null], 5), read([3, 4], 10)]],
   ]);
 
-  test("can begin with another count", () => {
+  test("can start from another initial value", () => {
     expect(checkHistory([read([0, 1], 7)], counterModel({ initial: 7 })).verdict).toBe("linearizable");
     expect(() => counterModel({ initial: "7" })).toThrow("a counter begins with an integer");
   });
@@ -434,7 +434,7 @@ describe("multi-register", () => {
     ],
   ]);
 
-  test("reads and writes that are lists, as Jepsen's older tests have them", () => {
+  test("accepts reads and writes as lists, as in Jepsen's older tests", () => {
     const write = operation("write", [0, 1], [["write", "x", 1]], [["write", "x", 1]]);
     const read = (value: unknown) => operation("read", [2, 3], [["read", "x", null]], [["read", "x", value]]);
     expect(checkHistory([write, read(1)], multiRegister).verdict).toBe("linearizable");
@@ -447,7 +447,7 @@ describe("multi-register", () => {
     [{ x: 5, 7: 6 }, 5, 6, "linearizable"],
     [{ x: 5 }, 5, null, "linearizable"],
     [{ x: 5 }, null, null, "not"],
-  ])("begins with %j: %j and %j are %s", (initial, x, seven, verdict) => {
+  ])("with the initial value %j, %j and %j are %s", (initial, x, seven, verdict) => {
     const model = modelByName("multi-register", { initial });
     const read = (key: unknown, value: unknown, times: Times) => operation("txn", times, [["r", key, null]], [["r", key, value]]);
     const history = [
@@ -478,7 +478,7 @@ describe("models by name", () => {
     expect(() => checkHistory([operation("no such thing", [0, 1], null)], model)).toThrow(`the model ${name} knows`);
   });
 
-  test("there is no other, and not all can begin as one likes", () => {
+  test("an unknown model and an unsupported initial value are rejected", () => {
     expect(() => modelByName("stack")).toThrow('there is no model "stack"; there are register, cas-register');
     expect(() => modelByName("queue", { initial: 1 })).toThrow("a queue always begins empty");
     expect(modelByName("key-value", { initial: "" }).init(null)).toEqual({ value: "" });

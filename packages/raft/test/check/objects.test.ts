@@ -23,7 +23,7 @@ describe.each(OBJECTS.map((played, at) => ({ ...played, at })))("$name ($at)", (
   const model = modelByName(played.name);
   const { simplify: _s, alike: _a, ...plain } = model;
 
-  test("small histories get the same verdict as from all permutations", () => {
+  test("small histories get the same verdict as a brute-force search", () => {
     const counts = { linearizable: 0, not: 0, open: 0 };
     for (let seed = 1; seed <= 3000; seed += 1) {
       const operations = smallHistory(seed, played);

@@ -31,7 +31,7 @@ const subjects: readonly Subject[] = [
 ];
 
 describe.each(subjects)("$kind", ({ kind, legal, check }) => {
-  test("small histories get the same verdict as from all permutations", () => {
+  test("small histories get the same verdict as a brute-force search", () => {
     const counts = { linearizable: 0, not: 0, open: 0 };
     for (let seed = 1; seed <= 3000; seed += 1) {
       const operations = smallHistory(seed, kind);
@@ -61,7 +61,7 @@ describe.each(subjects)("$kind", ({ kind, legal, check }) => {
     }
   });
 
-  test("one wrong answer among hundreds is found", () => {
+  test("one wrong result among hundreds is found", () => {
     let found = 0;
     for (let seed = 1; seed <= 60; seed += 1) {
       const operations = randomHistory(seed, { kind, operations: 300, clients: 4, openPerMille: 0, values: 0 });

@@ -72,7 +72,7 @@ describe("register", () => {
     ["nobody wrote the initial value again", "not", [write([0, 1], 1), read([3, 4], null)]],
   ]);
 
-  test("the initial value can be another", () => {
+  test("the initial value is configurable", () => {
     expect(checkHistory([read([0, 1], 5)], registerModel({ initial: 5 })).verdict).toBe("linearizable");
     expect(checkHistory([read([0, 1], null)], registerModel({ initial: 5 })).verdict).toBe("not");
     expect(checkHistory([cas([0, 1], 5, 6)], casRegisterModel({ initial: 5 })).verdict).toBe("linearizable");
@@ -115,7 +115,7 @@ describe("compare-and-swap register", () => {
     ["there and back again", "linearizable", [write([0, 1], 1), cas([2, 9], 1, 2), cas([2, 9], 2, 1), read([10, 11], 1)]],
   ]);
 
-  test("a register knows no swaps", () => {
+  test("a plain register does not support compare-and-swap", () => {
     expect(() => checkHistory([cas([0, 1], 1, 2)], register)).toThrow(HistoryError);
   });
 });
@@ -189,13 +189,13 @@ describe("versioned register", () => {
     ["{ expected: revision or 0", [operation("cas", [0, 1], [1, "a"], 2)]],
     ["its revision", [operation("write", [0, 1], "a", true)]],
     ["knows read, write, cas", [operation("delete", [0, 1], null)]],
-  ])("says what is wrong with an operation: %s", (message, history) => {
+  ])("explains an invalid operation: %s", (message, history) => {
     expect(() => checkHistory(history, versionedRegister)).toThrow(message);
   });
 });
 
 describe("keys", () => {
-  test("are independent", () => {
+  test("are checked independently", () => {
     const history = [write([0, 1], 1, "a"), write([2, 3], 2, "b"), read([4, 5], 1, "a"), read([6, 7], 2, "b")];
     const result = checkHistory(history, register);
     expect(result.verdict).toBe("linearizable");
@@ -205,11 +205,11 @@ describe("keys", () => {
     ]);
   });
 
-  test("of different types are different", () => {
+  test("of different types are distinct", () => {
     expect(checkHistory([write([0, 1], 1, 1), read([2, 3], null, "1")], register).verdict).toBe("linearizable");
   });
 
-  test("the invalid one is named", () => {
+  test("a failure names the key that is not linearizable", () => {
     const result = checkHistory([write([0, 1], 1, "a"), read([4, 5], 1, "a"), read([6, 7], 2, "b")], register);
     expect(result.verdict === "not" && result.failure.key).toBe("b");
   });
@@ -233,10 +233,10 @@ describe("keys", () => {
   });
 });
 
-describe("a history that is not linearizable is explained", () => {
+describe("the explanation of a non-linearizable history", () => {
   const history = [write([0, 1], 1), write([2, 3], 2), read([4, 5], 1), write([4, 5], 3), read([6, 7], 3)];
 
-  test("by the longest legal prefixes, and what could not come next", () => {
+  test("has the longest legal prefixes, and the operations that could not come next", () => {
     const result = checkHistory(history, register);
     if (result.verdict !== "not") throw new Error(result.verdict);
     const [one, two, write3, stale] = [history[0], history[1], history[3], history[2]];
@@ -248,21 +248,21 @@ describe("a history that is not linearizable is explained", () => {
     });
   });
 
-  test("with the operations as they are in the history", () => {
+  test("refers to the original operations of the history", () => {
     const open = write([0, null], 1);
     const result = checkHistory([open, read([1, 2], 1), read([3, 4], null)], register);
     if (result.verdict !== "not") throw new Error(result.verdict);
     expect(result.failure.prefixes[0]?.operations[0]).toBe(open);
   });
 
-  test("by all prefixes of that length", () => {
+  test("includes every prefix of the maximum length", () => {
     const result = checkHistory([write([0, 9], 1), write([0, 9], 2), read([10, 11], 3)], register);
     if (result.verdict !== "not") throw new Error(result.verdict);
     expect(result.failure.prefixes.map(({ state }) => state)).toEqual([{ value: 2 }, { value: 1 }]);
     for (const { operations, stuck } of result.failure.prefixes) expect([operations.length, stuck.length]).toEqual([2, 1]);
   });
 
-  test("in words", () => {
+  test("is available as text", () => {
     const text = explain(checkHistory(history, register));
     expect(text).toContain("not linearizable");
     expect(text).toContain("legal as far as 3 operations");
@@ -275,6 +275,6 @@ test.each([
   ["call is NaN", write([Number.NaN, 1], 1)],
   ["return is Infinity", write([0, Number.POSITIVE_INFINITY], 1)],
   ["return is before call", write([5, 4], 1)],
-])("invalid times are refused: %s", (message, wrong) => {
+])("invalid times are rejected: %s", (message, wrong) => {
   expect(() => checkHistory([wrong], register)).toThrow(message);
 });

@@ -3,7 +3,7 @@ import { expect, test } from "vitest";
 import { ByteReader, ByteWriter, DecodeError, decoding } from "../../src/core/bytes.js";
 import { decodeUtf8, encodeUtf8, encodeUtf8Lossy } from "../../src/core/utf8.js";
 
-test("a writer that must grow in the middle of any field loses nothing", () => {
+test("a writer loses no data when its buffer grows in the middle of a field", () => {
   for (let capacity = 0; capacity < 64; capacity += 1) {
     const writer = new ByteWriter(capacity);
     writer.u8(200);
@@ -29,7 +29,7 @@ test("a writer that must grow in the middle of any field loses nothing", () => {
   }
 });
 
-test("a reader refuses what is cut off, too large or not what it says", () => {
+test("a reader rejects truncated, oversized and malformed values", () => {
   const reading = (bytes: number[], read: (reader: ByteReader) => unknown): boolean =>
     decoding(() => read(new ByteReader(Uint8Array.from(bytes)))).ok;
   expect(reading([1, 2, 3], (reader) => reader.u32())).toBe(false);
@@ -49,7 +49,7 @@ test("a reader refuses what is cut off, too large or not what it says", () => {
   expect(new DecodeError("x").name).toBe("DecodeError");
 });
 
-test("UTF-8 is the one that the platform knows, and its wrong forms are refused", () => {
+test("UTF-8 encoding matches the platform's, and invalid sequences are rejected", () => {
   for (const text of ["", "a", "é", "€", "🙂", "\u0000\u07ff\u0800\uffff\u{10000}\u{10ffff}"]) {
     const bytes = encodeUtf8(text);
     expect(Array.from(bytes ?? [])).toEqual(Array.from(new TextEncoder().encode(text)));

@@ -35,15 +35,15 @@ function leader(): Raft {
   return raft;
 }
 
-describe("a change is refused", () => {
-  test("before an entry of the leader's term is committed: another leader may have begun one", () => {
+describe("a membership change is rejected", () => {
+  test("until the leader has committed an entry of its term, because an earlier leader may have started a change", () => {
     const raft = leader();
     expect(raft.changeMembership(0, learner("d"))).toEqual({ refusal: "termNotCommitted" });
     acknowledge(raft, "b");
     expect(raft.changeMembership(0, learner("d"))).toHaveProperty("index");
   });
 
-  test("while the one before is not committed", () => {
+  test("while the previous change is uncommitted", () => {
     const raft = leader();
     acknowledge(raft, "b");
     raft.changeMembership(0, learner("d"));
@@ -53,7 +53,7 @@ describe("a change is refused", () => {
     expect(raft.changeMembership(0, learner("e"))).toHaveProperty("index");
   });
 
-  test("when the configuration is another one than its asker saw", () => {
+  test("if the configuration differs from the one that the caller saw", () => {
     const raft = leader();
     acknowledge(raft, "b");
     raft.changeMembership(0, learner("d"));
@@ -72,7 +72,7 @@ describe("a change is refused", () => {
     expect(raft.changeMembership(0, { ...MEMBERS, remove: ["a"] })).toEqual({ refusal: "noVoterLeft" });
   });
 
-  test("when a member comes back that has left: its directory may hold votes and entries of before", () => {
+  test("if it adds a removed member again, whose directory may hold old votes and entries", () => {
     const raft = leader();
     acknowledge(raft, "b");
     for (const change of [learner("d"), { ...MEMBERS, remove: ["d"] }]) {
@@ -84,7 +84,7 @@ describe("a change is refused", () => {
   });
 });
 
-test("a leader that leaves leads until that is committed by the others, of whom it is none, and tells them so", () => {
+test("a leader that removes itself keeps leading until the others have committed the removal, and notifies them", () => {
   const raft = leader();
   acknowledge(raft, "b", "c");
   expect(raft.changeMembership(0, { ...MEMBERS, remove: ["a"] })).toHaveProperty("index");
@@ -105,7 +105,7 @@ test("a leader that leaves leads until that is committed by the others, of whom 
   expect(told.filter(([, type]) => type === "TimeoutNow")).toHaveLength(1);
 });
 
-test("a leader that leaves waits until somebody has all of its log", () => {
+test("a leader that removes itself waits until another member has its whole log", () => {
   const raft = leader();
   acknowledge(raft, "b", "c");
   raft.changeMembership(0, { ...MEMBERS, remove: ["a"] });
@@ -121,7 +121,7 @@ test("a leader that leaves waits until somebody has all of its log", () => {
   expect(raft.role).toBe("follower");
 });
 
-test("a member that was removed is sent the entry that says so", () => {
+test("a removed member is sent the entry that removes it", () => {
   const raft = leader();
   acknowledge(raft, "b", "c");
   raft.changeMembership(0, { ...MEMBERS, remove: ["c"] });
@@ -132,7 +132,7 @@ test("a member that was removed is sent the entry that says so", () => {
   expect(messagesIn(outputs)).toContainEqual(["c", "AppendEntries", raft.configurationIndex]);
 });
 
-test("what the remaining voters have is committed when the others have left, without another word", () => {
+test("entries that the remaining voters have are committed as soon as the others are removed, without further messages", () => {
   const raft = startCore({ snapshot: snapshotAt(0, 0, configurationOf(["a", "b", "c", "d"])) });
   becomeLeader(raft, ["b", "c"]);
   acknowledge(raft, "b", "c", "d");
@@ -150,7 +150,7 @@ test("what the remaining voters have is committed when the others have left, wit
   expect([raft.configuration.votersOutgoing, raft.commitIndex]).toEqual([[], joint + 1]);
 });
 
-describe("a new leader goes on with the change of the one before", () => {
+describe("a new leader completes its predecessor's change", () => {
   const leads = (configuration: Configuration): Raft => {
     const entries: readonly Entry[] = [
       noop(1, 1),
@@ -162,21 +162,21 @@ describe("a new leader goes on with the change of the one before", () => {
     return raft;
   };
 
-  test("that was joint: it leaves the old voters behind, and their records", () => {
+  test("by leaving the joint configuration, and dropping the outgoing voters and their records", () => {
     const raft = leads(configurationOf(["a", "d", "e"], [], ["a", "b", "c"]));
     acknowledge(raft, "b", "d");
     expect(raft.configuration).toMatchObject({ voters: ["a", "d", "e"], votersOutgoing: [] });
     expect(raft.configuration.members.map(({ id }) => id)).toEqual(["a", "d", "e"]);
   });
 
-  test("that waited for a learner", () => {
+  test("that was waiting for a learner", () => {
     const staged = { promote: ["d"], remove: [], demote: [] };
     const raft = leads({ ...configurationOf(["a", "b", "c"], ["d"]), staged });
     for (const from of ["b", "d", "d", "b", "d"]) acknowledge(raft, from);
     expect(raft.configuration.voters).toEqual(["a", "b", "c", "d"]);
   });
 
-  test("that waited for a learner, also when that one has another id by now", () => {
+  test("that was waiting for a learner, even if the learner's ID has changed", () => {
     const unheard = "d:1#0000000000000000";
     const staged = { promote: [unheard], remove: [], demote: [] };
     const raft = leads({ ...configurationOf(["a", "b", "c"], [unheard]), staged });
@@ -188,7 +188,7 @@ describe("a new leader goes on with the change of the one before", () => {
   });
 });
 
-test("a member that leaves campaigns until that is committed: it may have what the others need", () => {
+test("a member can campaign until its removal is committed, because it may have entries that the others need", () => {
   const rolesAfterTimeout = [1, 2].map((commitIndex) => {
     const raft = startCore({
       hardState: { currentTerm: 1, votedFor: null, commitIndex },
@@ -201,7 +201,7 @@ test("a member that leaves campaigns until that is committed: it may have what t
   expect(rolesAfterTimeout).toEqual(["preCandidate", "follower"]);
 });
 
-test("nothing that was known of a member counts when it comes back after it left", () => {
+test("a member's progress is reset when it is removed and added again", () => {
   const raft = leader();
   const placeholder = "d:1#0000000000000000";
   acknowledge(raft, "b");
@@ -216,7 +216,7 @@ test("nothing that was known of a member counts when it comes back after it left
   expect(raft.progress.get(placeholder)?.matchIndex).toBe(0);
 });
 
-test("when several configurations are cut from the log the one before them is in force again", () => {
+test("truncating several configuration entries restores the configuration before them", () => {
   const raft = startCore({
     hardState: { currentTerm: 1, votedFor: null, commitIndex: 1 },
     entries: [noop(1, 1), configurationEntry(2, 1, ["a", "b"]), configurationEntry(3, 1, ["a", "b", "c", "d"])],
@@ -226,7 +226,7 @@ test("when several configurations are cut from the log the one before them is in
   expect(raft.configuration.voters).toEqual(["a", "b", "c"]);
 });
 
-test.each([1, 2, 3])("votes count in the latest configuration, although the commit index is %i", (commitIndex) => {
+test.each([1, 2, 3])("votes are counted in the latest configuration, although the commit index is %i", (commitIndex) => {
   const raft = startCore({
     hardState: { currentTerm: 1, votedFor: null, commitIndex },
     entries: [noop(1, 1), configurationEntry(2, 1, ["a", "b", "c", "d"]), configurationEntry(3, 1, ["a", "b", "c", "d", "e"])],
@@ -243,7 +243,7 @@ test.each([1, 2, 3])("votes count in the latest configuration, although the comm
   expect(rolesAfter({ type: "RequestVoteResponse", term: 2, voteGranted: true })).toEqual(["candidate", "leader"]);
 });
 
-test("a server that nobody has told who the members are votes for nobody", () => {
+test("a node without a configuration grants no votes", () => {
   const raft = startCore({ snapshot: snapshotAt(0, 0, configurationOf([])) });
   const question = { term: 1, lastLogIndex: 9, lastLogTerm: 1, leadershipTransfer: false } as const;
   const [output] = hears(raft, "b", { type: "RequestVote", ...question });

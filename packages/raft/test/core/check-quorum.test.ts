@@ -25,25 +25,25 @@ function leadsUntil(configuration: Configuration, answering: readonly string[]):
   return null;
 }
 
-it("a leader that only learners answer gives up after an election timeout", () => {
+it("a leader that hears only from learners steps down after an election timeout", () => {
   const configuration = configurationOf(["a", "b", "c"], ["l", "m", "n"]);
   expect(leadsUntil(configuration, ["l", "m", "n"])).toBe(ELECTED_AT + TIMEOUT);
   expect(leadsUntil(configuration, ["b", "l"])).toBeNull();
 });
 
-it("a minority of the voters is not enough, with learners or without", () => {
+it("responses from a minority of the voters are not enough, with or without learners", () => {
   expect(leadsUntil(configurationOf(["a", "b", "c", "d", "e"], ["l"]), ["b", "l"])).toBe(ELECTED_AT + TIMEOUT);
   expect(leadsUntil(configurationOf(["a", "b", "c", "d", "e"]), ["b", "c"])).toBeNull();
 });
 
-it("while the configuration is joint, both majorities must answer", () => {
+it("in a joint configuration, both majorities must respond", () => {
   const joint = configurationOf(["a", "d", "e"], [], ["a", "b", "c"]);
   expect(leadsUntil(joint, ["b", "c"])).toBe(ELECTED_AT + TIMEOUT);
   expect(leadsUntil(joint, ["d", "e"])).toBe(ELECTED_AT + TIMEOUT);
   expect(leadsUntil(joint, ["b", "d"])).toBeNull();
 });
 
-it("time in which the leader's process stood still does not count; what follows does", () => {
+it("a pause of the leader's process does not count toward the quorum check, but the time after it does", () => {
   const raft = startCore({ snapshot: snapshotAt(0, 0, configurationOf(["a", "b", "c"])) });
   becomeLeader(raft, ["a", "b", "c"]);
   const pause = 3 * TIMEOUT;
@@ -58,7 +58,7 @@ it("time in which the leader's process stood still does not count; what follows 
   expect(end).toBe(ELECTED_AT + TIMEOUT + pause);
 });
 
-it("a pause of the leader's process does not make a follower answer that was silent long before: leadership is not handed to it", () => {
+it("a pause of the leader does not make a long-silent follower eligible for a leadership transfer", () => {
   const raft = startCore({ snapshot: snapshotAt(0, 0, configurationOf(["a", "b", "c"])) });
   becomeLeader(raft, ["a", "b", "c"]);
   const { currentTerm: term } = raft;

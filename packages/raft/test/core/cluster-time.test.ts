@@ -12,7 +12,7 @@ function leader(): Raft {
   return raft;
 }
 
-test("requests are stamped by the leader, also those that a follower hands on", () => {
+test("the leader timestamps every request, including those that a follower forwards", () => {
   const raft = leader();
   raft.propose(ELECTED_AT + 7, [REQUEST], "session");
   const forwarded = { type: "ProposeRequest", term: 1, requestId: 1, entryType: "session", commands: [REQUEST] } as const;

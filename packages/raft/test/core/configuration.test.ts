@@ -5,7 +5,7 @@
 import { expect, test } from "vitest";
 import { command, configurationEntry, hears, noop, settle, snapshotAt, startCore } from "./one-core.js";
 
-test("a restart takes the newest configuration of the log, also one that is not committed", () => {
+test("a restarted node uses the latest configuration in its log, even if it is uncommitted", () => {
   const raft = startCore({
     hardState: { currentTerm: 2, votedFor: null, commitIndex: 1 },
     entries: [noop(1, 1), configurationEntry(2, 2, ["a", "b"]), configurationEntry(3, 2, ["a", "b", "c", "d"])],
@@ -13,7 +13,7 @@ test("a restart takes the newest configuration of the log, also one that is not 
   expect(raft.configuration.voters).toEqual(["a", "b", "c", "d"]);
 });
 
-test("a snapshot carries the configuration at its own index, however many follow", () => {
+test("a snapshot has the configuration at its own index, however many changes follow", () => {
   const raft = startCore({
     hardState: { currentTerm: 1, votedFor: null, commitIndex: 3 },
     entries: [noop(1, 1), configurationEntry(2, 1, ["a", "b"]), command(3, 1), configurationEntry(4, 1, ["a", "b", "c", "d"])],
@@ -23,7 +23,7 @@ test("a snapshot carries the configuration at its own index, however many follow
   expect(raft.configurationAt(4)).toMatchObject({ index: 4, configuration: { voters: ["a", "b", "c", "d"] } });
 });
 
-test("compaction keeps the configuration that is in force again when a newer one is cut off", () => {
+test("compaction keeps the configuration that applies again if a newer one is truncated", () => {
   const raft = startCore({
     hardState: { currentTerm: 1, votedFor: null, commitIndex: 3 },
     entries: [noop(1, 1), configurationEntry(2, 1, ["a", "b"]), command(3, 1), configurationEntry(4, 1, ["a", "b", "c", "d"])],

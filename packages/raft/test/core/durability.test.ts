@@ -2,7 +2,7 @@
 import { expect, test } from "vitest";
 import { startCore } from "./one-core.js";
 
-test("a completion that is told twice or late takes nothing back, one for a batch that was never taken gives nothing", () => {
+test("duplicate, late and unknown persistence acknowledgements are ignored", () => {
   const raft = startCore();
   const heartbeat = (term: number) => ({ type: "Heartbeat", term, leaderCommit: 0, readRound: 0, leases: false }) as const;
   raft.receive(0, "b", heartbeat(1));

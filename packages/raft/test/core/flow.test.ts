@@ -35,14 +35,14 @@ function propose(raft: Raft, count: number, length: number): readonly Output[] {
   }).flat();
 }
 
-describe("what is under way to a follower", () => {
-  test("is bounded in bytes, and goes on when something was acknowledged", () => {
+describe("in-flight data to a follower", () => {
+  test("is limited in bytes, and sending resumes after an acknowledgement", () => {
     const raft = leader({ maxInflightBytes: 10, maxEntriesPerMessage: 1 });
     expect(indexesIn(sentToB(propose(raft, 4, 6)))).toEqual([2, 3]);
     expect(indexesIn(sentToB(acknowledge(raft, 2)))).toEqual([4]);
   });
 
-  test("does not count any more when the connection was lost", () => {
+  test("is no longer counted after the connection is lost", () => {
     const raft = leader({ maxInflightBytes: 10, maxEntriesPerMessage: 1 });
     propose(raft, 2, 6);
     raft.peerUnreachable(0, "b");
@@ -51,7 +51,7 @@ describe("what is under way to a follower", () => {
     expect(indexesIn(sentToB(propose(raft, 4, 6)))).toEqual([4, 5]);
   });
 
-  test("is missed when heartbeats are answered, and it is not", () => {
+  test("is presumed lost if the follower responds to heartbeats without acknowledging it", () => {
     const raft = leader();
     propose(raft, 1, 1);
     const answer = { type: "HeartbeatResponse", term: 1, readRound: 0, grantsLease: false } as const;
@@ -61,7 +61,7 @@ describe("what is under way to a follower", () => {
   });
 });
 
-test("what is committed makes room for commands", () => {
+test("committing entries frees capacity for new commands", () => {
   const raft = leader({ maxUncommittedBytes: 10 });
   for (let count = 0; count < 10; count += 1) {
     propose(raft, 1, 8);
@@ -70,8 +70,8 @@ test("what is committed makes room for commands", () => {
   }
 });
 
-describe("the way back to where two logs agree", () => {
-  test("a follower names its last entry that the leader may have", () => {
+describe("log backtracking", () => {
+  test("a follower hints at its last entry that may match the leader's log", () => {
     const terms = [1, 1, 2, 2, 4, 4];
     const entries = terms.map((term, place) => command(place + 1, term));
     const raft = startCore({ hardState: { currentTerm: 4, votedFor: null, commitIndex: 0 }, entries });
@@ -86,7 +86,7 @@ describe("the way back to where two logs agree", () => {
     expect(hint(6, 5)).toMatchObject({ success: false, hintIndex: 5, hintTerm: 4 });
   });
 
-  test("a leader goes there at once, however far it is, and not again for an answer that is repeated", () => {
+  test("a leader jumps to the hint in one step, and ignores a duplicate rejection", () => {
     const entries = [noop(1, 1), ...Array.from({ length: 199 }, (_, place) => command(place + 2, 1))];
     const raft = startCore({ hardState: { currentTerm: 1, votedFor: null, commitIndex: 0 }, entries });
     becomeLeader(raft);

@@ -17,7 +17,7 @@ function replay(script: string): string {
 describe("golden scripts of the core", () => {
   testScripts(folder, replay);
 
-  it("a script that expects something else fails", () => {
+  it("a script with a wrong expectation fails", () => {
     const right = replay("cluster a\n");
     expect(replay("cluster a b c\n\ntimeout a\n")).not.toBe(right);
   });

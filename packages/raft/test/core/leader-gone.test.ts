@@ -2,7 +2,7 @@
 import { expect, test } from "vitest";
 import { hears, settle, startCore } from "./one-core.js";
 
-test("a pre-vote leaves the timer alone again once the hint is old: whoever asks may be unable to win, and must not hold up the others", () => {
+test("granting a pre-vote stops resetting the election timer once the hint that the leader is gone is stale", () => {
   const raft = startCore();
   hears(raft, "b", { type: "Heartbeat", term: 1, leaderCommit: 0, readRound: 0, leases: false });
   raft.peerRefused(0, "b");
@@ -20,7 +20,7 @@ test("a pre-vote leaves the timer alone again once the hint is old: whoever asks
   expect(asked(1_200_000)).toBe(false);
 });
 
-test("whoever was asking for votes asks again soon when a voter is reachable again, and whoever waits for its leader goes on waiting", () => {
+test("a candidate retries soon when a voter becomes reachable, but a follower keeps waiting for its leader", () => {
   const raft = startCore({ random: () => 2 ** 32 - 1 });
   const asksBy = (now: number): boolean => {
     raft.advance(now);

@@ -25,7 +25,7 @@ function votes(raft: Raft, now: number, term: number): boolean {
   );
 }
 
-test("it is kept in a later term, until an election timeout has passed", () => {
+test("a lease promise is kept in a later term, until an election timeout has passed", () => {
   const raft = promised();
   hears(raft, "c", { type: "HeartbeatResponse", term: 2, readRound: 0, grantsLease: false });
   expect([raft.currentTerm, raft.leaderId]).toEqual([2, null]);
@@ -33,7 +33,7 @@ test("it is kept in a later term, until an election timeout has passed", () => {
   expect(votes(raft, TIMEOUT, 3)).toBe(true);
 });
 
-test("it is kept when the leader refuses connections: a firewall would do that too", () => {
+test("a lease promise is kept when the leader refuses connections, which a firewall could also cause", () => {
   const raft = promised();
   raft.peerRefused(0, "b");
   expect(raft.take().deadline).toBeGreaterThanOrEqual(TIMEOUT);
@@ -41,7 +41,7 @@ test("it is kept when the leader refuses connections: a firewall would do that t
   expect(votes(raft, TIMEOUT, 2)).toBe(true);
 });
 
-test("it ends when the leader itself is known to have ended, and not with another member", () => {
+test("a lease promise ends when the leader's process is known to have exited, but not another member's", () => {
   const raft = promised();
   raft.peerRefused(0, "b");
   raft.peerRestarted(0, "c");
@@ -50,7 +50,7 @@ test("it ends when the leader itself is known to have ended, and not with anothe
   expect(votes(raft, 1, 2)).toBe(true);
 });
 
-test("a restart forgets to whom, so it backs nobody for as long", () => {
+test("a restarted node grants no vote for an election timeout, because it may have promised a lease", () => {
   const start = (commitIndex: number, entries: readonly Entry[] = []): Raft =>
     startCore({ snapshot, hardState: { currentTerm: 1, votedFor: null, commitIndex }, entries });
   const raft = start(0);
@@ -62,7 +62,7 @@ test("a restart forgets to whom, so it backs nobody for as long", () => {
   expect(votes(start(1, off), 0, 1)).toBe(true);
 });
 
-test("what was promised to the leader before is kept when the present one has ended", () => {
+test("a promise to the previous leader is kept when the current leader exits", () => {
   const raft = promised();
   raft.receive(0, "c", { type: "Heartbeat", term: 2, leaderCommit: 0, readRound: 0, leases: false });
   settle(raft);
@@ -70,7 +70,7 @@ test("what was promised to the leader before is kept when the present one has en
   expect(raft.take().deadline).toBeGreaterThanOrEqual(TIMEOUT);
 });
 
-test("only its own leader's end makes a follower campaign soon, and not all followers at once", () => {
+test("a follower campaigns early only if its own leader exits, and followers stagger their campaigns", () => {
   const deadlineAfter = (refusedBy: string, chance: number): number => {
     const raft = startCore({ random: () => chance * 2 ** 32 });
     hears(raft, "b", { type: "Heartbeat", term: 1, leaderCommit: 0, readRound: 0, leases: false });
@@ -83,7 +83,7 @@ test("only its own leader's end makes a follower campaign soon, and not all foll
   expect(second).toBeLessThan(TIMEOUT);
 });
 
-test("nobody campaigns against what it has promised, also when told to", () => {
+test("a node does not campaign during a lease that it has promised, even on request", () => {
   const raft = promised();
   hears(raft, "c", { type: "HeartbeatResponse", term: 2, readRound: 0, grantsLease: false });
   raft.campaign(10);

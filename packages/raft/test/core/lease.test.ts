@@ -52,7 +52,7 @@ function heartbeatSent(): { readonly raft: Raft; readonly readRound: number } {
   return { raft, readRound: heartbeatAt(raft, SENT_AT) };
 }
 
-it.each([0, TIMEOUT / 10, TIMEOUT / 2, LEASE - 1])("an answer that arrives %i µs late does not lengthen the lease", (late) => {
+it.each([0, TIMEOUT / 10, TIMEOUT / 2, LEASE - 1])("a response that arrives %i µs late does not extend the lease", (late) => {
   const { raft, readRound } = heartbeatSent();
   const answeredAt = SENT_AT + late;
   raft.receive(answeredAt, "b", answerTo(raft, readRound));
@@ -63,7 +63,7 @@ it.each([0, TIMEOUT / 10, TIMEOUT / 2, LEASE - 1])("an answer that arrives %i µ
   expect(raft.readByLease(SENT_AT + LEASE, 2)).toBeNull();
 });
 
-it("heartbeats and entries ask for the promise, and only while leases are on", () => {
+it("heartbeats and appends request a lease promise only while leases are enabled", () => {
   for (const on of [true, false]) {
     const raft = leader(configurationOf(["a", "b", "c"], [], [], on));
     raft.propose(ELECTED_AT, [Uint8Array.of(1)]);
@@ -77,8 +77,8 @@ it("heartbeats and entries ask for the promise, and only while leases are on", (
   }
 });
 
-describe("no lease comes of", () => {
-  it("answers that promise nothing, of a follower that does not know leases", () => {
+describe("a leader gets no lease from", () => {
+  it("responses without a promise, sent by a follower that does not support leases", () => {
     const { raft, readRound } = heartbeatSent();
     raft.receive(SENT_AT, "b", answerTo(raft, readRound, false));
     expect(raft.leaseUntil).toBeNull();
@@ -94,14 +94,14 @@ describe("no lease comes of", () => {
     expect(raft.readByLease(SENT_AT, 2)).toBe(1);
   });
 
-  it("an answer to an older round for a newer one", () => {
+  it("a response to an older heartbeat round, beyond what that round promised", () => {
     const { raft, readRound } = heartbeatSent();
     expect(heartbeatAt(raft, SENT_AT + heartbeatIntervalMicros)).toBeGreaterThan(readRound);
     raft.receive(SENT_AT + heartbeatIntervalMicros, "b", answerTo(raft, readRound));
     expect(raft.leaseUntil).toBe(SENT_AT + LEASE);
   });
 
-  it("promises to a leader that has committed nothing in its term: it does not know what is committed", () => {
+  it("promises made before it has committed an entry in its term", () => {
     const raft = leader(withLeases("a", "b", "c"), []);
     const readRound = heartbeatAt(raft, SENT_AT);
     raft.receive(SENT_AT, "b", answerTo(raft, readRound));
@@ -110,7 +110,7 @@ describe("no lease comes of", () => {
     expect(raft.readByLease(SENT_AT, 2)).toBe(1);
   });
 
-  it("promises of a follower that would forget them in a restart: its log does not say that leases are on", () => {
+  it("a follower whose log does not enable leases, which would forget its promise in a restart", () => {
     const raft = leader(configurationOf(["a", "b", "c"]));
     expect(raft.changeMembership(ELECTED_AT, { kind: "leases", on: true })).toHaveProperty("index");
     settle(raft);
@@ -133,7 +133,7 @@ describe("a lease ends", () => {
     return raft;
   };
 
-  it("when somebody is told to campaign, for the rest of the term", () => {
+  it("for the rest of the term when the leader tells a member to campaign", () => {
     const raft = holding();
     expect(raft.transferLeadership(SENT_AT, "c")).toEqual({ target: "c" });
     settle(raft);
@@ -143,7 +143,7 @@ describe("a lease ends", () => {
     expect(raft.readByLease(later, 3)).toBeNull();
   });
 
-  it("when leases are switched off; what was promised before does not count when they are on again", () => {
+  it("when leases are disabled, and earlier promises do not count when they are enabled again", () => {
     const raft = holding();
     for (const on of [false, true]) {
       expect(raft.changeMembership(SENT_AT, { kind: "leases", on })).toHaveProperty("index");

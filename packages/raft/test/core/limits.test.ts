@@ -4,7 +4,7 @@ import { EMPTY_BYTES } from "../../src/core/index.js";
 import { configurationOf } from "./golden-cluster.js";
 import { command, settle, snapshotAt, startCore } from "./one-core.js";
 
-test("the state machine is given no more bytes than it may have before it, and goes on when it has applied them", () => {
+test("the state machine is given a limited number of bytes at a time, and more once it has applied them", () => {
   const raft = startCore({
     options: { maxUnappliedBytes: 10 },
     hardState: { currentTerm: 1, votedFor: null, commitIndex: 4 },
@@ -18,7 +18,7 @@ test("the state machine is given no more bytes than it may have before it, and g
   expect(raft.take().committed).toEqual([]);
 });
 
-test("there is output only if there is something to take: a driver that applies at its own pace does not ask for ever", () => {
+test("hasOutput is true only if there is output to take, so a driver that applies slowly does not spin", () => {
   const raft = startCore({ options: { maxUnappliedEntries: 2 }, snapshot: snapshotAt(0, 0, configurationOf(["a"])) });
   raft.advance(2_000_000);
   settle(raft);
@@ -34,7 +34,7 @@ test("there is output only if there is something to take: a driver that applies 
   expect(raft.take().committed.map(({ index }) => index)).toEqual([4]);
 });
 
-test("nor is there any from a core that has failed, but for the word of it, although a new term was to be written", () => {
+test("a failed core outputs nothing but the failure, even if a new term was about to be persisted", () => {
   const raft = startCore({ hardState: { currentTerm: 1, votedFor: null, commitIndex: 1 }, entries: [command(1, 1)] });
   settle(raft);
   const other = { type: "AppendEntries", term: 2, prevLogIndex: 0, prevLogTerm: 0, leaderCommit: 0, leases: false } as const;
@@ -44,7 +44,7 @@ test("nor is there any from a core that has failed, but for the word of it, alth
   expect(raft.hasOutput).toBe(false);
 });
 
-test("a clock that has run for longer than 2^31 microseconds is a clock like any other", () => {
+test("the clock may exceed 2^31 microseconds", () => {
   for (const now of [2 ** 31 - 1, 2 ** 31, 2 ** 32 + 5, 2 ** 45]) {
     const raft = startCore({ now });
     const { deadline } = raft.take();
@@ -57,7 +57,7 @@ test("a clock that has run for longer than 2^31 microseconds is a clock like any
   }
 });
 
-test("a leader takes no more commands while its state machine is too far behind, and takes them again when it has come up", () => {
+test("a leader rejects commands while its state machine lags too far, and accepts them once it has caught up", () => {
   const raft = startCore({ options: { maxApplyLag: 2 }, snapshot: snapshotAt(0, 0, configurationOf(["a"])) });
   raft.advance(2_000_000);
   settle(raft);

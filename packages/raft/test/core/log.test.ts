@@ -22,7 +22,7 @@ function entryMaker(random: SeededRandom): (index: number, term: number) => Entr
 const shown = (entries: readonly (Entry | null | undefined)[]): string =>
   entries.map((entry) => (entry == null ? "none" : `${entry.index}/${entry.term} ${entry.type} ${entry.data.join()}`)).join("\n");
 
-test("packed, cut off, compacted and begun anew, a log holds what a plain list does", () => {
+test("the log behaves like a plain list under packing, truncation, compaction and resets", () => {
   for (let seed = 1; seed <= 10; seed += 1) {
     const random = new SeededRandom(seed);
     const below = (most: number): number => (most <= 0 ? 0 : random.nextUint32() % most);
@@ -78,7 +78,7 @@ test("packed, cut off, compacted and begun anew, a log holds what a plain list d
   }
 });
 
-test("entries that have been applied are never cut off", () => {
+test("applied entries are never truncated", () => {
   const log = new RaftLog(NO_POSITION, []);
   const makeEntry = entryMaker(new SeededRandom(1));
   log.append(

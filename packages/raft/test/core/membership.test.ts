@@ -7,7 +7,7 @@ import { becomeLeader, command, configurationEntry, hears, noop, settle, snapsho
 const events = (outputs: readonly Output[]): readonly string[] =>
   outputs.flatMap((output) => output.events.map(({ type }) => type));
 
-test("a member whose leaving is in the snapshot that it is sent knows that it left", () => {
+test("a member learns of its removal from a snapshot that it receives", () => {
   const raft = startCore({
     id: "c",
     hardState: { currentTerm: 1, votedFor: null, commitIndex: 1 },
@@ -29,7 +29,7 @@ test("a member whose leaving is in the snapshot that it is sent knows that it le
   expect(events(settle(raft))).toContain("memberRemoved");
 });
 
-describe("a listing that was not committed, and a snapshot without it that contradicts it", () => {
+describe("a member whose uncommitted addition is replaced by a conflicting snapshot", () => {
   const metadata = (voters: readonly string[], name: string, configurationIndex = 4) => {
     const configuration = configurationOf(voters);
     const members = configuration.members.map((member) => (member.id === "c#0" ? { ...member, name } : member));
@@ -46,13 +46,13 @@ describe("a listing that was not committed, and a snapshot without it that contr
     return raft;
   };
 
-  test("its name waits there to be taken in: it has not left", () => {
+  test("is not removed if the snapshot has a placeholder with its name", () => {
     const raft = start(2);
     expect(raft.snapshotInstalled(0, metadata(["a", "b", "c#0"], "c"))).toBe(true);
     expect(events(settle(raft))).not.toContain("memberRemoved");
   });
 
-  test("its address waits there to be taken in, under which it was added before anybody knew its name: it has not left", () => {
+  test("is not removed if the snapshot has a placeholder with its address", () => {
     const raft = start(2);
     const unheard = { id: "c:1#0000000000000000", name: "c:1", address: "c:1" };
     const { configuration, ...position } = metadata(["a", "b"], "c");
@@ -62,7 +62,7 @@ describe("a listing that was not committed, and a snapshot without it that contr
     expect(events(settle(raft))).not.toContain("memberRemoved");
   });
 
-  test("nor was it a member, until that is committed", () => {
+  test("counts as a committed member only once its addition is committed", () => {
     const raft = start(2);
     expect(raft.wasCommittedMember).toBe(false);
     hears(raft, "a", { type: "Heartbeat", term: 2, leaderCommit: 0, readRound: 0, leases: false });
@@ -71,13 +71,13 @@ describe("a listing that was not committed, and a snapshot without it that contr
     expect(raft.wasCommittedMember).toBe(true);
   });
 
-  test("its name is not there: it has left, if it was ever in", () => {
+  test("is removed if the snapshot does not list its name", () => {
     const raft = start(2);
     expect(raft.snapshotInstalled(0, metadata(["a", "b"], "c"))).toBe(true);
     expect(events(settle(raft))).toContain("memberRemoved");
   });
 
-  test("the configuration in force there is an older one: it was never in, and has not left", () => {
+  test("is not removed if the snapshot's configuration predates its addition", () => {
     const raft = start(2);
     expect(raft.snapshotInstalled(0, metadata(["a", "b"], "c", 2))).toBe(true);
     expect(events(settle(raft))).not.toContain("memberRemoved");
@@ -97,7 +97,7 @@ describe("a listing that was not committed, and a snapshot without it that contr
   });
 });
 
-test("a member that hears in one turn that it was taken in, and of a snapshot where its name waits to be, has left, and knows that it was one", () => {
+test("a member that learns in one turn of its addition and of a snapshot with its placeholder is removed, and knows that it was a member", () => {
   const raft = startCore({
     id: "c",
     hardState: { currentTerm: 1, votedFor: null, commitIndex: 0 },
@@ -124,7 +124,7 @@ test("a member that hears in one turn that it was taken in, and of a snapshot wh
   expect(raft.memberAt).toBe(2);
 });
 
-test("a member that is in the log after the snapshot that leaves it out has not left", () => {
+test("a member is not removed by a snapshot that omits it if a later log entry lists it", () => {
   const raft = startCore({
     id: "c",
     hardState: { currentTerm: 1, votedFor: null, commitIndex: 0 },
@@ -136,7 +136,7 @@ test("a member that is in the log after the snapshot that leaves it out has not 
   expect(events(settle(raft))).not.toContain("memberRemoved");
 });
 
-describe("the word of another that a committed configuration does not list this server", () => {
+describe("a peer's claim that a committed configuration omits this node", () => {
   const start = (commitIndex: number, ...configurations: readonly (readonly string[])[]) =>
     startCore({
       hardState: { currentTerm: 1, votedFor: null, commitIndex },
@@ -144,7 +144,7 @@ describe("the word of another that a committed configuration does not list this 
       snapshot: snapshotAt(0, 0, configurationOf(["b", "c"])),
     });
 
-  test("is true for a member that has a later configuration only from a leader that was deposed: itself", () => {
+  test("is believed by a deposed leader whose own later configurations are uncommitted", () => {
     const raft = start(1, ["a", "b", "c"], ["a", "b", "c", "d"], ["a", "b", "c"], ["a", "b", "c", "e"]);
     expect([raft.isLeftOutBy(2), raft.isLeftOutBy(3), raft.isLeftOutBy(4), raft.isLeftOutBy(9)]).toEqual([
       true,
@@ -154,12 +154,12 @@ describe("the word of another that a committed configuration does not list this 
     ]);
   });
 
-  test("is old news to a member that has been added since", () => {
+  test("is ignored by a member that has been added since", () => {
     const raft = start(1, ["a", "b", "c"], ["a", "b", "c", "d"]);
     expect(raft.isLeftOutBy(0)).toBe(false);
   });
 
-  test("is no news to one that is only being taken in, by a change that is not committed", () => {
+  test("is ignored by a node whose addition is not yet committed", () => {
     const raft = start(0, ["b", "c", "d"], ["a", "b", "c"], ["a", "b", "c", "d"]);
     expect([raft.isLeftOutBy(0), raft.isLeftOutBy(1), raft.isLeftOutBy(2)]).toEqual([false, false, false]);
   });
@@ -181,7 +181,7 @@ function acknowledge(raft: Raft, from: string, now: number, matchIndex = raft.la
   settle(raft);
 }
 
-test("a voter is not let go while those that stay are far behind, although they answer", () => {
+test("a voter is not removed while the remaining voters lag far behind, even if they respond", () => {
   const raft = startCore({ options: { maxInflightMessages: 2, maxEntriesPerMessage: 1 } });
   becomeLeader(raft);
   acknowledge(raft, "b", 0);
@@ -200,7 +200,7 @@ test("a voter is not let go while those that stay are far behind, although they 
   expect(raft.changeMembership(0, { ...MEMBERS, remove: ["b"] })).toHaveProperty("index");
 });
 
-test("a member that no configuration can hold does not come near the log: whoever read it there would fail", () => {
+test("a member that cannot be encoded in a configuration is rejected before it reaches the log", () => {
   const raft = startCore();
   becomeLeader(raft);
   for (const from of ["b", "c"]) acknowledge(raft, from, 0);
@@ -219,7 +219,7 @@ test("a member that no configuration can hold does not come near the log: whoeve
   expect([raft.failed, raft.role, raft.lastLogIndex]).toEqual([false, "leader", last]);
 });
 
-test("one that was listed before anybody had heard it, and was removed again, can be added once more", () => {
+test("a member that was added and removed before it ever connected can be added again", () => {
   const raft = startCore();
   becomeLeader(raft);
   const unheard = record("d#0000000000000000");
@@ -243,7 +243,7 @@ describe("an address", () => {
     return raft;
   };
 
-  test("is that of one member", () => {
+  test("belongs to only one member", () => {
     const raft = lead();
     expect(raft.changeMembership(0, { ...MEMBERS, add: [{ ...record("d"), address: "c:1" }] })).toEqual({
       refusal: "addressTaken",
@@ -252,14 +252,14 @@ describe("an address", () => {
     expect(raft.changeMembership(0, { ...MEMBERS, addLearners: twice })).toEqual({ refusal: "addressTaken" });
   });
 
-  test("may be taken over from a member that leaves in the same change", () => {
+  test("may be taken over from a member that is removed in the same change", () => {
     const raft = lead();
     const add = [{ ...record("d"), address: "c:1" }];
     expect(raft.changeMembership(0, { ...MEMBERS, add, remove: ["c"] })).toHaveProperty("index");
   });
 });
 
-describe("catching up", () => {
+describe("learner catch-up", () => {
   /** Leads alone, with learners b and c that are to vote: b has caught up, c was never heard. */
   const waitsForC = (): Raft => {
     const raft = startCore({ snapshot: snapshotAt(0, 0, configurationOf(["a"])) });
@@ -287,7 +287,7 @@ describe("catching up", () => {
     settle(raft);
   };
 
-  test("is begun anew for another change: what a learner had once caught up with says nothing of now", () => {
+  test("starts again for each change, because earlier progress may be outdated", () => {
     const raft = waitsForC();
     raft.changeMembership(0, { kind: "cancel" });
     settle(raft);
@@ -300,7 +300,7 @@ describe("catching up", () => {
     expect(raft.configuration.voters).toEqual(["a", "b"]);
   });
 
-  test("is not over for a learner that falls behind again while the change waits for another one", () => {
+  test("resumes if a learner falls behind while the change waits for another learner", () => {
     const raft = waitsForC();
     writeMuch(raft);
     livesOn(raft, "b", 5_000_000);
@@ -313,7 +313,7 @@ describe("catching up", () => {
     expect(raft.configuration.voters).toEqual(["a", "b", "c"]);
   });
 
-  test("does not take a change up while no quorum of the voters that come of it answers", () => {
+  test("does not complete a change until a quorum of the new voters responds", () => {
     const raft = startCore();
     becomeLeader(raft);
     acknowledge(raft, "b", 0);

@@ -35,8 +35,8 @@ function follower(): Raft {
   return raft;
 }
 
-describe("while a leader works", () => {
-  test("a follower leaves requests for votes unanswered, and refuses pre-votes", () => {
+describe("while a leader is active", () => {
+  test("a follower ignores vote requests, and rejects pre-votes", () => {
     const raft = follower();
     expect(at(raft, TIMEOUT - 1, "c", requestVote(2))).toEqual([]);
     expect(at(raft, TIMEOUT - 1, "c", requestPreVote(1))).toMatchObject([{ voteGranted: false }]);
@@ -44,20 +44,20 @@ describe("while a leader works", () => {
     expect(at(raft, TIMEOUT, "c", requestPreVote(1))).toMatchObject([{ voteGranted: true }]);
   });
 
-  test("the leader itself is as deaf", () => {
+  test("the leader also ignores vote requests", () => {
     const raft = startCore();
     becomeLeader(raft);
     expect(at(raft, TIMEOUT, "c", requestVote(2))).toEqual([]);
     expect([raft.role, raft.currentTerm]).toEqual(["leader", 1]);
   });
 
-  test("nobody campaigns, also when told to", () => {
+  test("no follower campaigns, even on request", () => {
     const raft = follower();
     raft.campaign(1);
     expect([raft.role, messagesOf(settle(raft))]).toEqual(["follower", []]);
   });
 
-  test("each of its messages starts the election timer again, and none of a leader before it", () => {
+  test("its messages reset the election timer, but those of an earlier leader do not", () => {
     const raft = follower();
     at(raft, 500_000, "b", heartbeat(1));
     expect(raft.take().deadline).toBe(500_000 + TIMEOUT);
@@ -67,26 +67,26 @@ describe("while a leader works", () => {
   });
 });
 
-test("a leader that stepped down may ask its followers at once", () => {
+test("a leader that has stepped down can get its followers' pre-votes at once", () => {
   expect(at(follower(), 1, "b", requestPreVote(1))).toMatchObject([{ voteGranted: true }]);
 });
 
 describe("a pre-vote", () => {
-  test("is refused to a log that lacks something: its owner could not win", () => {
+  test("is denied to a candidate whose log is behind, because it could not win", () => {
     const hardState = { currentTerm: 1, votedFor: null, commitIndex: 0 };
     const start = (): Raft => startCore({ hardState, entries: [noop(1, 1), command(2, 1)] });
     expect(at(start(), 0, "c", requestPreVote(1, [1, 1]))).toMatchObject([{ voteGranted: false }]);
     expect(at(start(), 0, "c", requestPreVote(1, [2, 1]))).toMatchObject([{ voteGranted: true }]);
   });
 
-  test("changes nothing at who gives it: no term, no vote and no timer", () => {
+  test("does not change the term, vote or timer of the node that grants it", () => {
     const raft = startCore();
     const { deadline } = raft.take();
     expect(at(raft, 10, "b", requestPreVote(0))).toMatchObject([{ voteGranted: true }]);
     expect([raft.currentTerm, raft.votedFor, raft.take().deadline]).toEqual([0, null, deadline]);
   });
 
-  test("for an earlier term is refused with the present one, which its asker then takes", () => {
+  test("for an earlier term is rejected with the current term, which the candidate adopts", () => {
     const raft = startCore({ hardState: { currentTerm: 5, votedFor: null, commitIndex: 0 } });
     const [refusal] = at(raft, 0, "b", requestPreVote(1));
     expect(refusal).toMatchObject({ type: "RequestPreVoteResponse", term: 5, voteGranted: false });
@@ -97,7 +97,7 @@ describe("a pre-vote", () => {
     expect([asker.role, asker.currentTerm]).toEqual(["follower", 5]);
   });
 
-  test("counts for the term that was asked about", () => {
+  test("counts only for the term that it was requested for", () => {
     const raft = startCore({ hardState: { currentTerm: 3, votedFor: null, commitIndex: 0 } });
     raft.advance(TIMEOUT);
     settle(raft);
@@ -109,14 +109,14 @@ describe("a pre-vote", () => {
   });
 });
 
-describe("a server may not know yet who the members are, so", () => {
-  test("it votes for a candidate that its configuration does not list, also as a learner", () => {
+describe("a node with an outdated configuration", () => {
+  test("votes for a candidate that it does not list, even as a learner", () => {
     expect(at(startCore(), 0, "d", requestVote(1))).toMatchObject([{ voteGranted: true }]);
     const learner = startCore({ snapshot: snapshotAt(0, 0, configurationOf(["b", "c"], ["a"])) });
     expect(at(learner, 0, "b", requestVote(1))).toMatchObject([{ voteGranted: true }]);
   });
 
-  test("it follows such a leader, and takes its entries", () => {
+  test("follows a leader that it does not list, and accepts its entries", () => {
     const raft = startCore();
     const append = { type: "AppendEntries", term: 1, prevLogIndex: 0, prevLogTerm: 0, leaderCommit: 0, leases: false } as const;
     expect(at(raft, 0, "d", { ...append, entries: [noop(1, 1)] })).toMatchObject([{ success: true, matchIndex: 1 }]);

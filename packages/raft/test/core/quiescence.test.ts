@@ -40,8 +40,8 @@ function rounds(raft: Raft, count: number, answered: readonly string[]): void {
   }
 }
 
-describe("a leader sends its group to rest", () => {
-  it("after ten rounds in which there was nothing to do", () => {
+describe("a leader quiesces its group", () => {
+  it("after ten idle heartbeat rounds", () => {
     const raft = leading();
     rounds(raft, 5, ["b", "c"]);
     expect(raft.quiescent).toBe(false);
@@ -49,7 +49,7 @@ describe("a leader sends its group to rest", () => {
     expect(raft.quiescent).toBe(true);
   });
 
-  it("not while a member that can be reached lacks an entry, although it is committed", () => {
+  it("only when every reachable member has every entry", () => {
     const raft = leading();
     raft.propose(clock, [Uint8Array.of(1)]);
     settle(raft);
@@ -61,7 +61,7 @@ describe("a leader sends its group to rest", () => {
     expect(raft.quiescent).toBe(true);
   });
 
-  it("also without one that can't be reached, but not without a quorum", () => {
+  it("despite an unreachable member, but not without a quorum", () => {
     const raft = leading();
     raft.peerUnreachable(clock, "c");
     rounds(raft, 15, ["b"]);
@@ -72,7 +72,7 @@ describe("a leader sends its group to rest", () => {
     expect(alone.role).not.toBe("leader");
   });
 
-  it("not while a change of the members waits", () => {
+  it("only when no membership change is pending", () => {
     const raft = leading();
     const change = { kind: "members", add: [{ id: "d", name: "d", address: "d:1" }] } as const;
     expect(raft.changeMembership(clock, { addLearners: [], promote: [], demote: [], remove: [], ...change })).toHaveProperty(
@@ -85,7 +85,7 @@ describe("a leader sends its group to rest", () => {
     expect(raft.quiescent).toBe(false);
   });
 
-  it("and is not deposed when it wakes, although nobody has answered it for long", () => {
+  it("and does not step down on waking, although it has had no responses for a long time", () => {
     const raft = leading();
     rounds(raft, 20, ["b", "c"]);
     clock += 5_000_000;
@@ -104,7 +104,7 @@ describe("a leader sends its group to rest", () => {
 });
 
 describe("a follower", () => {
-  it("rests only if its log is its leader's, to the end", () => {
+  it("quiesces only if its whole log matches the leader's", () => {
     const follower = (): Raft =>
       startCore({
         options: OPTIONS,
@@ -119,7 +119,7 @@ describe("a follower", () => {
     expect([rests(2, 1), rests(3, 2), rests(2, 2)]).toEqual([true, false, false]);
   });
 
-  it("that left the group asks for no votes, until a leader speaks to it again", () => {
+  it("that was removed from the group does not campaign until a leader contacts it again", () => {
     const raft = startCore({ options: OPTIONS });
     raft.dismiss(0);
     raft.advance(60_000_000);
@@ -131,7 +131,7 @@ describe("a follower", () => {
   });
 });
 
-describe("a follower at rest", () => {
+describe("a quiescent follower", () => {
   const TIMEOUT = 1_000_000;
   /** Under `b`, which leads term 1, since 0. */
   const resting = (leases = false): Raft => {
@@ -151,7 +151,7 @@ describe("a follower at rest", () => {
     return settle(raft).flatMap(({ messages }) => messages.map(({ message }) => message));
   };
 
-  it("takes its leader for alive until the leader's process is silent, and then waits for it no longer than others do", () => {
+  it("assumes that its leader is alive until the leader's process goes silent, and then uses the normal timeout", () => {
     const raft = resting();
     expect(asksForPreVote(raft, 5 * TIMEOUT, "c")).toContainEqual(expect.objectContaining({ voteGranted: false }));
     const silent = resting();
@@ -161,13 +161,13 @@ describe("a follower at rest", () => {
     expect([silent.quiescent, (silent.take().deadline ?? 0) <= 2 * TIMEOUT]).toEqual([false, true]);
   });
 
-  it("asks its leader when another one misses it, and gives it an election timeout", () => {
+  it("probes its leader when another member campaigns, and waits an election timeout for it", () => {
     const raft = resting();
     expect(asksForPreVote(raft, 5 * TIMEOUT, "c").map(({ type }) => type)).toContain("ReadIndexRequest");
     expect(raft.take().deadline).toBeLessThanOrEqual(7 * TIMEOUT);
   });
 
-  it("rests no more when its leader asks for votes, or in a new term", () => {
+  it("wakes when its leader requests votes, or in a new term", () => {
     const asked = resting();
     expect(asksForPreVote(asked, 5 * TIMEOUT, "b")).toMatchObject([{ voteGranted: true }]);
     const moved = resting();
@@ -175,14 +175,14 @@ describe("a follower at rest", () => {
     expect([asked.quiescent, moved.quiescent]).toEqual([false, false]);
   });
 
-  it("keeps what it has promised to a lease when it is woken", () => {
+  it("keeps its lease promise when it wakes", () => {
     const raft = resting(true);
     raft.peerUnreachable(10, "b");
     expect(raft.take().deadline).toBeGreaterThanOrEqual(TIMEOUT);
   });
 });
 
-it("a leader at rest speaks again as soon as anybody misses it", () => {
+it("a quiescent leader resumes heartbeats as soon as a member suspects it", () => {
   const raft = leading();
   rounds(raft, 20, ["b", "c"]);
   expect(raft.quiescent).toBe(true);

@@ -36,8 +36,8 @@ function expectMany(total: Counters, least: number, except: readonly (keyof Coun
     if (!except.includes(name)) expect(count, name).toBeGreaterThan(least);
 }
 
-describe("the core in random worlds", () => {
-  it(`keeps every rule of Figure 3 over ${seeds} seeds, and makes progress when the faults stop`, () => {
+describe("the core in randomized clusters", () => {
+  it(`keeps every invariant of Figure 3 over ${seeds} seeds, and makes progress when the faults stop`, () => {
     const total = runAll(seeds, () => ({}));
     expectMany(total, oneIn(8), [...SPARED, ...MEMBERSHIP, ...RARE]);
     // Nobody asks for a change; a joint configuration that a world began with is left all the same.
@@ -45,25 +45,25 @@ describe("the core in random worlds", () => {
     expect(total.configurationsCommitted + total.configurationsTruncated).toBeGreaterThan(0);
   });
 
-  it(`keeps them over ${seeds} seeds in which idle groups send no heartbeats`, () => {
+  it(`keeps the invariants over ${seeds} seeds in which idle groups send no heartbeats`, () => {
     const total = runAll(seeds, (seed) => ({ rests: true, seldom: true, mostlyUp: seed % 2 === 0, membership: seed % 4 === 0 }));
     expect(total.rests).toBeGreaterThan(seeds);
     expect(total.commits).toBeGreaterThan(seeds);
   });
 
-  it(`elects nobody within a lease over ${seeds} seeds in which those who promised restart`, () => {
+  it(`elects no leader during a lease over ${seeds} seeds in which the members that promised it restart`, () => {
     const total = runAll(seeds, (seed) => ({ leases: true, seldom: true, mostlyUp: true, damages: seed % 4 === 0 }));
     expect(total.elections).toBeGreaterThan(seeds);
     expect(total.leaseReads).toBeGreaterThan(seeds / 16);
   });
 
-  it(`keeps them over ${seeds} seeds in which the members change`, () => {
+  it(`keeps the invariants over ${seeds} seeds with membership changes`, () => {
     const total = runAll(seeds, () => ({ membership: true, mostlyUp: true, partitions: true }));
     expectMany(total, oneIn(16), [...SPARED, ...RARE]);
     expect(total.snapshotsInherited).toBeGreaterThan(oneIn(100));
   });
 
-  it(`keeps them over ${seeds} seeds with disks that lose entries, after which every node is whole again`, () => {
+  it(`keeps the invariants over ${seeds} seeds in which disks lose entries, and repairs every node`, () => {
     const total = runAll(seeds, (seed) => ({ damages: true, partitions: seed % 2 === 0, mostlyUp: seed % 3 !== 0 }));
     for (const name of ["damages", "copied", "led"] as const) expect(total[name], name).toBeGreaterThan(seeds / 8);
     // Rare: a majority that can be reached, and none of which leads.
@@ -71,13 +71,13 @@ describe("the core in random worlds", () => {
     expect(total.stuck).toBe(0);
   });
 
-  it(`keeps them over ${seeds} seeds in which the members change while disks lose entries`, () => {
+  it(`keeps the invariants over ${seeds} seeds with membership changes while disks lose entries`, () => {
     const total = runAll(seeds, () => ({ membership: true, mostlyUp: true, partitions: true, damages: true }));
     for (const name of ["damages", "copied", "led", "changes"] as const) expect(total[name], name).toBeGreaterThan(seeds / 16);
     expect(total.stuck).toBeLessThan(seeds / 30);
   });
 
-  it(`keeps them over ${seeds} seeds in which drivers give true hints and false ones, and old messages come again`, () => {
+  it(`keeps the invariants over ${seeds} seeds with true and false hints from drivers, and replayed messages`, () => {
     const total = runAll(seeds, (seed) => ({
       hints: true,
       longTurns: seed % 2 === 0,
@@ -91,7 +91,7 @@ describe("the core in random worlds", () => {
       expect(total[name], name).toBeGreaterThan(seeds / 4);
   });
 
-  it(`keeps them over ${seeds} seeds in which snapshots take long to be installed`, () => {
+  it(`keeps the invariants over ${seeds} seeds with slow snapshot installation`, () => {
     const total = runAll(seeds, (seed) => ({
       longInstalls: true,
       partitions: true,
@@ -102,7 +102,7 @@ describe("the core in random worlds", () => {
     expect(total.snapshotsInherited).toBeGreaterThan(oneIn(100));
   });
 
-  it(`keeps them over ${seeds} seeds in which any number of disks lose entries at once`, () => {
+  it(`keeps the invariants over ${seeds} seeds in which any number of disks lose entries at once`, () => {
     const total = runAll(seeds, (seed) => ({
       manyDamages: true,
       longInstalls: true,

@@ -37,7 +37,7 @@ function ask(raft: Raft, id: number): number {
   return rounds.at(-1) ?? 0;
 }
 
-test("a read waits until the leader has committed an entry of its term: before, it does not know what is committed", () => {
+test("a read waits until the leader has committed an entry of its term, and so knows the commit index", () => {
   const raft = leader();
   expect(ask(raft, 1)).toBe(0);
   for (const from of ["b", "c"]) expect(ready(hears(raft, from, answer(0)))).toEqual([]);
@@ -45,7 +45,7 @@ test("a read waits until the leader has committed an entry of its term: before, 
   expect(ready(hears(raft, "b", answer(1)))).toEqual([[1, 1]]);
 });
 
-test("a read is confirmed by a majority that answers its round, not one before", () => {
+test("a read is confirmed by a majority's responses to its own heartbeat round, not to an earlier one", () => {
   const raft = leader(["a", "b", "c", "d", "e"]);
   for (const from of ["b", "c"]) hears(raft, from, hasAll(raft));
   const first = ask(raft, 1);
@@ -71,7 +71,7 @@ test("in a joint configuration a read is confirmed by both majorities", () => {
   expect(ready(hears(raft, "b", answer(round)))).toEqual([[1, raft.commitIndex]]);
 });
 
-test("a follower asks its leader, and believes nobody else", () => {
+test("a follower requests the read index from its leader, and ignores responses from other members", () => {
   const raft = startCore({ hardState: { currentTerm: 1, votedFor: null, commitIndex: 1 }, entries: [noop(1, 1)] });
   hears(raft, "b", { type: "Heartbeat", term: 1, leaderCommit: 1, readRound: 0, leases: false });
   expect(raft.read(0, 7)).toBe("accepted");
@@ -85,7 +85,7 @@ test("a follower asks its leader, and believes nobody else", () => {
   expect(ready(hears(raft, "b", response))).toEqual([[7, 1]]);
 });
 
-test("reads that wait are told when their leader is lost, or leads no more", () => {
+test("pending reads fail when the leader is lost or steps down", () => {
   const failed = (outputs: readonly Output[]): readonly number[] => outputs.flatMap(({ readsFailed }) => readsFailed);
   const follower = startCore();
   hears(follower, "b", { type: "Heartbeat", term: 1, leaderCommit: 0, readRound: 0, leases: false });
@@ -98,7 +98,7 @@ test("reads that wait are told when their leader is lost, or leads no more", () 
   expect(failed(hears(deposed, "c", { type: "Heartbeat", term: 2, leaderCommit: 0, readRound: 0, leases: false }))).toEqual([8]);
 });
 
-test("no more reads wait than may, at the leader or for its answer", () => {
+test("the number of pending reads is limited, on the leader and on a follower", () => {
   const options = { maxPendingReads: 2 };
   const leads = startCore({ options });
   becomeLeader(leads);

@@ -43,8 +43,8 @@ function says(status: EntryStatusResponse["status"], term: number, more: Partial
   return { type: "EntryStatusResponse", term, ...about, status, leading: false, entry: null, ...more };
 }
 
-describe("who has lost entries", () => {
-  test("gives neither a vote nor a promise of one, and does not campaign", () => {
+describe("a node that has lost entries", () => {
+  test("grants neither votes nor pre-votes, and does not campaign", () => {
     const raft = damaged();
     const question = { lastLogIndex: 9, lastLogTerm: 2 };
     const answers = [
@@ -59,7 +59,7 @@ describe("who has lost entries", () => {
     expect([raft.role, raft.currentTerm]).toEqual(["follower", 3]);
   });
 
-  test("writes that down with everything else, or a restart would take it for whole", () => {
+  test("persists that it is recovering, so that a restart does not treat its log as complete", () => {
     const raft = damaged();
     raft.receive(0, "a", { type: "Heartbeat", term: 3, leaderCommit: 0, readRound: 0, leases: false });
     expect(raft.take().persist?.hardState).toMatchObject({ currentTerm: 3, recovering: true });
@@ -67,7 +67,7 @@ describe("who has lost entries", () => {
 });
 
 describe("a lost entry is discarded", () => {
-  test("when no majority can have it; this server itself may have had it", () => {
+  test("when no majority can have it, assuming that this node had it", () => {
     const raft = damaged();
     asks(raft);
     hears(raft, "a", says("dontHave", 3));
@@ -78,14 +78,14 @@ describe("a lost entry is discarded", () => {
     expect([raft.recovering, raft.lastLogIndex]).toEqual([null, 2]);
   });
 
-  test("in a later term only: in its own the leader may still commit it", () => {
+  test("only in a later term, because the leader of its own term may still commit it", () => {
     const raft = damaged();
     asks(raft);
     for (const from of ["a", "b"]) hears(raft, from, says("dontHave", 2));
     expect(raft.recovering).not.toBeNull();
   });
 
-  test("by those who voted where it stood, also when that configuration is not in the log yet", () => {
+  test("by the voters of the configuration at its index, even if that configuration is not in the log yet", () => {
     const raft = damaged([configurationEntry(3, 2, ["a", "b", "c", "d", "e"])]);
     asks(raft);
     for (const from of ["a", "b"]) hears(raft, from, says("dontHave", 3, { index: 4 }));
@@ -95,7 +95,7 @@ describe("a lost entry is discarded", () => {
   });
 });
 
-describe("under a leader a log is whole", () => {
+describe("recovery under a leader", () => {
   const heartbeat = { type: "Heartbeat", term: 3, leaderCommit: 0, readRound: 0, leases: false } as const;
   const append = (entries: readonly Entry[]): Message => ({
     type: "AppendEntries",
@@ -107,7 +107,7 @@ describe("under a leader a log is whole", () => {
     leases: false,
   });
 
-  test("when all that the leader had is durable here", () => {
+  test("completes when the leader's whole log is durable on this node", () => {
     const raft = damaged();
     hears(raft, "a", heartbeat);
     hears(raft, "a", says("dontHave", 3, { leading: true, lastLogIndex: 3 }));
@@ -118,7 +118,7 @@ describe("under a leader a log is whole", () => {
     expect(raft.recovering).toBeNull();
   });
 
-  test("not by what a leader said to an earlier life of this server: more was acknowledged since", () => {
+  test("ignores the leader's responses from before a restart, because more may have been acknowledged since", () => {
     const raft = damaged();
     hears(raft, "a", heartbeat);
     hears(raft, "a", append([]));
@@ -130,7 +130,7 @@ describe("under a leader a log is whole", () => {
   });
 });
 
-test("who learns from a repaired log that leases are on may have promised something before it started, and is silent for as long", () => {
+test("a node whose repaired log enables leases waits an election timeout, because it may have promised a lease", () => {
   const data = encodeConfiguration(configurationOf(["a", "b", "c"], [], [], true));
   const raft = damaged([{ index: 3, term: 2, type: "configuration", data }]);
   hears(raft, "a", { type: "Heartbeat", term: 3, leaderCommit: 0, readRound: 0, leases: false });
@@ -140,7 +140,7 @@ test("who learns from a repaired log that leases are on may have promised someth
   expect(raft.take().deadline).toBeGreaterThanOrEqual(1_000_000);
 });
 
-test("only who has a whole log, and the place of the entry in it, says that it does not have one", () => {
+test("a node reports that it lacks an entry only if its log is intact and not compacted at that index", () => {
   const answer = (raft: Raft, index: number, entryTerm: number): string => {
     const question = { type: "EntryStatusRequest", term: 2, requestId: 1, durableIndex: 0, index, entryTerm } as const;
     const [message] = messagesOf(hears(raft, "b", question));
@@ -175,19 +175,19 @@ describe("a leader", () => {
     );
   };
 
-  test("goes on leading when it is asked for a lost entry in a later term", () => {
+  test("keeps leading when it is asked for a lost entry in a later term", () => {
     const raft = leader();
     hears(raft, "c", { type: "EntryStatusRequest", term: 9, requestId: 1, durableIndex: 0, index: 2, entryTerm: 1 });
     expect([raft.role, raft.currentTerm]).toEqual(["leader", 2]);
   });
 
-  test("does not count on what a follower has lost", () => {
+  test("does not count entries that a follower has lost", () => {
     const raft = leader();
     hears(raft, "b", { type: "EntryStatusRequest", term: 2, requestId: 1, durableIndex: 1, index: 2, entryTerm: 1 });
     expect(raft.progress.get("b")?.matchIndex).toBe(1);
   });
 
-  test("tells a follower whose disk went back to a shorter log what it has forgotten", () => {
+  test("tells a follower whose disk was rolled back how far it had acknowledged", () => {
     const raft = leader();
     raft.peerLog(0, "b", 1, false, 1, 1);
     settle(raft);
@@ -195,7 +195,7 @@ describe("a leader", () => {
     expect(toldToB(raft)).toEqual([3]);
   });
 
-  test("counts nothing of a log that is as long as before and ends with an entry that was replaced, and has nothing of it committed", () => {
+  test("does not count a follower's log of the same length whose last entry was replaced", () => {
     const raft = leader();
     raft.peerLog(0, "b", 3, false, 1, 1);
     settle(raft);
@@ -204,7 +204,7 @@ describe("a leader", () => {
   });
 });
 
-test("a follower that hears of more committed entries than it has acknowledged has an older copy of its disk, and does not vote", () => {
+test("a follower whose commit index from the leader exceeds its log detects a disk rollback, and does not vote", () => {
   const raft = startCore({ hardState: { currentTerm: 1, votedFor: null, commitIndex: 0 }, entries: [noop(1, 1)] });
   hears(raft, "b", { type: "Heartbeat", term: 1, leaderCommit: 5, readRound: 0, leases: false });
   expect(raft.recovering).not.toBeNull();

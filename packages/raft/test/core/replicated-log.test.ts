@@ -42,7 +42,7 @@ function follower(last: number, commitIndex = 0): Raft {
 }
 
 describe("a follower acknowledges", () => {
-  test("entries when they are durable, in an empty answer as well", () => {
+  test("entries only when they are durable, even in response to an empty append", () => {
     const raft = startCore();
     raft.receive(0, "b", append(1, [0, 0], [noop(1, 1)]));
     const first = raft.take();
@@ -56,12 +56,12 @@ describe("a follower acknowledges", () => {
     expect(acknowledgements([raft.take()])).toEqual([2, 2]);
   });
 
-  test("what the message has verified, not the rest of its log", () => {
+  test("only the entries that the message has verified, not the rest of its log", () => {
     const raft = follower(5);
     expect(acknowledgements(hears(raft, "b", append(2, [1, 1], [command(2, 1)])))).toEqual([2]);
   });
 
-  test("an entry that was cut off and appended again when the second batch is durable, not the first", () => {
+  test("a truncated and re-appended entry when the second write is durable, not the first", () => {
     const raft = follower(1);
     raft.receive(0, "b", append(2, [1, 1], [command(2, 2)]));
     const first = raft.take().persist?.ticket ?? 0;
@@ -80,13 +80,13 @@ describe("a follower acknowledges", () => {
 });
 
 describe("a follower's log", () => {
-  test("keeps what follows entries that agree: the message may be an old one", () => {
+  test("keeps the entries after a matching prefix, because the message may be stale", () => {
     const raft = follower(5);
     hears(raft, "b", append(1, [1, 1], [command(2, 1)]));
     expect(raft.lastLogIndex).toBe(5);
   });
 
-  test("loses what follows a conflict, and what replaces it is written", () => {
+  test("is truncated at a conflict, and the new entries are persisted", () => {
     const raft = follower(5);
     raft.receive(0, "b", append(2, [2, 1], [command(3, 2)]));
     const { persist } = raft.take();
@@ -95,7 +95,7 @@ describe("a follower's log", () => {
     expect(raft.durableIndex).toBe(2);
   });
 
-  test("goes on after a previous entry that is compacted: what a snapshot stands for is the same everywhere", () => {
+  test("accepts an append whose previous entry is compacted, because snapshots cover only committed entries", () => {
     const raft = startCore({
       hardState: { currentTerm: 1, votedFor: null, commitIndex: 4 },
       snapshot: snapshotAt(4, 1),
@@ -106,7 +106,7 @@ describe("a follower's log", () => {
     expect([raft.failed, raft.lastLogIndex]).toEqual([false, 5]);
   });
 
-  test("takes nothing that no leader can have sent", () => {
+  test("rejects an append that no leader could have sent", () => {
     const raft = follower(2);
     for (const entry of [command(3, 9), command(4, 2), command(3, 0)]) hears(raft, "b", append(2, [2, 1], [entry]));
     expect([raft.failed, raft.lastLogIndex]).toEqual([false, 2]);
@@ -114,19 +114,19 @@ describe("a follower's log", () => {
 });
 
 describe("a follower commits", () => {
-  test("no more than the message has verified: the rest of its log may be another leader's", () => {
+  test("only entries that the message has verified, because the rest of its log may be another leader's", () => {
     const raft = follower(5);
     hears(raft, "b", append(2, [2, 1], [], 5));
     expect(raft.commitIndex).toBe(2);
   });
 
-  test("nothing by the heartbeat of a leader whose entries it does not have", () => {
+  test("nothing on a heartbeat from a leader whose entries it lacks", () => {
     const raft = follower(5);
     hears(raft, "b", { type: "Heartbeat", term: 2, leaderCommit: 5, readRound: 0, leases: false });
     expect(raft.commitIndex).toBe(0);
   });
 
-  test("for good: a late message takes nothing back", () => {
+  test("monotonically: a late message does not lower the commit index", () => {
     const raft = follower(5);
     hears(raft, "b", append(1, [5, 1], [], 4));
     hears(raft, "b", append(1, [5, 1], [], 2));
@@ -150,7 +150,7 @@ describe("a leader commits", () => {
     return raft;
   };
 
-  test("entries of its own term by counting, and earlier ones only with them (Figure 8)", () => {
+  test("entries of its own term by counting replicas, and earlier entries only indirectly (Figure 8)", () => {
     const raft = leader();
     hears(raft, "b", acknowledged(2, 2));
     expect(raft.commitIndex).toBe(0);
@@ -158,7 +158,7 @@ describe("a leader commits", () => {
     expect(raft.commitIndex).toBe(3);
   });
 
-  test("what its own disk holds only when it does", () => {
+  test("with its own copy counted only once that copy is durable", () => {
     const raft = leader();
     hears(raft, "b", acknowledged(2, 3));
     raft.propose(0, [Uint8Array.of(1)]);
@@ -169,7 +169,7 @@ describe("a leader commits", () => {
     expect(raft.commitIndex).toBe(4);
   });
 
-  test("what a majority of the voters has, and not half of them", () => {
+  test("entries on a majority of the voters, but not on only half of them", () => {
     const raft = leader(["a", "b", "c", "d"]);
     hears(raft, "b", acknowledged(2, 3));
     expect(raft.commitIndex).toBe(0);
@@ -177,13 +177,13 @@ describe("a leader commits", () => {
     expect(raft.commitIndex).toBe(3);
   });
 
-  test("nothing by what learners have", () => {
+  test("without counting learners", () => {
     const raft = leader(["a", "b", "c"], [], ["l", "m"]);
     for (const from of ["l", "m"]) hears(raft, from, acknowledged(2, 3));
     expect(raft.commitIndex).toBe(0);
   });
 
-  test("in a joint configuration what both majorities have, each by itself", () => {
+  test("in a joint configuration only with both majorities", () => {
     const raft = leader(["a", "d", "e"], ["a", "b", "c"]);
     for (const from of ["d", "e"]) hears(raft, from, acknowledged(2, 3));
     expect(raft.commitIndex).toBe(0);
@@ -194,7 +194,7 @@ describe("a leader commits", () => {
     expect(old.commitIndex).toBe(0);
   });
 
-  test("by the order of numbers: 10 is above 9", () => {
+  test("by numeric order of match indexes, so that 10 is above 9", () => {
     const raft = leader(["a", "b", "c", "d", "e"]);
     for (let count = 0; count < 8; count += 1) raft.propose(0, [Uint8Array.of(1)]);
     settle(raft);
@@ -207,14 +207,14 @@ describe("a leader commits", () => {
     expect(raft.commitIndex).toBe(9);
   });
 
-  test("nothing by answers of an earlier term, nor by such as name what it does not have", () => {
+  test("nothing on responses from an earlier term, or for entries that it does not have", () => {
     const raft = leader();
     hears(raft, "b", acknowledged(1, 3));
     hears(raft, "c", acknowledged(2, 99));
     expect([raft.commitIndex, raft.failed]).toEqual([0, false]);
   });
 
-  test("nothing by the hint of a refusal; and a late acknowledgement takes nothing back", () => {
+  test("nothing on the hint in a rejection, and a late acknowledgement does not undo progress", () => {
     const raft = leader();
     const refusal = { type: "AppendEntriesResponse", term: 2, success: false, matchIndex: 0, hintIndex: 1, hintTerm: 1 } as const;
     hears(raft, "b", { ...refusal, prevLogIndex: 2 });
@@ -224,7 +224,7 @@ describe("a leader commits", () => {
     expect(raft.progress.get("b")?.matchIndex).toBe(3);
   });
 
-  test("and tells each follower by heartbeats of no more than that one is known to have", () => {
+  test("and caps the commit index in each heartbeat at the follower's match index", () => {
     const raft = leader();
     hears(raft, "b", acknowledged(2, 3));
     hears(raft, "c", acknowledged(2, 1));
@@ -240,7 +240,7 @@ describe("a leader commits", () => {
 });
 
 describe("the state machine is given", () => {
-  test("committed entries when they are durable here, each once and in order", () => {
+  test("committed entries once they are durable locally, exactly once and in order", () => {
     const raft = startCore();
     raft.receive(0, "b", append(1, [0, 0], [noop(1, 1), command(2, 1)], 2));
     const output = raft.take();
@@ -249,7 +249,7 @@ describe("the state machine is given", () => {
     expect(appliedIn(settle(raft))).toEqual([1, 2]);
   });
 
-  test("after a restart everything that follows the snapshot again", () => {
+  test("every entry after the snapshot again after a restart", () => {
     const entries = [3, 4, 5].map((index) => command(index, 1));
     const raft = startCore({
       hardState: { currentTerm: 1, votedFor: null, commitIndex: 4 },
@@ -260,7 +260,7 @@ describe("the state machine is given", () => {
     expect(appliedIn(settle(raft))).toEqual([3, 4]);
   });
 
-  test("nothing that the snapshot stands for, although the hard state is older", () => {
+  test("no entry that the snapshot covers, even if the hard state is older", () => {
     const entries = [1, 2, 3].map((index) => command(index, 1));
     const raft = startCore({
       hardState: { currentTerm: 1, votedFor: null, commitIndex: 0 },

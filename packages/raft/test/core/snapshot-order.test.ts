@@ -25,7 +25,7 @@ function receiving(): Raft {
   return raft;
 }
 
-test("a snapshot that entries have overtaken while it was written is not installed", () => {
+test("a received snapshot is not installed if the log has overtaken it while it was written", () => {
   const raft = receiving();
   hears(raft, "b", {
     type: "AppendEntries",
@@ -43,7 +43,7 @@ test("a snapshot that entries have overtaken while it was written is not install
   expect(raft.snapshot.lastIncludedIndex).toBe(0);
 });
 
-test("a server that was elected while it received a snapshot keeps its log: a leader only appends", () => {
+test("a node that is elected while it receives a snapshot keeps its log, because a leader only appends", () => {
   const raft = receiving();
   becomeLeader(raft);
   expect(standing(raft)).toMatchObject({ currentTerm: 2, last: [2, 2] });
@@ -52,7 +52,7 @@ test("a server that was elected while it received a snapshot keeps its log: a le
   expect(standing(raft)).toMatchObject({ role: "leader", last: [2, 2] });
 });
 
-test("an own snapshot that is finished after a newer one was installed does not take its place", () => {
+test("a local snapshot that finishes after a newer one was installed does not replace it", () => {
   const raft = receiving();
   hears(raft, "b", { type: "Heartbeat", term: 1, leaderCommit: 1, readRound: 0, leases: false });
   expect(raft.lastApplied).toBe(1);
@@ -77,7 +77,7 @@ const PIECE = {
 const dropped = (outputs: readonly Output[]): readonly number[] =>
   outputs.flatMap(({ events }) => events.flatMap((event) => (event.type === "snapshotDropped" ? [event.lastIncludedIndex] : [])));
 
-test("a part of a snapshot is given up, and its file with it, by a server that is elected", () => {
+test("a node that is elected discards a partially received snapshot and its file", () => {
   const raft = startCore({ hardState: { currentTerm: 1, votedFor: null, commitIndex: 0 }, entries: [command(1, 1)] });
   hears(raft, "b", PIECE);
   raft.advance(raft.take().deadline ?? 0);
@@ -88,7 +88,7 @@ test("a part of a snapshot is given up, and its file with it, by a server that i
   expect(dropped(elected)).toEqual([3]);
 });
 
-test("where a snapshot goes on is said again when there is a connection to its sender: the answer may have been lost between two", () => {
+test("a follower repeats its snapshot offset on reconnecting, because the response may have been lost", () => {
   const raft = startCore({ hardState: { currentTerm: 1, votedFor: null, commitIndex: 0 }, entries: [command(1, 1)] });
   hears(raft, "b", PIECE);
   raft.snapshotChunkWritten(0, 3, 1);
@@ -101,7 +101,7 @@ test("where a snapshot goes on is said again when there is a connection to its s
   expect(said("b")).toMatchObject([{ to: "b", message: { type: "InstallSnapshotResponse", status: "continue", offset: 10 } }]);
 });
 
-test("a part of a snapshot is given up when another one of the same place was installed meanwhile", () => {
+test("a partial snapshot is discarded when another snapshot at the same index is installed", () => {
   const raft = receiving();
   hears(raft, "c", { ...PIECE, term: 2 });
   expect(raft.snapshotInstalled(0, snapshotAt(3, 1))).toBe(true);
@@ -112,7 +112,7 @@ test("a part of a snapshot is given up when another one of the same place was in
   expect(said).toMatchObject([{ to: "c", message: { type: "InstallSnapshotResponse", status: "installed" } }]);
 });
 
-test("a file that was written anew while it is sent is sent from its beginning: half of each would be neither", () => {
+test("a snapshot file that is rewritten during a transfer is sent again from the start", () => {
   const raft = startCore({
     hardState: { currentTerm: 1, votedFor: null, commitIndex: 3 },
     entries: [command(1, 1), command(2, 1), command(3, 1)],
@@ -141,7 +141,7 @@ test("a file that was written anew while it is sent is sent from its beginning: 
   expect(sent(read(0, "other"))).toMatchObject([{ offset: 0, content: { hash: "other" } }]);
 });
 
-test("the log is compacted no further than a snapshot covers it", () => {
+test("the log is never compacted beyond the snapshot", () => {
   const raft = startCore({
     hardState: { currentTerm: 1, votedFor: null, commitIndex: 3 },
     entries: [command(1, 1), command(2, 1), command(3, 1)],
@@ -154,7 +154,7 @@ test("the log is compacted no further than a snapshot covers it", () => {
   expect(broken(settle(raft))).toEqual([]);
 });
 
-test("what contradicted a snapshot is gone from the disk also when entries had taken its place in the same turn", () => {
+test("entries that conflict with a snapshot are removed from disk, even if they were replaced in the same turn", () => {
   const old = [1, 2, 3, 4, 5].map((index) => command(index, 1));
   const disk = new BytesDisk();
   const log = open(disk);
@@ -176,7 +176,7 @@ test("what contradicted a snapshot is gone from the disk also when entries had t
   expect(open(disk).found).toMatchObject({ start: { index: 3, term: 2 }, entries: [] });
 });
 
-test("a log that was cut after the older snapshot meanwhile is not written anew: that snapshot would be of no use any more", () => {
+test("a pending log rewrite is dropped if the log has since been compacted past the older snapshot", () => {
   const entries = [command(1, 1), command(2, 1), command(3, 1), command(4, 1)];
   const rewritten = (cutTo: number): unknown => {
     const raft = startCore({ hardState: { currentTerm: 1, votedFor: null, commitIndex: 4 }, entries });
@@ -190,7 +190,7 @@ test("a log that was cut after the older snapshot meanwhile is not written anew:
   expect(rewritten(3)).toBeNull();
 });
 
-test("entries after an installed snapshot stay where they follow it, and go where they contradict it", () => {
+test("entries after an installed snapshot are kept if they match it, and discarded if they conflict", () => {
   const entries = [1, 2, 3, 4, 5].map((index) => command(index, 1));
   const lastAfter = (lastIncludedTerm: number): readonly [number, number] => {
     const raft = startCore({ hardState: { currentTerm: 2, votedFor: null, commitIndex: 0 }, entries });
@@ -202,7 +202,7 @@ test("entries after an installed snapshot stay where they follow it, and go wher
   expect(lastAfter(2)).toEqual([3, 2]);
 });
 
-test("a new leader goes on with a part of a snapshot from where it ends, and only if it says that these are the same bytes", () => {
+test("a new leader resumes a partial snapshot transfer only if its snapshot has the same bytes", () => {
   const goesOn = (content: typeof PIECE.content | null, offset: number): readonly (readonly [string, number])[] => {
     const raft = startCore({ hardState: { currentTerm: 1, votedFor: null, commitIndex: 0 }, entries: [command(1, 1)] });
     hears(raft, "b", { ...PIECE, content });

@@ -44,7 +44,7 @@ describe("a leader", () => {
   });
   const alive = { type: "HeartbeatResponse", term: 2, readRound: 0, grantsLease: false } as const;
 
-  test("sends the next piece when one has arrived, and then the entries after the snapshot", () => {
+  test("sends each chunk when the previous one is acknowledged, and then the entries after the snapshot", () => {
     const [raft, begun] = sending(["c"]);
     expect(asked(begun)).toEqual([["c", 0]]);
     expect(messagesIn(read(raft, TIMEOUT, 0))).toMatchObject([{ type: "InstallSnapshot", offset: 0 }]);
@@ -53,14 +53,14 @@ describe("a leader", () => {
     expect(after).toMatchObject([{ type: "AppendEntries", prevLogIndex: 3, entries: [{ index: 4 }] }]);
   });
 
-  test("sends a piece again after an election timeout without an answer, and not before", () => {
+  test("resends a chunk only after an election timeout without a response", () => {
     const [raft] = sending(["c"]);
     read(raft, TIMEOUT, 0);
     expect(asked(at(raft, 2 * TIMEOUT - 1, "c", alive))).toEqual([]);
     expect(asked(at(raft, 2 * TIMEOUT, "c", alive))).toEqual([["c", 0]]);
   });
 
-  test("goes on as soon as there is a connection again", () => {
+  test("resumes as soon as the follower reconnects", () => {
     const [raft] = sending(["c"]);
     read(raft, TIMEOUT, 0);
     at(raft, TIMEOUT, "c", answer("continue", 10));
@@ -71,7 +71,7 @@ describe("a leader", () => {
     expect(asked(settle(raft))).toEqual([["c", 10]]);
   });
 
-  test("goes on with the snapshot that it began, although there is a newer one: there always is", () => {
+  test("finishes sending the snapshot that it started, even if there is a newer one", () => {
     const [raft] = sending(["c"]);
     const hasAll = { type: "AppendEntriesResponse", term: 2, success: true, prevLogIndex: 3, matchIndex: 4 } as const;
     at(raft, TIMEOUT, "b", { ...hasAll, hintIndex: 0, hintTerm: 0 });
@@ -82,7 +82,7 @@ describe("a leader", () => {
     expect(asked(at(raft, TIMEOUT, "c", answer("continue", 10)))).toEqual([["c", 10]]);
   });
 
-  test("leaves a follower without space alone for an election timeout", () => {
+  test("backs off for an election timeout from a follower that is out of space", () => {
     const [raft] = sending(["c"]);
     read(raft, TIMEOUT, 0);
     at(raft, TIMEOUT, "c", answer("rejected"));
@@ -90,7 +90,7 @@ describe("a leader", () => {
     expect(asked(at(raft, 2 * TIMEOUT, "c", alive))).toEqual([["c", 0]]);
   });
 
-  test("sends all followers together no more than the rate allows", () => {
+  test("applies the rate limit to all followers together", () => {
     const [raft, begun] = sending(["b", "c"], { snapshotBytesPerSecond: 100_000 });
     expect(asked(begun)).toEqual([["b", 0]]);
     raft.advance(TIMEOUT + 99_999);
@@ -106,14 +106,14 @@ describe("a follower", () => {
     return { type: "InstallSnapshot", term, offset, ...about };
   };
 
-  test("hears with each piece that its leader lives, also when it can't use it", () => {
+  test("treats every chunk as a sign that its leader is alive, even one that it cannot use", () => {
     const raft = startCore();
     at(raft, 0, "b", piece(1));
     at(raft, 500_000, "b", piece(1, 70));
     expect(raft.take().deadline).toBe(500_000 + TIMEOUT);
   });
 
-  test("says at once that it has all of it when it has", () => {
+  test("responds with installed at once if its log already covers the snapshot", () => {
     const entries = [1, 2, 3].map((index) => command(index, 1));
     const raft = startCore({ hardState: { currentTerm: 1, votedFor: null, commitIndex: 3 }, entries });
     settle(raft);
@@ -122,7 +122,7 @@ describe("a follower", () => {
     expect(outputs.flatMap(({ snapshotWrites }) => snapshotWrites)).toEqual([]);
   });
 
-  test("tells a leader of an earlier term of its own; a candidate takes it from the leader of its term", () => {
+  test("rejects a chunk from an earlier term, and as a candidate accepts one from its term's leader", () => {
     const raft = startCore({ hardState: { currentTerm: 1, votedFor: null, commitIndex: 0 } });
     raft.advance(TIMEOUT);
     settle(raft);

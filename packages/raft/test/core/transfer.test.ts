@@ -10,7 +10,7 @@ function acknowledges(raft: Raft, from: string): void {
   hears(raft, from, { ...answer, matchIndex });
 }
 
-test("nobody hands over to a member that has lost entries: it does not campaign before it is whole", () => {
+test("leadership is not transferred to a member that has lost entries and cannot campaign", () => {
   const raft = startCore();
   becomeLeader(raft);
   for (const from of ["b", "c"]) acknowledges(raft, from);
@@ -28,7 +28,7 @@ test("nobody hands over to a member that has lost entries: it does not campaign 
   expect(raft.transferLeadership(2_000_000, null)).toEqual({ target: "b" });
 });
 
-test("a voter campaigns at once when its leader tells it to, and for nobody else; a learner does not", () => {
+test("a voter campaigns at once on TimeoutNow, but only from its leader, and a learner never does", () => {
   const told = (from: string, voters: readonly string[], learners: readonly string[] = []): string => {
     const raft = startCore({ snapshot: snapshotAt(0, 0, configurationOf(voters, learners)) });
     hears(raft, "b", { type: "Heartbeat", term: 1, leaderCommit: 0, readRound: 0, leases: false });
@@ -50,7 +50,7 @@ const proposes = (raft: Raft, now: number): string => {
   return "refusal" in outcome ? outcome.refusal : "appended";
 };
 
-describe("while leadership is handed over", () => {
+describe("during a leadership transfer", () => {
   /** Leads `a`, `b` and `c`; `l` learns. All have its log but `b`, to which it hands over. */
   const handingOver = (): Raft => {
     const raft = startCore({ snapshot: snapshotAt(0, 0, configurationOf(["a", "b", "c"], ["l"])) });
@@ -60,7 +60,7 @@ describe("while leadership is handed over", () => {
     return raft;
   };
 
-  test("the target is told to campaign when it has all of the log, and once", () => {
+  test("the target is told to campaign once, when it has the whole log", () => {
     const raft = handingOver();
     expect(messagesTo("b", settle(raft)).map(({ type }) => type)).not.toContain("TimeoutNow");
     const { currentTerm: term, lastLogIndex: matchIndex } = raft;
@@ -77,7 +77,7 @@ describe("while leadership is handed over", () => {
     expect(messagesTo("b", hears(raft, "b", all))).not.toContainEqual({ type: "TimeoutNow", term });
   });
 
-  test("nothing is appended, and no other target takes the place of the first, until that is given up", () => {
+  test("nothing is appended, and no other target is accepted, until the transfer is aborted", () => {
     const raft = handingOver();
     expect(proposes(raft, TIMEOUT)).toBe("transferring");
     expect(raft.transferLeadership(TIMEOUT, "c")).toEqual({ refusal: "transferInProgress" });
@@ -89,7 +89,7 @@ describe("while leadership is handed over", () => {
     expect(proposes(raft, 2 * TIMEOUT)).toBe("appended");
   });
 
-  test("those who hear the leader, and have promised its lease, vote for whom it chose", () => {
+  test("followers vote for the target, although they hear from the leader and have promised it a lease", () => {
     const raft = startCore({ snapshot: snapshotAt(0, 0, configurationOf(["a", "b", "c"], [], [], true)) });
     hears(raft, "b", { type: "Heartbeat", term: 1, leaderCommit: 0, readRound: 0, leases: true });
     const question = { type: "RequestVote", term: 2, lastLogIndex: 0, lastLogTerm: 0 } as const;
@@ -98,7 +98,7 @@ describe("while leadership is handed over", () => {
     expect(vote).toMatchObject({ type: "RequestVoteResponse", voteGranted: true });
   });
 
-  test("the target says that it was told to campaign", () => {
+  test("the target marks its vote requests as a transfer", () => {
     const raft = startCore();
     hears(raft, "b", { type: "Heartbeat", term: 1, leaderCommit: 0, readRound: 0, leases: false });
     const asked = messagesTo("c", hears(raft, "b", { type: "TimeoutNow", term: 1 }));
@@ -106,7 +106,7 @@ describe("while leadership is handed over", () => {
   });
 });
 
-test("a wish for leadership to move is fulfilled once, however often it is delivered", () => {
+test("a transfer request takes effect once, however often it is delivered", () => {
   const raft = startCore();
   becomeLeader(raft);
   for (const from of ["b", "c"]) acknowledges(raft, from);
@@ -118,7 +118,7 @@ test("a wish for leadership to move is fulfilled once, however often it is deliv
   expect(raft.transferring).toBe(false);
 });
 
-test("a learner, a member of priority 0 that was not named, and a moving configuration get no leadership", () => {
+test("a transfer is rejected for a learner, for an unnamed target of priority 0, and in a joint configuration", () => {
   const raft = startCore({ snapshot: snapshotAt(0, 0, configurationOf(["a", "b"], ["l"])) });
   becomeLeader(raft);
   for (const from of ["b", "l"]) acknowledges(raft, from);

@@ -32,8 +32,8 @@ function candidate(voters: readonly string[], start: { readonly learners?: strin
   return raft;
 }
 
-describe("a vote is given once a term", () => {
-  test("whoever asks second is refused, and the first may ask again", () => {
+describe("a node votes once per term", () => {
+  test("a second candidate is rejected, and the first may ask again", () => {
     const raft = startCore();
     expect(votesIn(hears(raft, "b", requestVote(1)))).toEqual([true]);
     expect(votesIn(hears(raft, "c", requestVote(1)))).toEqual([false]);
@@ -41,13 +41,13 @@ describe("a vote is given once a term", () => {
     expect(votesIn(hears(raft, "c", requestVote(2)))).toEqual([true]);
   });
 
-  test("also after a restart", () => {
+  test("even after a restart", () => {
     const raft = startCore({ hardState: { currentTerm: 1, votedFor: "b", commitIndex: 0 } });
     expect(votesIn(hears(raft, "c", requestVote(1)))).toEqual([false]);
     expect(votesIn(hears(raft, "b", requestVote(1)))).toEqual([true]);
   });
 
-  test("also by a candidate that gave up for a leader, and by a leader that gave up", () => {
+  test("even after it has stepped down as a candidate or leader", () => {
     const raft = candidate(["a", "b", "c"]);
     hears(raft, "b", { type: "Heartbeat", term: 1, leaderCommit: 0, readRound: 0, leases: false });
     expect([raft.role, raft.votedFor]).toEqual(["follower", "a"]);
@@ -59,15 +59,15 @@ describe("a vote is given once a term", () => {
     expect(votesIn(hears(leader, "c", requestVote(1, [9, 1])))).toEqual([false]);
   });
 
-  test("hearing a leader gives it no vote", () => {
+  test("a heartbeat is not recorded as a vote for the leader", () => {
     const raft = startCore();
     hears(raft, "b", { type: "Heartbeat", term: 1, leaderCommit: 0, readRound: 0, leases: false });
     expect(raft.votedFor).toBeNull();
   });
 });
 
-describe("a vote leaves when it is durable", () => {
-  test("with its term, in the batch that holds both", () => {
+describe("a vote takes effect only when it is durable", () => {
+  test("the vote and its term are persisted in one batch", () => {
     const raft = startCore();
     raft.receive(0, "b", requestVote(1));
     const { persist, messages } = raft.take();
@@ -77,7 +77,7 @@ describe("a vote leaves when it is durable", () => {
     expect(votesIn([raft.take()])).toEqual([true]);
   });
 
-  test("also within a term that is durable already", () => {
+  test("the response waits even if the term is already durable", () => {
     const raft = startCore({ hardState: { currentTerm: 1, votedFor: null, commitIndex: 0 } });
     raft.receive(0, "b", requestVote(1));
     const { persist, messages } = raft.take();
@@ -85,7 +85,7 @@ describe("a vote leaves when it is durable", () => {
     expect(messages).toEqual([]);
   });
 
-  test("not with the batch before its own", () => {
+  test("an earlier batch does not release the response", () => {
     const raft = startCore();
     hears(raft, "b", { type: "Heartbeat", term: 1, leaderCommit: 0, readRound: 0, leases: false });
     raft.receive(0, "b", {
@@ -107,7 +107,7 @@ describe("a vote leaves when it is durable", () => {
     expect(votesIn([raft.take()])).toEqual([true]);
   });
 
-  test("a candidate's own vote counts when it is durable, and not before", () => {
+  test("a candidate's own vote counts only when it is durable", () => {
     const raft = startCore();
     raft.advance(TIMEOUT);
     settle(raft);
@@ -121,7 +121,7 @@ describe("a vote leaves when it is durable", () => {
     expect(raft.role).toBe("leader");
   });
 
-  test("one that was held for the disk is dropped when its term is over", () => {
+  test("a response that is waiting for the disk is dropped when its term ends", () => {
     const raft = startCore();
     raft.receive(0, "b", requestVote(1));
     const first = raft.take().persist?.ticket ?? 0;
@@ -134,7 +134,7 @@ describe("a vote leaves when it is durable", () => {
   });
 });
 
-describe("a vote is given to a log that is at least as up-to-date", () => {
+describe("a vote is granted only to a candidate whose log is at least as up-to-date", () => {
   // Terms 1, 1, 2: its last entry is 3/2.
   const entries: readonly Entry[] = [noop(1, 1), command(2, 1), noop(3, 2)];
   const start = (): Raft => startCore({ hardState: { currentTerm: 2, votedFor: null, commitIndex: 0 }, entries });
@@ -150,7 +150,7 @@ describe("a vote is given to a log that is at least as up-to-date", () => {
     expect(votesIn(hears(start(), "b", requestVote(4, last)))).toEqual([vote]);
   });
 
-  test("also when all of it is compacted behind a snapshot", () => {
+  test("even if the voter's whole log is compacted", () => {
     const raft = startCore({
       hardState: { currentTerm: 2, votedFor: null, commitIndex: 3 },
       snapshot: snapshotAt(3, 2),
@@ -161,8 +161,8 @@ describe("a vote is given to a log that is at least as up-to-date", () => {
   });
 });
 
-describe("an election is won with the votes of a majority of the voters, given in its term", () => {
-  test("an answer of an earlier term counts nothing", () => {
+describe("an election is won by a majority of the voters in its term", () => {
+  test("a response from an earlier term does not count", () => {
     const raft = candidate(["a", "b", "c"]);
     raft.advance(3 * TIMEOUT);
     settle(raft);
@@ -174,7 +174,7 @@ describe("an election is won with the votes of a majority of the voters, given i
     expect(raft.role).toBe("leader");
   });
 
-  test("a pre-vote is no vote, and neither is a refusal", () => {
+  test("pre-votes and rejections do not count as votes", () => {
     const raft = candidate(["a", "b", "c", "d", "e"]);
     hears(raft, "b", granted(1));
     hears(raft, "c", { type: "RequestVoteResponse", term: 1, voteGranted: false });
@@ -183,7 +183,7 @@ describe("an election is won with the votes of a majority of the voters, given i
     expect(raft.role).toBe("leader");
   });
 
-  test("half of an even number is no majority", () => {
+  test("half of the voters are not a majority", () => {
     const raft = candidate(["a", "b", "c", "d"]);
     hears(raft, "b", granted(1));
     expect(raft.role).toBe("candidate");
@@ -200,7 +200,7 @@ describe("an election is won with the votes of a majority of the voters, given i
     expect([learner.role, learner.currentTerm]).toEqual(["follower", 0]);
   });
 
-  test("while the configuration is joint, both majorities must vote for it", () => {
+  test("in a joint configuration, the candidate needs both majorities", () => {
     const joint = (): Raft => candidate(["a", "d", "e"], { outgoing: ["a", "b", "c"] });
     const onlyNew = joint();
     for (const from of ["d", "e"]) hears(onlyNew, from, granted(1));
@@ -213,7 +213,7 @@ describe("an election is won with the votes of a majority of the voters, given i
   });
 });
 
-test("a second leader of one term ends the server that hears it: nothing it knows can be trusted then", () => {
+test("a node stops if it sees two leaders in one term", () => {
   const raft = startCore();
   const heartbeat = { type: "Heartbeat", term: 1, leaderCommit: 0, readRound: 0, leases: false } as const;
   hears(raft, "b", heartbeat);

@@ -227,7 +227,7 @@ describe("codecs", () => {
     expect(restored(store, machine).state).toEqual(machine.state);
   });
 
-  test("what a custom codec would corrupt is reported", async () => {
+  test("a value that a custom codec would corrupt is reported", async () => {
     const { client } = localClient(storeWith({ codec: json }));
     await expect(client.put("a", new Date(0))).rejects.toThrow('is an instance of Date, which the codec would turn into "1970');
     await expect(client.put("a", 1n)).rejects.toThrow("the codec cannot store arguments");

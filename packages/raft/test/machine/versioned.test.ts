@@ -131,7 +131,7 @@ describe("commands", () => {
     expect(leader.log.map(describeCommand)).toEqual(["(last part of the initial state, version 1)", "sum (no changes)"]);
   });
 
-  test("a command hides the method of this that has its name, and console.log shows its changes", async () => {
+  test("a command shadows the built-in method of the same name on `this`, and console.log shows its changes", async () => {
     const machine = defineMachine({
       version: 1,
       initial: { calls: [] as string[] },
@@ -305,7 +305,7 @@ describe("timers and events", () => {
     expect(leader.executor.warnings()).toEqual([expect.stringContaining("the event rang has not been handled for 61 s")]);
   });
 
-  test("a bad delay, and a use of this after the command, are errors", async () => {
+  test("an invalid delay, and using `this` after the command has returned, are errors", async () => {
     const { client } = new LocalLeader(alarms());
     await expect(client.set("x", Number.NaN)).rejects.toThrow(/the delay of a timer is NaN.*versioned\.test\.ts/);
     await client.late();

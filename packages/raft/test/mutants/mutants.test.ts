@@ -22,7 +22,7 @@ const packageFolder = join(ROOT, PACKAGE);
 const sourceOf = ({ file }: Mutant): string => readFileSync(join(packageFolder, "src", file), "utf8");
 
 describe("the table of seeded bugs", () => {
-  test("each applies to its file, once", () => {
+  test("each bug applies to its file exactly once", () => {
     const complaints: string[] = [];
     for (const mutant of MUTANTS) {
       try {
@@ -34,18 +34,18 @@ describe("the table of seeded bugs", () => {
     expect(complaints).toEqual([]);
   });
 
-  test("each has an id and an edit of its own", () => {
+  test("each bug has a unique ID and a unique edit", () => {
     expect(new Set(MUTANTS.map(({ id }) => id)).size).toBe(MUTANTS.length);
     expect(new Set(MUTANTS.map(({ file, find, replace }) => JSON.stringify([file, find, replace]))).size).toBe(MUTANTS.length);
     for (const { id } of MUTANTS) expect(id).toMatch(/^[A-Z]{2}\d\d$/);
   });
 
-  test("it is large enough, and enough of it was written without a look at the tests", () => {
+  test("has enough bugs, and enough that were written without looking at the tests", () => {
     expect(MUTANTS.length).toBeGreaterThanOrEqual(80);
     expect(MUTANTS.filter(({ fromRuleAlone }) => fromRuleAlone).length).toBeGreaterThanOrEqual(25);
   });
 
-  test("every file that is edited is run by a tier", () => {
+  test("every mutated file is covered by a tier", () => {
     const reached = TIERS.map((tier) =>
       reachedSources(
         tier.entries(packageFolder).map((entry) => join(packageFolder, entry)),
@@ -59,7 +59,7 @@ describe("the table of seeded bugs", () => {
       ).toBe(true);
   });
 
-  test("the core is judged without its golden scripts, which are rewritten with `--update`", () => {
+  test("the core tier excludes the golden scripts, which `--update` rewrites", () => {
     const core = TIERS.find(({ name }) => name === "core");
     const entries = core?.entries(packageFolder) ?? [];
     expect(entries).toContain("test/core/votes.test.ts");
@@ -68,11 +68,11 @@ describe("the table of seeded bugs", () => {
     expect(command.filter((word) => word.includes("/test/"))).toEqual(entries.map((entry) => `${PACKAGE}/${entry}`));
   });
 
-  test("what kills each is known; if not: npm run test:mutants -- --update-docs --only …", () => {
+  test("every bug has a recorded result; if not: npm run test:mutants -- --update-docs --only …", () => {
     expect([...readResults().keys()]).toEqual(MUTANTS.map(({ id }) => id));
   });
 
-  test("the page says what the results say; if not: npm run test:mutants -- --summarise", () => {
+  test("the page matches the results; if not: npm run test:mutants -- --summarise", () => {
     expect(readFileSync(join(ROOT, "docs/internals/mutants.md"), "utf8")).toBe(documentation(MUTANTS, readResults(), TIERS));
   });
 });
@@ -115,7 +115,7 @@ describe("an edit", () => {
     fromRuleAlone: false,
   };
 
-  test("is refused when its text is missing, there twice, or changed into itself", () => {
+  test("is rejected if its text is missing, ambiguous or unchanged", () => {
     expect(edited(mutant, "a one b")).toBe("a two b");
     expect(() => edited(mutant, "a b")).toThrow("not in");
     expect(() => edited(mutant, "one one")).toThrow("more than once");
@@ -123,7 +123,7 @@ describe("an edit", () => {
   });
 });
 
-test("a few are drawn by a number, spread over the table, and all of them in the end", () => {
+test("a numbered sample has distinct bugs, and successive samples cover the whole table", () => {
   const drawn = draw(MUTANTS, 5, 123_456_789);
   expect(drawn.length).toBe(5);
   expect(new Set(drawn).size).toBe(5);

@@ -26,7 +26,7 @@ async function anotherStarter(): Promise<Module> {
 
 const release = (lock: DirectoryLock): Promise<void> => new Promise((done) => lock.release(done));
 
-test("one of several processes with the same id gets the directory, and keeps it", async () => {
+test("exactly one of several processes with the same ID acquires the directory, and keeps it", async () => {
   const starters = [await anotherStarter(), await anotherStarter(), await anotherStarter()];
   for (let round = 0; round < 40; round += 1) {
     const locks = await Promise.all(starters.map((starter) => starter.lockDirectory(directory)));
@@ -47,7 +47,7 @@ test("the owner removes what killed processes left behind", async () => {
   expect(readdirSync(directory)).toEqual([]);
 });
 
-test("an owner keeps the directory when a slow process has counted on from an earlier owner", async () => {
+test("the owner keeps the directory when a slow process leaves a lock file with a higher number", async () => {
   const { lockDirectory } = await anotherStarter();
   const lock = await lockDirectory(directory);
   // The socket that such a process leaves behind, or has found before the owner came.

@@ -106,7 +106,7 @@ describe("a DNS server that omits records without saying so", () => {
     expect(await completed(["127.0.0.9"], [server], ["four.test"], "A")).toEqual(["127.0.0.9"]);
   });
 
-  test("the resolver's answer stands if the server cannot be queried", async () => {
+  test("the resolver's result is used if the server cannot be queried", async () => {
     const [closedPort] = await freePorts(1);
     expect(await completed(["127.0.0.2"], [`127.0.0.1:${closedPort}`], ["four.test"], "A")).toEqual(["127.0.0.2"]);
   });
@@ -141,7 +141,7 @@ describe("openReplica", () => {
   test.each([
     ["another secret", { secret: "a secret that some other cluster uses" }],
     ["no secret", { insecure: true }],
-  ])("a replica with %s is neither answered nor admitted", async (_what, credentials) => {
+  ])("a replica with %s gets no response, and is not admitted", async (_what, credentials) => {
     const [own = "", foreign = ""] = await loopback(2);
     const node = await (await open({ discover: [own], secret, expect: 1 })).ready;
     const stranger = await open({ discover: [own, foreign], address: foreign, expect: 1, ...credentials });

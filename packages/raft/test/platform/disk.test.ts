@@ -44,12 +44,12 @@ const locked = (directory: string): Promise<void> =>
     disk.lock((error) => (error === null ? disk.unlock(() => resolve()) : reject(error)));
   });
 
-test("a new data directory and its new parents are made durable in their folders", async () => {
+test("creating a data directory syncs its parent, and every new ancestor", async () => {
   await locked(join(folder, "one", "two"));
   expect(synced).toEqual([folder, join(folder, "one")]);
 });
 
-test("an existing directory is made durable too, because whoever created it may have been killed before", async () => {
+test("an existing directory is synced too, because its creator may have been killed before syncing it", async () => {
   mkdirSync(join(folder, "data"));
   await locked(join(folder, "data"));
   expect(synced).toEqual([folder]);
@@ -71,7 +71,7 @@ const created = (name: string): Promise<DiskFile> =>
     );
   });
 
-test("a small write is over when the call returns, unless it goes on in the background", async () => {
+test("a small write completes synchronously, unless it is a background write", async () => {
   const file = await created("small");
   const isOver = (position: number, ...inBackground: readonly [boolean?]): Promise<boolean> =>
     new Promise((resolve) => {
@@ -87,7 +87,7 @@ test("a small write is over when the call returns, unless it goes on in the back
   expect(fs.readFileSync(join(folder, "small"), "utf8")).toBe("abcabc");
 });
 
-test("files of more than 2 GiB are read and written in pieces", async () => {
+test("files larger than 2 GiB are read and written in chunks", async () => {
   const { read, write } = fs;
   const [reads, writes]: [number[], number[]] = [[], []];
   const file = await created("large");

@@ -45,7 +45,7 @@ async function acceptsExternally(port: number | null): Promise<boolean> {
 const isLinux = process.platform === "linux";
 
 test.runIf(isLinux).each(["member", "discovered address"])(
-  "a remote %s makes it listen on the external address too",
+  "a remote %s makes the node listen on the external address too",
   async (kind) => {
     const [a, b] = await Promise.all([start("a", "own.test"), start("b", "127.0.0.1")]);
     const { port } = a.transport;
@@ -67,14 +67,14 @@ test.runIf(isLinux).each(["member", "discovered address"])(
 test.runIf(isLinux).each([
   ["its peers are on loopback too", "own.test", "alias.test"],
   ["it was told to listen on loopback", "127.0.0.1", "remote.test"],
-])("it stays on loopback if %s", async (_why, host, peerHost) => {
+])("the node listens only on loopback if %s", async (_why, host, peerHost) => {
   const [a, b] = await Promise.all([start("a", host), start("b", "127.0.0.1")]);
   a.transport.setPeers([{ name: "b", address: `${peerHost}:${b.transport.port}` }]);
   await a.connected("b");
   expect([await acceptsExternally(a.transport.port), a.warnings]).toEqual([false, []]);
 });
 
-test.runIf(isLinux)("it stays on loopback, and says so, until the name of a remote member resolves", async () => {
+test.runIf(isLinux)("the node listens only on loopback, and says so, until the name of a remote member resolves", async () => {
   const [a, b] = await Promise.all([start("a", "own.test"), start("b", "127.0.0.1")]);
   unresolved.add("late-remote.test");
   a.transport.setPeers([{ name: "b", address: `late-remote.test:${b.transport.port}` }]);
@@ -87,7 +87,7 @@ test.runIf(isLinux)("it stays on loopback, and says so, until the name of a remo
   await a.until("a warning", () => a.warnings.some((warning) => warning.includes("also listens on")));
 });
 
-test("names for localhost ask for loopback", () => {
+test("aliases of localhost select loopback", () => {
   const names = ["localhost", "LOCALHOST.", "a.localhost", "localhost.localdomain", "ip6-localhost", "notlocalhost"];
   expect(names.filter((name) => isLoopbackByName(name, "::1"))).toEqual(["notlocalhost"]);
 });

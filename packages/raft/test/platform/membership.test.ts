@@ -104,7 +104,7 @@ function get(name: string): RaftNode<Journal> {
   return node;
 }
 
-test("all three founders are replaced in one change, and nothing is lost", async () => {
+test("all three initial members are replaced in one change without data loss", async () => {
   for (const name of FOUNDERS) await start(name);
   const lines = Array.from({ length: 60 }, (_, place) => `line ${place}`);
   await write(get("b"), ...lines);
@@ -138,7 +138,7 @@ test("all three founders are replaced in one change, and nothing is lost", async
   expect(await get("f").read(({ lines: all }) => all.at(-1))).toBe("again");
 }, 60_000);
 
-test("a member is added before it runs, by its address alone, and the change is taken back", async () => {
+test("a member can be added by address before it runs, and the change can be canceled", async () => {
   for (const name of FOUNDERS) await start(name);
   await write(get("a"), "one");
   const added = get("a").membership.add({ address: addressOf("d") });
@@ -208,7 +208,7 @@ test("a member that was down while it was removed learns of it when it comes bac
   await write(get("b"), "two");
 }, 60_000);
 
-test("a member that was down while another one moved answers it at the new address", async () => {
+test("a member that was down while another member moved reaches it at the new address", async () => {
   for (const name of FOUNDERS) await start(name);
   await write(get("a"), "one");
   await get("c").close();
@@ -224,7 +224,7 @@ test("a member that was down while another one moved answers it at the new addre
   expect(await get("a").read(({ lines }) => [...lines])).toEqual(["one", "two", "three"]);
 }, 60_000);
 
-test("a member that answers at the address of a new one does not block others", async () => {
+test("a member that responds at the address of a new member does not block others", async () => {
   for (const name of FOUNDERS) await start(name);
   await write(get("a"), "one");
   await expect(get("a").membership.add({ address: addressOf("b") })).rejects.toMatchObject({ code: "addressTaken" });
@@ -242,7 +242,7 @@ test("a member that answers at the address of a new one does not block others", 
   expect(get("a").status()).toMatchObject({ voters: ["a", "b", "c", "d"], learners: [alias] });
 }, 60_000);
 
-test("invalid requests get an answer that names the field", async () => {
+test("an invalid request gets an error that names the field", async () => {
   await start("a");
   const { membership } = get("a");
   await expect(membership.add({ address: "nowhere" })).rejects.toMatchObject({ code: "invalidArgument" });

@@ -77,7 +77,7 @@ describe("logger", () => {
     ["console", {}, [message]],
     ["pino", { child: vi.fn() }, [fields, message]],
     ["winston", { child: vi.fn(), log: vi.fn() }, [message, fields]],
-  ])("one like %s is called in its own convention, and never per command", async (_name, methods, expected) => {
+  ])("a logger like %s is called in its own convention, and never per command", async (_name, methods, expected) => {
     const logger = Object.assign(new Recorder(), methods);
     const node = await closedLater(openRaftNode({ ...(await optionsOf("a"))(), logger }));
     await counter.client(node).add();
@@ -97,7 +97,7 @@ describe("logger", () => {
     ["throws", { debug: broken, info: broken, warn: broken, error: broken }, "the logger failed"],
     ["rejects", { info: rejecting, warn: rejecting, error: rejecting }, "the logger failed"],
     ["is no logger", "verbose" as unknown as NodeLogger, 'logger is "verbose", and is ignored'],
-  ])("one that %s causes one process warning, and the node keeps running", async (_what, logger, warning) => {
+  ])("a logger that %s causes one process warning, and the node keeps running", async (_what, logger, warning) => {
     const emitWarning = vi.spyOn(process, "emitWarning").mockReturnValue();
     const node = await closedLater(openRaftNode({ ...(await optionsOf("a"))(), logger }));
     expect(await counter.client(node).add()).toBe(1);

@@ -2,7 +2,7 @@
 import { expect, test } from "vitest";
 import { QuickSyncs } from "../../src/platform/quick-syncs.js";
 
-test("nothing waits for an unknown disk", () => {
+test("a disk of unknown speed is never synced on the main thread", () => {
   const syncs = new QuickSyncs();
   expect(syncs.allows(100, 5000)).toBe(false);
   syncs.took(0.2, 5000);
@@ -16,7 +16,7 @@ test("large batches go through the thread pool", () => {
   expect(syncs.allows(16 * 1024 + 1, 1001)).toBe(false);
 });
 
-test("after a slow sync on any thread, there is none for ten seconds", () => {
+test("a slow sync on any thread disables blocking syncs for ten seconds", () => {
   const syncs = new QuickSyncs();
   syncs.took(0.2, 1000);
   syncs.took(2, 2000);

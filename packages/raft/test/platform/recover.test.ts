@@ -63,7 +63,7 @@ async function start(name: string, founders: readonly string[], directory: strin
   return node;
 }
 
-test("two of three are destroyed, the third is recovered, two join it, and an old member that comes back is refused", async () => {
+test("the last survivor of three is recovered, two nodes join it, and a returning old member is rejected", async () => {
   const founders = ["a", "b", "c"];
   for (const name of founders) await start(name, founders, name);
   const lines = Array.from({ length: 50 }, (_, place) => `line ${place}`);
@@ -107,7 +107,7 @@ test("two of three are destroyed, the third is recovered, two join it, and an ol
   });
 }, 60_000);
 
-test("a backup of a running node has everything that was acknowledged; several can be taken at once; closing the node ends them", async () => {
+test("an online backup has every acknowledged write, several can run at once, and closing the node aborts them", async () => {
   const node = await start("a", ["a"], "a");
   for (let line = 0; line < 30; line += 1) await node.propose(Buffer.from(`line ${line}`));
   const take = async (): Promise<Uint8Array> => {

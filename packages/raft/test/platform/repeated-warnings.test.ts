@@ -8,7 +8,7 @@ afterEach(() => void vi.useRealTimers());
 
 const late = (ms: number): EventLine => ({ level: "warning", text: `was held up for ${ms} ms`, weight: ms });
 
-it("of one kind, the first at once and the gravest of the others after a while", () => {
+it("the first warning of a kind is logged at once, and the most severe repeat after a delay", () => {
   const told: string[] = [];
   const warnings = new RepeatedWarnings(({ text }) => told.push(text));
   for (const ms of [200, 300, 4000, 250]) warnings.say(late(ms));

@@ -14,7 +14,7 @@ describe("addresses", () => {
       expect(parseAddress(none)).toBeNull();
   });
 
-  test("errors of the system as text", () => {
+  test("system errors are described as text", () => {
     const error = (code: string): Error => Object.assign(new Error(`${code} happened`), { code });
     expect(connectionErrorText(error("ECONNREFUSED"))).toBe("nobody listens there (ECONNREFUSED)");
     expect(connectionErrorText(error("EWHATEVER"))).toBe("EWHATEVER happened");
@@ -36,8 +36,8 @@ describe("addresses", () => {
   });
 });
 
-describe("joined frames", () => {
-  test("small frames become one piece, and large payloads are not copied", () => {
+describe("frame coalescing", () => {
+  test("small frames are joined into one buffer, and large payloads are not copied", () => {
     const large = new Uint8Array(100_000).fill(2);
     const payloads = [
       new Uint8Array(10).fill(1),
@@ -58,7 +58,7 @@ describe("joined frames", () => {
 });
 
 describe("warnings", () => {
-  test("one per key and minute, and no more than 256 keys", () => {
+  test("are limited to one per key per minute, and to 256 keys", () => {
     let now = 0;
     const limiter = new WarningLimiter(() => now);
     expect([limiter.allow("a"), limiter.allow("a"), limiter.allow("b")]).toEqual([true, false, true]);

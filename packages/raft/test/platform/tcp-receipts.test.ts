@@ -5,7 +5,7 @@ import { encodeReceipt, ReceiptWatch } from "../../src/platform/tcp-receipts.js"
 import { encodeOpening } from "../../src/runtime/wire/handshake.js";
 import { Endpoint, helloOf, RawClient, RawServer, SwallowingProxy } from "./tcp-world.js";
 
-describe("a connection under watch", () => {
+describe("a monitored connection", () => {
   let silences: number[] = [];
   let watch: ReceiptWatch;
 
@@ -19,7 +19,7 @@ describe("a connection under watch", () => {
     vi.useRealTimers();
   });
 
-  test("is given up if nothing is confirmed for the whole time, even after a single write", () => {
+  test("is dropped if nothing is acknowledged within the timeout, even after a single write", () => {
     watch.wrote(100);
     vi.advanceTimersByTime(1999);
     expect(silences).toEqual([]);
@@ -27,7 +27,7 @@ describe("a connection under watch", () => {
     expect(silences.length).toBe(1);
   });
 
-  test("is left alone while nothing is under way, however long", () => {
+  test("stays open indefinitely while nothing is in flight", () => {
     watch.wrote(100);
     expect(watch.take(encodeReceipt(100))).toBeNull();
     vi.advanceTimersByTime(3_600_000);
@@ -39,7 +39,7 @@ describe("a connection under watch", () => {
     expect(silences).toEqual([]);
   });
 
-  test("is left alone while it makes progress, however slow", () => {
+  test("stays open while it makes progress, however slowly", () => {
     watch.wrote(1_000_000);
     for (let confirmed = 1000; confirmed <= 20_000; confirmed += 1000) {
       vi.advanceTimersByTime(1500);
@@ -50,14 +50,14 @@ describe("a connection under watch", () => {
     expect(silences.length).toBe(1);
   });
 
-  test("is not blamed for a pause of this process: what has arrived meanwhile counts", () => {
+  test("survives a pause of this process if receipts arrived during the pause", () => {
     watch.wrote(100);
     setTimeout(() => setImmediate(() => watch.take(encodeReceipt(100))), 1999);
     vi.advanceTimersByTime(10_000);
     expect(silences).toEqual([]);
   });
 
-  test("has more time if this process is late, because its peer may be too", () => {
+  test("gets more time if this process is lagging, because its peer may be too", () => {
     const now = performance.now.bind(performance);
     let late = 0;
     vi.spyOn(performance, "now").mockImplementation(() => now() + late);
@@ -72,7 +72,7 @@ describe("a connection under watch", () => {
     expect(silences.length).toBe(1);
   });
 
-  test("is given up eventually, even if every timer of this process is late", () => {
+  test("is dropped eventually, even if every timer of this process fires late", () => {
     const now = performance.now.bind(performance);
     const set = setTimeout;
     vi.spyOn(globalThis, "setTimeout").mockImplementation(((callback: () => void, milliseconds: number) =>
@@ -83,7 +83,7 @@ describe("a connection under watch", () => {
     expect(now() - begun).toBeLessThan(2200);
   });
 
-  test("says what is wrong with a receipt", () => {
+  test("explains why a receipt is invalid", () => {
     watch.wrote(100);
     expect(watch.take(encodeReceipt(60).subarray(0, 3))).toBeNull();
     expect(watch.take(encodeReceipt(60).subarray(3))).toBeNull();
@@ -133,7 +133,7 @@ describe("between nodes", () => {
     expect(b.texts).toEqual(["a: found"]);
   });
 
-  test("a peer of version 5 is sent no receipts, one of version 6 is", async () => {
+  test("receipts are sent to a peer of version 6, but not of version 5", async () => {
     const a = await keep(new Endpoint(helloOf("a"))).start();
     const frame = joinFrames([Uint8Array.of(0)])[0] ?? new Uint8Array();
     const [old, current] = [new RawClient(a.transport.port), new RawClient(a.transport.port)];

@@ -39,8 +39,8 @@ async function pair(
   return { a, b, stillTalking };
 }
 
-describe("other versions", () => {
-  test("a caller with only newer versions is refused in a way that it can read", async () => {
+describe("other protocol versions", () => {
+  test("a caller that supports only newer versions gets a rejection that it can parse", async () => {
     const a = await endpoint("a");
     const caller = client(a);
     caller.socket.write(encodeOpening("main", helloOf("b"), { min: 97, max: 99 }));
@@ -55,7 +55,7 @@ describe("other versions", () => {
     expect(a.received_).toEqual([]);
   });
 
-  test("a refusal by a newer peer is shown unchanged", async () => {
+  test("a rejection by a newer peer is reported unchanged", async () => {
     const words = "the caller speaks peer protocol version 1, this node speaks 7 to 9: upgrade the caller first";
     const server = new RawServer(helloOf("b"), () => undefined, encodeRefused(words, { min: 7, max: 9 }));
     things.push(server);
@@ -68,8 +68,8 @@ describe("other versions", () => {
   });
 });
 
-describe("invalid data from strangers", () => {
-  test("random bytes, truncated and damaged handshakes: one warning, and the good peer is not disturbed", async () => {
+describe("invalid data on incoming connections", () => {
+  test("random bytes and truncated or corrupt handshakes cause one warning, and do not affect a valid peer", async () => {
     const { a, stillTalking } = await pair({ handshakeTimeoutMs: 60_000 });
     const random = seededRandom(11);
     const opening = encodeOpening("main", helloOf("z"));
@@ -89,7 +89,7 @@ describe("invalid data from strangers", () => {
     expect(a.texts.every((each) => each === "b: hello")).toBe(true);
   });
 
-  test("a stranger that only checks whether the port is open causes no warning", async () => {
+  test("a port probe causes no warning", async () => {
     const { a, stillTalking } = await pair();
     const stranger = await client(a).connected();
     stranger.socket.end();
@@ -98,7 +98,7 @@ describe("invalid data from strangers", () => {
     expect(a.warnings).toEqual([]);
   });
 
-  test("damaged streams of accepted peers: nothing is delivered that was not sent", async () => {
+  test("a corrupt stream from an accepted peer never delivers a message that was not sent", async () => {
     const { a, stillTalking } = await pair({ maxFrameBytes: 1024 * 1024 });
     const random = seededRandom(12);
     const sent = ["one", "two two", "three three three"].map(textBytes);
@@ -123,7 +123,7 @@ describe("invalid data from strangers", () => {
     expect(a.warnings[0]).toMatch(/^the connection from z\d+ at 127\.0\.0\.1 was closed: a frame /);
   });
 
-  test("a huge length costs nothing but the connection", async () => {
+  test("a huge frame length only closes the connection", async () => {
     const { a, stillTalking } = await pair();
     const peer = client(a);
     await peer.greet(helloOf("z"));
@@ -137,7 +137,7 @@ describe("invalid data from strangers", () => {
     await stillTalking();
   });
 
-  test("a caller that continues before the answer is disconnected", async () => {
+  test("a caller that sends data before the handshake response is disconnected", async () => {
     const a = await endpoint("a");
     const hasty = client(a);
     hasty.socket.write(bytesOf(encodeOpening("main", helloOf("z")), frame(textBytes("x"))));
@@ -147,7 +147,7 @@ describe("invalid data from strangers", () => {
     expect(a.warnings).toEqual(["a connection from 127.0.0.1 was closed: it went on before its handshake was answered"]);
   });
 
-  test("a caller that sends nothing, or stops in the middle, times out", async () => {
+  test("a caller that sends nothing, or stalls during the handshake, times out", async () => {
     const { a, stillTalking } = await pair({ handshakeTimeoutMs: 1000 });
     const [silent, slow] = [client(a), client(a)];
     slow.socket.write(encodeOpening("main", helloOf("z")).subarray(0, 20));
@@ -157,7 +157,7 @@ describe("invalid data from strangers", () => {
   });
 });
 
-describe("invalid data where a peer should be", () => {
+describe("a dialed address that misbehaves", () => {
   async function answering(bytes: (opening: Uint8Array) => Uint8Array | null, handshakeTimeoutMs = 5000): Promise<Endpoint> {
     const server = createServer((socket) => {
       socket.on("error", () => undefined);
@@ -186,29 +186,29 @@ describe("invalid data where a peer should be", () => {
     return a;
   }
 
-  test("random bytes", async () => {
+  test("sends random bytes", async () => {
     const random = seededRandom(13);
     const a = await answering(() => randomBytes(random, 100));
     expect(a.closings[0]?.reason).toContain("does not speak the peer protocol");
   });
 
-  test("an echo", async () => {
+  test("echoes the handshake", async () => {
     const a = await answering((opening) => opening);
     expect(a.closings[0]?.reason).toContain("echoes");
     expect(a.warnings.length).toBe(1);
   });
 
-  test("nothing at all", async () => {
+  test("never responds", async () => {
     const a = await answering(() => new Uint8Array(), 100);
     expect(a.closings[0]?.reason).toBe("it did not shake hands within 100 ms");
   });
 
-  test("an end", async () => {
+  test("closes the connection", async () => {
     const a = await answering(() => null);
     expect(a.closings[0]?.reason).toMatch(/closed the connection|reset/);
   });
 
-  test("a peer that sends data on a connection that only carries messages to it", async () => {
+  test("sends data on a one-way connection", async () => {
     const server = new RawServer(helloOf("b"), (_, socket) => socket.write("what?"));
     things.push(server);
     await server.listen();
@@ -225,8 +225,8 @@ describe("invalid data where a peer should be", () => {
   });
 });
 
-describe("limits on connections", () => {
-  test("beyond the limit for strangers, the oldest is closed; a peer always gets in", async () => {
+describe("connection limits", () => {
+  test("beyond the limit on unidentified connections, the oldest is closed, so a peer can always connect", async () => {
     const a = await endpoint("a", { maxUnauthenticated: 3 });
     const strangers: RawClient[] = [];
     for (let count = 0; count < 5; count += 1) strangers.push(await client(a).connected());

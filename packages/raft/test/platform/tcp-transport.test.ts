@@ -31,8 +31,8 @@ function filled(length: number, value: number): Uint8Array {
   return new Uint8Array(length).fill(value);
 }
 
-describe("talking", () => {
-  test("three nodes talk, each on connections of its own, on both channels", async () => {
+describe("sending messages", () => {
+  test("three nodes exchange messages on both channels, each over its own connections", async () => {
     const [a, b, c] = [await endpoint("a"), await endpoint("b"), await endpoint("c")];
     introduce(a, b, c);
     await Promise.all([a.connected("b", "c"), b.connected("a", "c"), c.connected("a", "b")]);
@@ -44,7 +44,7 @@ describe("talking", () => {
     expect([a, b, c].flatMap((each) => each.warnings)).toEqual([]);
   });
 
-  test("everything on one connection arrives in order, small and large mixed", async () => {
+  test("small and large messages on one connection arrive in order", async () => {
     const [a, b] = [await endpoint("a"), await endpoint("b")];
     introduce(a, b);
     await a.connected("b");
@@ -62,7 +62,7 @@ describe("talking", () => {
     expect(b.received_.map(({ payload }) => payload.at(-1))).toEqual(sizes.map((_, place) => place & 255));
   });
 
-  test("a frame of the largest size arrives; one byte more is dropped with a warning", async () => {
+  test("a frame of the maximum size arrives, and a larger one is dropped with a warning", async () => {
     const maxFrameBytes = 24 * 1024 * 1024;
     const [a, b] = [await endpoint("a", { maxFrameBytes }), await endpoint("b", { maxFrameBytes })];
     introduce(a, b);
@@ -80,7 +80,7 @@ describe("talking", () => {
     expect(b.received_[0]?.payload.every((byte) => byte === 9)).toBe(true);
   });
 
-  test("nothing leaves before flush, and one flush of small frames is one write", async () => {
+  test("nothing is sent before flush, and one flush of small frames is one write", async () => {
     const chunks: number[] = [];
     let heard: () => void = () => undefined;
     const server = await rawServer(helloOf("b"), (chunk) => {
@@ -103,7 +103,7 @@ describe("talking", () => {
     expect(chunks).toEqual([200 * 108]);
   });
 
-  test("reading is noted once", async () => {
+  test("read activity is reported once, and then reset", async () => {
     const [a, b] = [await endpoint("a"), await endpoint("b")];
     introduce(a, b);
     await Promise.all([a.connected("b"), b.connected("a")]);
@@ -115,7 +115,7 @@ describe("talking", () => {
     expect(b.transport.takeReadActivity()).toBe(false);
   });
 
-  test("without a connection, nothing is accepted", async () => {
+  test("messages are rejected while there is no connection", async () => {
     const a = await endpoint("a");
     expect(a.say("nobody", "x")).toBe(false);
     a.transport.setPeers([{ name: "b", address: `127.0.0.1:${await freePort()}` }]);
@@ -123,8 +123,8 @@ describe("talking", () => {
   });
 });
 
-describe("limits of the queue", () => {
-  test("what waits for flush is counted with its headers", async () => {
+describe("send queue limits", () => {
+  test("unflushed frames count toward the limit, including their headers", async () => {
     const server = await rawServer(helloOf("b"));
     const a = await endpoint("a", { maxQueueBytes: { main: 1080, bulk: 1080 } });
     a.transport.setPeers([{ name: "b", address: server.address }]);
@@ -136,7 +136,7 @@ describe("limits of the queue", () => {
     expect(a.transport.send("b", "main", new Uint8Array(100))).toBe(true);
   });
 
-  test("a peer that stops reading costs no more than its queue, and gets everything once it reads again", async () => {
+  test("a peer that stops reading uses no more memory than its queue, and gets everything once it resumes", async () => {
     const decoder = new FrameDecoder();
     const seen: number[] = [];
     const server = await rawServer(helloOf("b"), (chunk) => {
@@ -176,8 +176,8 @@ describe("limits of the queue", () => {
   });
 });
 
-describe("connections that end", () => {
-  test("a peer that starts again is found again by both sides", async () => {
+describe("reconnecting", () => {
+  test("both sides reconnect after a peer restarts", async () => {
     const port = await freePort();
     const a = await endpoint("a");
     const first = await endpoint("b", { listen: { host: "127.0.0.1", port } });
@@ -196,7 +196,7 @@ describe("connections that end", () => {
     expect(a.warnings).toEqual([]);
   });
 
-  test("the pause between attempts grows, and ends at once when the peer dials", async () => {
+  test("the backoff grows between attempts, and ends at once when the peer dials", async () => {
     const port = await freePort();
     const a = await endpoint("a", { minRetryMs: 1, maxRetryMs: 600_000 });
     a.transport.setPeers([{ name: "b", address: `127.0.0.1:${port}` }]);
@@ -209,7 +209,7 @@ describe("connections that end", () => {
     expect(a.closings.length).toBeLessThanOrEqual(triesBefore + 2);
   });
 
-  test("a peer that ends its half of a connection is dialled again", async () => {
+  test("a peer that half-closes a connection is redialed", async () => {
     const server = await rawServer(helloOf("b"));
     const a = await endpoint("a");
     a.transport.setPeers([{ name: "b", address: server.address }]);
@@ -221,7 +221,7 @@ describe("connections that end", () => {
     await a.connected("b");
   });
 
-  test("a peer that never answers is dialled again, because the connection may be dead", async () => {
+  test("a peer that never responds is redialed, because the connection may be dead", async () => {
     const server = await rawServer(helloOf("b"));
     const a = await endpoint("a", { silenceTimeoutMs: 200 });
     a.transport.setPeers([{ name: "b", address: server.address }]);
@@ -236,7 +236,7 @@ describe("connections that end", () => {
     await a.connected("b");
   });
 
-  test("peers that answer, or have nothing to say, are left alone", async () => {
+  test("responsive and idle peers are not redialed", async () => {
     const [a, b] = [await endpoint("a", { silenceTimeoutMs: 30 }), await endpoint("b", { silenceTimeoutMs: 30 })];
     introduce(a, b);
     await Promise.all([a.connected("b"), b.connected("a")]);
@@ -254,7 +254,7 @@ describe("connections that end", () => {
     expect([...a.closings, ...b.closings]).toEqual([]);
   });
 
-  test("so is one that is dialled by address: it is recognised by the name that it gave", async () => {
+  test("a responsive peer that is dialed by address is recognized by its name, and not redialed", async () => {
     const [a, b] = [await endpoint("a", { silenceTimeoutMs: 30 }), await endpoint("b")];
     a.transport.setPeers([{ name: b.address, address: b.address }]);
     b.transport.setPeers([{ name: "a", address: a.address }]);
@@ -269,7 +269,7 @@ describe("connections that end", () => {
     expect(a.closings).toEqual([]);
   });
 
-  test("a peer that has restarted is dialled again at once", async () => {
+  test("a restarted peer is redialed at once", async () => {
     const server = await rawServer(helloOf("b", 1));
     const a = await endpoint("a");
     a.transport.setPeers([{ name: "b", address: server.address }]);
@@ -303,7 +303,7 @@ describe("connections that end", () => {
 });
 
 describe("peers", () => {
-  test("the same list again changes nothing", async () => {
+  test("setting the same list again changes nothing", async () => {
     const [a, b] = [await endpoint("a"), await endpoint("b")];
     introduce(a, b);
     await Promise.all([a.connected("b"), b.connected("a")]);
@@ -332,7 +332,7 @@ describe("peers", () => {
     expect(a.say("b", "gone")).toBe(false);
   });
 
-  test("peers may be given before the start", async () => {
+  test("peers can be set before the transport starts", async () => {
     const b = await endpoint("b");
     const a = new Endpoint(helloOf("a"));
     things.push(a);
@@ -341,7 +341,7 @@ describe("peers", () => {
     await a.connected("b");
   });
 
-  test("an invalid address is a connection that can't be made", async () => {
+  test("an invalid address is reported as a failed connection", async () => {
     const a = await endpoint("a");
     a.transport.setPeers([{ name: "b", address: "nonsense" }]);
     await a.until("two tries", () => a.closings.length >= 4);
@@ -349,8 +349,8 @@ describe("peers", () => {
   });
 });
 
-describe("refusals", () => {
-  test("a node of another cluster is told so, and both sides report it once", async () => {
+describe("rejected handshakes", () => {
+  test("a node of another cluster is rejected, and both sides report it once", async () => {
     const [a, b] = [await endpoint("a"), await endpoint("b", {}, helloOf("b", 1, new Uint8Array(16).fill(2)))];
     a.transport.setPeers([{ name: "b", address: b.address }]);
     await a.until("four refusals", () => a.closings.length >= 4);
@@ -366,7 +366,7 @@ describe("refusals", () => {
     expect(b.warnings).toEqual(["a connection from 127.0.0.1 was refused: a is refused: a belongs to another cluster"]);
   });
 
-  test("the caller may refuse as well", async () => {
+  test("the caller can reject the handshake too", async () => {
     const b = await rawServer(helloOf("b", 1, new Uint8Array(16).fill(2)));
     const a = await endpoint("a");
     a.transport.setPeers([{ name: "b", address: b.address }]);
@@ -375,7 +375,7 @@ describe("refusals", () => {
     expect(a.openings).toEqual([]);
   });
 
-  test("another node at a peer's address is not taken for it", async () => {
+  test("a different node at a peer's address is not mistaken for that peer", async () => {
     const c = await endpoint("c");
     const a = await endpoint("a");
     a.transport.setPeers([{ name: "b", address: c.address }]);
@@ -400,12 +400,12 @@ describe("listening and closing", () => {
     expect(a.isListening).toBe(true);
   });
 
-  test("an address of another machine can't be used", async () => {
+  test("listening on another machine's address fails", async () => {
     const a = await endpoint("a", { listen: { host: "192.0.2.1", port: 2380 } });
     expect(a.error?.message).toContain("this machine has no such address");
   });
 
-  test("after close, the port is free, no callback follows, and nothing is left", async () => {
+  test("after close, the port is free, no callback fires, and no resource is left open", async () => {
     /** A closed handle leaves the list one turn after its end. */
     const resources = async (): Promise<string[]> => {
       for (let count = 0; count < 3; count += 1) await turn();
@@ -440,7 +440,7 @@ describe("listening and closing", () => {
     expect(await resources()).toEqual([]);
   });
 
-  test("close before start, and while a name is looked up", async () => {
+  test("close works before start, and during a DNS lookup", async () => {
     await new Endpoint(helloOf("never")).close();
     const hasty = new Endpoint(helloOf("a"), { listen: { host: "localhost", port: 0 } });
     hasty.transport.start(hasty);
@@ -449,7 +449,7 @@ describe("listening and closing", () => {
     expect(hasty.transport.port).toBeNull();
   });
 
-  test("close within a callback ends the callbacks", async () => {
+  test("closing inside a callback suppresses further callbacks", async () => {
     const [a, b] = [await endpoint("a"), await endpoint("b")];
     introduce(a, b);
     await a.connected("b");

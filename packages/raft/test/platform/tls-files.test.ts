@@ -22,8 +22,8 @@ function replace(old: Certificate, next: Certificate): void {
   replaceFile(old.certFile, next.certFile);
 }
 
-describe.skipIf(!hasOpenssl)("replaced files", () => {
-  test("that stay wrong are reported once, and the earlier ones stay in use", async () => {
+describe.skipIf(!hasOpenssl)("replaced TLS files", () => {
+  test("that stay invalid are reported once, and the previous files stay in use", async () => {
     const files = ours.issue("a");
     const credentials = new TlsCredentials(files, { patienceMs: 0 });
     const before = credentials.options;
@@ -40,7 +40,7 @@ describe.skipIf(!hasOpenssl)("replaced files", () => {
     expect(credentials.options).toBe(before);
   });
 
-  test("that do not fit together for a moment are not reported", async () => {
+  test("that mismatch only briefly are not reported", async () => {
     const [files, next] = [ours.issue("c"), ours.issue("d")];
     const credentials = new TlsCredentials(files);
     const before = credentials.options;
@@ -52,7 +52,7 @@ describe.skipIf(!hasOpenssl)("replaced files", () => {
     expect(credentials.options).not.toBe(before);
   });
 
-  test("of which one is cut off after its first certificate are not used: an authority would be missing", async () => {
+  test("are not used if one is truncated after its first certificate, because a CA would be missing", async () => {
     const other = folder.authority("other");
     const trustedCaFile = folder.join("two.crt", ours.certFile, other.certFile);
     const credentials = new TlsCredentials({ ...ours.issue("e"), trustedCaFile }, { patienceMs: 0 });
@@ -70,7 +70,7 @@ describe.skipIf(!hasOpenssl)("replaced files", () => {
     ],
     ["that has ended", () => ours.issue("ended", { isExpired: true }), /expired on 20/],
     ["from another authority", () => folder.authority("new").issue("early"), /is not signed by a CA in ".*ours\.crt"/],
-  ])("with a certificate %s do not replace a good one", async (_, issue, words) => {
+  ])("with a certificate %s do not replace a valid one", async (_, issue, words) => {
     const files = ours.issue("good");
     const credentials = new TlsCredentials(files, { patienceMs: 0, isMember: true, host: "127.0.0.1" });
     const before = credentials.options;
@@ -84,7 +84,7 @@ describe.skipIf(!hasOpenssl)("replaced files", () => {
 });
 
 describe.skipIf(!hasOpenssl)("a certificate", () => {
-  test("that has ended is reported until it is replaced", async () => {
+  test("that has expired is reported until it is replaced", async () => {
     const files = ours.issue("old", { isExpired: true });
     const credentials = new TlsCredentials(files);
     expect(await credentials.look()).toMatch(
@@ -94,7 +94,7 @@ describe.skipIf(!hasOpenssl)("a certificate", () => {
     expect(await credentials.look()).toBeNull();
   });
 
-  test("that ends soon is reported, and so is its authority", async () => {
+  test("that expires soon is reported, as is a CA that expires soon", async () => {
     const files = ours.issue("short");
     const credentials = new TlsCredentials({ certFile: files.certFile, keyFile: files.keyFile });
     const authorities = new TlsCredentials({ trustedCaFile: ours.certFile });
@@ -116,7 +116,7 @@ describe.skipIf(!hasOpenssl)("a certificate", () => {
     expect(await new TlsCredentials(files).look()).toMatch(/is not valid until .*: check this machine's clock$/);
   });
 
-  test("of a member must lead to an authority that the others trust, through those in the file", () => {
+  test("of a member must chain to a trusted CA through the intermediates in its file", () => {
     const between = ours.below("between");
     const { certFile, keyFile } = between.issue("below");
     const open = (trustedCaFile: string, chain = certFile): TlsCredentials =>

@@ -54,7 +54,7 @@ async function openNode(
 }
 
 describe.skipIf(!hasOpenssl)("a cluster with TLS", () => {
-  test("elects, replicates, and continues when its leader is gone", async () => {
+  test("elects a leader, replicates, and survives the loss of its leader", async () => {
     const place = await clusterOf("data");
     const nodes = await Promise.all(place.cluster.map(({ name }) => openNode(name, place, ours.issue(name))));
     const [first] = nodes;
@@ -68,7 +68,7 @@ describe.skipIf(!hasOpenssl)("a cluster with TLS", () => {
     expect(nodes.flatMap((node) => node.status().warnings)).toEqual([]);
   });
 
-  test("switches to another authority while it runs: in each step a node can leave and come back", async () => {
+  test("rotates its CA while running, and a node can restart at every step", async () => {
     const next = folder.authority("next");
     const place = await clusterOf("renewed");
     const nodes = new Map<string, { node: RaftNode<Words>; readonly files: Certificate }>();
@@ -100,7 +100,7 @@ describe.skipIf(!hasOpenssl)("a cluster with TLS", () => {
   });
 });
 
-describe.skipIf(!hasOpenssl)("files that can't be used", () => {
+describe.skipIf(!hasOpenssl)("unusable TLS files", () => {
   const refusal = async (tls: unknown): Promise<string> => {
     const [port] = await freePorts(1);
     const directory = join(folder.path, "never");
@@ -120,7 +120,7 @@ describe.skipIf(!hasOpenssl)("files that can't be used", () => {
     return error?.message ?? "";
   };
 
-  test("are named, with what is wrong with them", async () => {
+  test("are reported with their name and the problem", async () => {
     const [good, other] = [ours.issue("good"), ours.issue("other")];
     const junk = join(folder.path, "junk.pem");
     writeFileSync(junk, "nothing of the kind");

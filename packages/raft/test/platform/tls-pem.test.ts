@@ -41,7 +41,7 @@ const SPELLINGS: readonly (readonly [string, (text: string) => string | Uint8Arr
   ["line ends that a variable has escaped", (text) => text.replaceAll("\n", "\\n")],
 ];
 
-describe.skipIf(!hasOpenssl)("a file", () => {
+describe.skipIf(!hasOpenssl)("a PEM file", () => {
   test.each(SPELLINGS)("with %s is read correctly", (_, spell) => {
     const chain = folder.join("chain.pem", good.certFile, between);
     const wanted = new TlsCredentials({ ...good, certFile: chain, trustedCaFile: chain }).options;
@@ -96,7 +96,7 @@ describe.skipIf(!hasOpenssl)("a file", () => {
       (): string | Uint8Array => readFileSync(good.certFile, "utf8").replace(/M\w{8}/, ""),
       /holds a damaged certificate/,
     ],
-  ] as const)("as %s %s is refused with what to do", (option, _, content, words) => {
+  ] as const)("as %s %s is rejected with a remedy", (option, _, content, words) => {
     const files = { ...good, [option]: written(content()) };
     expect(() => new TlsCredentials(files)).toThrow(words);
     expect(() => new TlsCredentials(files)).toThrow(new RegExp(`^tls\\.${option} is ".*variant\\.pem", which `));

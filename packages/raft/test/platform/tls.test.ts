@@ -46,7 +46,7 @@ async function talk(from: Endpoint, to: Endpoint): Promise<void> {
 }
 
 describe.skipIf(!hasOpenssl)("members with certificates", () => {
-  test("of one authority talk, and large messages arrive complete", async () => {
+  test("from one CA connect, and large messages arrive intact", async () => {
     const [one, two] = [await endpoint("a", { tls: a }), await endpoint("b", { tls: b })];
     introduce(one, two);
     await talk(one, two);
@@ -58,7 +58,7 @@ describe.skipIf(!hasOpenssl)("members with certificates", () => {
     expect([...one.warnings, ...two.warnings]).toEqual([]);
   });
 
-  test("may come from an intermediate authority, even if only that one is trusted", async () => {
+  test("from an intermediate CA connect, even if only the intermediate is trusted", async () => {
     const between = ours.below("between");
     const tls = between.issue("below");
     const [one, two] = [await endpoint("a", { tls }), await endpoint("b", { tls })];
@@ -75,7 +75,7 @@ describe.skipIf(!hasOpenssl)("members with certificates", () => {
       "is for IP Address:10.9.8.7, DNS:b.example, and not for 127.0.0.1",
     ],
     ["an expired certificate", () => ours.issue("late", { isExpired: true }), "has expired"],
-  ])("refuse one with %s, and say so", async (_, issue, words) => {
+  ])("reject a peer with %s, and say why", async (_, issue, words) => {
     const [good, bad] = [await endpoint("a", { tls: a }), await endpoint("b", { tls: { ...issue(), trustedCaFile: both } })];
     good.transport.setPeers([{ name: "b", address: bad.address }]);
     await warned(good, words);
@@ -86,7 +86,7 @@ describe.skipIf(!hasOpenssl)("members with certificates", () => {
   test.each([
     ["another authority", () => theirs.issue("caller"), "the caller's certificate is not signed by a trusted CA"],
     ["an expired certificate", () => ours.issue("late-caller", { isExpired: true }), "the caller's certificate has expired"],
-  ])("refuse to be called by one with %s, and both sides say why", async (_, issue, words) => {
+  ])("reject a connection from a peer with %s, and both sides say why", async (_, issue, words) => {
     const [good, bad] = [await endpoint("a", { tls: a }), await endpoint("b", { tls: { ...issue(), trustedCaFile: both } })];
     bad.transport.setPeers([{ name: "a", address: good.address }]);
     await Promise.all([warned(bad, `it refused this node and says: ${words}`), warned(good, "b is refused: its certificate")]);
@@ -105,7 +105,7 @@ describe.skipIf(!hasOpenssl)("members with certificates", () => {
       () => ours.issue("nobody", { extendedKeyUsage: null, names: null }),
       "its certificate names no host, and members dial each other",
     ],
-  ])("refuse a caller with %s", async (_, issue, words) => {
+  ])("reject a caller with %s", async (_, issue, words) => {
     const shown = issue();
     const credentials = shown === null ? {} : { cert: readFileSync(shown.certFile), key: readFileSync(shown.keyFile) };
     const good = await endpoint("a", { tls: a });
@@ -119,7 +119,7 @@ describe.skipIf(!hasOpenssl)("members with certificates", () => {
     expect(good.warnings).toEqual([expect.stringContaining(`a connection from 127.0.0.1 was refused: z is refused: ${words}`)]);
   });
 
-  test("a caller that does not finish the handshake is closed in time", async () => {
+  test("time out a caller that does not finish the handshake", async () => {
     const good = await endpoint("a", { tls: a, handshakeTimeoutMs: 300 });
     const caller = connectPlain({ port: Number(good.transport.port), host: "127.0.0.1" });
     things.push({ close: () => void caller.destroy() });
@@ -132,7 +132,7 @@ describe.skipIf(!hasOpenssl)("members with certificates", () => {
     expect(good.warnings).toEqual(["a connection from 127.0.0.1 was closed: it did not shake hands within 300 ms"]);
   });
 
-  test("a check whether the port is open causes no warning", async () => {
+  test("log no warning for a port probe", async () => {
     const good = await endpoint("a", { tls: a });
     const caller = connectPlain({ port: Number(good.transport.port), host: "127.0.0.1" });
     things.push({ close: () => void caller.destroy() });
@@ -143,8 +143,8 @@ describe.skipIf(!hasOpenssl)("members with certificates", () => {
   });
 });
 
-describe.skipIf(!hasOpenssl)("one with TLS and one without", () => {
-  test("the one without is told what to do, and the other logs a warning", async () => {
+describe.skipIf(!hasOpenssl)("one node with TLS and one without", () => {
+  test("the node without TLS gets a remedy, and the other logs a warning", async () => {
     const [secure, plain] = [await endpoint("a", { tls: a }), await endpoint("b")];
     plain.transport.setPeers([{ name: "a", address: secure.address }]);
     await Promise.all([
@@ -153,7 +153,7 @@ describe.skipIf(!hasOpenssl)("one with TLS and one without", () => {
     ]);
   });
 
-  test("the one with TLS is told, and the other logs a warning", async () => {
+  test("the node with TLS gets an explanation, and the other logs a warning", async () => {
     const [secure, plain] = [await endpoint("a", { tls: a }), await endpoint("b")];
     secure.transport.setPeers([{ name: "b", address: plain.address }]);
     await Promise.all([
@@ -162,7 +162,7 @@ describe.skipIf(!hasOpenssl)("one with TLS and one without", () => {
     ]);
   });
 
-  test("talk if TLS is optional, and use it once both have it", async () => {
+  test("connect if TLS is optional, and use it once both have it", async () => {
     const plain = await endpoint("b");
     const going = await endpoint("a", { tls: { ...a, optional: true } });
     introduce(going, plain);
@@ -176,7 +176,7 @@ describe.skipIf(!hasOpenssl)("one with TLS and one without", () => {
 });
 
 describe.skipIf(!hasOpenssl)("files that are replaced while in use", () => {
-  test("are used for new connections, one after the other", async () => {
+  test("take effect for new connections after each replacement", async () => {
     const old = { ...ours.issue("renewed"), trustedCaFile: both };
     const next = theirs.issue("next");
     const node = await endpoint("a", { tls: old });

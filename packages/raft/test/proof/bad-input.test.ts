@@ -101,7 +101,7 @@ async function unchanged(directory: string, during: () => Promise<void>): Promis
   expect(readdirSync(directory).filter((name) => name.startsWith("lock"))).toEqual([]);
 }
 
-test("the comparison of a directory sees a changed byte, a new file and a new folder", async () => {
+test("the directory comparison detects a changed byte, a new file and a new subdirectory", async () => {
   const directory = await past();
   const before = contents(directory);
   expect(before.some((line) => line.startsWith("identity "))).toBe(true);
@@ -115,7 +115,7 @@ test("the comparison of a directory sees a changed byte, a new file and a new fo
   expect(differences.map((line) => line.split(" ")[0])).toEqual(["identity", "log/file", "other"]);
 });
 
-test("a directory of another cluster", async () => {
+test("a directory of another cluster is rejected", async () => {
   const directory = await past();
   await unchanged(directory, async () => {
     const error = await refused({ clusterToken: "another" });
@@ -126,7 +126,7 @@ test("a directory of another cluster", async () => {
   });
 });
 
-test("a directory of another node of the same cluster", async () => {
+test("a directory of another node in the same cluster is rejected", async () => {
   const [other = 0] = await freePorts(1);
   const cluster = [
     { name: "a", address: `127.0.0.1:${port}` },
@@ -142,7 +142,7 @@ test("a directory of another node of the same cluster", async () => {
   });
 });
 
-test("a directory of a newer format", async () => {
+test("a directory in a newer format is rejected", async () => {
   const directory = await past();
   const path = join(directory, "identity");
   const identity = readFileSync(path);
@@ -163,7 +163,7 @@ test("a directory of a newer format", async () => {
   });
 });
 
-test("a segment of a newer format, beside a half-made one", async () => {
+test("a segment in a newer format is rejected, even next to an unfinished segment", async () => {
   const directory = await past();
   const name = present(
     readdirSync(join(directory, "log")).find((each) => each.endsWith(".segment")),
@@ -182,7 +182,7 @@ test("a segment of a newer format, beside a half-made one", async () => {
   });
 });
 
-test("a directory that is damaged: the identity or the log is gone", async () => {
+test("a directory without its identity or its log is rejected", async () => {
   const directory = await past();
   const identity = readFileSync(join(directory, "identity"));
   rmSync(join(directory, "identity"));
@@ -200,7 +200,7 @@ test("a directory that is damaged: the identity or the log is gone", async () =>
   });
 });
 
-test("a directory below a file, and one where none can be made", async () => {
+test("a directory path below a file, or one that cannot be created, is rejected", async () => {
   writeFileSync(join(folder, "file"), "");
   const before = contents(folder);
   const below = await refused({ directory: join(folder, "file", "data") });
@@ -216,7 +216,7 @@ test("a directory below a file, and one where none can be made", async () => {
   expect(nowhere.message).toMatch(/^mkdir \/proc\/quorate\/data: ENOENT no folder can be made there; choose another directory$/);
 });
 
-test("an address that is in use", async () => {
+test("an address that is in use is rejected", async () => {
   const directory = await past();
   const server = createServer();
   open.push(server);
@@ -230,7 +230,7 @@ test("an address that is in use", async () => {
   });
 });
 
-test("an entry over maxEntryBytes", async () => {
+test("an entry larger than maxEntryBytes is rejected", async () => {
   const node = await opened({ maxEntryBytes: 1000 });
   await node.propose(new Uint8Array(1000));
   // What the node itself still writes: nothing, once the commit index of the last entry is in the log as well.

@@ -36,7 +36,7 @@ async function compete(cluster: Cluster): Promise<Child> {
   return winner;
 }
 
-test("fifty simultaneous starts have one winner, also where a killed process left its lock", async () => {
+test("exactly one of fifty simultaneous starts succeeds, even if a killed process left its lock behind", async () => {
   const cluster = await Cluster.make(processes, ["a"], { options: { segmentBytes: 64 * 1024 } });
   const first = await compete(cluster);
   first.kill("SIGKILL");

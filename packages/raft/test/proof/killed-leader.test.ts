@@ -17,7 +17,7 @@ afterEach(async () => {
   processes = new Processes();
 });
 
-test("a leader that is killed is replaced before any election timeout could have passed, and writes go on", async () => {
+test("a killed leader is replaced in less than an election timeout, and writes continue", async () => {
   const options = { electionTimeoutMs: ELECTION_TIMEOUT_MS, heartbeatIntervalMs: 100, segmentBytes: 1024 * 1024 };
   const cluster = await Cluster.make(processes, NAMES, { options });
   await cluster.startAll();

@@ -96,7 +96,7 @@ function promise(fits: (message: unknown) => boolean): { readonly name: string; 
 }
 
 describe("three processes that lose their leaders", () => {
-  test("promise nothing before their disks have it", () => {
+  test("acknowledge nothing before it is synced to disk", () => {
     const { complaints, seen, each } = judge(record);
     expect(complaints).toEqual([]);
     expect(seen.voteRequests).toBeGreaterThanOrEqual(KILLS);
@@ -111,7 +111,7 @@ describe("three processes that lose their leaders", () => {
   });
 });
 
-describe("the judge complains of", () => {
+describe("the ordering checker reports", () => {
   test("an acknowledgement before its sync", () => {
     const { name, flush, sync } = promise(
       (message) =>
@@ -129,14 +129,14 @@ describe("the judge complains of", () => {
     expect(complaints.join("\n")).toMatch(/its vote leaves to \w in term \d+, and the durable vote of that term is none/);
   });
 
-  test("a candidate that asks before its sync", () => {
+  test("a vote request before its sync", () => {
     const { name, flush, sync } = promise((message) => matches(message, { type: "RequestVote" }));
     const { complaints } = judge(moved(name, flush, sync));
     expect(complaints.join("\n")).toMatch(/RequestVote of term \d+ leaves to \w, and the durable term is/);
     expect(complaints.join("\n")).toMatch(/it asks \w for a vote in term \d+, and the durable vote of that term is none/);
   });
 
-  test("an answer before the majority has it", () => {
+  test("a response before a majority has the entry", () => {
     const [name, effects] = present(
       [...record].find(([, each]) => each.some((effect) => effect.k === "answer")),
       "record with an answer",

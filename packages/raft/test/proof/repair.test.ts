@@ -88,7 +88,7 @@ test("a flipped bit in the middle of one member's log is repaired while the clus
   await cluster.closeAll(left);
 });
 
-test("the member that is needed for the quorum, with one down, is repaired by asking the other one", async () => {
+test("with one member down, a corrupt member that the quorum needs is repaired from the remaining one", async () => {
   const { cluster, victim, rest, value } = await broken();
   const { name: leader } = await cluster.leader(rest);
   cluster.member(leader).kill("SIGKILL");

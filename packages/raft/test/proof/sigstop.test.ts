@@ -32,7 +32,7 @@ async function addUntilAcknowledged(cluster: Cluster, name: string): Promise<voi
   while (!(await cluster.add(name, 1)).ok);
 }
 
-test("a follower that is stopped for three election timeouts reads what its leader sent before it campaigns", async () => {
+test("a follower that is paused for three election timeouts reads its leader's messages before it campaigns", async () => {
   const cluster = await running();
   for (let round = 0; round < ROUNDS; round += 1) {
     const { name: leader } = await cluster.leader();
@@ -49,7 +49,7 @@ test("a follower that is stopped for three election timeouts reads what its lead
   }
   await cluster.closeAll();
 });
-test("a leader that is stopped for three election timeouts is replaced, and follows when it goes on", async () => {
+test("a leader that is paused for three election timeouts is replaced, and becomes a follower when it resumes", async () => {
   const cluster = await running();
   const before = await cluster.leader();
   const rest = NAMES.filter((name) => name !== before.name);

@@ -33,7 +33,7 @@ afterEach(async () => {
   processes = new Processes();
 });
 
-describe.skipIf(missing !== null)("a leader whose disk stands still", () => {
+describe.skipIf(missing !== null)("a leader with a stalled disk", () => {
   test("is replaced within three election timeouts, while it still waits for its sync, and nothing is lost", async () => {
     const cluster = await Cluster.make(processes, NAMES, { options: OPTIONS });
     const trace = join(cluster.folder, "a.trace");

@@ -69,8 +69,8 @@ function promises(effects: readonly Effect[]): number {
     .length;
 }
 
-describe.skipIf(missing !== null)("traced by strace", () => {
-  test("a member that votes and acknowledges does so after its fdatasync has returned", async () => {
+describe.skipIf(missing !== null)("under strace", () => {
+  test("a member votes and acknowledges only after its fdatasync has returned", async () => {
     const cluster = await Cluster.make(processes, NAMES, { options: { ...OPTIONS, segmentBytes: 64 * 1024 } });
     const trace = join(cluster.folder, "b.trace");
     await cluster.startAll((name) => (name === "b" ? { under: straceCommand(trace), environment: STRACE_ENVIRONMENT } : {}));
@@ -93,7 +93,7 @@ describe.skipIf(missing !== null)("traced by strace", () => {
     expect(judged.seen.segments).toBeGreaterThanOrEqual(2);
   });
 
-  test("the judge complains of a build that reports its syncs too early", async () => {
+  test("the ordering checker reports a build that completes its syncs too early", async () => {
     const cluster = await Cluster.make(processes, NAMES, { options: OPTIONS });
     const trace = join(cluster.folder, "b.trace");
     const environment = { ...STRACE_ENVIRONMENT, EARLY_SYNC: "1", EFFECTS: cluster.effects("b") };
@@ -111,7 +111,7 @@ describe.skipIf(missing !== null)("traced by strace", () => {
     expect(complaints.join("\n")).toMatch(/acknowledges entry \d+ to \w, and the durable log ends at \d+/);
   });
 
-  test("a follower whose fdatasync fails ends, promises nothing more, and comes back; the others go on", async () => {
+  test("a follower whose fdatasync fails exits without acknowledging more, and restarts while the others continue", async () => {
     const cluster = await Cluster.make(processes, NAMES, { options: { ...OPTIONS, segmentBytes: 1024 * 1024 } });
     const trace = join(cluster.folder, "c.trace");
     // The syncs are counted by thread, so there is one thread. The 40th fails, and then every seventh, because a failure may hit the

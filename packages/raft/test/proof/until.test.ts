@@ -7,7 +7,7 @@ function block(ms: number): void {
   while (performance.now() < end);
 }
 
-test("while several wait and their conditions take long, what children say still arrives", async () => {
+test("output from child processes still arrives while several slow conditions are polled", async () => {
   const processes = new Processes();
   try {
     const children = ["a", "b", "c"].map((name) => processes.start(name, process.execPath, ["-e", "console.log('here')"]));

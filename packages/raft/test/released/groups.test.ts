@@ -33,7 +33,7 @@ class Lines implements StateMachine {
 
 const numbered = (what: string, count: number): string[] => Array.from({ length: count }, (_, place) => `${what} ${place + 1}`);
 
-test("groups, their snapshots and logs, and a session", async () => {
+test("a released version's groups open with their snapshots, logs and session", async () => {
   unpackDirectory(FILES, directory);
   const [port = 0] = await freePorts(1);
   const cluster = [{ name: "a", address: `127.0.0.1:${port}` }];

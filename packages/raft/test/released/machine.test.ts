@@ -30,7 +30,7 @@ const seats = defineMachine({
   },
 });
 
-test("maps, sets, dates, bytes and big integers", async () => {
+test("a released version's maps, sets, dates, bytes and bigints are restored", async () => {
   const directory = processes.folder();
   unpackDirectory(FILES, directory);
   const [port] = await freePorts(1);

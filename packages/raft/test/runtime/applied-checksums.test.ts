@@ -15,8 +15,8 @@ const entry = (index: number, term = 1): Entry => ({
 const entries = (first: number, last: number): Entry[] =>
   Array.from({ length: last - first + 1 }, (_, place) => entry(first + place));
 
-describe("blocks", () => {
-  test("are the same however the entries come, and say nothing when the beginning is missing", () => {
+describe("block checksums", () => {
+  test("do not depend on batching, and are omitted for a block whose start is missing", () => {
     const whole = new AppliedChecksums().add(entries(1, 3 * BLOCK_ENTRIES));
     expect(whole.map(({ through }) => through)).toEqual([1, 2, 3].map((block) => block * BLOCK_ENTRIES));
     const single = new AppliedChecksums();
@@ -29,7 +29,7 @@ describe("blocks", () => {
     expect(jumped.add(entries(200, 2 * BLOCK_ENTRIES))).toEqual([whole[1]]);
   });
 
-  test("differ with an entry's data, its term and its type", () => {
+  test("depend on each entry's data, term and type", () => {
     const own = new AppliedChecksums();
     const [block] = own.add(entries(1, BLOCK_ENTRIES));
     if (block === undefined) throw new Error("there is no block");
@@ -43,7 +43,7 @@ describe("blocks", () => {
     }
   });
 
-  test("travel as they are", () => {
+  test("round-trip through the wire format", () => {
     const block = { through: 512, checksum: 0xfffffff1 };
     expect(decodePayload(encodeNote(3, { kind: "appliedBlock", block }))).toEqual({
       ok: true,
@@ -54,7 +54,7 @@ describe("blocks", () => {
   });
 });
 
-test("a leader says where a follower first differs, once; followers that agree are not mentioned", () => {
+test("a leader reports once where a follower first diverges, and does not report followers that agree", () => {
   const names = ["a", "b", "c"];
   const cluster = new VirtualCluster(names);
   for (const name of names) cluster.start(name, new BytesDisk());

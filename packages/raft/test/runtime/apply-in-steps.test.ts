@@ -117,7 +117,7 @@ describe.each([
     expect(bench.host.status().snapshotIndex).toBeGreaterThanOrEqual(3);
   });
 
-  test("is whole again after its node ended between two steps", () => {
+  test("recovers its full state after its node stops between two steps", () => {
     const disk = new BytesDisk();
     const make = kind();
     const first = open(disk, make);
@@ -130,7 +130,7 @@ describe.each([
     expect(second.values).toEqual([1, 1, 1, 1, 1, 2, 2, 2, 2, 2]);
   });
 
-  test("lets its node lead meanwhile", () => {
+  test("does not prevent its node from leading", () => {
     const bench = new NodeBench(new BytesDisk(), ["a", "b", "c"], { stateMachine: kind() });
     bench.found();
     bench.lead();
@@ -150,7 +150,7 @@ describe.each([
   });
 });
 
-test("a snapshot that becomes due behind a long command is taken at that entry, as on the members where nothing had to wait", () => {
+test("a snapshot that becomes due during a long command is taken at the same index as on other members", () => {
   class SeldomSlow extends SlowList {
     override *applyInSteps(entries: readonly CommittedEntry[]): Generator<void, readonly Uint8Array[], undefined> {
       for (const { data } of entries) {
@@ -170,7 +170,7 @@ test("a snapshot that becomes due behind a long command is taken at that entry, 
   expect(bench.host.status()).toMatchObject({ lastApplied: 4, snapshotIndex: 4 });
 });
 
-test("a machine that changes a command between two steps, which it must not, damages no frame that the command is sent in", () => {
+test("a machine that wrongly mutates a command between two steps does not corrupt the frames that carry it", () => {
   class Scribbler extends SlowList {
     override applyInSteps(entries: readonly CommittedEntry[]): Generator<void, readonly Uint8Array[], undefined> {
       for (const { data } of entries) data.fill(9);

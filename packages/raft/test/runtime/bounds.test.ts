@@ -11,7 +11,7 @@ import { BytesDisk } from "./log/bytes-disk.js";
 import { NodeBench } from "./node-bench.js";
 import { VirtualNodes } from "./virtual-nodes.js";
 
-test("what is kept behind a snapshot is bounded in entries and in bytes", () => {
+test("the log that is retained after a snapshot is limited in entries and in bytes", () => {
   const raftWith = (start: number, snapshot: number, bytes: number): Raft => {
     const raft = {
       snapshot: { lastIncludedIndex: snapshot },
@@ -31,7 +31,7 @@ test("what is kept behind a snapshot is bounded in entries and in bytes", () => 
   expect(at(raftWith(0, 100, 0), 1000, 0)).toBe(0);
 });
 
-test("the log stays longer for a follower that is there and needs it, and not for ever", () => {
+test("the log is retained longer for a connected follower that needs it, but not indefinitely", () => {
   const limits = { trailingEntries: 10, maxTrailingBytes: 1000, snapshotLogEntries: 50, snapshotLogBytes: 1000 };
   const at = (progress: object, start = 1, bytes = 1): number => {
     const follower = { matchIndex: 0, snapshot: null, lastContact: 100, unreachable: false, ...progress };
@@ -56,7 +56,7 @@ test("the log stays longer for a follower that is there and needs it, and not fo
   expect(at({ matchIndex: 0 })).toBe(990);
 });
 
-test("commands are refused while the state machine is too far behind, by the node itself and by its leader", () => {
+test("both a follower and the leader reject commands while their state machine lags too far", () => {
   const bench = new NodeBench(new BytesDisk(), ["a", "b", "c"], { maxApplyLag: 3 });
   bench.found();
   const append = (from: number, to: number, commit: number): AppendEntries => ({
@@ -99,7 +99,7 @@ function bytesInMemory(raft: Raft): number {
   return sum;
 }
 
-test("what was applied while a snapshot was written leaves the log too, although nothing is written afterwards", () => {
+test("entries that were applied while a snapshot was written are compacted too, even without further writes", () => {
   const world = new VirtualNodes(["a"], { snapshotLogEntries: 10, trailingEntries: 0 });
   world.lead();
   const burst = Array.from({ length: 200 }, () => world.propose("a"));
@@ -108,7 +108,7 @@ test("what was applied while a snapshot was written leaves the log too, although
   world.until("the log is short", () => host.status().lastLogIndex - host.status().snapshotIndex < 10);
 });
 
-test("an hour with a follower dead: log and disk of the others stay within their bounds, and it catches up when it is back", () => {
+test("logs and disks stay bounded while a follower is down for an hour, and the follower then catches up", () => {
   const scheduler = new Scheduler();
   const random = new SeededRandom(11);
   const network = new VirtualNetwork({ scheduler, random });
@@ -201,7 +201,7 @@ test("an hour with a follower dead: log and disk of the others stay within their
   expect(scheduler.runUntil(caughtUp, 60_000_000)).toBe(true);
 });
 
-test("reads whose question or answer got lost leave room for others, also while the leader stays", () => {
+test("reads whose request or response was lost free their slots, even without a leader change", () => {
   const bench = new NodeBench(new BytesDisk(), ["a", "b", "c"], { maxPendingReads: 2 });
   bench.found();
   const told: string[] = [];

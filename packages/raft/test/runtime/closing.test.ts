@@ -24,7 +24,7 @@ class Breaking extends Tally {
   }
 }
 
-test("a machine that failed while its node hands over is given nothing more", () => {
+test("a machine that fails during a leadership transfer gets no more entries", () => {
   const nodes = new VirtualNodes(["a", "b", "c"], {}, (name) => ({
     priority: name === "c" ? 7 : 1,
     ...(name === "a" ? { stateMachine: () => new Breaking(2) } : {}),
@@ -59,7 +59,7 @@ test("a machine that failed while its node hands over is given nothing more", ()
   expect((machine as Breaking).seen).toBeLessThan(7);
 });
 
-test("a closed node leaves no timer behind, which would keep its process alive, whatever was asked of it", () => {
+test("a closed node leaves no timer that would keep its process alive, whatever requests it had", () => {
   const waits = new NodeBench(new BytesDisk(), ["a", "b", "c"]);
   const follows = new NodeBench(new BytesDisk(), ["a", "b", "c"]);
   follows.found();
@@ -88,7 +88,7 @@ class SlowSnapshots extends BytesDisk {
 }
 
 test.each(["taken", "received"])(
-  "a directory is free only when nothing is written to it any more: a snapshot that is %s",
+  "the directory is released only after all writes have finished, with a snapshot that is %s",
   (how) => {
     const disk = new SlowSnapshots();
     const bench = new NodeBench(disk, how === "taken" ? ["a"] : ["a", "b", "c"], { snapshotLogEntries: 5 });
@@ -140,7 +140,7 @@ class CountedFiles extends BytesDisk {
   }
 }
 
-test("a node that is closed while it takes over a snapshot closes that as well", () => {
+test("closing a node while it installs a snapshot closes the snapshot too", () => {
   for (let turns = 0; turns < 12; turns += 1) {
     const disk = new CountedFiles();
     const bench = new NodeBench(disk, ["a", "b", "c"]);
@@ -159,7 +159,7 @@ test("a node that is closed while it takes over a snapshot closes that as well",
   }
 });
 
-test("whoever closes a node that is being closed, or that has failed, hears of it when all is free again", () => {
+test("closing a node that is already closing, or has failed, completes when its resources are released", () => {
   const nodes = new VirtualNodes(["a", "b", "c"], {}, (name) =>
     name === "b" ? { stateMachine: () => new Breaking(2) } : { priority: name === "a" ? 7 : 1 },
   );
@@ -191,7 +191,7 @@ test("whoever closes a node that is being closed, or that has failed, hears of i
   expect(wasFree).toBe(true);
 });
 
-test("a node whose machine fails sends nothing more, and what others wait for went before", () => {
+test("a node whose machine fails flushes its pending messages, and then sends nothing more", () => {
   const bench = new NodeBench(new BytesDisk(), ["a", "b", "c"]);
   bench.found();
   const calls: string[] = [];

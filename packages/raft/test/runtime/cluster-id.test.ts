@@ -4,7 +4,7 @@ import { clusterIdOf, hexadecimal } from "../../src/runtime/index.js";
 
 const idOf = (...of: Parameters<typeof clusterIdOf>): string => hexadecimal(clusterIdOf(...of));
 
-test("whatever makes another cluster gives another id, and the order of the founders does not", () => {
+test("the cluster ID depends on every setting that defines a cluster, but not on the order of the initial members", () => {
   const ids = [
     idOf(["a", "b", "c"], ""),
     idOf(["a", "bc"], ""),
@@ -16,7 +16,7 @@ test("whatever makes another cluster gives another id, and the order of the foun
   expect(idOf(["c", "a", "b"], "")).toBe(ids[0]);
 });
 
-test("it never changes: directories that were made by an earlier version have it, with and without leases", () => {
+test("the cluster ID matches that of earlier releases, with and without leases", () => {
   expect(idOf(["a", "b", "c"], "")).toBe("d533a031967438b93a511755fde08f0f");
   expect(idOf(["a", "b", "c"], "", 1000)).toBe("15cc564d9c35e9dc70bdf12f34ce4b55");
 });

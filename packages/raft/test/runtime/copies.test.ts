@@ -86,7 +86,7 @@ test.each([
   world.write();
 });
 
-test("a member without a quorum does not take copies for the members that it cannot reach", () => {
+test("a member without a quorum does not mistake copies for the members that it cannot reach", () => {
   const world = new World();
   const [isolated, other] = world.followers;
   const copied = [world.leader, other];

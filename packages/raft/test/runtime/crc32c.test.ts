@@ -13,7 +13,7 @@ function slowly(bytes: Uint8Array): number {
   return ~crc >>> 0;
 }
 
-test("the published values of RFC 3720, appendix B.4", () => {
+test("matches the test vectors of RFC 3720, appendix B.4", () => {
   expect(crc32c(ascii("123456789"))).toBe(0xe3069283);
   expect(crc32c(new Uint8Array(32))).toBe(0x8a9136aa);
   expect(crc32c(new Uint8Array(32).fill(0xff))).toBe(0x62a8ab43);
@@ -21,7 +21,7 @@ test("the published values of RFC 3720, appendix B.4", () => {
   expect(crc32c(new Uint8Array(0))).toBe(0);
 });
 
-test("long inputs, which are read four bytes at once, agree too, wherever they begin and end", () => {
+test("long inputs, which are read four bytes at a time, are correct at any alignment", () => {
   const bytes = Uint8Array.from({ length: 3000 }, (_, place) => (place * 167 + (place >> 3) * 13) & 255);
   for (const [start, end] of [
     [0, 1023],
@@ -37,7 +37,7 @@ test("long inputs, which are read four bytes at once, agree too, wherever they b
   }
 });
 
-test("every length and start agrees with a division bit by bit, whole or in two parts", () => {
+test("matches a bitwise implementation for every length and offset, in one part or two", () => {
   const bytes = Uint8Array.from({ length: 100 }, (_, place) => (place * 167 + 13) & 255);
   for (let start = 0; start < 20; start += 1) {
     for (let end = start; end <= 100; end += 1) {
@@ -49,7 +49,7 @@ test("every length and start agrees with a division bit by bit, whole or in two 
   }
 });
 
-test("the checksum of two pieces together follows from theirs", () => {
+test("the checksums of two chunks can be combined into that of their concatenation", () => {
   const bytes = Uint8Array.from({ length: 70_000 }, (_, place) => (place * 167 + (place >> 5) * 13) & 255);
   for (const [middle, end] of [
     [0, 0],

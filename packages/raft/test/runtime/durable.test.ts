@@ -79,8 +79,8 @@ function write(bench: NodeBench, values: readonly number[]): void {
 const snapshotFiles = (disk: BytesDisk): readonly string[] =>
   [...disk.files.keys()].filter((path) => path.includes("snapshots/"));
 
-describe("a machine that keeps itself on disk", () => {
-  test("is not applied again what it holds, and needs no snapshot's file", () => {
+describe("a durable state machine", () => {
+  test("restarts without reapplying entries, and without a snapshot file", () => {
     const [log, disk] = [new BytesDisk(), new StateMachineDisk()];
     const first = start(log, new DurableList(disk));
     write(first, sequence(23));
@@ -98,7 +98,7 @@ describe("a machine that keeps itself on disk", () => {
     expect(machine.values).toEqual(sequence(24));
   });
 
-  test("that loses any of its transactions with the power gets them back from the log: at every step, sessions and all", async () => {
+  test("recovers lost transactions and sessions from the log after a power loss at any step", async () => {
     const [log, disk] = [new BytesDisk(), new StateMachineDisk()];
     const syncs = new Syncs();
     const bench = start(log, new DurableList(disk, syncs.later));
@@ -133,7 +133,7 @@ describe("a machine that keeps itself on disk", () => {
     expect(starts).toBeGreaterThan(40);
   });
 
-  test("holds whole batches: what was applied in one call is stored up to its end", () => {
+  test("stores each applied batch completely", () => {
     const [log, disk] = [new BytesDisk(), new StateMachineDisk()];
     const bench = start(log, new DurableList(disk));
     for (const value of sequence(6)) bench.propose(value);
@@ -163,7 +163,7 @@ describe("a machine that keeps itself on disk", () => {
     expect(machine.values).toEqual(sequence(23));
   });
 
-  test("is made durable at a start before the log is judged by it: after a killed process it may be in a cache only", () => {
+  test("is synced at startup before the log relies on it, because a killed process may have left it unsynced", () => {
     const [log, disk] = [new BytesDisk(), new StateMachineDisk()];
     const syncs = new Syncs();
     syncs.holds = true;
@@ -180,7 +180,7 @@ describe("a machine that keeps itself on disk", () => {
     second.close();
   });
 
-  test("whose storage can't be made durable fails its node, and the log is kept", () => {
+  test("whose storage cannot be synced fails its node, and the log is kept", () => {
     const disk = new StateMachineDisk();
     const machine = new DurableList(disk);
     machine.durable.sync = (done): void => done(new Error("EIO"));
@@ -207,7 +207,7 @@ describe("a machine that keeps itself on disk", () => {
       },
       "no space",
     ],
-  ])("that %s fails its node, and nobody is told that anything was done", (_what, transaction, failure) => {
+  ])("that %s fails its node, and no command is reported as executed", (_what, transaction, failure) => {
     const machine = new DurableList(new StateMachineDisk());
     const bench = start(new BytesDisk(), machine);
     const told: string[] = [];
@@ -219,7 +219,7 @@ describe("a machine that keeps itself on disk", () => {
     expect(told).toEqual(["failed, unknown"]);
   });
 
-  test("is backed up also where all that it holds is durable by itself, and no file stands for it", () => {
+  test("can be backed up when it has no snapshot file", () => {
     const log = new BytesDisk();
     const bench = start(log, new DurableList(new StateMachineDisk()));
     for (let value = 1; value < 5 || bench.host.status().snapshotIndex < bench.host.status().lastApplied; value += 1)
@@ -252,7 +252,7 @@ describe("a machine that keeps itself on disk", () => {
   });
 });
 
-describe("what can't be this node's is refused, and nothing is changed", () => {
+describe("storage that does not match this node is rejected and left unchanged", () => {
   function written(count: number): { readonly log: BytesDisk; readonly disk: StateMachineDisk } {
     const [log, disk] = [new BytesDisk(), new StateMachineDisk()];
     const bench = start(log, new DurableList(disk));
@@ -285,7 +285,7 @@ describe("what can't be this node's is refused, and nothing is changed", () => {
     return other;
   }
 
-  test("a machine that has applied more than the log holds: the log has lost its end", () => {
+  test("a machine that has applied more entries than the log has", () => {
     const log = new BytesDisk();
     const disk = new StateMachineDisk();
     const bench = start(log, new DurableList(disk));
@@ -295,7 +295,7 @@ describe("what can't be this node's is refused, and nothing is changed", () => {
     refused(early, disk, "it has lost its end");
   });
 
-  test("a log that was compacted, and a machine that is gone", () => {
+  test("a missing machine with a compacted log", () => {
     const { log } = written(23);
     refused(log, new StateMachineDisk(), "no snapshot is whole");
   });
@@ -312,7 +312,7 @@ describe("what can't be this node's is refused, and nothing is changed", () => {
   });
 });
 
-describe("a durable machine and snapshots of others", () => {
+describe("a durable machine that installs snapshots", () => {
   /** One of three. */
   function memberWith(log: BytesDisk, machine: DurableList): NodeBench {
     return new NodeBench(log, ["a", "b", "c"], { ...OPTIONS, stateMachine: () => machine });
@@ -346,7 +346,7 @@ describe("a durable machine and snapshots of others", () => {
     return { data: log.bytesOf(path).slice(4096), index: bench.host.status().snapshotIndex };
   }
 
-  test.each(["in memory", "on disk"])("bring their sessions, and take away those that are over: a machine %s", (where) => {
+  test.each(["in memory", "on disk"])("gains the snapshot's sessions, and drops ended ones (machine %s)", (where) => {
     const leaderLog = new BytesDisk();
     const leader = new NodeBench(leaderLog, ["a"], OPTIONS);
     leader.lead();
@@ -385,7 +385,7 @@ describe("a durable machine and snapshots of others", () => {
     again.close();
   });
 
-  test("is replaced in one transaction, and after a crash in the middle is what it was", () => {
+  test("is replaced in one transaction, and is unchanged by a crash partway through", () => {
     const { data, index } = bodyOf(sequence(9));
     const held = index - 1;
     const [log, disk] = [new BytesDisk(), new StateMachineDisk()];
@@ -419,7 +419,7 @@ describe("a durable machine and snapshots of others", () => {
     after.close();
   });
 
-  test("are restored one after the other: a leader that sends another one meanwhile does not mix them", () => {
+  test("restores them one at a time, even if the leader sends another meanwhile", () => {
     const [older, newer] = [bodyOf(sequence(49)), bodyOf(sequence(57))];
     for (let turns = 0; turns < 40; turns += 1) {
       const machine = new DurableList(new StateMachineDisk());
@@ -435,7 +435,7 @@ describe("a durable machine and snapshots of others", () => {
     }
   });
 
-  test("can take the place of entries that were never committed while the machine's own sync ends: the log can be opened ever after", () => {
+  test("keeps its log readable if a snapshot replaces uncommitted entries while its own sync completes", () => {
     const leaderLog = new BytesDisk();
     new NodeBench(leaderLog, ["a"], OPTIONS).lead();
     const secondLog = leaderLog.copy();
@@ -470,7 +470,7 @@ describe("a durable machine and snapshots of others", () => {
     }
   });
 
-  test("writes a file when a follower needs what is gone from the log, without the rests of work that nobody waits for, and sends that", () => {
+  test("writes a snapshot file without throttling, and sends it, when a follower needs compacted entries", () => {
     const log = new BytesDisk();
     class SlowToTell extends DurableList {
       override *snapshot(): Iterable<Uint8Array> {
@@ -514,7 +514,7 @@ describe("a durable machine and snapshots of others", () => {
     expect(piece).toMatchObject({ lastIncludedIndex: bench.host.status().snapshotIndex, offset: 0, done: true });
   });
 
-  test("whose own storage is behind the snapshot's file, after a loss of power, is filled from the file", () => {
+  test("is restored from the snapshot file if a power loss left its own storage behind", () => {
     const { data, index } = bodyOf(sequence(9));
     const [log, disk] = [new BytesDisk(), new StateMachineDisk()];
     const bench = memberWith(log, new DurableList(disk));

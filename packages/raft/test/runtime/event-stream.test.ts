@@ -3,7 +3,7 @@ import { expect, test } from "vitest";
 import { EventStream } from "../../src/runtime/api/event-stream.js";
 import type { NodeEvent } from "../../src/runtime/index.js";
 
-test("a slow listener gets the first 1,024, then the number of those that were dropped, then what comes", async () => {
+test("a slow listener gets the first 1,024 events, then the number of dropped events, then new events", async () => {
   const stream = new EventStream();
   const events = stream.listen();
   for (let count = 0; count < 3000; count += 1) stream.publish({ type: "warning", message: `${count}` });
@@ -17,7 +17,7 @@ test("a slow listener gets the first 1,024, then the number of those that were d
   expect((await events.next()).done).toBe(true);
 });
 
-test("a listener that is always a little too slow is told all the same how many it missed, and where", async () => {
+test("a listener that always lags slightly still learns how many events it missed, and where", async () => {
   const stream = new EventStream();
   const events = stream.listen();
   let published = 0;
@@ -41,7 +41,7 @@ test("a listener that is always a little too slow is told all the same how many 
   expect(seen).toBeGreaterThan(5000);
 });
 
-test("whoever asks twice at once gets two events, and whoever asks after the end is told that it is the end", async () => {
+test("two concurrent next() calls get two events, and a call after the end reports done", async () => {
   const stream = new EventStream();
   const events = stream.listen();
   const both = [events.next(), events.next()];

@@ -69,7 +69,7 @@ const MADE: readonly (readonly [string, () => unknown, string])[] = [
   ["the class", () => Counter, "the function stateMachine returned the function Counter"],
 ];
 
-describe("a function that makes", () => {
+describe("an invalid result of the stateMachine factory is rejected", () => {
   test.each(MADE)("%s", async (_, stateMachine, message) => {
     const refusal = { code: "invalidArgument", message: expect.stringContaining(message) };
     await expect(openRaftNode(options({ stateMachine }))).rejects.toMatchObject(refusal);
@@ -77,7 +77,7 @@ describe("a function that makes", () => {
   });
 });
 
-test("what the function throws is the cause of the error", async () => {
+test("an error that the factory throws becomes the cause of the reported error", async () => {
   const cause = new Error("no such module");
   const stateMachine = (): never => {
     throw cause;
@@ -86,13 +86,13 @@ test("what the function throws is the cause of the error", async () => {
   await expect(openRaftNode(options({ stateMachine }))).rejects.toMatchObject(refusal);
 });
 
-test("fields of a configuration that is spread into the options are no mistake", async () => {
+test("unrelated fields of a configuration that is spread into the options are accepted", async () => {
   const configuration = { logLevel: "info", port: 80, timeoutMs: 5, addresses: [], electionTimeout: 900, electionTimeoutMs: 9 };
   // The only complaint is about the value.
   await expect(openRaftNode(options(configuration))).rejects.toThrow("electionTimeoutMs is 9: it must be");
 });
 
-test("the simulator looks at its workload in the same way", () => {
+test("the simulator validates its workload in the same way", () => {
   const workload = { name: "w", stateMachine: () => new Counter(), operation: () => ({ f: "read", query: () => 0 }) };
   const run = (wrong: object) => () => simulate({ workload: { ...workload, ...wrong }, seeds: 1 });
   expect(run({ stateMachine: new Counter() })).toThrow("stateMachine is an instance of Counter");

@@ -15,7 +15,7 @@ function submitAll(nodes: VirtualNodes, at: string, sizes: readonly number[]): r
   return told;
 }
 
-test("a command that is too large for the leader takes none with it that is not", () => {
+test("a forwarded command that is too large for the leader does not fail the others in its request", () => {
   // The limit is being raised, node by node; the leader comes last.
   const nodes = new VirtualNodes(["a", "b", "c"], {}, (name) => ({ maxEntryBytes: name === "a" ? 100 : 1000 }));
   expect(nodes.lead()).toBe("a");
@@ -25,7 +25,7 @@ test("a command that is too large for the leader takes none with it that is not"
   expect(told).toEqual(["done", refused, "done", refused, "done", refused, "done"]);
 });
 
-test("a command that is meant for one term is appended by its leader in that term, and otherwise refused by whoever has it", () => {
+test("a command that is bound to a term is appended only in that term, and is rejected otherwise", () => {
   const nodes = new VirtualNodes(["a", "b", "c"], {});
   const leader = nodes.lead();
   const follower = leader === "a" ? "b" : "a";
@@ -52,7 +52,7 @@ test("a command that is meant for one term is appended by its leader in that ter
   expect([nodes.leader, told]).toEqual([follower, [refused, "done"]]);
 });
 
-test("what a follower hands on leaves room for what it acknowledges, and goes on when it is answered, or the answer is lost", () => {
+test("a follower limits forwarded commands to leave capacity for acknowledgements, and resumes after a response or its loss", () => {
   const bench = new NodeBench(new BytesDisk(), ["a", "b", "c"]);
   bench.found();
   const heartbeat = { type: "Heartbeat", term: 1, leaderCommit: 0, readRound: 0, leases: false } as const;

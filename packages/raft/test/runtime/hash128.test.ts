@@ -6,7 +6,7 @@ import { hash128 } from "../../src/runtime/hash128.js";
 const hex = (bytes: Uint8Array): string => [...bytes].map((byte) => byte.toString(16).padStart(2, "0")).join("");
 
 /** SMHasher, VerificationTest: 256 keys of 0 to 255 bytes with seeds from 256 down to 1, and the hash of all their hashes. */
-test("the published verification value of MurmurHash3_x86_128", () => {
+test("matches the published verification value of MurmurHash3_x86_128", () => {
   const hashes = new Uint8Array(16 * 256);
   for (let length = 0; length < 256; length += 1) {
     const key = Uint8Array.from({ length }, (_, place) => place);
@@ -15,7 +15,7 @@ test("the published verification value of MurmurHash3_x86_128", () => {
   expect(new DataView(hash128(hashes).buffer).getUint32(0, true)).toBe(0xb3ece62a);
 });
 
-test("a view into a larger buffer has the hash of its bytes, wherever it begins", () => {
+test("a view into a larger buffer hashes only its own bytes, at any offset", () => {
   const bytes = Uint8Array.from({ length: 100 }, (_, place) => (place * 167 + 13) & 255);
   for (let start = 0; start < 20; start += 1)
     expect(hex(hash128(bytes.subarray(start, start + 70)))).toBe(hex(hash128(bytes.slice(start, start + 70))));

@@ -50,7 +50,7 @@ function alone(connected: () => string | null) {
   return { raft, work, warnings, change, learners };
 }
 
-test("what a member said of its past before it was one is forgotten: after it left it is not taken in again as new", () => {
+test("a removed member cannot rejoin as new on the strength of what it reported before it first joined", () => {
   let at: string = "c#0000000000000001";
   const { work, warnings, change, learners, raft } = alone(() => at);
   work.heardPast(at, false);

@@ -8,7 +8,7 @@ import { VirtualNodes } from "./virtual-nodes.js";
 const LONG = `${"x".repeat(255)}:1`;
 const HALF = "\ud800";
 
-test("an address that is too long, or a text that has no UTF-8, fails no node: neither the leader nor who would hand it on", () => {
+test("an overlong address or invalid UTF-8 stops neither the leader nor the follower that would forward it", () => {
   const nodes = new VirtualNodes(["a", "b", "c"]);
   const leader = nodes.lead();
   nodes.run(1000);

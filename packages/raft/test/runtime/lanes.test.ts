@@ -13,14 +13,14 @@ function proposal(caller: string, bytes = 1, entryType: Proposal["entryType"] = 
 }
 
 describe("lanes", () => {
-  test("are served in turn: one who floods waits behind itself", () => {
+  test("are served round-robin, so a flooding caller delays only itself", () => {
     const lanes = new Lanes();
     for (let count = 0; count < 1000; count += 1) lanes.add(proposal("flood"));
     for (const caller of ["a", "b", "b"]) lanes.add(proposal(caller));
     expect(lanes.take(6, 1000).map(({ caller }) => caller)).toEqual(["flood", "a", "b", "flood", "b", "flood"]);
   });
 
-  test("go on with the lane whose turn it is: small batches are as fair as large ones", () => {
+  test("resume the rotation where the last batch ended, so small batches are as fair as large ones", () => {
     const lanes = new Lanes();
     for (const caller of ["a", "b", "c"]) for (let count = 0; count < 4; count += 1) lanes.add(proposal(caller));
     const served = Array.from({ length: 12 }, () => lanes.take(1, 1000)[0]?.caller);
@@ -28,7 +28,7 @@ describe("lanes", () => {
       expect(new Set(served.slice(3 * round, 3 * round + 3))).toEqual(new Set(["a", "b", "c"]));
   });
 
-  test("whose next command can't come along come first the next time, also when the others never run dry", () => {
+  test("whose next command does not fit the batch go first in the next one, even if other lanes are never empty", () => {
     const lanes = new Lanes();
     for (const caller of ["flood", "other"]) for (let count = 0; count < 9; count += 1) lanes.add(proposal(caller));
     lanes.add(proposal("a", 1, "session"));
@@ -37,7 +37,7 @@ describe("lanes", () => {
     expect([...lanes].filter(({ entryType }) => entryType === "session")).toEqual([]);
   });
 
-  test("have the order of the calls again when several requests come back, the first of them first", () => {
+  test("restore the call order when several requests are put back", () => {
     const lanes = new Lanes();
     const given = Array.from({ length: 9 }, (_, place) => proposal(place % 3 === 0 ? "a" : ""));
     for (const each of given) lanes.add(each);
@@ -47,7 +47,7 @@ describe("lanes", () => {
       expect([...lanes].filter((each) => each.caller === caller)).toEqual(given.filter((each) => each.caller === caller));
   });
 
-  test("let thousands go one by one in a moment: when nobody leads for a while, all who wait give up", () => {
+  test("remove thousands of commands quickly, as when all of them time out without a leader", () => {
     const lanes = new Lanes();
     const given = Array.from({ length: 65_536 }, () => proposal(""));
     for (const each of given) lanes.add(each);
@@ -58,7 +58,7 @@ describe("lanes", () => {
     expect(lanes.isEmpty).toBe(true);
   });
 
-  test("lose nothing and keep each caller's order, whatever is taken, put back and removed", () => {
+  test("lose nothing and keep each caller's order under any mix of take, put back and remove", () => {
     const step = fc.oneof(
       fc.record({
         kind: fc.constant("add" as const),
@@ -112,7 +112,7 @@ describe("lanes", () => {
   });
 });
 
-describe("a caller's share of what may wait", () => {
+describe("a caller's share of the pending limit", () => {
   function submit(bench: NodeBench, caller: string, bytes = 1): string {
     let told = "waits";
     const note = (error: RaftError | null): void => {
@@ -122,7 +122,7 @@ describe("a caller's share of what may wait", () => {
     return told;
   }
 
-  test("is as much as is left to all others, in commands and in bytes", () => {
+  test("equals the capacity that is left for all other callers, in commands and in bytes", () => {
     // Nobody leads: all of it waits.
     const bench = new NodeBench(new BytesDisk(), ["a", "b", "c"], { maxPendingProposals: 16, maxPendingBytes: 1000 });
     const told = Array.from({ length: 20 }, () => submit(bench, "flood"));
@@ -141,7 +141,7 @@ describe("a caller's share of what may wait", () => {
     bytes.close();
   });
 
-  test("is given back when its commands are settled, and who gives no name may have all of it", () => {
+  test("is released when its commands settle, and an unnamed caller may use the whole limit", () => {
     const bench = new NodeBench(new BytesDisk(), ["a"], { maxPendingProposals: 4 });
     for (let round = 0; round < 3; round += 1) {
       for (let count = 0; count < 3; count += 1) expect(submit(bench, "x"), `${round}`).toBe("waits");

@@ -2,7 +2,7 @@
 import { expect, test } from "vitest";
 import { VirtualNodes } from "./virtual-nodes.js";
 
-test("a follower that stands still for three election timeouts does not raise the term, twenty times in a row", () => {
+test("a follower that is paused for three election timeouts does not raise the term, twenty times in a row", () => {
   const nodes = new VirtualNodes(["a", "b", "c"], { electionTimeoutMs: 1000, heartbeatIntervalMs: 100 });
   const leader = nodes.lead();
   const term = nodes.node(leader).host.status().currentTerm;

@@ -29,7 +29,7 @@ function replaced(nodes: VirtualNodes, old: string, rest: readonly string[]): nu
 }
 
 describe("a leader whose process was killed", () => {
-  test.each([[["a", "b", "c"]], [["a", "b", "c", "d", "e"]]])("is replaced long before an election timeout, of %j", (names) => {
+  test.each([[["a", "b", "c"]], [["a", "b", "c", "d", "e"]]])("is replaced well within an election timeout, with %j", (names) => {
     const { nodes, leader, rest } = settled(false, names);
     nodes.kill(leader);
     expect(replaced(nodes, leader, rest)).toBeLessThan(0.5);
@@ -37,7 +37,7 @@ describe("a leader whose process was killed", () => {
       expect(nodes.node(name).events).toContainEqual(expect.objectContaining({ type: "leaderRefused", held: false }));
   });
 
-  test("is replaced when what was promised to its lease is over, if it used leases", () => {
+  test("is replaced when its lease has expired, if it used leases", () => {
     const { nodes, leader, rest } = settled(true);
     nodes.kill(leader);
     const seconds = replaced(nodes, leader, rest);
@@ -47,7 +47,7 @@ describe("a leader whose process was killed", () => {
       expect(nodes.node(name).events).toContainEqual(expect.objectContaining({ type: "leaderRefused", held: true }));
   });
 
-  test("or at once when it comes back: its new life proves that the old one is over", () => {
+  test("is replaced at once if it restarts, which proves that the old process has exited", () => {
     const { nodes, leader, rest } = settled(true);
     nodes.kill(leader);
     nodes.run(100);
@@ -58,7 +58,7 @@ describe("a leader whose process was killed", () => {
   });
 });
 
-test("a connection that broke and is made again is no other life: promises hold", () => {
+test("a reconnect is not treated as a restart, so lease promises still hold", () => {
   const { nodes, leader, rest } = settled(true);
   for (const name of rest) nodes.network.reset(nodes.node(name).address, nodes.node(leader).address);
   nodes.run(1000);
@@ -66,8 +66,8 @@ test("a connection that broke and is made again is no other life: promises hold"
   for (const { events } of nodes.nodes) expect(events.map(({ type }) => type)).not.toContain("leaderRestarted");
 });
 
-describe("a leader that lives and can't be dialled", () => {
-  test("leads on when it is so for one follower", () => {
+describe("a live leader that cannot be dialed", () => {
+  test("keeps leading if only one follower is affected", () => {
     const { nodes, leader, rest } = settled(false);
     const [one = ""] = rest;
     nodes.network.refuse(nodes.node(one).address, nodes.node(leader).address);
@@ -78,7 +78,7 @@ describe("a leader that lives and can't be dialled", () => {
     expect(nodes.node(one).events.filter(({ type }) => type === "leaderRefused")).toHaveLength(1);
   });
 
-  test("is deposed by nobody while its lease may run, though all are refused", () => {
+  test("is not deposed while its lease may be valid, even if every follower's connection is refused", () => {
     const { nodes, leader, rest } = settled(true);
     for (const name of rest) nodes.network.refuse(nodes.node(name).address, nodes.node(leader).address);
     const term = nodes.node(leader).host.running?.raft.currentTerm;
@@ -88,7 +88,7 @@ describe("a leader that lives and can't be dialled", () => {
   });
 });
 
-test("one that began a new life while it was no member, and leads since it is one again, has not begun anew", () => {
+test("a leader that restarted while it was not a member is not treated as having restarted since its election", () => {
   const bench = new NodeBench(new BytesDisk(), ["a", "b", "c"], { leases: true });
   bench.found();
   const { clusterId, incarnation } = bench.handler.hello();

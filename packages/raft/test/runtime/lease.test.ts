@@ -40,8 +40,8 @@ const cluster = (leases: boolean): VirtualNodes => {
   return nodes;
 };
 
-describe("a read from a lease", () => {
-  test("is answered by the leader at once, and by a follower as any linearizable read", () => {
+describe("a lease read", () => {
+  test("is served at once by the leader, and as a normal linearizable read by a follower", () => {
     const nodes = cluster(true);
     const leader = nodes.leader ?? "";
     written(nodes, leader);
@@ -56,7 +56,7 @@ describe("a read from a lease", () => {
     expect(asked).toEqual({ answer: 1, error: null, looks: 1 });
   });
 
-  test("asks as usual in a cluster that was founded without leases", () => {
+  test("falls back to ReadIndex in a cluster that was bootstrapped without leases", () => {
     const nodes = cluster(false);
     const leader = nodes.leader ?? "";
     written(nodes, leader);
@@ -67,7 +67,7 @@ describe("a read from a lease", () => {
     expect(asked.answer).toBe(1);
   });
 
-  test("is made again in the usual way when the process stood still while it looked at the state", () => {
+  test("is repeated with ReadIndex if the process was paused during the read", () => {
     const nodes = cluster(true);
     const leader = nodes.leader ?? "";
     written(nodes, leader);
@@ -82,7 +82,7 @@ describe("a read from a lease", () => {
     expect(nodes.node(leader).events).toContainEqual({ type: "leaseRefused", reason: "expired" });
   });
 
-  test("never shows what the leader knew before it stood still, when the others have gone on without it (etcd #20418)", () => {
+  test("never returns stale state from a paused leader that has been replaced (etcd #20418)", () => {
     const nodes = cluster(true);
     const leader = nodes.leader ?? "";
     written(nodes, leader);
@@ -97,7 +97,7 @@ describe("a read from a lease", () => {
     expect(asked).toMatchObject({ answer: 2, error: null });
   });
 
-  test("needs founders that agree on it: others do not talk to each other", () => {
+  test("requires all initial members to enable leases, or they do not connect", () => {
     const nodes = new VirtualNodes(["a", "b", "c"], {}, (name) => ({ leases: name !== "c" }));
     nodes.run(5000);
     expect(nodes.node("a").host.state).toBe("founding");
@@ -106,7 +106,7 @@ describe("a read from a lease", () => {
     );
   });
 
-  test("needs founders that give it for the same time: a leader would count on a promise that has run out", () => {
+  test("requires the same lease duration on all initial members, so that no leader relies on an expired promise", () => {
     const nodes = new VirtualNodes(["a", "b", "c"], { leases: true }, (name) =>
       name === "a" ? { electionTimeoutMs: 5000 } : {},
     );
@@ -117,7 +117,7 @@ describe("a read from a lease", () => {
   });
 });
 
-test("a stale read is as old as the leader's last word, which the status tells", () => {
+test("a stale read is as old as the last contact with the leader, which the status reports", () => {
   const nodes = cluster(false);
   const leader = nodes.leader ?? "";
   for (const { host } of nodes.nodes) expect(host.status().leaderHeardMs).toBeLessThan(150);

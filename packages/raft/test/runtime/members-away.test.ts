@@ -27,7 +27,7 @@ function cutOff(nodes: VirtualNodes, name: string): () => void {
   };
 }
 
-test("a leader that is removed while it is cut off, with a later change of its own in its log, learns that it left", () => {
+test("a partitioned leader learns of its removal, even with a later change of its own in its log", () => {
   const nodes = new VirtualNodes(["a", "b", "c"]);
   const old = nodes.lead();
   const first = nodes.propose(old);
@@ -52,7 +52,7 @@ test("a leader that is removed while it is cut off, with a later change of its o
   nodes.until("it knows", () => nodes.node(old).host.state === "removed");
 });
 
-describe("a change that only a leader had which was cut off and deposed, and for which a snapshot of the next one stands,", () => {
+describe("an uncommitted change of a deposed leader that is covered by the next leader's snapshot", () => {
   test.each([
     ["is not said to be committed", true],
     ["is not said to be undone by somebody", false],
@@ -80,7 +80,7 @@ describe("a change that only a leader had which was cut off and deposed, and for
   });
 });
 
-test("a change that waits for longer than its entry is kept in the log, and is taken back, is said to be", () => {
+test("a change that is canceled after its entry was compacted is reported as canceled", () => {
   const nodes = new VirtualNodes(["a", "b", "c"], { snapshotLogEntries: 5, trailingEntries: 0 });
   const leader = nodes.lead();
   const first = nodes.propose(leader);
@@ -98,7 +98,7 @@ test("a change that waits for longer than its entry is kept in the log, and is t
   expect([added.code, added.outcome]).toEqual(["changeCancelled", "not-executed"]);
 });
 
-test("a change that was made, and undone by another before the one who asked heard of it, is said to be made", () => {
+test("a change that is committed and then reverted before its caller is notified is reported as successful", () => {
   const nodes = new VirtualNodes(["a", "b", "c"]);
   const leader = nodes.lead();
   const asker = leader === "a" ? "b" : "a";
@@ -116,7 +116,7 @@ test("a change that was made, and undone by another before the one who asked hea
   expect(added.code).toBe("done");
 });
 
-describe("one that a leader has begun to take in, and was deposed before anybody else knew, is taken in by the next leader", () => {
+describe("the next leader admits a member whose admission only the deposed leader knew about", () => {
   const founders = ["a", "b", "c"].map((name) => ({ name, address: `${name}:7000` }));
   test.each([
     ["as it is", false, 100_000, { name: "d" }, 0],
@@ -173,7 +173,7 @@ describe("one that a leader has begun to take in, and was deposed before anybody
   });
 });
 
-test("a new node takes the place, and the address, of a dead member in one change", () => {
+test("a new node replaces a dead member at the same address in one change", () => {
   const cluster = ["a", "b", "c"].map((name) => ({ name, address: `${name}:7000` }));
   const dead = "b:7000";
   const nodes = new VirtualNodes(["a", "b", "c", "d"], { cluster }, (name) =>

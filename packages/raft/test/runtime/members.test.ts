@@ -15,20 +15,20 @@ import { Tally } from "./virtual-nodes.js";
 
 const FOUNDERS = ["a", "b", "c"].map((name) => ({ name, address: `${name}:1` }));
 
-test("another data directory makes another member of the same name", () => {
+test("the same name with a different data directory is a different member", () => {
   expect(memberId("a", 1n)).not.toBe(memberId("a", 2n));
   expect(memberId("a", 1n)).not.toBe(memberId("b", 1n));
   for (const name of ["a", "a#b", "#", "a#0123456789abcdef"]) expect(memberName(memberId(name, 2n ** 64n - 1n))).toBe(name);
 });
 
-describe("founding", () => {
+describe("bootstrap", () => {
   const records = [
     { name: "a", incarnation: 1n },
     { name: "b", incarnation: 2n },
     { name: "c", incarnation: 3n },
   ];
 
-  test("the first incarnation heard is recorded; another one of the same name is refused, for good", () => {
+  test("the first incarnation of a name is recorded, and any other is rejected permanently", () => {
     const founding = new Founding(FOUNDERS, { name: "a", incarnation: 1n }, []);
     expect(founding.heard("b", 2n)).toBe("record");
     founding.recorded("b", 2n);
@@ -39,7 +39,7 @@ describe("founding", () => {
     expect(restarted.heard("b", 9n)).toEqual({ refused: expect.stringContaining("another data directory") });
   });
 
-  test("a founder that lost its disk hears it from the others, and each says it once", () => {
+  test("an initial member that lost its disk is rejected by the others, and each reports it once", () => {
     const [old, other] = [new Founding(FOUNDERS, { name: "b", incarnation: 2n }, records), { name: "a", incarnation: 9n }];
     expect(old.heard("a", 9n)).toEqual({ refused: expect.stringContaining("another data directory") });
     expect(old.heard("a", 9n)).toBe("nothing");
@@ -49,7 +49,7 @@ describe("founding", () => {
     expect(wiped.noticed("c", { records, founded: true })).toBeNull();
   });
 
-  test("nobody takes part before all have said the very same records", () => {
+  test("no member participates until all have reported identical records", () => {
     const founding = new Founding(FOUNDERS, { name: "a", incarnation: 1n }, []);
     founding.recorded("b", 2n);
     founding.recorded("c", 3n);
@@ -76,7 +76,7 @@ describe("founding", () => {
     ]);
   });
 
-  test("one that takes part speaks for all: a founder that was down meanwhile need not hear the others, who may have been removed", () => {
+  test("one bootstrapped member's records suffice, so an initial member that was down need not hear from the others", () => {
     const founding = new Founding(FOUNDERS, { name: "a", incarnation: 1n }, records);
     founding.noticed("b", { records, founded: false });
     expect(founding.isComplete).toBe(false);
@@ -94,7 +94,7 @@ describe("the network", () => {
     return { clusterId: new Uint8Array(16), name, incarnation, boot: 1, founders: [], version: 5 };
   }
 
-  test("a message goes to the life of a member that it is for, and to no other one of its name", () => {
+  test("a message is delivered only to the addressed incarnation, not to another with the same name", () => {
     const sent: string[] = [];
     const transport: Transport = {
       start: () => undefined,

@@ -94,7 +94,7 @@ class World {
 }
 
 describe("when all members have moved", () => {
-  test("and only the founder is named, they find each other through it, and the log learns where they are", () => {
+  test("they find each other through the one known initial member, and the log records their new addresses", () => {
     const world = new World(["a"], ["b", "c"]);
     world.stop("a", "b", "c");
     world.addresses.set("a", "a2:7001");
@@ -108,7 +108,7 @@ describe("when all members have moved", () => {
     world.write(1);
   });
 
-  test("and the one that all others know lacks what is committed, it tells them of each other", () => {
+  test("the only member that all others know introduces them to each other, even if it lacks committed entries", () => {
     const world = new World(["a"], ["b", "c", "d", "e"]);
     world.stop("a");
     world.write(6);
@@ -119,7 +119,7 @@ describe("when all members have moved", () => {
     world.settles("a", "b", "c", "d", "e");
   });
 
-  test("and one starts late and knows only a follower, it learns where the leader is", () => {
+  test("a member that starts late and knows only a follower learns the leader's address", () => {
     const world = new World(["a"], ["b", "c"]);
     world.stop("a", "b", "c");
     world.founders = [{ name: "a", address: "a2:7001" }];
@@ -130,7 +130,7 @@ describe("when all members have moved", () => {
     world.settles("a", "b", "c");
   });
 
-  test("and no founder is left, they say where they looked, and find each other by the address of any member", () => {
+  test("and no initial member is left, they report the addresses that they tried, and reconnect through any member's address", () => {
     const world = new World(["a"], ["b", "c", "d"]);
     world.change({ kind: "members", remove: ["a"] });
     world.write(10);
@@ -148,7 +148,7 @@ describe("when all members have moved", () => {
   });
 });
 
-test("two members that have changed places are told apart, and each keeps its vote", () => {
+test("two members that have swapped addresses are told apart, and each keeps its vote", () => {
   const world = new World(["a", "b", "c"]);
   world.stop("a", "b", "c");
   const [a, b] = [world.at("a"), world.at("b")];
@@ -160,7 +160,7 @@ test("two members that have changed places are told apart, and each keeps its vo
   world.until("all follow", () => world.nodes.leader !== null);
 });
 
-test("a new node without data at the address where a member was is not taken for it", () => {
+test("an empty node at a member's former address is not mistaken for that member", () => {
   const world = new World(["a"], ["b", "c"]);
   const { incarnation } = world.nodes.node("c").host.status();
   world.stop("a", "b", "c");
@@ -178,7 +178,7 @@ test("a new node without data at the address where a member was is not taken for
   expect(world.nodes.node("c").host.status().lastApplied).toBe(0);
 });
 
-test("an address that a person puts into the log before a member moves is not taken back by the member", () => {
+test("a member does not revert an address that an operator has set ahead of its move", () => {
   const world = new World(["a", "b", "c"]);
   world.change({ kind: "readdress", name: "b", address: "b2:7001" });
   world.until("it is listed", () => world.listed("c").get("b") === "b2:7001");

@@ -65,8 +65,8 @@ function putSnapshot(disk: BytesDisk, lastIncludedIndex: number, lastIncludedTer
 const snapshotsOf = (disk: BytesDisk): readonly string[] =>
   [...disk.files.keys()].filter((path) => path.endsWith(".snapshot")).sort();
 
-describe("snapshots of a node", () => {
-  test("hold the state at their index, not a moment later: nothing is applied twice after a restart", () => {
+describe("a node's snapshots", () => {
+  test("hold exactly the state at their index, so nothing is applied twice after a restart", () => {
     const disk = new BytesDisk();
     const bench = new NodeBench(disk, ["a"], { snapshotLogEntries: 5, trailingEntries: 0 });
     bench.lead();
@@ -84,7 +84,7 @@ describe("snapshots of a node", () => {
     expect(again.values).toEqual(sequence(60));
   });
 
-  test("are taken less often while a large state goes with small commands", () => {
+  test("are taken less often if the state is large and the commands are small", () => {
     class LargeMachine extends ListMachine {
       override snapshot(): Iterable<Uint8Array> {
         return [Uint8Array.from(this.values), ...Array.from({ length: 20 }, () => new Uint8Array(1024 * 1024))];
@@ -108,7 +108,7 @@ describe("snapshots of a node", () => {
     bench.close();
   });
 
-  test("wait for more entries beside a large state, also when the log has passed snapshotLogBytes", () => {
+  test("wait for more entries if the state is large, even after the log has passed snapshotLogBytes", () => {
     class LargeMachine extends ListMachine {
       override snapshot(): Iterable<Uint8Array> {
         return [Uint8Array.from(this.values), new Uint8Array(16 * 1024 * 1024)];
@@ -128,7 +128,7 @@ describe("snapshots of a node", () => {
     bench.close();
   });
 
-  test("are taken in time beside a state that is larger than the log may become", () => {
+  test("are taken in time if the state is larger than the log's limit", () => {
     class LargeMachine extends ListMachine {
       override snapshot(): Iterable<Uint8Array> {
         return [Uint8Array.from(this.values), new Uint8Array(1024 * 1024)];
@@ -149,7 +149,7 @@ describe("snapshots of a node", () => {
     bench.close();
   });
 
-  test("when the newest is damaged, the one before and the log from there give the same state", () => {
+  test("fall back to the previous snapshot and the log if the newest is corrupt", () => {
     // Several segments are begun after the last snapshot, so that what it made needless is really gone.
     const given = { snapshotLogEntries: 50, trailingEntries: 0 };
     const disk = written(190, given, 3000);
@@ -162,7 +162,7 @@ describe("snapshots of a node", () => {
     expect(bench.values).toEqual(sequence(190));
   });
 
-  test("that can't be written is tried again later, and the log is kept meanwhile", () => {
+  test("are retried if they cannot be written, and the log is kept meanwhile", () => {
     const disk = new BytesDisk();
     const bench = new NodeBench(disk, ["a"], { snapshotLogEntries: 5, trailingEntries: 0 });
     bench.lead();
@@ -185,7 +185,7 @@ describe("snapshots of a node", () => {
     expect(again.values).toEqual(sequence(12));
   });
 
-  test("one that is newer than the log begins the log anew, on the disk too", () => {
+  test("reset the log, on disk too, if they are newer than it", () => {
     const disk = written(5);
     putSnapshot(disk, 50, 1, sequence(40));
     const bench = new NodeBench(disk);
@@ -199,7 +199,7 @@ describe("snapshots of a node", () => {
     expect(again.values).toEqual(sequence(41));
   });
 
-  test("one that contradicts the log drops it: its entries were never committed (rule: a snapshot may be newer than the log)", () => {
+  test("discard a conflicting log, whose entries were never committed (rule: a snapshot may be newer than the log)", () => {
     const disk = written(5);
     const bench = new NodeBench(disk);
     bench.lead();
@@ -214,7 +214,7 @@ describe("snapshots of a node", () => {
     expect(again.values).toEqual([9, 9, 9]);
   });
 
-  test("older than where the log begins, with newer ones gone, there is a hole: the node does not start", () => {
+  test("prevent a start if there is a gap between the newest one and the log", () => {
     const disk = written(60, { snapshotLogEntries: 10, trailingEntries: 0 }, 3000);
     // A start records in the log where it begins now.
     new NodeBench(disk).close();
@@ -226,7 +226,7 @@ describe("snapshots of a node", () => {
     expect(() => new NodeBench(kept)).toThrow(/the log begins only after .*there is no other member/);
   });
 
-  test("are taken at the entry that makes them due, also when the machine is given large ones in parts", () => {
+  test("are taken at the entry that makes them due, even if large entries are applied in several batches", () => {
     const bench = new NodeBench(new BytesDisk(), ["a", "b", "c"], { snapshotLogEntries: 4 });
     bench.found();
     for (let index = 1; index <= 5; index += 1) {
@@ -238,7 +238,7 @@ describe("snapshots of a node", () => {
   });
 });
 
-test("a directory whose log is gone does not start: the votes that it gave are gone too", () => {
+test("a node whose log is missing does not start, because its votes are lost too", () => {
   const disk = written(3);
   for (const path of [...disk.files.keys()]) if (path.endsWith(".segment")) disk.files.delete(path);
   expect(() => new NodeBench(disk)).toThrow(/its log is gone/);
@@ -290,7 +290,7 @@ describe("a snapshot from the leader", () => {
     });
   }
 
-  test("replaces the state, and tells at once those whose commands it covers", () => {
+  test("replaces the state, and at once settles the proposals that it covers", () => {
     const bench = follower();
     const told: string[] = [];
     bench.propose(3, told);
@@ -313,7 +313,7 @@ describe("a snapshot from the leader", () => {
     expect(bench.said("InstallSnapshotResponse")).toMatchObject([{ status: "installed", lastIncludedIndex: 5 }]);
   });
 
-  test("of an empty state takes the place of entries that are committed in the same turn", () => {
+  test("with an empty state supersedes entries that are committed in the same turn", () => {
     const bench = follower();
     bench.hears("b", append(1, [entry(2, 2), entry(3, 3)], 1));
     bench.tell("b", append(3, [], 3));
@@ -323,7 +323,7 @@ describe("a snapshot from the leader", () => {
     expect(bench.values).toEqual([]);
   });
 
-  test("that is refused does not end the next leader's, which was begun meanwhile", () => {
+  test("that is rejected does not abort a transfer that the next leader has started", () => {
     const bench = follower();
     const data = body(bench, [1, 2, 3, 4, 5]);
     const piece = { type: "InstallSnapshot", lastIncludedIndex: 5, lastIncludedTerm: 1, offset: 0 } as const;
@@ -338,7 +338,7 @@ describe("a snapshot from the leader", () => {
     expect(bench.values).toEqual([1, 2, 3, 4, 5]);
   });
 
-  test("stays as long as it is the one in force, although two newer ones came that were overtaken by entries", () => {
+  test("is kept while it is current, even after two newer snapshots were overtaken by the log", () => {
     const bench = follower();
     const send = (from: string, term: number, lastIncludedIndex: number): void => {
       const data = body(bench, sequence(lastIncludedIndex), lastIncludedIndex);
@@ -365,7 +365,7 @@ describe("a snapshot from the leader", () => {
     expect(bench.said("InstallSnapshot")).toMatchObject([{ lastIncludedIndex: 5 }]);
   });
 
-  test("that was overtaken by entries while it was restored is not put in place of what they made", () => {
+  test("is discarded if the log overtakes it while it is restored", () => {
     const bench = follower();
     install(bench, [1, 2, 3, 4, 5]);
     bench.clock.run(4);
@@ -389,8 +389,8 @@ describe("a snapshot from the leader", () => {
   });
 });
 
-describe("a node and time", () => {
-  test("a leader whose disk has not finished a write for an election timeout gives up (etcd #15247)", () => {
+describe("stalls and pauses", () => {
+  test("a leader steps down if a disk write stalls for an election timeout (etcd #15247)", () => {
     const bench = new NodeBench(new BytesDisk(), ["a", "b", "c"]);
     bench.found();
     bench.lead();
@@ -415,7 +415,7 @@ describe("a node and time", () => {
     bench.lead();
   });
 
-  test("an only voter leads on, also after a pause and with a disk that stands still: nobody else could", () => {
+  test("a sole voter keeps leading after a pause or with a stalled disk", () => {
     const bench = new NodeBench(new BytesDisk(), ["a"]);
     bench.clock.advance(3000);
     expect(bench.role).toBe("leader");
@@ -432,7 +432,7 @@ describe("a node and time", () => {
     expect(bench.values).toEqual([1]);
   });
 
-  test("a leader that was paused for longer than an election timeout leads on, unless somebody else does", () => {
+  test("a leader that was paused for longer than an election timeout keeps leading, unless it has been replaced", () => {
     const bench = new NodeBench(new BytesDisk(), ["a", "b", "c"]);
     bench.found();
     bench.lead();
@@ -453,7 +453,7 @@ describe("a node and time", () => {
     bench.close();
   });
 
-  test("a leader that nobody answers gives up although its process is late again and again", () => {
+  test("a leader that gets no responses steps down, even if its event loop is repeatedly late", () => {
     const bench = new NodeBench(new BytesDisk(), ["a", "b", "c"]);
     bench.found();
     bench.lead();
@@ -470,7 +470,7 @@ describe("a node and time", () => {
     bench.close();
   });
 
-  test("after a pause it reads what came meanwhile before it takes its leader for dead (rule: late is not dead)", () => {
+  test("after a pause, a follower reads pending messages before it presumes its leader dead (rule: late is not dead)", () => {
     const bench = new NodeBench(new BytesDisk(), ["a", "b", "c"]);
     bench.found();
     const heartbeat = { type: "Heartbeat", term: 1, leaderCommit: 0, readRound: 0, leases: false } as const;
@@ -489,7 +489,7 @@ describe("a node and time", () => {
   });
 });
 
-test("what is handed on after a restart has a number that no earlier life has used: it is not taken for a repetition", () => {
+test("a request that is forwarded after a restart has a fresh ID, so it is not mistaken for a duplicate", () => {
   const disk = new BytesDisk();
   const numbers = [0, 1, 2].map((life) => {
     const bench = new NodeBench(disk, ["a", "b", "c"]);
@@ -506,12 +506,12 @@ test("what is handed on after a restart has a number that no earlier life has us
   expect(numbers).toEqual([...new Set(numbers)].sort((a, b) => a - b));
 });
 
-describe("what callers ask for", () => {
+describe("requests", () => {
   const settled = async (): Promise<void> => {
     for (let turn = 0; turn < 10; turn += 1) await Promise.resolve();
   };
 
-  test("a read of an index waits until it is applied here", async () => {
+  test("a read at an index waits until that index is applied locally", async () => {
     const bench = new NodeBench(new BytesDisk());
     bench.lead();
     const face = createNodeApi(bench.host);
@@ -529,7 +529,7 @@ describe("what callers ask for", () => {
     expect(await face.read(({ values }) => values.length, { consistency: { atLeast } })).toBe(2);
   });
 
-  test("commands that wait are bounded: one too many is refused, and not executed", async () => {
+  test("a command beyond the pending limit is rejected, and not executed", async () => {
     const bench = new NodeBench(new BytesDisk(), ["a", "b", "c"], { maxPendingProposals: 2 });
     const face = createNodeApi(bench.host);
     const told: string[][] = [1, 2, 3].map((value) => {
@@ -544,7 +544,7 @@ describe("what callers ask for", () => {
     expect(told).toEqual([["closed, not-executed"], ["closed, not-executed"], ["overloaded, not-executed"]]);
   });
 
-  test("a text as a command, and a read without a function, are refused with the remedy", async () => {
+  test("a string as a command, and a read without a function, are rejected with a remedy", async () => {
     const bench = new NodeBench(new BytesDisk());
     bench.lead();
     const face = createNodeApi(bench.host);
@@ -554,7 +554,7 @@ describe("what callers ask for", () => {
     await expect(face.read(undefined as never)).rejects.toThrow("the query is undefined: give a function, like (machine) =>");
   });
 
-  test("what the state machine throws ends the node, and everybody who waits is told", () => {
+  test("an error in the state machine stops the node, and fails every pending request", () => {
     const bench = new NodeBench(new BytesDisk());
     bench.lead();
     const told: string[] = [];

@@ -7,8 +7,8 @@ import { VirtualNodes } from "./virtual-nodes.js";
 const THREE = ["a", "b", "c"];
 const founders = THREE.map((name) => ({ name, address: `${name}:7000` }));
 
-describe("a founder that has lost its disk", () => {
-  test("names cause and remedy in its status and in the errors of requests", () => {
+describe("an initial member that has lost its disk", () => {
+  test("reports the cause and the remedy in its status and in request errors", () => {
     const nodes = new VirtualNodes(THREE);
     nodes.lead();
     nodes.kill("a");
@@ -34,7 +34,7 @@ describe("a founder that has lost its disk", () => {
   });
 });
 
-test("what kept a node from serving is forgotten when it knows a leader", () => {
+test("a node clears its reason for being unavailable once it knows a leader", () => {
   const nodes = new VirtualNodes(THREE);
   nodes.lead();
   nodes.kill("b");
@@ -47,16 +47,16 @@ test("what kept a node from serving is forgotten when it knows a leader", () => 
   expect(nodes.node("a").host.status().obstacles).toEqual([]);
 });
 
-describe("an address that means every address of the machine", () => {
+describe("a wildcard address", () => {
   test.each(["0.0.0.0", "0", "000.0.0.0", "[::]", "[0:0:0:0:0:0:0:0]", "[::0]", "[::ffff:0.0.0.0]", "*"])("%s", (host) => {
     expect(unreachable("address", `${host}:2380`)?.message).toContain("which is every address of this machine");
   });
 
-  test.each(["10.0.0.0", "0.0.0.1", "[::1]", "[fe80::]", "localhost", "node0", "0a.example"])("%s is none", (host) => {
+  test.each(["10.0.0.0", "0.0.0.1", "[::1]", "[fe80::]", "localhost", "node0", "0a.example"])("%s is not a wildcard", (host) => {
     expect(unreachable("address", `${host}:2380`)).toBeNull();
   });
 
-  test("is refused for a new directory; one that is there goes on, with a warning", () => {
+  test("is rejected for a new directory, and causes a warning for an existing one", () => {
     const everywhere = founders.map((each) => (each.name === "a" ? { ...each, address: "0.0.0.0:7000" } : each));
     let cluster = founders;
     const nodes = new VirtualNodes(THREE, {}, (name) => (name === "a" ? { cluster } : {}));
@@ -75,7 +75,7 @@ describe("an address that means every address of the machine", () => {
     expect(nodes.node("a").host.state).toBe("closed");
   });
 
-  test("is refused for a member that is added or moves", () => {
+  test("is rejected for a member that is added or moved", () => {
     const nodes = new VirtualNodes(THREE);
     const { host } = nodes.node(nodes.lead());
     const codes: (string | undefined)[] = [];

@@ -2,6 +2,6 @@
 import { expect, test } from "vitest";
 import * as runtime from "../../src/runtime/index.js";
 
-test("what was called a face is the API of a node, and of a process with many groups", () => {
+test("the old `Face` names still refer to the APIs of a node and of a host", () => {
   expect([runtime.createFace, runtime.createHostFace]).toEqual([runtime.createNodeApi, runtime.createHostApi]);
 });

@@ -15,7 +15,7 @@ class SignedList extends ListMachine {
   }
 }
 
-test("a backup whose snapshot is written anew meanwhile ends with an error: half of each would be neither", () => {
+test("a backup fails if its snapshot is rewritten while it is read", () => {
   const disk = new BytesDisk();
   const options = { snapshotLogEntries: 5, trailingEntries: 0, stateMachine: () => new SignedList() };
   const bench = new NodeBench(disk, ["a", "b", "c"], options);
@@ -73,7 +73,7 @@ test("a backup whose snapshot is written anew meanwhile ends with an error: half
   expect(failures).toEqual([expect.stringContaining("take the backup again")]);
 });
 
-test("a snapshot that is found damaged while it is backed up is written anew: the next backup is whole, also where nothing was written since", () => {
+test("a snapshot that a backup finds corrupt is rewritten, so the next backup succeeds even without new writes", () => {
   const disk = new BytesDisk();
   const bench = new NodeBench(disk, ["a"], { snapshotLogEntries: 5, stateMachine: () => new SignedList() });
   bench.lead();

@@ -39,7 +39,7 @@ function checked(name: string): readonly number[] {
   throw new Error(`${name} may be anything`);
 }
 
-describe("the range and the default that an option's comment gives", () => {
+describe("an option's documented range and default match the code", () => {
   const numbers = Object.entries(checkNodeOptions(OPTIONS)).filter(([, value]) => typeof value === "number");
   it.each(numbers.map(([name]) => name))("%s", (name) => expect(documented(name)).toEqual(checked(name)));
 });

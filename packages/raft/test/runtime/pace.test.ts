@@ -21,7 +21,7 @@ function handClock(): Clock & { time: number; timer: { readonly at: number; read
   };
 }
 
-test("after a millisecond of work it rests three times as long; shorter pieces are added up", () => {
+test("throttled work pauses for three times as long as it ran, once it adds up to a millisecond", () => {
   const clock = handClock();
   const pace = new Pace(clock, 3, () => false);
   let pieces = 0;
@@ -46,7 +46,7 @@ test("after a millisecond of work it rests three times as long; shorter pieces a
   expect(pieces).toBe(3);
 });
 
-test("urgent work does not rest", () => {
+test("urgent work is not throttled", () => {
   const clock = handClock();
   const pace = new Pace(clock, 3, () => true);
   let pieces = 0;
@@ -57,7 +57,7 @@ test("urgent work does not rest", () => {
   expect([pieces, clock.timer]).toEqual([1, null]);
 });
 
-test("a rest ends when the work has become urgent, and leaves no timer behind, which would keep the process of a closed node alive", () => {
+test("a pause ends when the work becomes urgent, and leaves no timer that would keep the process alive", () => {
   const clock = handClock();
   const pace = new Pace(clock, 3, () => false);
   let pieces = 0;

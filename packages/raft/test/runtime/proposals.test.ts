@@ -27,7 +27,7 @@ function three(): { readonly proposals: Proposals; readonly told: readonly strin
   return { proposals, told: [waiting.told, forwarded.told, placed.told] };
 }
 
-test("applied at its index and term a command is done; where another entry is applied it was not executed", () => {
+test("a command succeeds if it is applied at its index and term, and is not executed if another entry is applied there", () => {
   const { proposals, told } = three();
   proposals.applied(6, 2, undefined);
   expect(told).toEqual([[], [], []]);
@@ -38,7 +38,7 @@ test("applied at its index and term a command is done; where another entry is ap
   expect(other.told).toEqual([[], [], ["notLeader, not-executed"]]);
 });
 
-test("what the lost leader had may still be executed; what is in the log waits on, what waits goes to the next leader", () => {
+test("when the leader is lost, forwarded commands have unknown outcomes, logged ones keep waiting, and queued ones go to the next leader", () => {
   const { proposals, told } = three();
   proposals.leaderLost("1 a", 500);
   proposals.expire(500);
@@ -55,7 +55,7 @@ test("what the lost leader had may still be executed; what is in the log waits o
   expect(proposals.count).toBe(2);
 });
 
-test("the answer of a leader that is none any more still counts, and is not waited for when the connection to it is lost", () => {
+test("a deposed leader's response still counts, but is not awaited after the connection is lost", () => {
   const answered = three();
   answered.proposals.leaderLost("2 b", 500);
   answered.proposals.placed(answered.proposals.takeForwarded(1), 8, 2);
@@ -68,14 +68,14 @@ test("the answer of a leader that is none any more still counts, and is not wait
   expect(told).toEqual([[], ["leadershipLost, unknown"], []]);
 });
 
-test("what was handed to the present leader in its present term is not lost by the news that it leads", () => {
+test("commands that were forwarded to the current leader in its current term survive the notice of its election", () => {
   const { proposals, told } = three();
   proposals.leaderLost("1 a", 500);
   expect(told).toEqual([[], [], []]);
   expect(proposals.takeForwarded(1)).toHaveLength(1);
 });
 
-test("when its time is over, only what never left this node is known not to be executed", () => {
+test("a command that times out is reported as not executed only if it never left this node", () => {
   const { proposals, told } = three();
   proposals.expire(999);
   expect(told).toEqual([[], [], []]);
@@ -84,7 +84,7 @@ test("when its time is over, only what never left this node is known not to be e
   expect([proposals.count, proposals.bytes, proposals.hasWaiting]).toEqual([0, 0, false]);
 });
 
-test("what came inside a snapshot is decided, and how is not known", () => {
+test("a command that a snapshot covers has an unknown outcome", () => {
   const { proposals, told } = three();
   proposals.skippedTo(6);
   expect(told).toEqual([[], [], []]);
@@ -92,7 +92,7 @@ test("what came inside a snapshot is decided, and how is not known", () => {
   expect(told).toEqual([[], [], ["resultUnavailable, unknown"]]);
 });
 
-test("when the node ends, every caller is told, once", () => {
+test("when the node stops, every caller is notified exactly once", () => {
   const { proposals, told } = three();
   proposals.settleAll("closed", "the node was closed");
   expect(told).toEqual([["closed, not-executed"], ["closed, unknown"], ["closed, unknown"]]);
@@ -102,7 +102,7 @@ test("when the node ends, every caller is told, once", () => {
   expect([proposals.count, proposals.bytes]).toEqual([0, 0]);
 });
 
-test("two commands at one index, of two terms: the one that is applied is done, the other was not executed", () => {
+test("of two commands at one index in different terms, the applied one succeeds and the other is not executed", () => {
   const proposals = new Proposals();
   const [older, newer] = [proposal(), proposal()];
   for (const each of [older, newer]) proposals.add(each.proposal);
@@ -113,7 +113,7 @@ test("two commands at one index, of two terms: the one that is applied is done, 
   expect([older.told, newer.told]).toEqual([["notLeader, not-executed"], ["done at 7/3"]]);
 });
 
-test("what is handed on together is of one type, in the order in which it came", () => {
+test("commands that are forwarded together have one entry type, and keep their order", () => {
   const proposals = new Proposals();
   const given = (["command", "command", "session", "command"] as const).map((entryType) => ({
     ...proposal().proposal,
@@ -124,7 +124,7 @@ test("what is handed on together is of one type, in the order in which it came",
   expect(taken).toEqual([[given[0], given[1]], [given[2]], [given[3]], []]);
 });
 
-test("what its caller was told of is not put back with the others of its request, and not told again", () => {
+test("a settled command is not requeued with the rest of its request, and is not settled twice", () => {
   const proposals = new Proposals();
   const [impatient, patient] = [proposal(500), proposal()];
   for (const each of [impatient, patient]) proposals.add(each.proposal);
@@ -140,7 +140,7 @@ test("what its caller was told of is not put back with the others of its request
   expect([proposals.count, proposals.bytes]).toEqual([0, 0]);
 });
 
-test("a leader that was not heard for a while, and leads on in its term, is waited for as before", () => {
+test("proposals keep waiting for a leader that was briefly silent and still leads in the same term", () => {
   const { proposals, told } = three();
   proposals.leaderLost("1 ", 500);
   proposals.leaderLost("1 a", 600);
@@ -148,7 +148,7 @@ test("a leader that was not heard for a while, and leads on in its term, is wait
   expect(told).toEqual([[], [], []]);
 });
 
-test("what nobody waits for any more is not kept until its index is applied, which may take an hour", () => {
+test("an abandoned proposal is released without waiting for its index to be applied", () => {
   const proposals = new Proposals();
   const [impatient, alsoImpatient, patient, later] = [proposal(500), proposal(500), proposal(), proposal()];
   for (const each of [impatient, alsoImpatient, patient, later]) proposals.add(each.proposal);

@@ -17,7 +17,7 @@ function resting({ host }: VirtualHost): number {
 }
 
 describe("many groups in one process", () => {
-  it("a group that is made through one process is there on all, each with its own log", () => {
+  it("a group that is created through one process exists on all, each with its own log", () => {
     const world = new VirtualHosts(three);
     world.create("a", "orders");
     world.create("b", "users");
@@ -33,7 +33,7 @@ describe("many groups in one process", () => {
     }
   });
 
-  it("making one that is there finds it; a name that was removed begins with nothing", () => {
+  it("creating an existing group returns it, and reusing a removed name starts empty", () => {
     const world = new VirtualHosts(three);
     world.create("a", "orders");
     world.write("a", "orders", 1);
@@ -49,7 +49,7 @@ describe("many groups in one process", () => {
     expect(world.read("b", "orders")).toEqual([2]);
   });
 
-  it("wrong names, members that there are not, and more groups than are allowed are refused, and say so", () => {
+  it("invalid names, unknown members and too many groups are rejected with an explanation", () => {
     const world = new VirtualHosts(three, { options: { maxGroups: 1 } });
     const refusal = (name: string, members: readonly string[] | null): string => {
       let said: RaftError | null = null;
@@ -71,7 +71,7 @@ describe("many groups in one process", () => {
     expect(said).toMatchObject({ code: "unknownMember", outcome: "not-executed" });
   });
 
-  it("groups that are idle rest, and cost neither time nor messages; a write wakes only its own", () => {
+  it("idle groups quiesce and use no CPU time or messages, and a write wakes only its own group", () => {
     const world = new VirtualHosts(three);
     for (let group = 0; group < 20; group += 1) world.create("a", `g${group}`);
     world.until("all rest", () => world.hosts.every((host) => resting(host) === 20));
@@ -86,7 +86,7 @@ describe("many groups in one process", () => {
     for (const host of world.hosts) expect(resting(host)).toBeGreaterThanOrEqual(19);
   });
 
-  it("a process that is closed hands over what it leads, also groups at rest", () => {
+  it("a closing process transfers leadership of its groups, including quiescent ones", () => {
     const world = new VirtualHosts(three);
     for (let group = 0; group < 6; group += 1) world.create("a", `g${group}`);
     world.until("all rest", () => world.hosts.every((host) => resting(host) === 6));
@@ -101,7 +101,7 @@ describe("many groups in one process", () => {
     expect(others.filter((role) => role === "leader")).toHaveLength(6);
   });
 
-  it("groups at rest have another leader soon after the process of theirs was killed", () => {
+  it("quiescent groups elect a new leader soon after their leader's process is killed", () => {
     const world = new VirtualHosts(three);
     for (let group = 0; group < 9; group += 1) world.create("a", `g${group}`);
     world.until("all rest", () => world.hosts.every((host) => resting(host) === 9));
@@ -114,7 +114,7 @@ describe("many groups in one process", () => {
     world.until("every group has a leader again", led, 4000);
   });
 
-  it("also when its connections stay, and nothing comes over them", () => {
+  it("quiescent groups elect a new leader if their leader's connections stay open but go silent", () => {
     const world = new VirtualHosts(three);
     for (let group = 0; group < 6; group += 1) world.create("a", `g${group}`);
     world.until("all rest", () => world.hosts.every((host) => resting(host) === 6));
@@ -130,7 +130,7 @@ describe("many groups in one process", () => {
     world.until("every group has a leader among those that hear each other", led, 6000);
   });
 
-  it("also when that process stands still, and its machine goes on taking what is sent to it", () => {
+  it("quiescent groups elect a new leader if their leader's process is paused while its kernel still accepts data", () => {
     const world = new VirtualHosts(three);
     for (let group = 0; group < 6; group += 1) world.create("a", `g${group}`);
     world.until("all rest", () => world.hosts.every((host) => resting(host) === 6));
@@ -152,7 +152,7 @@ describe("many groups in one process", () => {
     }
   }
 
-  it("a process whose turns are long is not taken for dead", () => {
+  it("a process with long event loop turns is not presumed dead", () => {
     const woken: string[] = [];
     const world = new VirtualHosts(three, {
       happened: (host, { name }, { type }) => type === "awake" && woken.push(`${host} ${name}`),
@@ -164,7 +164,7 @@ describe("many groups in one process", () => {
     expect(woken).toEqual([]);
   });
 
-  it("a process that stood still does not take the others for dead", () => {
+  it("a process that was paused does not presume the others dead", () => {
     const woken: string[] = [];
     const world = new VirtualHosts(three, {
       happened: (host, { name }, { type }) => type === "awake" && host === "b" && woken.push(name),
@@ -186,7 +186,7 @@ describe("many groups in one process", () => {
     }
   });
 
-  it("and it notices itself when another says nothing any more", () => {
+  it("a busy process still detects that its peers have gone silent", () => {
     const world = new VirtualHosts(three);
     for (let group = 0; group < 6; group += 1) world.create("a", `g${group}`);
     world.until("all rest", () => world.hosts.every((host) => resting(host) === 6));
@@ -200,7 +200,7 @@ describe("many groups in one process", () => {
     expect(Object.values(roles(world.at("a")))).not.toContain("leader");
   });
 
-  it("a group whose node has failed at its leader is led by another, although that process lives", () => {
+  it("a group whose leader's node has failed elects another leader, although that process is alive", () => {
     const world = new VirtualHosts(three);
     world.create("a", "one");
     world.until("it rests", () => world.hosts.every((host) => resting(host) === 1));
@@ -214,7 +214,7 @@ describe("many groups in one process", () => {
     });
   });
 
-  it("a machine that throws as it is started again stops its own group only", () => {
+  it("a machine that throws during a restart stops only its own group", () => {
     let isBroken = false;
     const applied = (): void => {
       if (isBroken) throw new Error("this machine is broken");
@@ -231,7 +231,7 @@ describe("many groups in one process", () => {
     expect(world.at("b").host.root.state).toBe("running");
   });
 
-  it("a group for which no machine can be made on one process ends neither that process nor its other groups, now and at its next start", () => {
+  it("a failing machine factory stops neither the process nor its other groups, even after a restart", () => {
     let isBroken = true;
     const stateMachine = (name: string): Ledger => {
       if (isBroken && name === "bad") throw new Error("its database is locked");
@@ -259,7 +259,7 @@ describe("many groups in one process", () => {
     expect(world.read("b", "bad")).toEqual([1, 8, 8]);
   });
 
-  it("what the only member of a group has of it stays while no machine can be made for it, however much the others write", () => {
+  it("a single-member group keeps its data while its machine cannot be created, however much other groups write", () => {
     let isBroken = false;
     const stateMachine = (name: string): Ledger => {
       if (isBroken && name === "bad") throw new Error("its database is locked");
@@ -281,7 +281,7 @@ describe("many groups in one process", () => {
     world.write("a", "bad", 99);
   });
 
-  it("everything is there again after all lost their power, also groups of which only the log knows", () => {
+  it("everything survives a power loss on all hosts, including groups that only the log records", () => {
     const world = new VirtualHosts(three);
     for (let group = 0; group < 5; group += 1) {
       world.create("a", `g${group}`);
@@ -296,7 +296,7 @@ describe("many groups in one process", () => {
     }
   });
 
-  it("a process that has lost the word that it has a group goes on from what its log has of it", () => {
+  it("a process that has lost its record of a group recovers the group from its log", () => {
     const world = new VirtualHosts(three);
     world.create("a", "one");
     for (let value = 1; value <= 3; value += 1) world.write("a", "one", value);
@@ -342,7 +342,7 @@ describe("many groups in one process", () => {
     expect(world.read("a", "one")).toHaveLength(13);
   });
 
-  it("a group whose removal was interrupted goes at the next start", () => {
+  it("an interrupted group removal completes at the next start", () => {
     const world = new VirtualHosts(three);
     world.create("a", "one");
     world.create("a", "two");
@@ -357,7 +357,7 @@ describe("many groups in one process", () => {
     world.until("c has one group left", () => [...world.at("c").host.groups].length === 1, 5000);
   });
 
-  it("a group that is seldom written to does not keep the log of the others", () => {
+  it("a rarely written group does not prevent compaction of the shared log", () => {
     const world = new VirtualHosts(three, { options: { snapshotLogEntries: 50, trailingEntries: 10 } });
     world.create("a", "busy");
     world.create("a", "still");
@@ -413,7 +413,7 @@ describe("many groups in one process", () => {
     world.until("all rest", () => world.hosts.every((host) => resting(host) === 1));
   });
 
-  it("a group that is removed while it begins is not there in the end", () => {
+  it("a group that is removed while it starts stays removed", () => {
     // Removals come in every stage of the beginning.
     for (let after = 0; after < 12; after += 1) {
       const world = new VirtualHosts(three);
@@ -428,7 +428,7 @@ describe("many groups in one process", () => {
     }
   });
 
-  it("who makes a group that is removed in the same moment is told so, and does not wait for ever", () => {
+  it("creating a group that is removed concurrently fails instead of hanging", () => {
     const world = new VirtualHosts(three);
     world.create("a", "one");
     const { host } = world.at("a");
@@ -441,7 +441,7 @@ describe("many groups in one process", () => {
     expect(said).toMatchObject({ code: "failed", outcome: "executed" });
   });
 
-  it("a process that was added by its name, and was never heard, is no member that a group can begin with", () => {
+  it("a process that was added by name and has never connected cannot be an initial member of a group", () => {
     const world = new VirtualHosts(three, { standby: ["d"] });
     world.create("a", "one");
     world.kill("d");
@@ -454,7 +454,7 @@ describe("many groups in one process", () => {
     expect(() => world.create("a", "two", ["a", "d"])).toThrow(/^d was not heard yet/);
   });
 
-  it("a process that joins gets a node for every group, and a vote in one when that group says so", () => {
+  it("a joining process gets a node for every group, and votes in a group only when that group promotes it", () => {
     const world = new VirtualHosts(three, { standby: ["d"] });
     world.create("a", "one");
     world.write("a", "one", 1);

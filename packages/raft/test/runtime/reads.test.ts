@@ -18,7 +18,7 @@ function ask(reads: Reads, now: number, answer: "accepted" | "notLeader" = "acce
   return numbers;
 }
 
-test("the reads of a turn share one question, and see the state once its index is applied, not before", () => {
+test("reads in one turn share a ReadIndex request, and run only once its index is applied", () => {
   const reads = new Reads();
   const [one, two] = [read(), read()];
   for (const each of [one, two]) reads.add(each.read, null);
@@ -31,7 +31,7 @@ test("the reads of a turn share one question, and see the state once its index i
   expect(reads.count).toBe(0);
 });
 
-test("a question that is asked again gets a new number: the late answer to the first one confirms nothing", () => {
+test("a retried ReadIndex request gets a new ID, so a late response to the first confirms nothing", () => {
   const reads = new Reads();
   const { read: waiting, told } = read();
   reads.add(waiting, null);
@@ -51,7 +51,7 @@ test("a question that is asked again gets a new number: the late answer to the f
   expect(told).toEqual(["look"]);
 });
 
-test("while there is no leader it stays unasked; when its time is over it is told, and never after", () => {
+test("without a leader, a read stays queued, and times out exactly once", () => {
   const reads = new Reads();
   const { read: waiting, told } = read();
   reads.add(waiting, null);
@@ -66,7 +66,7 @@ test("while there is no leader it stays unasked; when its time is over it is tol
   expect([reads.count, reads.hasUnasked]).toEqual([0, false]);
 });
 
-test("a read of an index waits for it", () => {
+test("a read at an index waits until that index is applied", () => {
   const reads = new Reads();
   const { read: waiting, told } = read();
   reads.add(waiting, 3);

@@ -40,7 +40,7 @@ function lonelyFounder(): { readonly host: NodeHost<Registers>; readonly schedul
   return { host, scheduler };
 }
 
-test("a command and reads asked of a node that waits for its founders are settled by their deadline", () => {
+test("commands and reads time out on a node that is waiting for the initial members", () => {
   const { host, scheduler } = lonelyFounder();
   const settled: string[] = [];
   const note = (what: string) => (error: RaftError | null) => settled.push(`${what}: ${error?.code} ${error?.outcome}`);
@@ -54,13 +54,13 @@ test("a command and reads asked of a node that waits for its founders are settle
   expect(host.status()).toMatchObject({ state: "founding", pendingProposals: 0, pendingReads: 0 });
 });
 
-test("a consistency that is none is named; it was taken for an index", () => {
+test("an invalid consistency is named in the error, and not mistaken for an index", () => {
   const said: (string | undefined)[] = [];
   submitRead(lonelyFounder().host, "strong" as "stale", undefined, (error) => said.push(error?.message));
   expect(said).toEqual(['consistency is "strong": it must be "linearizable", "lease", "stale" or { atLeast: index }']);
 });
 
-test("a node that starts again numbers its requests beyond those of its life before: a late answer to one of them is nobody's", () => {
+test("a restarted node uses higher request IDs, so a late response to an old request matches nothing", () => {
   const disk = new BytesDisk();
   const numbers: number[] = [];
   for (let life = 1; life <= 3; life += 1) {
@@ -78,7 +78,7 @@ test("a node that starts again numbers its requests beyond those of its life bef
   expect(numbers).toEqual([...new Set(numbers)].sort((a, b) => a - b));
 });
 
-test("a command is copied, so its buffer can be used again, and the machine is shown plain bytes as on the followers", () => {
+test("a command is copied, so its buffer can be reused, and the machine gets plain bytes as on the followers", () => {
   const shown: Uint8Array[] = [];
   class Noting extends ListMachine {
     override apply(entries: readonly CommittedEntry[]): readonly Uint8Array[] {
@@ -99,7 +99,7 @@ test("a command is copied, so its buffer can be used again, and the machine is s
   }
 });
 
-test("where ten thousand wait, they are not all looked at for each whose time is over", () => {
+test("a timeout does not scan all of ten thousand pending requests", () => {
   const bench = new NodeBench(new BytesDisk(), ["a", "b", "c"]);
   bench.found();
   const { proposals } = bench.host;
@@ -119,7 +119,7 @@ test("where ten thousand wait, they are not all looked at for each whose time is
   expect(looks).toBeLessThan(100);
 });
 
-test("a signal that outlives what it was given to keeps nothing of it, also of what was refused at once", async () => {
+test("a long-lived signal retains no listeners for settled requests, even those that were rejected at once", async () => {
   const bench = new NodeBench(new BytesDisk());
   bench.lead();
   bench.clock.run();
@@ -143,7 +143,7 @@ test("a signal that outlives what it was given to keeps nothing of it, also of w
   expect(listeners.size).toBe(0);
 });
 
-test("the time of a command begins when it is proposed, however long the program worked since the one before", () => {
+test("a command's timeout starts when it is proposed, however long the program has been busy", () => {
   const bench = new NodeBench(new BytesDisk(), ["a", "b", "c"]);
   bench.found();
   const told: string[] = [];

@@ -39,7 +39,7 @@ function verdict(body: Uint8Array, givesPieces: boolean, below: (limit: number) 
   }
 }
 
-test("both ways of reading agree on what is whole and what is wrong", () => {
+test("both snapshot readers agree on which bodies are valid", () => {
   const verdicts = new Set<string>();
   for (let seed = 1; seed <= 2000; seed += 1) {
     const below = randomFrom(seed);

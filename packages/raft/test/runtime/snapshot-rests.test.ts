@@ -46,7 +46,7 @@ function untilTaken(bench: NodeBench): number {
   return (bench.clock.now() - begun) / 1000;
 }
 
-test("it is written with rests, fewer of them when the log grows faster than it, and none when somebody waits for it", () => {
+test("a snapshot is throttled, less so if the log outgrows it, and not at all if a caller waits for it", () => {
   const bench = benchWithLargeState(16 * MEBIBYTE);
   // That it is large is known from the one before.
   propose(bench);
@@ -69,7 +69,7 @@ test("it is written with rests, fewer of them when the log grows faster than it,
   expect(taken(bench)).toBeGreaterThan(before);
 });
 
-test("where the log must be kept small it is written without rests: what is frozen takes memory", () => {
+test("a snapshot is not throttled if the log must stay small, because frozen state uses memory", () => {
   const bench = benchWithLargeState(8 * MEBIBYTE);
   propose(bench);
   propose(bench);
@@ -92,14 +92,14 @@ function growthUntilTaken(bench: NodeBench): number {
   return most;
 }
 
-test("the log grows by no more than its limit meanwhile: a rest ends early, also after a piece that took long", () => {
+test("the log stays within its limit during a throttled snapshot, even after a slow chunk", () => {
   const bench = benchWithLargeState(16 * MEBIBYTE, { millis: (piece) => (piece === 5 ? 2000 : 2) });
   propose(bench);
   propose(bench);
   expect(growthUntilTaken(bench)).toBeLessThan(20 * MEBIBYTE);
 });
 
-test("nor where the state is much larger than was to be expected", () => {
+test("the log's growth stays bounded even if the state is much larger than expected", () => {
   const bench = benchWithLargeState(16 * MEBIBYTE, { pieces: 40, snapshotLogEntries: 1000 });
   for (let count = 0; count < 6; count += 1) propose(bench, MEBIBYTE);
   expect(taken(bench)).toBe(0);

@@ -71,8 +71,8 @@ class SignedTally extends Tally {
   }
 }
 
-describe("a transfer that is interrupted", () => {
-  test("goes on as soon as there is a connection again, from where it was", () => {
+describe("an interrupted snapshot transfer", () => {
+  test("resumes at its offset as soon as the connection is restored", () => {
     const { nodes, late, leader } = withOneLeftBehind(["a", "b", "c"]);
     nodes.until("half of the snapshot", () => (progressOf(nodes, leader, late)?.snapshot?.offset ?? 0) >= 100);
     nodes.network.reset(nodes.node(leader).address, nodes.node(late).address);
@@ -96,7 +96,7 @@ describe("a transfer that is interrupted", () => {
     return { nodes, late };
   }
 
-  test("is carried on by the next leader, which has written the same snapshot", () => {
+  test("is resumed by the next leader if it has an identical snapshot", () => {
     const { nodes, late } = withNextLeader(() => ({ stateMachine: () => new SignedTally("x") }));
     const [resumed] = happened(nodes, late, "snapshotResumed");
     expect(resumed).toMatchObject({ after: "newLeader" });
@@ -107,7 +107,7 @@ describe("a transfer that is interrupted", () => {
     nodes.until("the same state", () => nodes.node(late).host.running?.host.machine.count === 21);
   });
 
-  test("begins anew under the next leader if that one has written the same state in another way", () => {
+  test("restarts under the next leader if it has serialized the same state differently", () => {
     const { nodes, late } = withNextLeader((name) => ({ stateMachine: () => new SignedTally(name) }));
     expect(happened(nodes, late, "snapshotResumed")).toEqual([]);
     nodes.until("the same state", () => nodes.node(late).host.running?.host.machine.count === 20);
@@ -115,7 +115,7 @@ describe("a transfer that is interrupted", () => {
   });
 });
 
-test("a part of a snapshot goes when the next leader has the log instead", () => {
+test("a partial snapshot is discarded if the next leader can send log entries instead", () => {
   const options = (name: string): Partial<RaftNodeOptions<Tally>> => (name === "a" ? {} : { snapshotLogEntries: 1000 });
   const { nodes, late, leader } = withOneLeftBehind(FIVE, OPTIONS, options);
   expect(leader).toBe("a");
@@ -129,7 +129,7 @@ test("a part of a snapshot goes when the next leader has the log instead", () =>
   expect(partial(nodes, late)).toEqual([]);
 });
 
-test("pieces follow each other as fast as the rate allows, not at the pace of heartbeats", () => {
+test("chunks are sent as fast as the rate limit allows, not once per heartbeat", () => {
   const { nodes, late, leader } = withOneLeftBehind(["a", "b", "c"], { ...OPTIONS, snapshotBytesPerSecond: 65_536 });
   nodes.until("it is sent", () => progressOf(nodes, leader, late)?.state === "snapshot");
   const begunAt = nodes.now;
@@ -137,7 +137,7 @@ test("pieces follow each other as fast as the rate allows, not at the pace of he
   expect(nodes.now - begunAt).toBeLessThan(0.5);
 });
 
-test("all nodes take their snapshots at the same places, whatever batches they apply", () => {
+test("all nodes take snapshots at the same indexes, whatever batches they apply", () => {
   const nodes = new VirtualNodes(["a", "b", "c"], { snapshotLogEntries: 7, trailingEntries: 0 });
   const leader = nodes.lead();
   for (let burst = 0; burst < 10; burst += 1) {
@@ -151,7 +151,7 @@ test("all nodes take their snapshots at the same places, whatever batches they a
   for (const each of places) expect(each).toEqual(places[0]);
 });
 
-describe("a transfer that takes long", () => {
+describe("a long snapshot transfer", () => {
   /** A few kilobytes, of which a tenth of what may go in a second is a piece. */
   class LargeTally extends SignedTally {
     override *snapshot(): Iterable<Uint8Array> {
@@ -166,7 +166,7 @@ describe("a transfer that takes long", () => {
     stateMachine: () => new LargeTally("x"),
   };
 
-  test("costs the leader neither its quorum nor its writes, and keeps to its rate", () => {
+  test("respects its rate limit, and disrupts neither the leader's quorum nor its writes", () => {
     const { nodes, late, leader } = withOneLeftBehind(["a", "b", "c"], SLOWLY);
     nodes.until("it is sent", () => progressOf(nodes, leader, late)?.state === "snapshot");
     const begunAt = nodes.now;
@@ -188,7 +188,7 @@ describe("a transfer that takes long", () => {
     for (const name of ["a", "b", "c"]) expect(nodes.node(name).host.status().currentTerm).toBe(1);
   });
 
-  test("ends with the snapshot that it began with, however many newer ones there are, and the log goes on from there", () => {
+  test("finishes the snapshot that it started, despite newer ones, and replication continues from there", () => {
     const { nodes, late, leader } = withOneLeftBehind(["a", "b", "c"], { ...SLOWLY, snapshotLogEntries: 100 }, () => ({}));
     // Until there is a snapshot at all.
     write(nodes, leader, 100);
@@ -211,7 +211,7 @@ describe("a transfer that takes long", () => {
   });
 });
 
-test("a read that waits for what a snapshot brings is answered with it, also when nothing is written after", () => {
+test("a read that waits for an index is served once a snapshot covers it, even without further writes", () => {
   const nodes = new VirtualNodes(["a", "b", "c"], OPTIONS);
   const leader = nodes.lead();
   const late = leader === "c" ? "b" : "c";

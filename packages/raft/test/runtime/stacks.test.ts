@@ -55,14 +55,14 @@ const late: Readonly<Record<string, Request>> = {
   },
 };
 
-test.each(Object.entries(late))("%s, which fails after its time: the line that awaits it", async (name, request) => {
+test.each(Object.entries(late))("the stack of a timeout in %s names the line that awaits it", async (name, request) => {
   const { bench, node } = open(["a", "b", "c"]);
   const stack = await stackOf(request(node), () => bench.clock.advance(100));
   expect(stack).toMatch(/^RaftError: timeoutMs went by/);
   expect(stack).toMatch(lineIn(name));
 });
 
-test("a node that closes tells each caller of its own line, although all are told the same", async () => {
+test("when a node closes, each caller's error has its own stack", async () => {
   const { bench, node } = open(["a", "b", "c"]);
   async function first(): Promise<void> {
     await node.propose(ONE);
@@ -80,7 +80,7 @@ test("a node that closes tells each caller of its own line, although all are tol
   expect(other).not.toMatch(lineIn("first"));
 });
 
-test("a command of a session: however deep in the library it failed", async () => {
+test("the stack of a failed session command names the caller, however deep in the library it failed", async () => {
   const { bench, node } = open(["a"]);
   bench.lead();
   const opening = node.openSession({ keepAlive: false });
@@ -104,7 +104,7 @@ const refused: Readonly<Record<string, Request>> = {
 };
 
 test.each(Object.entries(refused))(
-  "%s, refused at once: the line that calls, also where nobody awaits it",
+  "the stack of an immediate rejection of %s names the calling line, even without await",
   async (name, request) => {
     const stack = await stackOf(request(open(["a", "b", "c"]).node));
     expect(stack).toMatch(/^RaftError: /);
@@ -112,7 +112,7 @@ test.each(Object.entries(refused))(
   },
 );
 
-test("what a query throws is the caller's own, and null is a result", async () => {
+test("an error that a query throws reaches the caller unchanged, and null is a valid result", async () => {
   const { bench, node } = open(["a"]);
   bench.lead();
   const thrown = new Error("mine");

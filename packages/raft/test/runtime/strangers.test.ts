@@ -49,7 +49,7 @@ describe("a member that was added by its address alone", () => {
     change({ kind: "members", addLearners: [{ address: "d:1" }] });
   });
 
-  test("is whoever answers there with an empty directory", () => {
+  test("is bound to a node that responds there with an empty directory", () => {
     const d = hello("d", 4n);
     dialled("d:1", d);
     expect(members().filter(isPlaceholder)).toHaveLength(1);
@@ -58,14 +58,14 @@ describe("a member that was added by its address alone", () => {
     expect(members().filter(isPlaceholder)).toHaveLength(0);
   });
 
-  test("is whoever has a log, and was a member by no configuration that was committed: a leader may have been deposed before", () => {
+  test("is bound to a node that has a log but was never in a committed configuration", () => {
     const d = hello("d", 4n);
     dialled("d:1", d);
     hears(d, log(7, false));
     expect(members()).toContain(memberId("d", 4n));
   });
 
-  test("is nobody whose directory is of an earlier membership", () => {
+  test("is not bound to a node whose directory is from an earlier membership", () => {
     const d = hello("d", 4n);
     dialled("d:1", d);
     expect(bench.transport.told).toEqual([]);
@@ -81,7 +81,7 @@ describe("a member that was added by its address alone", () => {
   });
 });
 
-test("a member that was removed is not taken in again by what it said before it was one, also when the log has forgotten it", () => {
+test("a removed member is not readmitted on its report from before it joined, even after log compaction", () => {
   bench = new NodeBench(new BytesDisk(), ["a"], { snapshotLogEntries: 4, trailingEntries: 0 });
   bench.lead();
   const d = hello("d", 4n);
@@ -107,7 +107,7 @@ test("a member that was removed is not taken in again by what it said before it 
   expect(bench.events.at(-1)).toMatchObject({ message: expect.stringMatching(/^d at d:1 can't join: /) });
 });
 
-test("whoever waits for a new voter hears why the one that answers can't be taken in, and of no learner that never started", () => {
+test("the progress of adding a voter explains why it cannot join, and omits unrelated learners", () => {
   change({ kind: "members", addLearners: [{ address: "e:1" }] });
   const told: MembershipProgress[] = [];
   change({ kind: "members", add: [{ address: "d:1" }] }, (progress) => told.push(progress));
@@ -120,14 +120,14 @@ test("whoever waits for a new voter hears why the one that answers can't be take
   ]);
 });
 
-test("whoever says where it is reached is dialled back, so that it can be answered", () => {
+test("a node that announces its address is dialed back, so that it can get responses", () => {
   const d = hello("d", 4n);
   expect(bench.handler.greet(d, "accepted")).toBeNull();
   hears(d, encodeNote(0, { kind: "address", address: "d:1" }));
   expect(bench.transport.peers).toContainEqual({ name: "d", address: "d:1" });
 });
 
-test("also a founder that has moved, and called before this node had heard all the others", () => {
+test("an initial member that has moved is dialed back, even if it called before bootstrap completed", () => {
   const founding = new NodeBench(new BytesDisk(), ["a", "b", "c"]);
   const [b, c] = ["b", "c"].map(
     (name): PeerHello => ({
@@ -150,7 +150,7 @@ test("also a founder that has moved, and called before this node had heard all t
   expect(founding.transport.peers).toContainEqual({ name: "c:2", address: "c:2" });
 });
 
-test("a founder that lost its disk is warned of, and not who takes its place by joining", () => {
+test("an initial member that lost its disk causes a warning, but a node that joins in its place does not", () => {
   const founding = new NodeBench(new BytesDisk(), ["a", "b", "c"]);
   const warnings = (): number => founding.events.filter(({ type }) => type === "warning").length;
   const b = (incarnation: bigint, founds: boolean): PeerHello => ({
@@ -167,7 +167,7 @@ test("a founder that lost its disk is warned of, and not who takes its place by 
   expect(warnings()).toBe(1);
 });
 
-test("a member that has moved is looked for there for as long as it takes: a learner waits to be spoken to", () => {
+test("a member that has moved is dialed at its new address indefinitely, because a learner never calls first", () => {
   const three = new NodeBench(new BytesDisk(), ["a", "b", "c"]);
   three.found();
   const life = (boot: number): PeerHello => ({
@@ -194,7 +194,7 @@ test("a member that has moved is looked for there for as long as it takes: a lea
   expect(looksFor("c")).toEqual(["c:1"]);
 });
 
-test("one that is no member, and comes, is told by which configuration", () => {
+test("a non-member that connects is told which configuration excludes it", () => {
   dialled("d", hello("d", 4n));
   expect(bench.transport.told).toEqual([{ peer: "d", configurationIndex: 0 }]);
   bench.handler.closed("d", "main", "nobody dials it any more", false);
@@ -207,7 +207,7 @@ test("one that is no member, and comes, is told by which configuration", () => {
   expect(bench.transport.told.at(-1)).toEqual({ peer: "e", configurationIndex });
 });
 
-test("one that is connected when its removal is committed is told at once: the leader that should do so may have left as well", () => {
+test("a connected member is told at once when its removal commits, because the leader may have left too", () => {
   change({ kind: "members", addLearners: [{ name: "e", address: "e:1", incarnation: "0000000000000005" }] });
   dialled("e", hello("e", 5n));
   expect(bench.transport.told).toEqual([]);
@@ -216,7 +216,7 @@ test("one that is connected when its removal is committed is told at once: the l
   expect(bench.transport.told).toEqual([{ peer: "e", configurationIndex }]);
 });
 
-test("a member believes that it was removed only of a configuration as new as its own", () => {
+test("a member accepts a removal notice only for a configuration at least as new as its own", () => {
   change({ kind: "members", addLearners: [{ name: "e", address: "e:1", incarnation: "0000000000000005" }] });
   const { configurationIndex = 0 } = bench.host.running?.raft ?? {};
   hears(hello("e", 5n), encodeNote(0, { kind: "notAMember", configurationIndex: configurationIndex - 1 }));
@@ -231,7 +231,7 @@ test("a member believes that it was removed only of a configuration as new as it
   expect([bench.host.state, bench.transport.closed]).toEqual(["removed", true]);
 });
 
-test("the only voter, who began a cluster that was there already, acknowledges nothing more once somebody says so", () => {
+test("a sole voter that bootstrapped a duplicate of an existing cluster stops acknowledging once a peer says so", () => {
   const told: string[] = [];
   bench.propose(1, told);
   bench.clock.run();
@@ -245,7 +245,7 @@ test("the only voter, who began a cluster that was there already, acknowledges n
   expect(told.at(-1)).toBe("removed, not-executed");
 });
 
-describe("one that joined, was a member, left, and went down before it could stop", () => {
+describe("restarting a node that joined", () => {
   const of = (...names: readonly string[]): Uint8Array => {
     const members = names.map((id) => ({ id, name: memberName(id), address: `${memberName(id)}:1` }));
     return encodeConfiguration({ voters: [...names], votersOutgoing: [], learners: [], leases: false, staged: null, members });
@@ -265,7 +265,7 @@ describe("one that joined, was a member, left, and went down before it could sto
     });
   };
 
-  test("knows it at the next start, although its log does not", () => {
+  test("a removed member remembers its removal, although its log does not record it", () => {
     const disk = new BytesDisk();
     const first = new NodeBench(disk, ["b"], join);
     const own = memberId("a", first.handler.hello().incarnation);
@@ -292,7 +292,7 @@ describe("one that joined, was a member, left, and went down before it could sto
     expect(third.host.state).toBe("removed");
   });
 
-  test("one that has not left does not believe somebody who is behind, when its log has lost the entry that took it in", () => {
+  test("a member whose log lost its own addition ignores a removal notice from a lagging peer", () => {
     const disk = new BytesDisk();
     const first = new NodeBench(disk, ["b"], join);
     const own = memberId("a", first.handler.hello().incarnation);
@@ -312,7 +312,7 @@ describe("one that joined, was a member, left, and went down before it could sto
     expect(second.host.state).toBe("removed");
   });
 
-  test("one that was never a member goes on waiting", () => {
+  test("a node that was never a member keeps waiting", () => {
     const waits = new NodeBench(new BytesDisk(), ["b"], join);
     append(waits, 1, of("b#0000000000000062"));
     hearsAt(waits, hello("b", 98n), encodeNote(0, { kind: "notAMember", configurationIndex: 1 }));
@@ -321,7 +321,7 @@ describe("one that joined, was a member, left, and went down before it could sto
   });
 });
 
-describe("the only founder, whose disk was lost and who is being taken in again", () => {
+describe("a sole initial member that lost its disk and is rejoining", () => {
   /** It has heard a leader, and nothing yet that says who the members are. */
   const begun = (): BytesDisk => {
     const disk = new BytesDisk();
@@ -334,13 +334,13 @@ describe("the only founder, whose disk was lost and who is being taken in again"
     return disk;
   };
 
-  test("does not found a cluster of its own when it is started again without join", () => {
+  test("does not bootstrap a new cluster when it is restarted without join", () => {
     const again = new NodeBench(begun());
     again.clock.advance(10_000);
     expect(again.host.status()).toMatchObject({ state: "joining", role: "follower", currentTerm: 3, voters: [] });
   });
 
-  test("nor when all that is left of its membership after a loss of power is the note of it", () => {
+  test("does not bootstrap even if a power loss left only its identity file's record of the membership", () => {
     const disk = new BytesDisk();
     const joins = new NodeBench(disk, ["a"], { join: true, address: "a:1" });
     const survivor = disk.copy();
@@ -363,7 +363,7 @@ describe("the only founder, whose disk was lost and who is being taken in again"
     expect(again.host.status()).toMatchObject({ state: "joining", role: "follower", voters: [] });
   });
 
-  test("a directory in which nobody was heard yet may still found one: join was a slip", () => {
+  test("may still bootstrap if it has never heard from a peer, because join was a mistake", () => {
     const disk = new BytesDisk();
     new NodeBench(disk, ["a"], { join: true, address: "a:1" }).close();
     const again = new NodeBench(disk);
@@ -376,7 +376,7 @@ describe("the only founder, whose disk was lost and who is being taken in again"
   });
 });
 
-test("a member ignores a stranger that has another committed configuration at the same index", () => {
+test("a member ignores a non-member that has a different committed configuration at the same index", () => {
   const configurationIndex = bench.host.running?.raft.memberAt ?? -1;
   hears(hello("imported-elsewhere", 4n), encodeNote(0, { kind: "notAMember", configurationIndex }));
   bench.clock.advance(1000);

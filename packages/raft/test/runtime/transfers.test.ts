@@ -37,7 +37,7 @@ function closed(nodes: VirtualNodes, name: string): number {
 }
 
 describe("leadership", () => {
-  test("moves to whom it is asked to, at the leader and at a follower, and writes wait for it instead of failing", () => {
+  test("moves to the requested member, whether the leader or a follower is asked, and writes wait instead of failing", () => {
     const nodes = new VirtualNodes(["a", "b", "c"]);
     const leader = nodes.lead();
     const [one, two] = others(nodes, leader);
@@ -58,13 +58,13 @@ describe("leadership", () => {
     }
   });
 
-  test("is there already: the caller is told at once", () => {
+  test("is confirmed at once if the target already leads", () => {
     const nodes = new VirtualNodes(["a", "b", "c"]);
     const leader = nodes.lead();
     for (const { name } of nodes.nodes) expect(transfer(nodes, name, leader)).toEqual({ error: null, leader });
   });
 
-  test("stays where it is when the target does not take over, and the writes that waited go on", () => {
+  test("stays with the leader if the target does not take over, and waiting writes continue", () => {
     const nodes = new VirtualNodes(["a", "b", "c"]);
     const leader = nodes.lead();
     const [one, two] = others(nodes, leader);
@@ -89,7 +89,7 @@ describe("leadership", () => {
     expect(nodes.node(one).host.running?.host.machine.count).toBe(3);
   });
 
-  test("is refused with the reason", () => {
+  test("is not transferred to an invalid target, and the error gives the reason", () => {
     const nodes = new VirtualNodes(["a", "b", "c"]);
     expect(transfer(nodes, "a", "b").error).toMatchObject({ code: "notLeader", retry: "now" });
     const leader = nodes.lead();
@@ -104,7 +104,7 @@ describe("leadership", () => {
     expect(transfer(nodes, leader, two).error).toMatchObject({ code: "closed" });
   });
 
-  test("goes by itself to the highest priority, and never to 0 unless it is named", () => {
+  test("moves automatically to the highest priority, and to priority 0 only on request", () => {
     const priorities: Readonly<Record<string, number>> = { a: 1, b: 0, c: 1, d: 7, e: 1 };
     const nodes = new VirtualNodes(["a", "b", "c", "d", "e"], {}, (name) => ({ priority: priorities[name] ?? 1 }));
     expect(nodes.lead()).toBe("a");
@@ -114,7 +114,7 @@ describe("leadership", () => {
     expect(transfer(nodes, "c", "b").leader).toBe("b");
   });
 
-  test("passes on when a leader is closed, long before anybody would have missed it", () => {
+  test("is transferred when the leader closes, well within an election timeout", () => {
     const nodes = new VirtualNodes(["a", "b", "c"]);
     const leader = nodes.lead();
     nodes.run(500);
@@ -128,7 +128,7 @@ describe("leadership", () => {
     for (const { code } of writing.failed) expect(code).toBe("closed");
   });
 
-  test("passes on also when the vote of the one that is closed is needed", () => {
+  test("is transferred even if the closing leader's vote is needed", () => {
     const nodes = new VirtualNodes(["a", "b", "c"]);
     const leader = nodes.lead();
     const [one, two] = others(nodes, leader);
@@ -140,7 +140,7 @@ describe("leadership", () => {
     expect(seconds).toBeLessThan(0.3);
   });
 
-  test("a leader that nobody can replace closes all the same, within an election timeout", () => {
+  test("a leader without a successor still closes within an election timeout", () => {
     const nodes = new VirtualNodes(["a", "b", "c"]);
     const leader = nodes.lead();
     const [one, two] = others(nodes, leader);
@@ -152,7 +152,7 @@ describe("leadership", () => {
     expect(seconds).toBeLessThan(1.2);
   });
 
-  test("all nodes closed at once do not wait for each other", () => {
+  test("nodes that all close at once do not wait for each other", () => {
     const nodes = new VirtualNodes(["a", "b", "c"]);
     nodes.lead();
     nodes.run(500);
@@ -167,7 +167,7 @@ describe("leadership", () => {
     expect(nodes.now - begun).toBeLessThan(0.5);
   });
 
-  test("is given up on request; the cluster elects anew", () => {
+  test("is given up on request, and the cluster elects a new leader", () => {
     const nodes = new VirtualNodes(["a", "b", "c"]);
     const leader = nodes.lead();
     const { host } = nodes.node(leader);

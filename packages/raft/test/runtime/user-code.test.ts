@@ -17,7 +17,7 @@ class Unfrozen extends ListMachine {
   }
 }
 
-test("a machine that can't be frozen for a backup ends its node: whoever asked is told, and so is everybody who waits with him", () => {
+test("a machine that cannot be frozen for a backup stops its node, and fails the backup and all pending requests", () => {
   const machine = new Unfrozen();
   const bench = new NodeBench(new BytesDisk(), ["a"], { stateMachine: () => machine });
   bench.lead();
@@ -32,7 +32,7 @@ test("a machine that can't be frozen for a backup ends its node: whoever asked i
   expect(told.sort()).toEqual([expect.stringContaining("backup: "), expect.stringContaining("read: ")]);
 });
 
-test("a machine that can't be frozen when its newest snapshot is found damaged ends its node", () => {
+test("a machine that cannot be frozen to replace a corrupt snapshot stops its node", () => {
   const disk = new BytesDisk();
   const machine = new Unfrozen();
   const bench = new NodeBench(disk, ["a"], { snapshotLogEntries: 5, stateMachine: () => machine });
@@ -54,7 +54,7 @@ test("a machine that can't be frozen when its newest snapshot is found damaged e
   expect(bench.host.status()).toMatchObject({ state: "failed", failure: expect.stringContaining("too many keys") });
 });
 
-test("a factory that makes no machine for a snapshot from the leader ends its node", () => {
+test("a factory that returns no machine for the leader's snapshot stops its node", () => {
   let isBroken = false;
   const stateMachine = (): Tally => {
     if (isBroken) throw new Error("no memory");
@@ -80,7 +80,7 @@ class OnePiece extends Tally {
   }
 }
 
-test("a machine whose snapshot has a piece that is too large is warned of, and goes on without a snapshot", () => {
+test("an oversized snapshot chunk causes a warning, and the node continues without a snapshot", () => {
   const nodes = new VirtualNodes(["a"], { snapshotLogEntries: 5, stateMachine: () => new OnePiece() });
   nodes.lead();
   const writing = nodes.writing("a");
@@ -107,8 +107,8 @@ function heardOf(apply: (this: ListMachine, entries: readonly CommittedEntry[]) 
   return heard[0] ?? null;
 }
 
-describe("a mistake in apply", () => {
-  test("that throws is told with the place in the log, the line, and the error itself", () => {
+describe("an apply method", () => {
+  test("that throws is reported with the log position, the source line and the original error", () => {
     const thrown = new TypeError("no such account");
     const error = heardOf(() => {
       throw thrown;
@@ -119,7 +119,7 @@ describe("a mistake in apply", () => {
     expect(error?.message).toContain("Nothing is lost: correct the program, and start it again on each");
   });
 
-  test("that throws for one of several commands names them all", () => {
+  test("that throws in a batch is reported with all commands of the batch", () => {
     const error = heardOf(() => {
       throw new Error("no");
     }, 3);
@@ -135,11 +135,11 @@ describe("a mistake in apply", () => {
     ["a text", ["ok"], 'the text "ok" as the result of command 1 of 1: a result is a Uint8Array, or undefined'],
     ["a number", [5], "the number 5 as the result of command 1 of 1"],
     ["promises of results", [Promise.resolve()], "a promise as the result of command 1 of 1: the node does not wait"],
-  ])("that returns %s is told so, and no caller takes it for a result", (_what, returned, message) => {
+  ])("that returns %s is reported, and no caller gets it as a result", (_what, returned, message) => {
     expect(heardOf(() => returned)?.message).toContain(message);
   });
 
-  test("that returns promises which are rejected does not end the process", async () => {
+  test("that returns rejected promises does not crash the process", async () => {
     const refuse = async (): Promise<never> => {
       throw new Error("not heard by anybody");
     };
@@ -149,7 +149,7 @@ describe("a mistake in apply", () => {
     await new Promise((resolve) => setTimeout(resolve, 0));
   });
 
-  test("fails at every start, until the program is corrected: then all is applied", () => {
+  test("that is faulty fails every start until it is fixed, and then every entry is applied", () => {
     const disk = new BytesDisk();
     const bench = new NodeBench(disk);
     bench.lead();
@@ -175,7 +175,7 @@ test.each<[string, unknown, string]>([
   ["a promise", Promise.resolve([]), "snapshot returned a promise"],
   ["nothing", undefined, "snapshot returned nothing (undefined): it must return an array or another iterable"],
   ["texts", ["all"], 'snapshot gave the text "all" as a piece: each piece is a Uint8Array'],
-])("a snapshot of %s ends the node, which says why", (_what, returned, message) => {
+])("a snapshot of %s stops the node with an explanation", (_what, returned, message) => {
   const stateMachine = (): ListMachine => Object.assign(new ListMachine(), { snapshot: () => returned });
   const bench = new NodeBench(new BytesDisk(), ["a"], { stateMachine, snapshotLogEntries: 2 });
   bench.lead();

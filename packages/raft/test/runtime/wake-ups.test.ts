@@ -33,7 +33,7 @@ function acknowledge(bench: NodeBench, matchIndex: number, name = "b"): void {
 const told = (bench: NodeBench): readonly (readonly [number, number])[] =>
   (bench.said("AppendEntries") as AppendEntries[]).map(({ entries, leaderCommit }) => [entries.length, leaderCommit] as const);
 
-test("what is committed travels with the next command, if that follows at once", () => {
+test("the commit index is piggybacked on the next command if one follows at once", () => {
   const bench = leadingBench();
   bench.clock.run();
   bench.said("AppendEntries");
@@ -48,7 +48,7 @@ test("what is committed travels with the next command, if that follows at once",
   bench.close();
 });
 
-test("and by itself, if nothing follows", () => {
+test("the commit index is sent separately if no command follows", () => {
   const bench = leadingBench();
   bench.clock.run();
   bench.said("AppendEntries");
@@ -150,7 +150,7 @@ function committedElsewhere(propose: (bench: NodeBench) => void): { readonly ben
   return { bench, first };
 }
 
-test("and with the next command too, if that follows once the leader's own disk has the last one", () => {
+test("the commit index is also piggybacked on a command that follows the leader's own sync", () => {
   const { bench, first } = committedElsewhere((leader) => leader.propose(1, [], () => leader.propose(2)));
   expect(told(bench)).toEqual([]);
   bench.syncs.release();
@@ -162,7 +162,7 @@ test("and with the next command too, if that follows once the leader's own disk 
   bench.close();
 });
 
-test("if that disk takes longer, the others are told after two milliseconds", () => {
+test("if the leader's sync is slow, followers get the commit index after two milliseconds", () => {
   const { bench, first } = committedElsewhere((leader) => leader.propose(1));
   expect(told(bench)).toEqual([]);
   bench.clock.advance(3);
@@ -174,7 +174,7 @@ test("if that disk takes longer, the others are told after two milliseconds", ()
   bench.close();
 });
 
-test("a leader that has stepped down meanwhile says nothing more", () => {
+test("a leader that has stepped down sends no delayed commit notice", () => {
   const { bench } = committedElsewhere((leader) => leader.propose(1));
   const term = bench.host.status().currentTerm + 1;
   bench.hears("b", { type: "RequestVoteResponse", term, voteGranted: false });
@@ -186,7 +186,7 @@ test("a leader that has stepped down meanwhile says nothing more", () => {
   bench.close();
 });
 
-test("callers of other members need not wait for the leader's disk", () => {
+test("the commit notice for a forwarded command does not wait for the leader's disk", () => {
   const { bench, first } = committedElsewhere((leader) => {
     const term = leader.host.status().currentTerm;
     leader.hears("b", { type: "ProposeRequest", term, requestId: 1, entryType: "command", commands: [Uint8Array.of(1)] });
@@ -199,7 +199,7 @@ test("callers of other members need not wait for the leader's disk", () => {
   bench.close();
 });
 
-test("nor does a member that is removed wait to hear of it", () => {
+test("the commit notice for a removed member does not wait for the leader's disk", () => {
   const names = ["a", "b", "c", "d", "e"];
   const bench = new NodeBench(new BytesDisk(), names);
   bench.found();
@@ -226,7 +226,7 @@ test("nor does a member that is removed wait to hear of it", () => {
   bench.close();
 });
 
-test("a follower tells what it has applied with its next answer, and not by itself", () => {
+test("a follower reports its applied index with its next response, not in a separate message", () => {
   const bench = new NodeBench(new BytesDisk(), FOUNDERS);
   bench.found();
   const entries = Array.from({ length: BLOCK_ENTRIES }, (_, place) => {
@@ -242,7 +242,7 @@ test("a follower tells what it has applied with its next answer, and not by itse
   bench.close();
 });
 
-test("a follower whose election timeout is over, on time, first reads what has arrived", () => {
+test("a follower whose election timer fires on time reads pending messages before it campaigns", () => {
   const bench = new NodeBench(new BytesDisk(), FOUNDERS);
   bench.found();
   const heartbeat = { type: "Heartbeat", term: 1, leaderCommit: 0, readRound: 0, leases: false } as const;
@@ -258,7 +258,7 @@ test("a follower whose election timeout is over, on time, first reads what has a
   bench.close();
 });
 
-test("a follower may stand still until its disk has an entry, a leader never", () => {
+test("a follower may block on a sync, but a leader never does", () => {
   const bench = new NodeBench(new BytesDisk(), FOUNDERS);
   bench.found();
   const entry = { index: 1, term: 1, type: "noop", data: new Uint8Array(0) } as const;

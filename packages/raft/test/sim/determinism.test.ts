@@ -30,7 +30,7 @@ describe("the same seed", () => {
 });
 
 describe("a canary that reads the real clock is caught", () => {
-  test("in a client: two runs of one seed differ", () => {
+  test("in a client, because two runs of one seed differ", () => {
     let calls = 0;
     const workload: Workload<Registers> = {
       ...(registers as Workload<Registers>),
@@ -46,7 +46,7 @@ describe("a canary that reads the real clock is caught", () => {
     expect(calls).toBeGreaterThan(10);
   });
 
-  test("in a state machine: its copies differ", () => {
+  test("in a state machine, because its replicas diverge", () => {
     class Timed extends Registers {
       override apply(entries: Parameters<Registers["apply"]>[0]): readonly Uint8Array[] {
         const answers = super.apply(entries);

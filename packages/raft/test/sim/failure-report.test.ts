@@ -76,7 +76,7 @@ test.each([
   expect(differences("state", ours, copyState(one, 100)?.value).size).toBe(0);
 });
 
-test("cyclic and large values are cut short", () => {
+test("cyclic and large values are truncated", () => {
   const cycle: unknown[] = [];
   cycle.push(cycle);
   expect(valueText(cycle)).toBe(`${"[".repeat(80)}…`);

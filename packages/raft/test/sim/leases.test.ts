@@ -30,7 +30,7 @@ function runs(seeds: number, plan: (seed: number) => Plan): readonly (RunReport 
   return Array.from({ length: seeds }, (_, place) => runPlan(plan(1 + place), registers));
 }
 
-test(`clocks at the bound: no read at ${FIRST}, is stale`, () => {
+test(`with clock drift at the bound, no read at ${FIRST}, is stale`, () => {
   let leaseReads = 0;
   let expired = 0;
   for (const run of runs(16, (seed) => atTheBound(cutOffLeader(seed, "within")))) {
@@ -43,14 +43,14 @@ test(`clocks at the bound: no read at ${FIRST}, is stale`, () => {
   expect(expired).toBeGreaterThan(0);
 });
 
-test("clocks beyond the bound: a stale read is found within eight runs", () => {
+test("with clock drift beyond the bound, a stale read is found within eight runs", () => {
   const found = runs(8, (seed) => cutOffLeader(seed, "outside")).filter((run) => run instanceof Finding);
   expect(found.length).toBeGreaterThan(0);
   for (const { complaint } of found)
     expect(complaint).toMatch(/a client that was answered before it began had seen|the reference refuses a step: readFresh/);
 });
 
-test("answers that arrive late do not lengthen a lease: no read is stale", () => {
+test("late responses do not extend a lease, so no read is stale", () => {
   let late = 0;
   let leaseReads = 0;
   for (const seed of [10, 16, 17, 28]) {

@@ -18,7 +18,7 @@ function planFor(seed: number, onDisk: boolean): Plan {
 test.each([
   ["in memory", false],
   ["on disk", true],
-])("state machines %s apply each command as a whole", (_where, onDisk) => {
+])("state machines %s apply each command atomically", (_where, onDisk) => {
   const run = runPlan(planFor(1, onDisk), registers);
   if (run instanceof Finding) throw run;
   expect(run.coverage.commandSliced).toBeGreaterThan(100);

@@ -65,7 +65,7 @@ class Pair {
 
 const range = (from: number, to: number): number[] => Array.from({ length: to - from }, (_, at) => from + at);
 
-test("both dial, and what is sent on a connection arrives in order", () => {
+test("both sides dial, and messages on a connection arrive in order", () => {
   const pair = new Pair();
   expect(pair.a.news).toContain("opened b main");
   expect(pair.b.news).toContain("opened a bulk");
@@ -74,7 +74,7 @@ test("both dial, and what is sent on a connection arrives in order", () => {
   expect(pair.b.received).toEqual(range(0, 50));
 });
 
-test("a cut holds messages back; if it is healed soon, all of them arrive, late and in order", () => {
+test("a short partition delays messages, and all of them arrive in order once it heals", () => {
   const pair = new Pair();
   const mend = pair.network.cut("a:1", "b:1");
   pair.send(0, 10);
@@ -85,7 +85,7 @@ test("a cut holds messages back; if it is healed soon, all of them arrive, late 
   expect(pair.b.received).toEqual(range(0, 10));
 });
 
-test("a lasting cut breaks the connection, which is dialled again when the link is healed", () => {
+test("a long partition breaks the connection, which is redialed once it heals", () => {
   const pair = new Pair();
   const mends = [pair.network.cut("a:1", "b:1"), pair.network.cut("b:1", "a:1")];
   pair.send(0, 10);
@@ -112,7 +112,7 @@ test("a peer with a new address is no longer reached at the old one, on either c
   for (const channel of ["main", "bulk"] as const) expect(pair.a.transport.send("b", channel, Uint8Array.of(1))).toBe(true);
 });
 
-test("bad weather loses, duplicates and delays single messages, and only these", () => {
+test("network faults drop, duplicate and delay protocol messages, and no others", () => {
   const pair = new Pair({ lossPerMille: 200, duplicatePerMille: 200, reorderPerMille: 200 });
   pair.send(0, 200);
   // Without a note: everything but protocol messages is never lost alone.
@@ -128,7 +128,7 @@ test("bad weather loses, duplicates and delays single messages, and only these",
   expect(received.some((number, at) => number < (received[at - 1] ?? -1))).toBe(true);
 });
 
-test("a full queue refuses messages, and accepts more after a delivery", () => {
+test("a full queue rejects messages, and accepts more after a delivery", () => {
   const pair = new Pair({ maxQueueBytes: 10 });
   const send = (): boolean => pair.a.transport.sendNoted("b", "main", new Uint8Array(6), 1);
   expect([send(), send()]).toEqual([true, false]);
@@ -183,7 +183,7 @@ test("a timer fires once, even if its clock jumps while its process is paused", 
   expect(fired).toBe(1);
 });
 
-test("naming the same peers again dials nothing, and connection events come in order", () => {
+test("setting the same peers again dials nothing, and connection events arrive in order", () => {
   const pair = new Pair({ delayLow: 1000, delayHigh: 20_000 });
   for (let round = 0; round < 40; round += 1) {
     const mends = [pair.network.cut("a:1", "b:1"), pair.network.cut("b:1", "a:1")];

@@ -16,7 +16,7 @@ import {
   World,
 } from "../../src/sim/index.js";
 
-test("a Platter is a virtual disk, whose faults are also its trouble", () => {
+test("Platter is an alias of VirtualDisk, and `trouble` of `faults`", () => {
   const scheduler = new Scheduler();
   const options: PlatterOptions = { scheduler, random: new SeededRandom(1), location: "/disk" };
   const disk = new Platter(options);
@@ -34,7 +34,7 @@ test("a Platter is a virtual disk, whose faults are also its trouble", () => {
   expect(disk.faults.full).toBe(false);
 });
 
-test("the old names of types stand for the new ones", () => {
+test("the old type names are aliases of the new ones", () => {
   expectTypeOf<DiskTrouble>().toEqualTypeOf<DiskFaults>();
   expectTypeOf<PlatterOptions>().toEqualTypeOf<VirtualDiskOptions>();
   expectTypeOf<Contact<StateMachine>>().toEqualTypeOf<ReachableNode<StateMachine>>();

@@ -2,7 +2,7 @@
 import { expect, test } from "vitest";
 import { drawPlan, Finding, type Incident, registers, runPlan } from "../../src/sim/index.js";
 
-test("a leader that was paused, for less or more than an election timeout, answers no stale read", () => {
+test("a leader that was paused, for less or more than an election timeout, serves no stale read", () => {
   let [paused, elected] = [0, 0];
   for (let seed = 1; seed <= 3; seed += 1) {
     const drawn = drawPlan(seed, { nodes: 3, leases: true, clocks: "within", stormMicros: 8_000_000, kinds: [], standby: 0 });
@@ -21,7 +21,7 @@ test("a leader that was paused, for less or more than an election timeout, answe
   expect(elected).toBeGreaterThan(3);
 });
 
-test("the time of a request that is made of a paused node counts from the end of the pause", () => {
+test("the timeout of a request to a paused node starts when the pause ends", () => {
   const drawn = drawPlan(2, { nodes: 3, clocks: "within", stormMicros: 8_000_000, kinds: [], standby: 0 });
   // Nothing that it was asked can be settled before its time is over: it is alone.
   const incidents: Incident[] = [

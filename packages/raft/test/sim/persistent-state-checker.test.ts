@@ -25,11 +25,11 @@ test("acknowledged entries are durable", () => {
   expect(() => newChecker().sent("a", "b", acknowledgement(6, 3), raft)).not.toThrow();
 });
 
-test("an answer of an earlier term may concern entries that were truncated in the same turn", () => {
+test("a response from an earlier term may refer to entries that were truncated in the same turn", () => {
   expect(() => newChecker().sent("a", "b", acknowledgement(5, 4), raft)).not.toThrow();
 });
 
-test("acknowledged entries are there after a restart", () => {
+test("acknowledged entries survive a restart", () => {
   const checker = newChecker();
   checker.sent("a", "b", acknowledgement(6, 3), raft);
   const shorter = startCore({ hardState: { currentTerm: 6, votedFor: null, commitIndex: 0 }, entries: [command(1, 5)] });

@@ -2,4 +2,4 @@
 import { test } from "vitest";
 import { runShare } from "./power.js";
 
-test("more clusters lose their power, and nothing else", { timeout: 1_200_000 }, () => runShare(1));
+test("further seeds survive power losses, with no other faults", { timeout: 1_200_000 }, () => runShare(1));

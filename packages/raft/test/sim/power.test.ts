@@ -7,9 +7,9 @@ import { firstSeed, runPower, runShare } from "./power.js";
 
 const HANG_MS = 1_200_000;
 
-test("clusters lose their power again and again, with no other faults", { timeout: HANG_MS }, () => runShare(0));
+test("clusters survive repeated power losses, with no other faults", { timeout: HANG_MS }, () => runShare(0));
 
-test("without syncs, the loss is found within 20 seeds", { timeout: HANG_MS }, () => {
+test("without syncs, data loss is detected within 20 seeds", { timeout: HANG_MS }, () => {
   const complaints: string[] = [];
   for (let seed = firstSeed; seed < firstSeed + 20; seed += 1) {
     try {

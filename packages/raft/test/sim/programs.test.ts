@@ -75,7 +75,7 @@ test("a program starts with each process of its node, pauses with it, and propos
   expect(gaps.filter((gap) => gap > SECOND)).toHaveLength(1);
 });
 
-test("something that must happen eventually and does not is a finding", () => {
+test("a liveness condition that is never met is reported as a finding", () => {
   const outcome = run(
     () => undefined,
     () => false,

@@ -12,7 +12,7 @@ interface Asked {
   start: number;
 }
 
-test("no request number is used twice, over all restarts of a member", () => {
+test("no request ID is reused across the restarts of a member", () => {
   const repeated: string[] = [];
   const overRestarts = { ReadIndexRequest: 0, ProposeRequest: 0 };
   for (let seed = 1; seed <= 6; seed += 1) {

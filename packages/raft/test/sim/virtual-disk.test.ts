@@ -60,7 +60,7 @@ class Bench {
 
 const filled = (length: number, value: number): Uint8Array => new Uint8Array(length).fill(value);
 
-test("synced data survives every loss of power; other data is kept or lost sector by sector", () => {
+test("synced data survives every power loss; other data is kept or lost sector by sector", () => {
   const outcomes = new Set<string>();
   for (let seed = 1; seed <= 60; seed += 1) {
     const bench = new Bench(seed);
@@ -88,7 +88,7 @@ test("a write may be torn in the middle of a sector", () => {
   expect(torn).toBeGreaterThan(5);
 });
 
-test("a failed sync leaves the cache as it was, and a later success does not cover forgotten sectors", () => {
+test("a failed sync leaves the cache unchanged, and a later successful sync does not cover the dropped sectors", () => {
   let lost = 0;
   for (let seed = 1; seed <= 40; seed += 1) {
     const bench = new Bench(seed);
@@ -114,7 +114,7 @@ test("a failed sync leaves the cache as it was, and a later success does not cov
   expect(lost).toBeGreaterThan(20);
 });
 
-test("an unsynced name may be lost, but only in order", () => {
+test("unsynced directory changes may be lost, but are never reordered", () => {
   const outcomes = new Set<string>();
   for (let seed = 1; seed <= 40; seed += 1) {
     const bench = new Bench(seed);
@@ -140,7 +140,7 @@ test("a killed process loses no completed write, and gets no more callbacks", ()
   expect(bench.content("f")).toEqual(filled(1, 2));
 });
 
-test("a full disk refuses writes and new files, and a short read is short", () => {
+test("a full disk rejects writes and new files, and a short read returns fewer bytes", () => {
   const bench = new Bench();
   const file = bench.settled("f", filled(100, 1));
   bench.virtualDisk.faults.full = true;
@@ -153,7 +153,7 @@ test("a full disk refuses writes and new files, and a short read is short", () =
   expect(bench.get<Uint8Array>((done) => file.read(0, 100, done)).length).toBe(100);
 });
 
-test("a disk that answers at once has written, and synced if the node may block, before the call returns", () => {
+test("a synchronous disk completes a write before the call returns, and a sync too if the node may block", () => {
   const scheduler = new Scheduler();
   const virtualDisk = new VirtualDisk({ scheduler, random: new SeededRandom(1), location: "/disk", answersAtOnce: true });
   const told: string[] = [];

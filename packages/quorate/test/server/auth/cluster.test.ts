@@ -59,7 +59,7 @@ async function members(
   return { open, addressOf };
 }
 
-test("a member that was cut off enforces what it has missed", async () => {
+test("a member that was partitioned enforces the changes that it missed", async () => {
   await using cluster = await startCluster({ nodes: 3 });
   const leader = await cluster.waitForLeader();
   const place = cluster.nodes.findIndex((node) => node !== leader);

@@ -78,7 +78,7 @@ describe("voters", () => {
     expect(plan(viewOf(voters, standbys))).toBe(expected);
   });
 
-  test("beside a silent voter, vacancies are filled only if the cluster then tolerates a failure", () => {
+  test("while a voter is silent, vacancies are filled only if the cluster then tolerates a failure", () => {
     const five = (c: Members[string], standbys: Members) => plan(viewOf({ ...THREE, c }, standbys), { voters: 5 });
     expect(five("silent", { d: "stable" })).toBe("");
     expect(five("silent", { d: "stable", e: "stable" })).toBe("+d +e");
@@ -86,7 +86,7 @@ describe("voters", () => {
     expect(five("stable", { d: "stable" })).toBe("+d");
   });
 
-  test("minVoters limits the shrinking", () => {
+  test("the number of voters never shrinks below minVoters", () => {
     expect(plan(viewOf({ a: "leaving", b: "leaving", c: "stable" }), { minVoters: 2 })).toBe("-a");
     expect(plan(viewOf({ ...THREE, a: "leaving" }), { minVoters: 3 })).toBe("");
     expect(plan(viewOf({ a: "leaving", b: "stable", c: "silent" }), { minVoters: 2 })).toBe("");

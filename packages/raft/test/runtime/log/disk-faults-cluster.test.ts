@@ -76,7 +76,7 @@ describe("D5 a flipped bit in the middle of a member's log", () => {
     expect(cluster.open(victim, disk.copy()).host.status().warnings).toEqual([]);
   });
 
-  test("D5 in the member that is needed for the quorum, with one down: repaired by asking the other one", () => {
+  test("D5 with one member down, in a member that the quorum needs, is repaired from the remaining member", () => {
     const set = three();
     const { cluster, leader, others } = set;
     const [victim = "", other = ""] = others;
@@ -94,7 +94,7 @@ describe("D5 a flipped bit in the middle of a member's log", () => {
     for (const name of rest) everyoneHas(cluster, cluster.operationsOf(name));
   });
 
-  test("D5 with the only other copy on the dead one: stays unavailable, says why, and recovers when that one returns", () => {
+  test("D5 with the only other copy on a dead member blocks the cluster, is explained, and is repaired when that member returns", () => {
     const set = three();
     const { cluster, leader, others } = set;
     const [victim = "", other = ""] = others;
@@ -123,7 +123,7 @@ describe("D5 a flipped bit in the middle of a member's log", () => {
   });
 });
 
-test("D6 D24 damage at a member's newest vote, in both copies, is refused; the two others lose nothing and go on", () => {
+test("D6 D24 a member with both copies of its latest vote corrupt refuses to start, and the others continue without loss", () => {
   const set = three();
   const { cluster, others } = set;
   const [victim = ""] = others;
@@ -154,7 +154,7 @@ test("D6 D24 damage at a member's newest vote, in both copies, is refused; the t
   for (const name of rest) everyoneHas(cluster, cluster.operationsOf(name));
 });
 
-test("D22 a member without any whole snapshot, whose log begins later, is sent everything by the leader before it votes", () => {
+test("D22 a member with a compacted log and no intact snapshot is restored by the leader before it votes", () => {
   const set = three();
   const { cluster, leader, others } = set;
   const [victim = ""] = others;
@@ -174,7 +174,7 @@ test("D22 a member without any whole snapshot, whose log begins later, is sent e
   everyoneHas(cluster, cluster.operationsOf(victim));
 });
 
-test("D12 a leader that can't read its snapshot for a follower goes on leading, and sends it once it can", () => {
+test("D12 a leader that cannot read its snapshot for a follower keeps leading, and sends it once it can", () => {
   let fails = false;
   const set = three((disk) => ({
     ...methodsOf(disk),
@@ -205,7 +205,7 @@ test("D12 a leader that can't read its snapshot for a follower goes on leading, 
   everyoneHas(cluster, cluster.operationsOf(behind));
 });
 
-test("D12 a leader finds its snapshot damaged when a follower needs it: sends nothing of it, and takes a new one", () => {
+test("D12 a leader that finds its snapshot corrupt when a follower needs it sends none of it, and takes a new one", () => {
   const set = three();
   const { cluster, leader, others } = set;
   const [behind = ""] = others;
@@ -227,7 +227,7 @@ test("D12 a leader finds its snapshot damaged when a follower needs it: sends no
   everyoneHas(cluster, cluster.operationsOf(behind));
 });
 
-test("D16 a leader without space steps down, another one goes on, and it follows again when there is space", () => {
+test("D16 a leader that is out of space steps down, is replaced, and follows once there is space", () => {
   const set = three();
   const { cluster, leader, others } = set;
   diskOf(set, leader).before = ({ kind }) => (kind === "write" ? "ENOSPC" : null);
@@ -242,7 +242,7 @@ test("D16 a leader without space steps down, another one goes on, and it follows
   for (const name of NAMES) everyoneHas(cluster, cluster.operationsOf(name));
 });
 
-test("D23 a member comes back with an older image of its disk: the leader sees what it has forgotten, and it catches up", () => {
+test("D23 the leader detects a member that returns with an older disk image, and the member catches up", () => {
   const set = three();
   const { cluster, leader, others } = set;
   const [victim = ""] = others;
@@ -262,7 +262,7 @@ test("D23 a member comes back with an older image of its disk: the leader sees w
   cluster.write(victim, 3);
 });
 
-test("D27 a leader whose disk stands still for ten seconds steps down within two election timeouts, and the others go on", () => {
+test("D27 a leader whose disk stalls for ten seconds steps down within two election timeouts, and the others continue", () => {
   const waiting: (() => void)[] = [];
   let stalled = "";
   const set = three((disk, name) => ({
@@ -297,7 +297,7 @@ test("D27 a leader whose disk stands still for ten seconds steps down within two
 });
 
 describe("D28 a member whose directory was wiped", () => {
-  test("D28 is another one under the same name: it does not vote, although its vote is all that is missing", () => {
+  test("D28 is a different member under the same name, and does not vote even if the quorum depends on it", () => {
     const set = three();
     const { cluster, leader, others } = set;
     const [victim = "", third = ""] = others;
@@ -360,10 +360,10 @@ function blackout(
   return { lost: acknowledged.filter((operation) => !there.has(operation)), unsynced };
 }
 
-describe("D32 the power of all goes at one instant, with everything that was not synced", () => {
+describe("D32 all members lose power and their unsynced data at the same instant", () => {
   const seeds = [1, 2, 3, 4, 5, 6, 7, 8];
 
-  test("D32 every acknowledged write is there", () => {
+  test("D32 every acknowledged write survives", () => {
     for (const seed of seeds) {
       const { lost, unsynced } = blackout(seed);
       expect(unsynced).toBeGreaterThan(0);
@@ -371,7 +371,7 @@ describe("D32 the power of all goes at one instant, with everything that was not
     }
   });
 
-  test("D26 D32 where a disk only says that it syncs, writes are lost: that is outside the model, and the tests would see it", () => {
+  test("D26 D32 the tests detect lost writes on a disk that only pretends to sync, which is outside the fault model", () => {
     expect(seeds.filter((seed) => blackout(seed, doesNotSyncBatches).lost.length > 0)).not.toEqual([]);
   });
 });
@@ -417,7 +417,7 @@ function tornTails(seed: number): { readonly torn: number; readonly lost: number
   return { torn: torn.length, lost: acknowledged.filter((operation) => !there.has(operation)) };
 }
 
-test("D1 D32 all three lose their power with torn tails, and come back without help", () => {
+test("D1 D32 all three members lose power with torn log tails, and recover without intervention", () => {
   let all = 0;
   for (let seed = 1; seed <= 12; seed += 1) {
     const { torn, lost } = tornTails(seed);
@@ -427,7 +427,7 @@ test("D1 D32 all three lose their power with torn tails, and come back without h
   expect(all).toBeGreaterThan(0);
 });
 
-test("D16 a follower without space for the leader's snapshot says so, goes on without, and takes it over when there is space", () => {
+test("D16 a follower without space for the leader's snapshot reports it, keeps running, and installs it once there is space", () => {
   const set = three();
   const { cluster, leader, others } = set;
   const [victim = ""] = others;

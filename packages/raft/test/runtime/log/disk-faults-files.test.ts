@@ -42,8 +42,8 @@ function meaningful(bytes: Uint8Array): number {
   return 14 + new DataView(bytes.buffer, bytes.byteOffset).getUint32(6, true);
 }
 
-describe("the identity", () => {
-  test("D24 with any bit of one copy flipped: the other one is used, and the next start writes both anew", () => {
+describe("the identity file", () => {
+  test("D24 with any bit of one copy flipped is read from the other copy, and both are rewritten at the next start", () => {
     const whole = withIdentity().bytesOf("identity");
     const end = meaningful(whole);
     for (const copy of [0, 4096]) {
@@ -58,7 +58,7 @@ describe("the identity", () => {
     }
   });
 
-  test("D25 with both copies damaged: refused with the remedy, and left as it was", () => {
+  test("D25 with both copies corrupt is rejected with a remedy, and left unchanged", () => {
     const end = meaningful(withIdentity().bytesOf("identity"));
     for (let at = 0; at < end; at += 1) {
       if (at === 4 || at === 5) continue;
@@ -71,13 +71,13 @@ describe("the identity", () => {
     }
   });
 
-  test("D7 with lengths of four gigabytes: refused", () => {
+  test("D7 with four-gigabyte length fields is rejected", () => {
     const disk = withIdentity();
     for (const copy of [0, 4096]) new DataView(disk.bytesOf("identity").buffer).setUint32(copy + 6, 0xffffffff, true);
     expect(() => read(disk)).toThrow(REMEDY);
   });
 
-  test("D18 under its name without its content: never taken for a fresh directory", () => {
+  test("D18 that exists without its content is never mistaken for a fresh directory", () => {
     for (const content of [new Uint8Array(0), new Uint8Array(8192), withIdentity().bytesOf("identity").slice(0, 20)]) {
       const disk = withIdentity();
       disk.files.set("identity", content);
@@ -89,14 +89,14 @@ describe("the identity", () => {
     expect(read(half)).toEqual(IDENTITY);
   });
 
-  test("D11 read short for once: an error of the disk, not damage", () => {
+  test("D11 reports a transient short read as a disk error, not as corruption", () => {
     const disk = withIdentity();
     expect(() => read(withReads(disk, "identity", short))).toThrow(/bytes were read at 0 where 8192 must be; check the disk/);
     expect(() => read(withReads(disk, "identity", short))).not.toThrow(REMEDY);
     expect(read(disk)).toEqual(IDENTITY);
   });
 
-  test("D17 beside what an earlier writing left: the file under its name counts", () => {
+  test("D17 is used in preference to a leftover temporary file", () => {
     for (const left of [new Uint8Array(0), new Uint8Array(9000).fill(7)]) {
       const disk = withIdentity();
       disk.files.set("identity.tmp", left);
@@ -156,8 +156,8 @@ function look(disk: BytesDisk): Found {
   return { newest: newest?.lastIncludedIndex ?? null, damaged: damaged.length };
 }
 
-describe("the snapshots", () => {
-  test("D21 with any bit of the newest flipped: it is put aside, and the older one is used", () => {
+describe("snapshot files", () => {
+  test("D21 if any bit of the newest is flipped, it is set aside and the older one is used", () => {
     const { disk } = withSnapshots();
     const whole = disk.bytesOf(pathOf(20));
     const end = meaningful(whole);
@@ -173,7 +173,7 @@ describe("the snapshots", () => {
     }
   });
 
-  test("D21 with the newest cut off anywhere, or with bytes behind its end", () => {
+  test("D21 the newest is not used if it is truncated anywhere, or has trailing bytes", () => {
     const { disk } = withSnapshots();
     const whole = disk.bytesOf(pathOf(20));
     for (let length = 0; length < whole.length; length += length < 4096 ? 101 : 1) {
@@ -186,13 +186,13 @@ describe("the snapshots", () => {
     expect(look(longer)).toEqual({ newest: 10, damaged: 1 });
   });
 
-  test("D8 under the name of another one: not taken", () => {
+  test("D8 a snapshot under another snapshot's name is not used", () => {
     const { disk } = withSnapshots();
     disk.files.set(pathOf(30), disk.bytesOf(pathOf(10)).slice());
     expect(look(disk)).toEqual({ newest: 20, damaged: 1 });
   });
 
-  test("D7 with lengths of four gigabytes, in every place that has one", () => {
+  test("D7 a four-gigabyte value in any length field is rejected", () => {
     const { disk } = withSnapshots();
     const metadataLength = 4096 + 6;
     const firstPiece = 4096 + 14 + new DataView(disk.bytesOf(pathOf(20)).buffer).getUint32(metadataLength, true);
@@ -204,7 +204,7 @@ describe("the snapshots", () => {
     }
   });
 
-  test("D11 read short for once: an error of the disk, and a good snapshot is not put aside", () => {
+  test("D11 a transient short read is a disk error, and the intact snapshot is not set aside", () => {
     const { disk } = withSnapshots();
     const files = [...disk.files.keys()];
     const open = (): unknown => runSync(() => openSnapshots(withReads(disk, pathOf(20), short), OWNER));
@@ -213,7 +213,7 @@ describe("the snapshots", () => {
     expect(look(disk)).toEqual({ newest: 20, damaged: 0 });
   });
 
-  test("D17 with files that were never finished: they go, and nothing else", () => {
+  test("D17 unfinished files are removed, and nothing else is", () => {
     const { disk } = withSnapshots();
     disk.files.set("snapshots/taking-1.tmp", new Uint8Array(5000));
     disk.files.set("snapshots/receiving-7.tmp", new Uint8Array(0));
@@ -221,7 +221,7 @@ describe("the snapshots", () => {
     expect([...disk.files.keys()].sort()).toEqual([pathOf(10), pathOf(20)]);
   });
 
-  test("D12 with an error while a piece is read for a follower: there is nothing to send, and later there is", () => {
+  test("D12 a read error while a chunk is sent to a follower sends nothing, and a later attempt succeeds", () => {
     const { disk } = withSnapshots();
     let fails = true;
     const failing = withReads(disk, pathOf(20), (file) => (at, length, done) => {
@@ -246,7 +246,7 @@ describe("the snapshots", () => {
     expect(piece()).toBeNull();
   });
 
-  test("D16 without space at any operation of taking one: it is not there, the older ones are, and the next attempt goes through", () => {
+  test("D16 running out of space at any step leaves the older snapshots intact, and the next attempt succeeds", () => {
     const counting = withSnapshots();
     counting.disk.operations.length = 0;
     take(counting.store, 30);

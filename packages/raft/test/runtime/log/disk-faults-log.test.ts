@@ -37,7 +37,7 @@ function records(bytes: Uint8Array, from: number, to: number): number[] {
 }
 
 describe("D3 the end of a segment", () => {
-  test("D3 is zeros: the size was there before the data, and nothing was lost", () => {
+  test("D3 may be zeros without data loss, because the file was preallocated", () => {
     const { disk, path, ends } = threeBatches();
     disk.bytesOf(path).fill(0, ends[2]);
     const log = open(disk);
@@ -46,7 +46,7 @@ describe("D3 the end of a segment", () => {
     expect(terms(open(disk).found.entries)).toBe("1:1 2:1 3:1 4:2");
   });
 
-  test("D3 is missing: a segment is made at its full size, so no crash has cut the file", () => {
+  test("D3 counts as corrupt if it is missing, because no crash can shorten a preallocated file", () => {
     const { disk, path, ends } = threeBatches();
     for (const length of [
       ends[2] ?? 0,
@@ -62,7 +62,7 @@ describe("D3 the end of a segment", () => {
   });
 });
 
-test("D6 a flipped bit in a last batch that holds zeros: a sector of zeros is no sign of a write that was cut short", () => {
+test("D6 a flipped bit in a last batch that contains a sector of zeros is not mistaken for a torn write", () => {
   const { disk, path, ends } = threeBatches([entry(4, 2, new Uint8Array(5000)), entry(5, 2, new Uint8Array(700))]);
   expect(terms(open(disk.copy()).found.entries)).toBe(WHOLE);
   for (const at of records(disk.bytesOf(path), ends[2] ?? 0, ends[3] ?? 0).slice(1, 3)) {
@@ -79,7 +79,7 @@ test("D6 a flipped bit in a last batch that holds zeros: a sector of zeros is no
   }
 });
 
-test("D6 a flipped bit in a last batch whose last command reaches into another sector with zeros only", () => {
+test("D6 a flipped bit is not mistaken for a torn write if the last command ends in a sector of zeros", () => {
   for (let length = 100; length < 700; length += 7) {
     const last = entry(5, 2, new Uint8Array(length).fill(7, 0, 90));
     const { disk, path, ends } = threeBatches([entry(4, 2), last]);
@@ -90,8 +90,8 @@ test("D6 a flipped bit in a last batch whose last command reaches into another s
   }
 });
 
-describe("D7 a length that is not believed", () => {
-  test("D7 a flipped bit in the length of any record, in the middle and at the end", () => {
+describe("D7 a corrupt length field", () => {
+  test("D7 is detected in any record, in the middle of the log and at its end", () => {
     const { disk, path, ends } = threeBatches();
     const places = records(disk.bytesOf(path), ends[0] ?? 0, ends[3] ?? 0);
     expect(places.length).toBe(11);
@@ -106,7 +106,7 @@ describe("D7 a length that is not believed", () => {
     }
   });
 
-  test("D7 four gigabytes under a checksum that holds: nothing of that size is made", () => {
+  test("D7 of four gigabytes with a valid checksum causes no allocation of that size", () => {
     const { disk, path, ends } = threeBatches();
     const bytes = disk.bytesOf(path);
     const [at = 0] = records(bytes, ends[1] ?? 0, ends[2] ?? 0);
@@ -116,7 +116,7 @@ describe("D7 a length that is not believed", () => {
     expect(honest(disk, THREE, "a record")).not.toBe("refused");
   });
 
-  test("D7 in the header of a segment: its length, and the number of its groups", () => {
+  test("D7 is detected in a segment header, as is a corrupt group count", () => {
     const { disk, path } = threeBatches();
     const length = disk.copy();
     new DataView(length.bytesOf(path).buffer).setUint32(6, 0xffffffff, true);
@@ -131,8 +131,8 @@ describe("D7 a length that is not believed", () => {
   });
 });
 
-describe("D8 D9 D10 what belongs elsewhere, or is not there", () => {
-  test("D8 a batch of another segment stands where a batch was", () => {
+describe("D8 D9 D10 misdirected, lost and duplicated writes", () => {
+  test("D8 a batch from another segment is detected", () => {
     const disk = new BytesDisk();
     open(disk).append(state(1), [entry(1, 1)]);
     const log = open(disk);
@@ -144,20 +144,20 @@ describe("D8 D9 D10 what belongs elsewhere, or is not there", () => {
     expect(honest(disk, truth, "another segment's batch")).toBe("recovering");
   });
 
-  test("D9 a batch was never written, and the one after it was", () => {
+  test("D9 a missing batch is detected if a later batch was written", () => {
     const { disk, path, ends } = threeBatches();
     disk.bytesOf(path).fill(0, ends[0], ends[1]);
     expect(honest(disk, THREE, "the first of three")).toBe("recovering");
   });
 
-  test("D9 the very last batch was never written: nothing here can tell, and the log ends before it", () => {
+  test("D9 a missing last batch is undetectable, and the log ends before it", () => {
     const { disk, path, ends } = threeBatches();
     disk.bytesOf(path).fill(0, ends[2], ends[3]);
     const log = open(disk);
     expect([terms(log.found.entries), log.torn]).toEqual(["1:1 2:1 3:1", false]);
   });
 
-  test("D10 a batch is there twice", () => {
+  test("D10 a duplicated batch is detected", () => {
     const { disk, path, ends } = threeBatches();
     const [first = 0, second = 0, third = 0, end = 0] = ends;
     for (const [from, to] of [
@@ -189,7 +189,7 @@ function shortReads(disk: BytesDisk, path: string, position: number, isShort: ()
   };
 }
 
-test("D11 a read is short for once, in a header or in a batch: nothing is concluded from it, and the next start is whole", () => {
+test("D11 a transient short read of a header or batch is not treated as corruption, and the next start reads everything", () => {
   const { disk, path, ends } = threeBatches();
   const before = contents(disk);
   for (const position of [10, ends[1] ?? 0, disk.bytesOf(path).length - 1]) {
@@ -203,7 +203,7 @@ test("D11 a read is short for once, in a header or in a batch: nothing is conclu
   }
 });
 
-test("D15 a sync fails, the next process sees the data in the cache, and the power goes: what that process built on is there", () => {
+test("D15 data that a restarted process read from the cache after a failed sync survives a power loss", () => {
   const { disk: cache, path, ends } = threeBatches();
   // The third batch is in the cache only, and the system has forgotten that: no later sync of this file writes it.
   const onDisk = cache.bytesOf(path).slice();
@@ -229,11 +229,11 @@ function throughSwitches(disk: BytesDisk, log: Opened): { readonly written: numb
   return { written, durable: log.durable.at(-1) ?? 0 };
 }
 
-describe("D16 no space, at any operation of a log that changes segments,", () => {
+describe("D16 running out of space at any operation of a segment switch", () => {
   test.each([
     ["for once", 1],
     ["also for the next one, which may be to remove what was begun,", 2],
-  ])("D16 %s is waited for, or is the end of the log; nothing that was called durable is lost", (_how, times) => {
+  ])("D16 %s either waits for space or fails the log, and loses no durable data", (_how, times) => {
     const counting = new BytesDisk();
     const first = open(counting);
     counting.operations.length = 0;
@@ -263,7 +263,7 @@ describe("D16 no space, at any operation of a log that changes segments,", () =>
 });
 
 describe("D30 a file system that became read-only", () => {
-  test("D30 under a log: its end, and never tried again", () => {
+  test("D30 fails an open log permanently, without retries", () => {
     const disk = new BytesDisk();
     const log = open(disk);
     log.append(state(1), [entry(1, 1)]);
@@ -274,7 +274,7 @@ describe("D30 a file system that became read-only", () => {
     expect([log.durable, log.errors, log.clock.timers]).toEqual([[1], ["EROFS fatal"], []]);
   });
 
-  test("D30 at a start: refused, and nothing was changed", () => {
+  test("D30 fails a start, and nothing is changed", () => {
     const { disk } = threeBatches();
     const before = contents(disk);
     const codes: DiskErrorCode[] = ["EROFS", "EACCES"];
@@ -286,7 +286,7 @@ describe("D30 a file system that became read-only", () => {
   });
 });
 
-test("a segment that is begun while its successor would be prepared: one temporary file, not two that fail each other", () => {
+test("starting a segment while the next one is due to be prepared uses one temporary file, not two that conflict", () => {
   // Syncs and openings wait; of two openings the later one is first.
   const waiting: (() => void)[] = [];
   let isSlow = false;

@@ -80,11 +80,11 @@ const ALONE = /is damaged \(.*\), and there is no other member who could hold wh
 const KEEP =
   /\. Keep the directory: it is all that there is\. Restore a backup, or go on with what is left of it \(quorate recover/;
 
-describe("damage in the log of a member that is alone: what is lost is refused, nothing is changed, and nothing is said to anybody", () => {
+describe("a single member with a corrupt log refuses to start if data is lost, and changes and sends nothing", () => {
   const { disk, acknowledged } = pastOf(5, 5);
   const segment = last(files(disk, ".segment"));
 
-  test("the disk is whole before it is damaged", () => {
+  test("the disk is intact before the fault is injected", () => {
     honoured({ disk: disk.copy(), acknowledged });
   });
 
@@ -102,7 +102,7 @@ describe("damage in the log of a member that is alone: what is lost is refused, 
     refused(damaged, ALONE, KEEP);
   });
 
-  test("D5 a flipped bit where everything else tells what was there: nothing is lost, it opens and says so", () => {
+  test("D5 a flipped bit in redundant data loses nothing, and the node starts with a warning", () => {
     for (const type of [1, 4]) {
       const damaged = disk.copy();
       flip(damaged, segment, (records(damaged.bytesOf(segment), type)[1] ?? 0) + 70);
@@ -117,19 +117,19 @@ describe("damage in the log of a member that is alone: what is lost is refused, 
     }
   });
 
-  test("D6 a flipped bit in the last batch, in one of the two copies of the vote: the other one is used", () => {
+  test("D6 a flipped bit in one copy of the vote in the last batch is covered by the other copy", () => {
     const damaged = disk.copy();
     flip(damaged, segment, last(records(damaged.bytesOf(segment), 4)) + 70);
     honoured({ disk: damaged, acknowledged });
   });
 
-  test("D6 D24 damage at the newest vote, in both copies, is refused: nobody can tell how it voted", () => {
+  test("D6 D24 corruption in both copies of the latest vote prevents a start, because the vote is unknown", () => {
     const damaged = disk.copy();
     for (const type of [1, 4]) flip(damaged, segment, last(records(damaged.bytesOf(segment), type)) + 70);
     refused(damaged, /its content can't be read, and it may have held the newest vote, of which no copy can be read/);
   });
 
-  test("D25 both copies of the identity, or no identity beside a log, or no log", () => {
+  test("D25 two corrupt copies of the identity, a missing identity or a missing log prevent a start", () => {
     const both = disk.copy();
     for (const copy of [0, 4096]) flip(both, "identity", copy + 30);
     refused(both, /identity is damaged in both copies/);
@@ -141,7 +141,7 @@ describe("damage in the log of a member that is alone: what is lost is refused, 
     refused(log, /was started 2 times, but its log is gone, and with it the votes it gave/);
   });
 
-  test("a log whose pieces are whole and contradict themselves is refused in words, not thrown at the process", () => {
+  test("a log whose records are intact but inconsistent is rejected with an explanation, and does not crash the process", () => {
     const clusterId = clusterIdOf(["a"], "");
     const strange = new BytesDisk();
     runSync(() => writeIdentity(strange, { ...OWNER, clusterId, boot: 1, founders: [], joined: null }));
@@ -157,7 +157,7 @@ describe("snapshots", () => {
   const past = pastOf(30, 10);
   const snapshots = files(past.disk, ".snapshot");
 
-  test("D21 the newest is damaged: it is put aside, the older one and the log have everything, and a person is told", () => {
+  test("D21 a corrupt newest snapshot is set aside with a warning, and the older one and the log restore everything", () => {
     expect(snapshots.length).toBe(2);
     const disk = past.disk.copy();
     flip(disk, last(snapshots), 4096 + 50);
@@ -169,19 +169,19 @@ describe("snapshots", () => {
     cluster.write("a", 20);
   });
 
-  test("D22 all are damaged and the log begins later: a member that is alone is refused, also the second time", () => {
+  test("D22 a single member with a compacted log and only corrupt snapshots refuses to start, on every attempt", () => {
     const disk = past.disk.copy();
     for (const path of snapshots) flip(disk, path, 4096 + 50);
     refused(disk, ALONE, KEEP);
   });
 
-  test("D22 all are gone: refused, and never begun anew with an empty state", () => {
+  test("D22 a node whose snapshots are all missing refuses to start, instead of starting with an empty state", () => {
     const disk = past.disk.copy();
     for (const path of snapshots) disk.files.delete(path);
     refused(disk, ALONE, KEEP);
   });
 
-  test("D22 the log begins after the older one, and the newest is damaged", () => {
+  test("D22 a node refuses to start if the newest snapshot is corrupt and the log does not reach back to the older one", () => {
     const disk = past.disk.copy();
     const older = pastOf(13).disk;
     for (const path of snapshots) disk.files.delete(path);
@@ -191,7 +191,7 @@ describe("snapshots", () => {
     refused(disk, ALONE, KEEP);
   });
 
-  test("D19 a snapshot that is newer than the log: the log begins anew after it, over several starts", () => {
+  test("D19 a snapshot that is newer than the log resets the log, and this survives restarts", () => {
     const older = pastOf(9);
     const newer = pastOf(9, 20);
     let disk = older.disk.copy();
@@ -209,7 +209,7 @@ describe("snapshots", () => {
     }
   });
 
-  test("D19 a snapshot that became durable before the term that it came with: the node starts, in that term, without a vote", () => {
+  test("D19 a node whose snapshot became durable before its term starts in that term, without a vote", () => {
     const older = pastOf(9);
     const newer = pastOf(9, 20);
     const disk = older.disk.copy();
@@ -225,10 +225,10 @@ describe("snapshots", () => {
   });
 });
 
-describe("errors while it runs", () => {
+describe("disk errors at run time", () => {
   const codes = { D13: ["EIO", "write"], D14: ["EIO", "sync"], D30: ["EROFS", "write"] } as const;
   for (const [row, [code, kind]] of Object.entries(codes)) {
-    test(`${row} ${code} from a ${kind} of the log: the node fails at once, settles what waits as unknown, and tries nothing again`, () => {
+    test(`${row} ${code} from a ${kind} of the log fails the node at once, without retries, and pending requests get unknown outcomes`, () => {
       const disk = new BytesDisk();
       const cluster = new VirtualCluster(["a"]);
       const node = cluster.open("a", disk);
@@ -253,7 +253,7 @@ describe("errors while it runs", () => {
     });
   }
 
-  test("D16 no space: it steps down, can still be read, and leads and writes again when there is space", () => {
+  test("D16 a leader that is out of space steps down, still serves reads, and leads again once there is space", () => {
     const disk = new BytesDisk();
     const cluster = new VirtualCluster(["a"]);
     const { host } = cluster.open("a", disk);
@@ -280,7 +280,7 @@ describe("errors while it runs", () => {
     honoured({ disk: disk.copy(), acknowledged: cluster.acknowledged });
   });
 
-  test("D16 no space for a snapshot: the node goes on, the log is kept, and it is tried again", () => {
+  test("D16 without space for a snapshot, the node continues, keeps the log, and retries", () => {
     const disk = new BytesDisk();
     const cluster = new VirtualCluster(["a"]);
     cluster.open("a", disk);
@@ -296,7 +296,7 @@ describe("errors while it runs", () => {
     honoured({ disk: disk.copy(), acknowledged: cluster.acknowledged });
   });
 
-  test("D16 D33 an error at any operation of a start: it is refused with that error, and the next start has everything", () => {
+  test("D16 D33 an error at any step of a start fails it with that error, and the next start has all the data", () => {
     const past = pastOf(30, 10);
     const counting = past.disk.copy();
     new VirtualCluster(["a"]).open("a", counting);
@@ -326,7 +326,7 @@ describe("errors while it runs", () => {
   });
 });
 
-describe("a start on what a killed process left in the cache", () => {
+describe("starting on unsynced files that a killed process left", () => {
   /** The first operation of this kind after a renaming, and what follows it, is never finished: the process is killed there. */
   const stopsAt = (kind: string, folder: string): { readonly disk: RecordingDisk<never>; goOn: () => void } => {
     let hasStopped = false;
@@ -344,7 +344,7 @@ describe("a start on what a killed process left in the cache", () => {
     };
   };
 
-  test("makes the name of the identity durable before there is a log: a loss of power leaves both, or none", () => {
+  test("syncs the identity's directory entry before creating the log, so a power loss never leaves a log without an identity", () => {
     const { disk, goOn } = stopsAt("syncDirectory", "");
     const killed = new VirtualCluster(["a"]);
     killed.start("a", disk.mount());
@@ -368,7 +368,7 @@ describe("a start on what a killed process left in the cache", () => {
     expect(images).toBeGreaterThan(20);
   });
 
-  test("makes the names of snapshots durable before the log may build on them", () => {
+  test("syncs the directory entries of snapshots before the log depends on them", () => {
     const { disk, goOn } = stopsAt("syncDirectory", "snapshots");
     const { store } = runSync(() => openSnapshots(disk.mount(), OWNER));
     const members = [{ id: "a#1", name: "a", address: "a:1" }];
@@ -418,7 +418,7 @@ describe("on a real disk", () => {
 
   const closed = (storage: NodeStorage): Promise<void> => new Promise((done) => storage.close(done));
 
-  test("D31 the times of files mean nothing: forwards, backwards or in the future, the same is found", async () => {
+  test("D31 file timestamps do not affect what is recovered", async () => {
     const { disk } = pastOf(30, 10);
     const digests: string[] = [];
     for (const timeOf of [
@@ -436,7 +436,7 @@ describe("on a real disk", () => {
     expect(new Set(digests).size).toBe(1);
   });
 
-  test("D29 a second one on the same directory is refused, and the first one keeps it", async () => {
+  test("D29 a second node on the same directory is rejected, and the first keeps it", async () => {
     const folder = real(pastOf(3).disk, () => new Date());
     const first = await storageIn(folder);
     await expect(storageIn(folder)).rejects.toThrow(/another process uses this data directory: stop it first/);

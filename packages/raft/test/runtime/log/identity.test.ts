@@ -30,12 +30,12 @@ function found(disk: BytesDisk): Identity | string | null {
   return got;
 }
 
-test("comes back as it went, and is nobody's where there is none", () => {
+test("an identity round-trips, and an empty directory has none", () => {
   expect(found(written())).toEqual(IDENTITY);
   expect(found(new BytesDisk())).toBeNull();
 });
 
-test("whoever joined has a record of its own among the founders, with the index in the place of its incarnation once it was a member", () => {
+test("a joined node has its own record among the initial members, with its join index in place of its incarnation once admitted", () => {
   const ended = 14 + 16 + 3 + 8 + 8;
   for (const [takenInAt, own] of [
     [null, OWNER.incarnation],
@@ -49,7 +49,7 @@ test("whoever joined has a record of its own among the founders, with the index 
   }
 });
 
-test("a copy that is damaged anywhere is not used, the other one is; with both damaged the node does not start", () => {
+test("a corrupt copy of the identity is skipped, and the node does not start if both are corrupt", () => {
   const disk = written();
   const used = 14 + 16 + 2 + 1 + 8 + 8 + 1 + 2 + 1 + 8;
   for (let at = 0; at < used; at += 1) {
@@ -64,7 +64,7 @@ test("a copy that is damaged anywhere is not used, the other one is; with both d
   }
 });
 
-test("is replaced as a whole: content synced, then the name, then the folder", () => {
+test("the identity is replaced atomically: its content is synced, the file is renamed, and the directory is synced", () => {
   const disk = written();
   disk.operations.length = 0;
   runTask(
@@ -81,7 +81,7 @@ test("is replaced as a whole: content synced, then the name, then the folder", (
   expect(found(disk)).toEqual({ ...IDENTITY, boot: 4 });
 });
 
-test("one of another format is refused with what to do", () => {
+test("an identity in another format is rejected with a remedy", () => {
   const disk = written();
   for (const copy of [0, COPY_BYTES]) disk.bytesOf("identity")[copy + 4] = 9;
   expect(found(disk)).toMatch(/has format 9, and this version reads up to 2: start it with the version that wrote it/);

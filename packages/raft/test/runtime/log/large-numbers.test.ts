@@ -3,7 +3,7 @@ import { expect, test } from "vitest";
 import { batchBytes, encodeBatch, readBatch, readEnd } from "../../../src/runtime/log/batch.js";
 import { BLOCK_BYTES, RECORD_HEADER_BYTES } from "../../../src/runtime/log/record.js";
 
-test.each([2 ** 31 - 1, 2 ** 32 - 1, 2 ** 40 + 5, 2 ** 53 - 10])("a batch keeps numbers from %d on", (first) => {
+test.each([2 ** 31 - 1, 2 ** 32 - 1, 2 ** 40 + 5, 2 ** 53 - 10])("a batch preserves numbers from %d upward", (first) => {
   const names = [first, first + 1, first + 2].map((index) => ({ index, term: index - 1 }));
   const entries = names.map((name) => ({ ...name, type: "command" as const, data: Uint8Array.of(7) }));
   const hardState = { currentTerm: first + 1, votedFor: "a", commitIndex: first + 2 };

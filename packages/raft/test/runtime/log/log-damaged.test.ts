@@ -38,7 +38,7 @@ function start(disk: BytesDisk): Started {
   };
 }
 
-test("a damaged log gives back what it held, or the beginning of it and the word that there was more; or it is refused", () => {
+test("a corrupt log returns all its entries, returns a prefix and reports the loss, or is rejected", () => {
   const seen = { refused: 0, whole: 0, recovering: 0 };
   for (let seed = 1; seed <= SEEDS; seed += 1) {
     const chance = new SeededRandom(seed, 5);

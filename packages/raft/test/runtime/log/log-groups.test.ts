@@ -57,7 +57,7 @@ const batch = (ticket: number, entries: ReturnType<typeof entry>[], logStart: { 
 
 const large = (index: number) => entry(index, 1, new Uint8Array(40_000).fill(7));
 
-test("a group that was removed is not there after a restart, although older segments hold its entries", () => {
+test("a removed group stays removed after a restart, although older segments hold its entries", () => {
   const disk = new BytesDisk();
   const { log } = open(disk);
   const [kept, removed] = [log.forGroup(1, NOTHING), log.forGroup(2, NOTHING)];
@@ -70,7 +70,7 @@ test("a group that was removed is not there after a restart, although older segm
   expect(groups.get(1)?.entries).toHaveLength(5);
 });
 
-test.each(["named", "begun"])("what waits for a segment (not %s) when its group is removed is not written", (stage) => {
+test.each(["named", "begun"])("a batch that waits for a segment (not %s) is not written if its group is removed", (stage) => {
   const disk = new HeldDisk();
   const { log } = open(disk);
   const [kept, removed] = [log.forGroup(1, NOTHING), log.forGroup(2, NOTHING)];
@@ -92,7 +92,7 @@ test.each(["named", "begun"])("what waits for a segment (not %s) when its group 
   expect([...open(disk.copy()).groups.keys()]).toEqual([1]);
 });
 
-test("what a group writes anew takes the place of old segments when it is durable, not before", () => {
+test("a group's rewritten log replaces old segments only once it is durable", () => {
   const disk = new HeldDisk();
   const { log } = open(disk);
   let isPinning = false;
@@ -127,7 +127,7 @@ test("what a group writes anew takes the place of old segments when it is durabl
   expect(open(disk.copy()).groups.get(1)?.entries).toHaveLength(1);
 });
 
-test("after one removal of an old segment that could not be made durable, the others go all the same", () => {
+test("old segments are still removed after one removal could not be synced", () => {
   const disk = new BytesDisk();
   const { log } = open(disk);
   const group = log.forGroup(1, NOTHING);

@@ -18,8 +18,8 @@ function written(): BytesDisk {
   return disk;
 }
 
-describe("a record that is whole belongs to one place of one history", () => {
-  test("after another record than the one it follows it is damage (D8, D10)", () => {
+describe("an intact record is valid only at its own position in its own log", () => {
+  test("a record after the wrong predecessor is corruption (D8, D10)", () => {
     const disk = written();
     const [one, other] = [disk.copy(), disk];
     const segment = segmentPath(2);
@@ -36,7 +36,7 @@ describe("a record that is whole belongs to one place of one history", () => {
     refused(one, "the third batch of another history");
   });
 
-  test("in another segment it is damage, also where everything else fits", () => {
+  test("a record in another segment is corruption, even if everything else matches", () => {
     const disk = written();
     open(disk);
     const here = disk.copy();
@@ -49,7 +49,7 @@ describe("a record that is whole belongs to one place of one history", () => {
     expect(() => open(disk)).toThrow(LogDamage);
   });
 
-  test("missing although a later header says that it was synced, it is damage and no tail", () => {
+  test("a missing record that a later header reports as synced is corruption, not a torn tail", () => {
     const disk = written();
     // The second start writes the entry again, behind a header that counts it as synced.
     open(disk);
@@ -59,7 +59,7 @@ describe("a record that is whole belongs to one place of one history", () => {
     refused(disk, "a batch that a header counts as synced");
   });
 
-  test("damaged beside a sector of zeros that was meant, it is damage and no torn write", () => {
+  test("a corrupt record next to a legitimate sector of zeros is corruption, not a torn write", () => {
     const disk = written();
     const log = open(disk);
     const path = segmentPath(2);
@@ -84,7 +84,7 @@ describe("a record that is whole belongs to one place of one history", () => {
   });
 });
 
-describe("a log that begins anew", () => {
+describe("a log that is reset", () => {
   /** Five entries of term 1, all of which go when the log begins anew after 3/2. */
   function begunAnew(): { readonly disk: BytesDisk; readonly log: Opened } {
     const disk = new BytesDisk();
@@ -97,14 +97,14 @@ describe("a log that begins anew", () => {
     return { disk, log };
   }
 
-  test("drops the entries above its start, where a snapshot contradicts them", () => {
+  test("drops the entries after its new start if a snapshot conflicts with them", () => {
     const { disk, log } = begunAnew();
     expect(open(disk.copy()).found).toEqual({ hardState: state(2), start: { index: 3, term: 2 }, entries: [] });
     log.append(state(2), [entry(4, 2)]);
     expect(open(disk).found.entries).toEqual([entry(4, 2)]);
   });
 
-  test("ends there, also for the header of the next segment", () => {
+  test("records its new end in the header of the next segment", () => {
     const { disk, log } = begunAnew();
     const large = new Uint8Array(61 * 1024).fill(1);
     log.append(state(2), [entry(4, 2, large)]);
@@ -117,8 +117,8 @@ describe("a log that begins anew", () => {
   });
 });
 
-describe("batches that come while one is written", () => {
-  test("are written together, and what counts is the hard state of the last", () => {
+describe("batches that arrive during a write", () => {
+  test("are written together, with the hard state of the last", () => {
     const disk = new BytesDisk();
     const log = open(disk);
     disk.before = ({ kind }) => {
@@ -142,7 +142,7 @@ describe("batches that come while one is written", () => {
     });
   });
 
-  test("the one that is written counts for how long the disk has stood still (D27)", () => {
+  test("the write in progress counts toward the disk's stall time (D27)", () => {
     const disk = new BytesDisk();
     const log = open(disk);
     const since: (number | null)[] = [log.group.oldestUnfinishedSince];

@@ -51,7 +51,7 @@ const digest = (found: RecoveredGroup | undefined): string =>
 const find = (disk: Disk): string =>
   digest(runSync(() => openLog({ disk, clock: STOPPED_CLOCK, owner: OWNER, segmentBytes: SEGMENT_BYTES })).groups.get(0));
 
-test("a damaged log that is written again", () => {
+test("a corrupt log is rewritten within the segment size, and reopens with the same entries", () => {
   const disk = long();
   flipEntry(disk, 1);
   const { found } = open(disk);
@@ -61,7 +61,7 @@ test("a damaged log that is written again", () => {
   expect(digest(open(disk).found)).toBe(digest(found));
 });
 
-test("a damaged log that is written again when the power goes: the same is found after every step", () => {
+test("a power loss at any step of rewriting a corrupt log leaves the same entries", () => {
   const disk = long();
   flipEntry(disk, 1);
   const truth = find(disk.copy());
@@ -88,7 +88,7 @@ test("a damaged log that is written again when the power goes: the same is found
   expect(count).toBeGreaterThan(30);
 });
 
-test("a log that its group writes again in one batch: the old segments go", () => {
+test("old segments are removed when a group rewrites its log in one batch", () => {
   const disk = long();
   const before = [...disk.files.keys()].filter((path) => path.endsWith(".segment"));
   const log = open(disk);
@@ -104,7 +104,7 @@ test("a log that its group writes again in one batch: the old segments go", () =
   );
 });
 
-test("the names of the segments are durable before the one that makes them count, and that one before they change", () => {
+test("a rewrite syncs the new segments' names before its commit marker, and the marker before renaming them", () => {
   const disk = long();
   const log = open(disk);
   const before = disk.operations.length;
@@ -117,7 +117,7 @@ test("the names of the segments are durable before the one that makes them count
   expect(steps.indexOf("syncDirectory", commit)).toBeLessThan(steps.indexOf("rename", commit));
 });
 
-test("a disk that is full on the way: it is written when there is room, and until then the log is the old one", () => {
+test("a rewrite on a full disk completes once there is space, and the old log stays valid until then", () => {
   for (let room = 0; ; room += 1) {
     const disk = long();
     const log = open(disk);

@@ -122,7 +122,7 @@ const OUTCOMES: Readonly<Record<string, string>> = {
   D10: "damaged refused torn whole",
 };
 
-test.each(Object.keys(LOGS))("with one thing wrong: %s", (name) => {
+test.each(Object.keys(LOGS))("reading a log with a single fault: %s", (name) => {
   const log = LOGS[name]?.();
   if (log === undefined) throw new Error("there is no such log");
   const truth = truthOf(log);
@@ -134,7 +134,7 @@ test.each(Object.keys(LOGS))("with one thing wrong: %s", (name) => {
   expect([...faults].sort()).toEqual(Object.keys(OUTCOMES).sort());
 });
 
-test("with several things wrong, after histories of every kind", () => {
+test("reading a log with several faults, after every kind of history", () => {
   const seen = new Set<string>();
   for (let seed = 1; seed <= 300; seed += 1) {
     const chance = new SeededRandom(seed, 5);

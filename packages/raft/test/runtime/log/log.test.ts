@@ -38,7 +38,7 @@ const digest = ({ hardState, start, entries }: RecoveredGroup): string =>
     entries.map(({ index, term, type, data }) => [index, term, type, data.length, crc32c(data)]),
   ]);
 
-test("one byte that is not zero is seen wherever it is, and what stands outside is not", () => {
+test("the zero check finds a nonzero byte at any position, and ignores bytes outside its range", () => {
   for (const offset of [0, 1, 2, 3]) {
     const bytes = new Uint8Array(new ArrayBuffer(1100), offset, 1090);
     bytes[0] = 1;
@@ -52,8 +52,8 @@ test("one byte that is not zero is seen wherever it is, and what stands outside 
   }
 });
 
-describe("what goes in comes out", () => {
-  test("a fresh log is empty, and stays so over starts", () => {
+describe("writing and reading back", () => {
+  test("a fresh log is empty, and stays empty across restarts", () => {
     const disk = new BytesDisk();
     for (let start = 0; start < 3; start += 1) {
       const log = open(disk);
@@ -62,7 +62,7 @@ describe("what goes in comes out", () => {
     }
   });
 
-  test("a process that ends soon after each start does not fill the disk; one that writes has segments of the usual size soon", () => {
+  test("a crash-looping process does not fill the disk, and one that writes soon gets full-size segments", () => {
     const disk = new BytesDisk();
     const usual = 8 * 1024 * 1024;
     const sizes = (): readonly number[] =>
@@ -75,7 +75,7 @@ describe("what goes in comes out", () => {
     expect(open(disk, OWNER, usual).found.entries.length).toBe(29);
   });
 
-  test("what is read shares few buffers: a buffer for each entry made the start of a long log take more than twice as long", () => {
+  test("entries share a few buffers when read, because a buffer per entry more than doubles the startup time", () => {
     const disk = new BytesDisk();
     const log = open(disk);
     const large = new Uint8Array(20_000).fill(7);
@@ -88,7 +88,7 @@ describe("what goes in comes out", () => {
     for (const { data } of entries) expect(data.buffer.byteLength).toBeLessThanOrEqual(65_536);
   });
 
-  test("entries, hard state, replaced entries and a new start", () => {
+  test("preserves entries, the hard state, replaced entries and a log reset", () => {
     const disk = new BytesDisk();
     const log = open(disk);
     log.append(state(1), [entry(1, 1), entry(2, 1), entry(3, 1)]);
@@ -105,7 +105,7 @@ describe("what goes in comes out", () => {
     expect(open(disk).found).toEqual({ hardState: state(3, null, 10), start: { index: 10, term: 3 }, entries: [entry(11, 3)] });
   });
 
-  test("over many starts, segments and sizes", () => {
+  test("preserves entries across many restarts, segments and sizes", () => {
     const disk = new BytesDisk();
     const written: Entry[] = [];
     for (let start = 0; start < 12; start += 1) {
@@ -149,10 +149,10 @@ describe("what goes in comes out", () => {
   });
 });
 
-describe("a write that was cut short is left out, and nothing else", () => {
+describe("a torn write is discarded, and nothing else is", () => {
   const without = "1:1 2:1 3:1";
 
-  test("D1 cut at every byte of the last batch", () => {
+  test("D1 with the last batch truncated at every byte", () => {
     const { disk, path, ends } = threeBatches();
     const [, , start = 0, end = 0] = ends;
     const whole = disk.bytesOf(path);
@@ -170,7 +170,7 @@ describe("a write that was cut short is left out, and nothing else", () => {
     }
   });
 
-  test("D2 every sector of the last batch missing alone, and every set of sectors of a small one", () => {
+  test("D2 with each sector of the last batch missing, and every set of sectors of a small batch", () => {
     const { disk, path, ends } = threeBatches();
     const [, , start = 0, end = 0] = ends;
     const whole = disk.bytesOf(path);
@@ -187,7 +187,7 @@ describe("a write that was cut short is left out, and nothing else", () => {
     }
   });
 
-  test("also when a command holds what looks like records of later batches: a copy of another log", () => {
+  test("even if a command contains what looks like later records, such as a copy of another log", () => {
     for (const ahead of [20, 1_000_000]) {
       const copied = new Uint8Array(2048);
       const writer = new RecordWriter(copied, 1, ahead, 0);
@@ -210,7 +210,7 @@ describe("a write that was cut short is left out, and nothing else", () => {
     }
   });
 
-  test("also when the entries hold nothing but zeros", () => {
+  test("even if the entries contain only zeros", () => {
     const zeros = [entry(4, 2, new Uint8Array(5000)), entry(5, 2, new Uint8Array(700).fill(1))];
     const { disk, path, ends } = threeBatches(zeros);
     expect(open(disk.copy()).found.entries.slice(3)).toEqual(zeros);
@@ -224,7 +224,7 @@ describe("a write that was cut short is left out, and nothing else", () => {
     }
   });
 
-  test("D33 the log goes on after the cut, and a second start finds the same", () => {
+  test("D33 the log continues after the torn write, and a second start finds the same entries", () => {
     const { disk, path, ends } = threeBatches();
     disk.bytesOf(path).fill(0, (ends[2] ?? 0) + SECTOR);
     const log = open(disk);
@@ -240,7 +240,7 @@ describe("a write that was cut short is left out, and nothing else", () => {
     }
   });
 
-  test("D33 a start that is killed at any of its operations leaves the same log to the next one", () => {
+  test("D33 a start that is killed at any step leaves the same log for the next start", () => {
     const { disk, path, ends } = threeBatches();
     disk.bytesOf(path).fill(0, (ends[2] ?? 0) + SECTOR);
     for (const base of [disk, threeBatches().disk]) expectSameAfterKills(base);
@@ -275,7 +275,7 @@ function endOf(disk: BytesDisk, path: string): number {
   return Math.ceil(end / SECTOR) * SECTOR;
 }
 
-describe("damage is never taken for a cut: what is lost is known to be lost, and what is not is there", () => {
+describe("corruption is never mistaken for a torn write: lost entries are reported, and the rest are kept", () => {
   /** What becomes of a flip at each byte from `start` to `end`, but for most of the zeros between records. */
   function flips(of: ReturnType<typeof threeBatches>, start: number, end: number, at: number): Record<Verdict, number> {
     const verdicts = { refused: 0, recovering: 0, whole: 0 };
@@ -289,7 +289,7 @@ describe("damage is never taken for a cut: what is lost is known to be lost, and
     return verdicts;
   }
 
-  test("D5 any flipped bit in a batch that others follow", () => {
+  test("D5 any flipped bit in a batch before the last", () => {
     const of = threeBatches();
     const [start = 0, end = 0] = of.ends;
     const verdicts = flips(of, start, end, 0);
@@ -316,7 +316,7 @@ describe("damage is never taken for a cut: what is lost is known to be lost, and
     expect(open(middle).found.recovering).toEqual({ remaining: null });
   });
 
-  test("D6 any flipped bit in the last batch, which somebody may have been told of", () => {
+  test("D6 any flipped bit in the last batch, which may have been acknowledged", () => {
     const of = threeBatches();
     const [, , start = 0, end = 0] = of.ends;
     const verdicts = flips(of, start, end, 1);
@@ -325,7 +325,7 @@ describe("damage is never taken for a cut: what is lost is known to be lost, and
     expect(verdicts.whole).toBeGreaterThan(60);
   });
 
-  test("D6 D24 both copies of the newest vote: refused, wherever the flips are", () => {
+  test("D6 D24 the log is rejected if both copies of the latest vote are corrupt, wherever the flips are", () => {
     const { disk, path, ends } = threeBatches();
     const [, , start = 0, end = 0] = ends;
     const whole = disk.bytesOf(path);
@@ -347,7 +347,7 @@ describe("damage is never taken for a cut: what is lost is known to be lost, and
     }
   });
 
-  test("D6 D24 the newest vote of one group, in a batch of which nothing is left, is not told by what another group wrote later", () => {
+  test("D6 D24 a group's latest vote in a destroyed batch is not inferred from another group's later writes", () => {
     const { disk, path, ends, log } = threeBatches();
     const other = log.log.forGroup(1, { onDurable: () => undefined, onError: () => undefined });
     other.append({ ticket: 1, hardState: state(1, "x#1"), hardStateChanged: true, logStart: null, entries: [] });
@@ -365,7 +365,7 @@ describe("damage is never taken for a cut: what is lost is known to be lost, and
     expect(honest(first, { ...THREE, hardState: state(3, "c#1", 2) }, "the other group's first vote")).toBe("recovering");
   });
 
-  test("D8 the last batch was written over a part of the one before it: no torn write", () => {
+  test("D8 a last batch that overwrote part of the previous one is not a torn write", () => {
     const { disk, path, ends, log } = threeBatches([entry(4, 2, new Uint8Array(9000).fill(9))]);
     const [, , start = 0, end = 0] = ends;
     log.append(state(2, "b#1", 3), [entry(5, 2)]);
@@ -379,7 +379,7 @@ describe("damage is never taken for a cut: what is lost is known to be lost, and
     }
   });
 
-  test("D8 bytes of a command that look like a record are not taken for the one that is lost", () => {
+  test("D8 command bytes that look like a record are not mistaken for the lost record", () => {
     const disk = new BytesDisk();
     const log = open(disk);
     log.append(state(1), [entry(1, 1)]);
@@ -401,7 +401,7 @@ describe("damage is never taken for a cut: what is lost is known to be lost, and
     expect(honest(disk, truth, "the header before the false one")).toBe("recovering");
   });
 
-  test("D33 a start on a damaged log that is killed at any of its operations leaves the same to the next one", () => {
+  test("D33 a start on a corrupt log that is killed at any step leaves the same log for the next start", () => {
     const { disk, path, ends } = threeBatches();
     for (const [from = 0, to = 0] of [
       [ends[0], (ends[0] ?? 0) + SECTOR],
@@ -414,7 +414,7 @@ describe("damage is never taken for a cut: what is lost is known to be lost, and
     }
   });
 
-  test("what is discarded is gone with the batch that says so, and what followed it too", () => {
+  test("discarding a lost entry takes one batch, and removes the entries after it too", () => {
     const { disk, path, ends } = threeBatches();
     const bytes = disk.bytesOf(path);
     let at = ends[1] ?? 0;
@@ -433,7 +433,7 @@ describe("damage is never taken for a cut: what is lost is known to be lost, and
       expect(open(disk).found).toEqual({ hardState: state(4, null), start: { index: 0, term: 0 }, entries: left });
   });
 
-  test("what is lost stays lost over starts and segments, until other entries take its place", () => {
+  test("lost entries stay marked as lost across restarts and segments, until they are replaced", () => {
     const { disk, path, ends } = threeBatches();
     disk.bytesOf(path).fill(0, ends[0], (ends[0] ?? 0) + SECTOR);
     for (let start = 0; start < 3; start += 1) {
@@ -453,7 +453,7 @@ describe("damage is never taken for a cut: what is lost is known to be lost, and
     });
   });
 
-  test("D8 D10 a batch at another's place, an older segment in place of a newer one", () => {
+  test("D8 D10 a misplaced batch, and an older segment in place of a newer one", () => {
     const { disk, path, ends } = threeBatches();
     const [first = 0, second = 0, third = 0] = ends;
     const moved = disk.copy();
@@ -465,7 +465,7 @@ describe("damage is never taken for a cut: what is lost is known to be lost, and
     refused(replayed, "an old segment under a new name");
   });
 
-  test("D9 a batch that was lost before a later segment begins", () => {
+  test("D9 a lost batch before the start of a later segment", () => {
     const { disk, path, ends } = threeBatches();
     const log = open(disk);
     log.append(state(4), [entry(6, 4)]);
@@ -476,7 +476,7 @@ describe("damage is never taken for a cut: what is lost is known to be lost, and
     expect(honest(lost, truth, "the second batch")).toBe("recovering");
   });
 
-  test("D9 the very first batch was lost: the header of the next segment says how the member voted", () => {
+  test("D9 if the very first batch is lost, the vote is recovered from the next segment's header", () => {
     const disk = new BytesDisk();
     const log = open(disk);
     log.append(state(1), [entry(1, 1)]);
@@ -500,7 +500,7 @@ describe("damage is never taken for a cut: what is lost is known to be lost, and
     expect(honest(middle, truth, "the second of four")).toBe("recovering");
   });
 
-  test("a header of a segment", () => {
+  test("a corrupt segment header", () => {
     const { disk, path } = threeBatches();
     for (const at of [0, 5, 20, 60]) {
       const damaged = disk.copy();
@@ -511,22 +511,22 @@ describe("damage is never taken for a cut: what is lost is known to be lost, and
   });
 });
 
-describe("whose log it is", () => {
-  test("another cluster's, another node's, another life's", () => {
+describe("log ownership and format", () => {
+  test("a log of another cluster, node or incarnation is rejected", () => {
     const { disk } = threeBatches();
     expect(() => open(disk.copy(), { ...OWNER, clusterId: new Uint8Array(16) })).toThrow(/belongs to cluster 07070707/);
     expect(() => open(disk.copy(), { ...OWNER, name: "b" })).toThrow(/belongs to node a, this is b/);
     expect(() => open(disk.copy(), { ...OWNER, incarnation: 1n })).toThrow(/another life of node a/);
   });
 
-  test("one of a newer format", () => {
+  test("a log in a newer format is rejected", () => {
     const { disk, path } = threeBatches();
     const bytes = disk.bytesOf(path);
     bytes[4] = 3;
     expect(() => open(disk)).toThrow(/format 3, this version reads up to 2: upgrade/);
   });
 
-  test("a header comes back as it went", () => {
+  test("a segment header round-trips", () => {
     const header = {
       ...OWNER,
       id: 5,
@@ -540,7 +540,7 @@ describe("whose log it is", () => {
     expect(decoded.ok && decoded.value.header).toEqual(header);
   });
 
-  test("as many groups as a process may have, with the longest names, can be read again: their headers were once too long for it", () => {
+  test("a header with the maximum number of groups and the longest names can be read back", () => {
     const disk = new BytesDisk();
     const log = open(disk, OWNER, 8 * 1024 * 1024);
     const hardState = state(3, `${"n".repeat(64)}#0123456789abcdef`);
@@ -553,8 +553,8 @@ describe("whose log it is", () => {
   });
 });
 
-describe("errors of the disk", () => {
-  test("D14 a failed sync is the end: nothing is durable, and it is never tried again", () => {
+describe("disk errors", () => {
+  test("D14 a failed sync is fatal: nothing is reported as durable, and the sync is never retried", () => {
     const disk = new BytesDisk();
     const log = open(disk);
     log.append(state(1), [entry(1, 1)]);
@@ -567,7 +567,7 @@ describe("errors of the disk", () => {
     expect(log.clock.timers).toEqual([]);
   });
 
-  test("D13 so is a failed write", () => {
+  test("D13 a failed write is fatal", () => {
     const log = open(new BytesDisk());
     const disk = new BytesDisk();
     const other = open(disk);
@@ -577,7 +577,7 @@ describe("errors of the disk", () => {
     expect(log.errors).toEqual([]);
   });
 
-  test("D16 no space: nothing is durable, and all of it is once there is space", () => {
+  test("D16 on a full disk nothing becomes durable, and everything does once there is space", () => {
     const disk = new BytesDisk();
     const log = open(disk);
     disk.before = ({ kind }) => (kind === "write" ? "ENOSPC" : null);
@@ -592,7 +592,7 @@ describe("errors of the disk", () => {
     expect(terms(open(disk).found.entries)).toBe("1:1 2:1");
   });
 
-  test("D16 no space for the next segment", () => {
+  test("D16 the log waits for space for the next segment", () => {
     const disk = new BytesDisk();
     const log = open(disk);
     disk.before = ({ path }) => (path.endsWith(".tmp") ? "ENOSPC" : null);
@@ -608,7 +608,7 @@ describe("errors of the disk", () => {
     expect(open(disk).found.entries.length).toBe(index);
   });
 
-  test("D16 no space when the next segment, which was ready, gets its header: it is begun anew, not taken for somebody else's", () => {
+  test("D16 a prepared segment whose header hits a full disk is started again, not mistaken for another node's", () => {
     const disk = new BytesDisk();
     const log = open(disk);
     let index = 0;
@@ -630,7 +630,7 @@ describe("errors of the disk", () => {
     expect(open(disk).found.entries.length).toBe(index);
   });
 
-  test("D11 a short read is no end of the log", () => {
+  test("D11 a short read is not treated as the end of the log", () => {
     const { disk, path } = threeBatches();
     const short = disk.copy();
     const whole = short.bytesOf(path);
@@ -644,7 +644,7 @@ describe("errors of the disk", () => {
   });
 });
 
-describe("segments that are not needed any more", () => {
+describe("obsolete segments", () => {
   /** A log of many segments, most of which are covered by a release. */
   function released(): { disk: BytesDisk; log: Opened; last: number } {
     const disk = new BytesDisk();
@@ -658,7 +658,7 @@ describe("segments that are not needed any more", () => {
     return { disk, log, last: index };
   }
 
-  test("are removed oldest first, and the log begins where it was released", () => {
+  test("are removed oldest first, and the log starts at the released index", () => {
     const { disk, last } = released();
     const removed = disk.operations
       .filter(({ kind, path }) => kind === "remove" && path.endsWith(".segment"))
@@ -670,7 +670,7 @@ describe("segments that are not needed any more", () => {
     expect(found.entries.map(({ index }) => index)).toEqual(Array.from({ length: last - 35 }, (_, place) => 36 + place));
   });
 
-  test("D20 may have come back after a crash, all or some of them", () => {
+  test("D20 may reappear after a crash without harm", () => {
     const disk = new BytesDisk();
     const log = open(disk);
     const before = new Map<string, Uint8Array>();
@@ -696,7 +696,7 @@ describe("segments that are not needed any more", () => {
   });
 });
 
-test("no sector of a stored command is zeros, also where it has sectors of each byte there is: zeros mean a write that was cut short", () => {
+test("no stored command produces a sector of zeros, which would look like a torn write", () => {
   const toSector = SECTOR - RECORD_HEADER_BYTES;
   // The last one ends with a single byte in a sector of its own.
   for (const length of [5000, 256 * SECTOR, 400 * SECTOR, toSector + 256 * SECTOR + 1]) {

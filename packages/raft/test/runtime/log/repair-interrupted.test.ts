@@ -74,15 +74,15 @@ function interrupted(meanwhile: number, leaderIsLost: boolean): readonly string[
   return (cluster.events.get(victim) ?? []).flatMap((event) => (event.type === "recovered" ? [event.how] : []));
 }
 
-test("D19 D33 by a snapshot that takes the place of the lost entry", () => {
+test("D19 D33 repair by a snapshot that covers the lost entry can be interrupted", () => {
   expect(interrupted(30, false)).toEqual(["led"]);
 }, 60_000);
 
-test("D33 by a member that has the lost entry, without a leader", () => {
+test("D33 repair from a member that has the lost entry, without a leader, can be interrupted", () => {
   expect(interrupted(0, true)).toEqual(["copied"]);
 }, 60_000);
 
-test("D19 D33 a snapshot whose name is in the cache only takes the place of damaged entries: the log never outlives it", () => {
+test("D19 D33 the log never depends on a repair snapshot whose directory entry is not yet durable", () => {
   const { victim, diskOf } = three(33);
   const disk = diskOf(victim);
   const newest =

@@ -58,8 +58,8 @@ function read({ store }: FoundSnapshots, index: number, offset: number, length: 
   return got;
 }
 
-describe("a file that is not whole does not count", () => {
-  test("any flipped bit, any byte that is missing: the one before it is used, and the damaged one put aside", () => {
+describe("an invalid snapshot file is not used", () => {
+  test("after any flipped bit or missing byte, the file is set aside and the previous snapshot is used", () => {
     const disk = new BytesDisk();
     take(disk, [5, 9]);
     const path = pathOf(disk, 9);
@@ -86,7 +86,7 @@ describe("a file that is not whole does not count", () => {
     }
   });
 
-  test("one that is not what its name says", () => {
+  test("a file whose content does not match its name is not used", () => {
     const disk = new BytesDisk();
     take(disk, [5, 9]);
     const bytes = disk.bytesOf(pathOf(disk, 9));
@@ -98,7 +98,7 @@ describe("a file that is not whole does not count", () => {
   });
 });
 
-describe("a snapshot that is received", () => {
+describe("a received snapshot", () => {
   function body(): { readonly disk: BytesDisk; readonly bytes: Uint8Array } {
     const disk = new BytesDisk();
     const found = take(disk, [9]);
@@ -123,7 +123,7 @@ describe("a snapshot that is received", () => {
     return said;
   }
 
-  test("piece by piece becomes the same file", () => {
+  test("is reassembled from its chunks into an identical file", () => {
     const { disk, bytes } = body();
     const found = openedAt(disk);
     const receiving = found.store.receive({ index: 9, term: 1 });
@@ -133,7 +133,7 @@ describe("a snapshot that is received", () => {
     expect(openedAt(disk).newest).toEqual(metadata(9));
   });
 
-  test("is refused when a piece is missing, comes twice, or is damaged, and when it is another one", () => {
+  test("is rejected if a chunk is missing, duplicated or corrupt, or if it is a different snapshot", () => {
     const { bytes } = body();
     const cases: [string, readonly (readonly [number, Uint8Array])[]][] = [
       [
@@ -169,7 +169,7 @@ describe("a snapshot that is received", () => {
     expect(finish(other)).toEqual(expect.stringContaining("says that it ends at index 9"));
   });
 
-  test("is refused when it is whole but not the one that was promised: its pieces may have come from two leaders", () => {
+  test("is rejected if it is intact but not the announced one, because its chunks may come from two leaders", () => {
     // Many chunks, and only the last is another.
     const bodyWith = (end: number): { readonly bytes: Uint8Array; readonly content: SnapshotContent } => {
       const { store } = openedAt(new BytesDisk());
@@ -201,14 +201,14 @@ describe("a snapshot that is received", () => {
     expect(received({ ...one.content, length: one.content.length + 1 })).toEqual(expect.stringContaining("not the one"));
   });
 
-  test("a piece that does not follow the one before it is told at once", () => {
+  test("reports an out-of-order chunk at once", () => {
     const { disk, bytes } = body();
     const receiving = openedAt(disk).store.receive({ index: 9, term: 1 });
     write(receiving, 0, bytes.slice(0, 700));
     expect(write(receiving, 1400, bytes.slice(1400))).toBe("a piece for byte 1400 came where 700 is next");
   });
 
-  test("one that comes from the leader is not removed while it is finished and read, although one of its name was taken here and is old", () => {
+  test("is not pruned while it is finished and loaded, even if an old local snapshot has the same name", () => {
     const { disk, bytes } = body();
     const { store } = openedAt(disk);
     const receiving = store.receive({ index: 9, term: 1 });
@@ -250,7 +250,7 @@ describe("a snapshot that is received", () => {
   });
 });
 
-test("what goes bad on the disk after it was checked is not sent to anybody", () => {
+test("a snapshot that becomes corrupt after it was verified is never sent", () => {
   const disk = new BytesDisk();
   const found = take(disk, [9]);
   expect(read(found, 9, 100, 500)?.length).toBe(500);
@@ -259,7 +259,7 @@ test("what goes bad on the disk after it was checked is not sent to anybody", ()
   expect(read(found, 9, 100, 500)).toBeNull();
 });
 
-test("the two newest are kept, and the older one of them is told, so that the log from there is kept too", () => {
+test("pruning keeps the two newest snapshots, and returns the older position so that the log is kept from there", () => {
   const disk = new BytesDisk();
   const { store } = take(disk, [5]);
   const prune = (): unknown => {
@@ -279,7 +279,7 @@ test("the two newest are kept, and the older one of them is told, so that the lo
   expect([...disk.files.keys()].sort()).toEqual([pathOf(disk, 9), pathOf(disk, 14)]);
 });
 
-describe("where the log no longer reaches back to the older of two", () => {
+describe("when the log no longer reaches back to the older snapshot", () => {
   const secure = ({ store }: FoundSnapshots, start: number): unknown => {
     let got: unknown = "no answer";
     store.secure(start, (error, older) => {
@@ -288,7 +288,7 @@ describe("where the log no longer reaches back to the older of two", () => {
     return got;
   };
 
-  test("the newest is written a second time, and is there when the other one is damaged, also a second time", () => {
+  test("the newest snapshot is duplicated, and either copy survives repeated corruption of the other", () => {
     const disk = new BytesDisk();
     const first = take(disk, [5, 9]);
     expect(secure(first, 5)).toBe(5);
@@ -309,7 +309,7 @@ describe("where the log no longer reaches back to the older of two", () => {
     }
   });
 
-  test("a copy of what is damaged is none", () => {
+  test("a corrupt snapshot is not duplicated", () => {
     const disk = new BytesDisk();
     const found = take(disk, [9]);
     const bytes = disk.bytesOf(pathOf(disk, 9));
@@ -319,7 +319,7 @@ describe("where the log no longer reaches back to the older of two", () => {
   });
 });
 
-test("an old one that could not be removed goes the next time, unless one of its name has come since", () => {
+test("a snapshot that could not be removed is pruned the next time, unless a new one has taken its name", () => {
   const disk = new BytesDisk();
   const { store } = take(disk, [5, 9, 14, 20]);
   const prune = (): string | null => {
@@ -342,7 +342,7 @@ test("an old one that could not be removed goes the next time, unless one of its
   expect([...disk.files.keys()].sort()).toEqual([14, 20].map((index) => pathOf(disk, index)));
 });
 
-test("one that is in use when old ones begin to be removed stays: it may be the one in force before its turn comes", () => {
+test("a snapshot that is in use when pruning starts is kept, because it may become the current one", () => {
   const disk = new BytesDisk();
   const { store } = take(disk, [1, 2, 3, 4]);
   const letGo = store.hold({ index: 2, term: 1 });

@@ -22,7 +22,7 @@ function diskWith(...paths: readonly string[]): BytesDisk {
 
 const created = (disk: BytesDisk): number => disk.operations.filter(({ kind }) => kind === "open").length;
 
-test("an old segment of the same size becomes the next one, and is all zeros", () => {
+test("an old segment of the same size is zeroed and recycled as the next one", () => {
   const disk = diskWith("log/1.segment", "log/2.segment");
   const spare = new SpareSegment(disk, STOPPED_CLOCK);
   for (const path of ["log/1.segment", "log/2.segment"]) expect(run(() => spare.reuse(path)).error).toBeNull();
@@ -44,7 +44,7 @@ test.each([
   expect([...disk.files]).toEqual([["log/prepared.tmp", new Uint8Array(size)]]);
 });
 
-test("a segment whose removal is not durable is not overwritten: a crash might bring its name back", () => {
+test("a segment whose removal is not durable is not overwritten, because a crash might restore its name", () => {
   const disk = diskWith("log/1.segment");
   const spare = new SpareSegment(disk, STOPPED_CLOCK);
   disk.before = ({ kind }) => (kind === "syncDirectory" ? "EIO" : null);
@@ -62,7 +62,7 @@ test("a segment whose removal is not durable is not overwritten: a crash might b
   expect([...disk.files]).toEqual([["log/prepared.tmp", new Uint8Array(SIZE)]]);
 });
 
-test("one that could not be taken is taken the next time, and does not lie there for ever", () => {
+test("a segment that could not be recycled is recycled the next time", () => {
   const disk = diskWith("log/1.segment");
   const spare = new SpareSegment(disk, STOPPED_CLOCK);
   run(() => spare.reuse("log/1.segment"));
@@ -73,7 +73,7 @@ test("one that could not be taken is taken the next time, and does not lie there
   expect([...disk.files]).toEqual([["log/prepared.tmp", new Uint8Array(SIZE)]]);
 });
 
-test("while one is being taken, the next old segment is removed, and not put in its place", () => {
+test("while one segment is being recycled, the next old segment is removed instead of replacing it", () => {
   const disk = diskWith("log/1.segment", "log/2.segment");
   const spare = new SpareSegment(disk, STOPPED_CLOCK);
   run(() => spare.reuse("log/1.segment"));
@@ -90,7 +90,7 @@ test("while one is being taken, the next old segment is removed, and not put in 
   expect([...disk.files]).toEqual([["log/prepared.tmp", new Uint8Array(SIZE)]]);
 });
 
-describe("while the next segment is prepared, with a rest after each piece", () => {
+describe("throttled preparation of the next segment", () => {
   const MEBIBYTE = 1024 * 1024;
 
   /** Each look at it takes two milliseconds, and its timers don't fire: a rest lasts until somebody ends it. */
@@ -117,7 +117,7 @@ describe("while the next segment is prepared, with a rest after each piece", () 
     return { disk, log, prepared };
   }
 
-  test("a log that is full waits for no rest, and the pieces that are left are large", () => {
+  test("stops pausing when the log is full, and writes the rest in large chunks", () => {
     const { disk, log } = resting();
     const before = disk.operations.length;
     writing(log, 9, 5);
@@ -136,7 +136,7 @@ describe("while the next segment is prepared, with a rest after each piece", () 
     return spare;
   }
 
-  test("a rest ends early when the zeros are two mebibytes behind the log, and the slice grows", () => {
+  test("cuts a pause short and writes larger slices when it falls two mebibytes behind the log", () => {
     const disk = new BytesDisk();
     const spare = filling(disk);
     const mebibytes = [6, 8, 9, 10, 13, 14].map((sixteenths) => {
@@ -147,7 +147,7 @@ describe("while the next segment is prepared, with a rest after each piece", () 
     expect(disk.operations.filter(({ kind }) => kind === "write")).toHaveLength(5);
   });
 
-  test("slices of different sizes leave nothing of an old segment", () => {
+  test("erases all of an old segment, even with slices of different sizes", () => {
     const disk = new BytesDisk();
     disk.files.set("log/1.segment", new Uint8Array(8 * MEBIBYTE).fill(7));
     const spare = filling(disk);
@@ -157,13 +157,13 @@ describe("while the next segment is prepared, with a rest after each piece", () 
     expect(disk.operations.at(-1)?.kind).toBe("sync");
   });
 
-  test("the log tells how far it is, so the zeros are ready before it is full", () => {
+  test("follows the log's progress, and finishes before the log is full", () => {
     const { log, prepared } = resting();
     writing(log, 9, 4);
     expect(prepared()).toBe(4 * MEBIBYTE);
   });
 
-  test("a log that is closed waits for neither the rest nor the other pieces", () => {
+  test("does not delay closing the log", () => {
     const { disk, log, prepared } = resting();
     const before = disk.operations.filter(({ kind }) => kind === "write").length;
     let closed = false;

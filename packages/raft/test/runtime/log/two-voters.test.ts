@@ -20,7 +20,7 @@ function two(writes: number) {
   return { cluster, leader, other, diskOf, repairs };
 }
 
-test("what was committed is on both: it is copied", () => {
+test("with two voters, a lost committed entry is copied from the other voter", () => {
   const { cluster, leader, other, diskOf, repairs } = two(5);
   for (const name of NAMES) cluster.kill(name);
   const disk = diskOf(leader);
@@ -33,7 +33,7 @@ test("what was committed is on both: it is copied", () => {
   expect(cluster.operationsOf(leader)).toEqual(cluster.acknowledged);
 });
 
-test("what the other one never had was never committed: it is discarded, and both go on", () => {
+test("with two voters, a lost entry that the other never had is discarded as uncommitted, and both continue", () => {
   const { cluster, leader, other, diskOf, repairs } = two(5);
   const acknowledged = [...cluster.acknowledged];
   cluster.kill(other);
@@ -51,7 +51,7 @@ test("what the other one never had was never committed: it is discarded, and bot
   expect(cluster.operationsOf(leader)).toEqual([...acknowledged, 7, 8, 9]);
 });
 
-test("where it is not known what is lost they wait, and say so; the other one's directory has everything", () => {
+test("two voters wait and say so if the extent of the loss is unknown, and the intact directory has all the data", () => {
   const { cluster, leader, other, diskOf } = two(40);
   for (const name of NAMES) cluster.kill(name);
   const disk = diskOf(leader);

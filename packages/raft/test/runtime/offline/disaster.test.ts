@@ -129,7 +129,7 @@ class Disaster {
   }
 }
 
-test("a cluster that is recovered from any survivor holds all that this one had ever promised, and goes on", () => {
+test("a cluster that is recovered from any survivor has everything that the survivor acknowledged, and keeps working", () => {
   const seen = { mayBeLost: 0, keptUnknown: 0, finishedBefore: 0 };
   for (let seed = 1; seed <= SEEDS; seed += 1) {
     const disaster = new Disaster(seed);

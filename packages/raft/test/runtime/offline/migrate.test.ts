@@ -40,7 +40,7 @@ test("a member that has not met the others does not start with discovery", async
   await expect(opening.then((replica) => replica.ready)).rejects.toThrow("start all of them once with the member list");
 });
 
-test("an import that is cancelled at any point leaves no file, and can be repeated", async () => {
+test("an import that is canceled at any point leaves no file, and can be repeated", async () => {
   const directory = join(folder, "cancelled");
   let attempts = 0;
   for (let isDone = false; !isDone; attempts += 1) {

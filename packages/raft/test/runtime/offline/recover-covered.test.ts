@@ -35,8 +35,8 @@ function withoutTheFifth(committed: (index: number) => number): BytesDisk {
   return disk;
 }
 
-describe("where not even the name of the entry is left at which the snapshot ends", () => {
-  test("what is known to be committed after it is brought", () => {
+describe("when the log has lost even the index and term of the snapshot's last entry", () => {
+  test("later entries that are known to be committed are recovered", () => {
     const disk = withoutTheFifth((index) => index - 1);
     const found = runSync(() => scanDirectory(disk, () => true));
     const plan = planRecovery(found, NEW);
@@ -44,7 +44,7 @@ describe("where not even the name of the entry is left at which the snapshot end
     expect(stateOf(disk, found, 9).entries).toEqual([6, 7, 8, 9].map((index) => entry(index, 1)));
   });
 
-  test("what may contradict the snapshot is not dropped without a word", () => {
+  test("entries that may conflict with the snapshot are not dropped silently", () => {
     const found = runSync(() =>
       scanDirectory(
         withoutTheFifth(() => 0),

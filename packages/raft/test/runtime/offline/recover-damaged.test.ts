@@ -15,7 +15,7 @@ test.each([
   ["without snapshots", false],
   ["with snapshots, its own and those of leaders that it did not follow before", true],
 ])(
-  "what is brought is what the log held, or it is refused: %s",
+  "recovery either returns what the log held or fails: %s",
   (_how, snapshots) => {
     const seen = { brought: 0, refused: 0, mayBeReplaced: 0 };
     for (let seed = 1; seed <= SEEDS; seed += 1) {

@@ -62,7 +62,7 @@ function disksOfThree(write: (cluster: VirtualCluster, leader: string) => void):
 const diskOf = (disks: ReadonlyMap<string, BytesDisk>, name: string): BytesDisk => disks.get(name) ?? new BytesDisk();
 
 describe("recover", () => {
-  test("each member of three can be the one that is left; what was acknowledged is there, and the old ones are strangers", () => {
+  test("any of three members can be the survivor: acknowledged writes are kept, and the old members are rejected", () => {
     const { disks, acknowledged } = disksOfThree((cluster, leader) => {
       cluster.write(leader, 40);
       cluster.untilEqual();
@@ -95,7 +95,7 @@ describe("recover", () => {
     }
   });
 
-  test("an entry that is not known to be committed is kept, and said", () => {
+  test("an entry that is not known to be committed is kept, and reported", () => {
     const { disks, leader } = disksOfThree((cluster, leading) => {
       cluster.write(leading, 5);
       cluster.untilEqual();
@@ -114,7 +114,7 @@ describe("recover", () => {
   const past: Past = pastOf(5, 5);
   const segmentOf = (disk: BytesDisk): string => [...disk.files.keys()].filter((path) => path.endsWith(".segment")).at(-1) ?? "";
 
-  test("an entry that can't be read: refused; with the loss said, what is before it is kept", () => {
+  test("an unreadable entry fails recovery unless the loss is accepted, which keeps the entries before it", () => {
     const disk = past.disk.copy();
     const whole = runSync(() => scanDirectory(disk, () => true));
     const snapshotIndex = whole.snapshots[0]?.lastIncludedIndex ?? 0;
@@ -145,7 +145,7 @@ describe("recover", () => {
     expect(there.length).toBeLessThan(past.acknowledged.length);
   });
 
-  test("the newest snapshot is damaged: the older one and the log are used", () => {
+  test("the older snapshot and the log are used if the newest snapshot is corrupt", () => {
     const long = pastOf(30, 10);
     const disk = long.disk.copy();
     const newest =
@@ -159,7 +159,7 @@ describe("recover", () => {
     goesOn(target, long.acknowledged);
   });
 
-  test("a write that is gone without a trace may have replaced what stands before it: not kept without a word", () => {
+  test("entries that a lost write may have replaced are not kept silently", () => {
     const disk = new BytesDisk();
     const path = segmentPath(1);
     const log = openLogOf(disk);
@@ -183,7 +183,7 @@ describe("recover", () => {
     );
   });
 
-  describe("a member that waits to be repaired", () => {
+  describe("a member that is awaiting repair", () => {
     /** All that is left of three is one that has lost something, and was started once since: its checksums are whole again. */
     function waiting(writes: number, damage: (disk: BytesDisk) => void): BytesDisk {
       const { disks, leader } = disksOfThree((cluster, leading) => {
@@ -202,7 +202,7 @@ describe("recover", () => {
     const backedUp = (disk: BytesDisk): unknown =>
       runSync(() => backUpDirectory(disk.copy(), new BytesDisk(), "b", { uncommitted: false, takenAt: "" }));
 
-    test("is not called whole, and what it has lost is not dropped without a word: its last entry", () => {
+    test("is not reported as intact, and its lost last entry is not dropped silently", () => {
       const disk = waiting(5, (each) => flipEntry(each, -1));
       const { findings, last } = runSync(() => scanDirectory(disk));
       expect(worstOf(findings)).toBe("damage");
@@ -212,7 +212,7 @@ describe("recover", () => {
       expect(() => backedUp(disk)).toThrow(/entry 6 can't be read .*take it from another member/);
     });
 
-    test("… entries of which not even the names are known", () => {
+    test("does not silently lose entries whose indexes and terms are unknown", () => {
       // The newest snapshot, and the log that it was the beginning of.
       const disk = waiting(40, (each) => {
         const snapshots = [...each.files.keys()].filter((path) => path.endsWith(".snapshot")).sort();
@@ -230,7 +230,7 @@ describe("recover", () => {
     });
   });
 
-  test("refused: nothing there, the old cluster's id, an index that can't be, a directory that is not empty", () => {
+  test("rejects a missing source, the old cluster's ID, an impossible index and a non-empty target", () => {
     const { disk } = past;
     const attempt = (request: Partial<RecoveryRequest>, from = disk.copy(), into: Disk = new BytesDisk()): unknown =>
       runSync(() => recoverDirectory(from, into, portsOf(1), { ...NEW, ...request }));
@@ -244,7 +244,7 @@ describe("recover", () => {
     expect(contents(full)).toEqual(before);
   });
 
-  test("a crash at any moment: a node does not start there until all is there, and a second attempt gives the same", () => {
+  test("after a crash at any point, no node starts on the incomplete directory, and a retry gives the same result", () => {
     const recording = new RecordingDisk<never>();
     const source = pastOf(12).disk;
     runSync(() => recoverDirectory(source.copy(), recording.mount(), portsOf(5), NEW));
@@ -320,7 +320,7 @@ describe("backup and restore", () => {
   const { disk, acknowledged } = pastOf(30, 10);
   const OPTIONS = { uncommitted: true, takenAt: "2026-01-01" };
 
-  test("what was backed up is there again, in another cluster", () => {
+  test("a backup is restored into a new cluster", () => {
     const shelf = new BytesDisk();
     const backup = runSync(() => backUpDirectory(disk.copy(), shelf, "one.backup", OPTIONS));
     expect(backup).toMatchObject({ leftOut: null, head: { name: "a", takenAt: "2026-01-01" } });
@@ -339,7 +339,7 @@ describe("backup and restore", () => {
     expect(() => runSync(() => backUpDirectory(disk.copy(), shelf, "one.backup", OPTIONS))).toThrow(/never replaces a file/);
   });
 
-  test("a state without a snapshot", () => {
+  test("a state without a snapshot is backed up and restored", () => {
     const small = pastOf(3);
     const shelf = new BytesDisk();
     const backup = runSync(() => backUpDirectory(small.disk, shelf, "b", OPTIONS));
@@ -349,7 +349,7 @@ describe("backup and restore", () => {
     goesOn(target, small.acknowledged);
   });
 
-  test("without being told otherwise, only what is known to be committed", () => {
+  test("by default, only entries that are known to be committed are included", () => {
     const {
       disks,
       leader,
@@ -370,7 +370,7 @@ describe("backup and restore", () => {
     goesOn(target, written);
   });
 
-  test("a backup that is damaged or cut off anywhere is refused, and nothing is made of it", () => {
+  test("a backup that is corrupt or truncated anywhere is rejected, and nothing is created", () => {
     const shelf = new BytesDisk();
     runSync(() => backUpDirectory(disk.copy(), shelf, "b", OPTIONS));
     const whole = shelf.bytesOf("b");
@@ -395,7 +395,7 @@ describe("backup and restore", () => {
     expect(runSync(() => readBackup(shelf, "b")).bytes).toBe(whole.length);
   });
 
-  test("chunks of any size are the same to its reader", () => {
+  test("a backup can be read in chunks of any size", () => {
     const shelf = new BytesDisk();
     const { bytes } = runSync(() => backUpDirectory(disk.copy(), shelf, "b", OPTIONS));
     for (const size of [1, 7, 100, 65_536, bytes]) {
@@ -405,7 +405,7 @@ describe("backup and restore", () => {
     }
   });
 
-  test("refused: a directory that is not empty, the old cluster's id, a damaged directory", () => {
+  test("a non-empty directory, the old cluster's ID and a corrupt directory are rejected", () => {
     const shelf = new BytesDisk();
     runSync(() => backUpDirectory(disk.copy(), shelf, "b", OPTIONS));
     const full = pastOf(1).disk;
@@ -432,7 +432,7 @@ describe("backup and restore", () => {
   });
 });
 
-test("the directory of a process with many groups is refused: all but the first would be left behind without a word", () => {
+test("a directory with several groups is rejected, because all but the first would be lost silently", () => {
   const disk = new BytesDisk();
   const { log } = runSync(() =>
     openLog({ disk, clock: STOPPED_CLOCK, owner: OWNER, segmentBytes: SEGMENT_BYTES, manyGroups: true }),

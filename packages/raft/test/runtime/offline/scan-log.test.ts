@@ -12,8 +12,8 @@ const scan = (disk: BytesDisk): ScannedLog => runSync(() => scanLog(disk, OWNER,
 const indexes = ({ log }: ScannedLog): string =>
   log.entries.map(({ index, term, type }) => `${index}:${term}${type === null ? "?" : ""}`).join(" ");
 
-describe("a log that is whole", () => {
-  test("all entries, the hard state and the bounds, over many starts and segments", () => {
+describe("an intact log", () => {
+  test("yields all entries, the hard state and the bounds, across many restarts and segments", () => {
     const disk = new BytesDisk();
     for (let life = 0; life < 6; life += 1) {
       const log = open(disk);
@@ -32,7 +32,7 @@ describe("a log that is whole", () => {
     expect(scanned.segments.length).toBeGreaterThan(6);
   });
 
-  test("entries that were replaced, and a new start", () => {
+  test("reflects replaced entries and a log reset", () => {
     const disk = new BytesDisk();
     const log = open(disk);
     log.append(state(1), [entry(1, 1), entry(2, 1), entry(3, 1)]);
@@ -51,12 +51,12 @@ describe("a log that is whole", () => {
   });
 });
 
-describe("it names what is lost, and goes on behind it", () => {
+describe("the scan reports what is lost, and continues after it", () => {
   const { disk, path, ends } = threeBatches();
   const [, first = 0] = ends;
   const at = (text: string): number => Buffer.from(disk.bytesOf(path)).indexOf(text);
 
-  test("an entry whose content is damaged is known by its name; what follows it is there", () => {
+  test("an entry with corrupt content is identified by its index and term, and later entries are kept", () => {
     const copy = disk.copy();
     flip(copy.bytesOf(path), at("entry 2 of term 1"), 1);
     const { findings, ...scanned } = scan(copy);
@@ -68,7 +68,7 @@ describe("it names what is lost, and goes on behind it", () => {
     expect(scanned.endIsLost).toBe(false);
   });
 
-  test("a batch of which nothing is left leaves a gap that is told", () => {
+  test("a destroyed batch is reported as a gap", () => {
     const copy = disk.copy();
     copy.bytesOf(path).fill(0xee, first, ends[2]);
     const scanned = scan(copy);
@@ -80,7 +80,7 @@ describe("it names what is lost, and goes on behind it", () => {
     expect(indexes(scanned)).toBe("1:1 2:1 4:2 5:2");
   });
 
-  test("damage at the end: the last batch names all that it held, so nothing else is lost", () => {
+  test("corruption at the end loses nothing else, because the last batch lists its entries", () => {
     const copy = disk.copy();
     flip(copy.bytesOf(path), at("entry 4 of term 2"), 1);
     const scanned = scan(copy);
@@ -89,7 +89,7 @@ describe("it names what is lost, and goes on behind it", () => {
     expect(indexes(scanned)).toBe("1:1 2:1 3:1 4:2? 5:2");
   });
 
-  test("what a batch says to be committed may be what it had replaced, where that can't be read", () => {
+  test("a batch's commit index may refer to unreadable replacements of earlier entries", () => {
     const log = new BytesDisk();
     const opened = open(log);
     opened.append(state(1), [entry(1, 1), entry(2, 1)]);
@@ -104,7 +104,7 @@ describe("it names what is lost, and goes on behind it", () => {
     expect([indexes(scanned), scanned.log.unsure]).toEqual(["1:1 2:1 3:2", { first: 1, last: 2 }]);
   });
 
-  test("an entry that had been lost before is no empty entry when its batch is damaged again", () => {
+  test("an entry that was already lost is not read as empty when its batch is corrupted again", () => {
     const copy = disk.copy();
     flip(copy.bytesOf(path), at("entry 2 of term 1"), 1);
     // Writes the log again, with a record that says what is lost.
@@ -114,13 +114,13 @@ describe("it names what is lost, and goes on behind it", () => {
     expect(indexes(scan(copy))).toBe("1:1 2:1? 3:1? 4:2 5:2");
   });
 
-  test("a last batch of which neither end can be read: there may have been more", () => {
+  test("if neither end of the last batch is readable, more entries may be lost", () => {
     const copy = disk.copy();
     copy.bytesOf(path).fill(0xee, ends[2], ends[3]);
     expect([scan(copy).endIsLost, indexes(scan(copy))]).toEqual([true, "1:1 2:1 3:1"]);
   });
 
-  test("two damaged places are both told", () => {
+  test("two corrupt regions are both reported", () => {
     const copy = disk.copy();
     flip(copy.bytesOf(path), at("entry 1 of term 1"), 1);
     flip(copy.bytesOf(path), at("entry 3 of term 1"), 1);

@@ -16,7 +16,7 @@ function remove(world: VirtualHosts, name: string, group: string): void {
 
 const has = (world: VirtualHosts, name: string, group: string): boolean => world.at(name).host.find(group) !== null;
 
-it("a group that was removed never comes back with an empty log, also when the list is read again from its beginning", () => {
+it("a removed group never returns with an empty log, even if the group list is replayed from the start", () => {
   const begun: string[] = [];
   const world = new VirtualHosts(three, {
     happened: (host, { name }, event) => {
@@ -76,11 +76,11 @@ function removedByOlderList(seed: number): boolean {
   return (at.host.root.running?.host.machine.find("first") ?? null) !== null;
 }
 
-it("also when another group is removed by that older list", () => {
+it("a removed group does not return when the replayed list removes another group", () => {
   expect([1, 2, 3, 4, 5, 6, 7, 8].map(removedByOlderList)).toContain(true);
 });
 
-it("a removal that failed half-way is tried again until it is done", () => {
+it("a removal that fails halfway is retried until it succeeds", () => {
   const world = new VirtualHosts(three);
   world.create("a", "old");
   let failures = 0;
@@ -96,7 +96,7 @@ it("a removal that failed half-way is tried again until it is done", () => {
   world.until("the old one is gone", () => !has(world, "b", "old"), 10_000);
 });
 
-it("whoever makes a group where it can't be written down is told so in time, and finds it later", () => {
+it("creating a group that cannot be persisted times out, and a retry finds the group", () => {
   const world = new VirtualHosts(three);
   world.run(3000);
   const { virtualDisk, host } = world.at("b");
@@ -114,7 +114,7 @@ it("whoever makes a group where it can't be written down is told so in time, and
   expect(said[1]).toBeNull();
 });
 
-it("the name of a group that a killed process left in the cache is durable before the group goes on", () => {
+it("a group's file that a killed process left unsynced is made durable before the group resumes", () => {
   const world = new VirtualHosts(three, { options: { snapshotLogEntries: 5, trailingEntries: 0 } });
   let isFound = false;
   const { virtualDisk } = world.at("b");
@@ -139,7 +139,7 @@ it("the name of a group that a killed process left in the cache is durable befor
   expect(world.node("b", "one").running?.raft.recovering).toBe(null);
 });
 
-it("what is left of a removed group in the log is no damage", () => {
+it("a removed group's leftover log entries are not treated as corruption", () => {
   const world = new VirtualHosts(three, { options: { snapshotLogEntries: 5, trailingEntries: 0 } });
   world.create("a", "old");
   world.create("a", "other");
@@ -153,7 +153,7 @@ it("what is left of a removed group in the log is no damage", () => {
   for (const name of three) expect(world.node(name, "other").status().warnings, name).toEqual([]);
 });
 
-it("a process that is closed while a group begins, or ends, is closed: nothing of it goes on, and it is done when it says so", () => {
+it("closing a process while a group starts or stops completes only when all its work has ended", () => {
   const there = new Set<string>();
   let after = 0;
   for (; after < 100; after += 1) {
@@ -181,7 +181,7 @@ it("a process that is closed while a group begins, or ends, is closed: nothing o
   expect([...there].sort()).toEqual(["new", "old"]);
 });
 
-it("a process that is closed while its groups read their snapshots is closed", () => {
+it("a process can be closed while its groups load their snapshots", () => {
   const world = new VirtualHosts(three, { options: { snapshotLogEntries: 5, trailingEntries: 0 } });
   world.create("a", "one");
   for (let value = 0; value < 30; value += 1) world.write("b", "one", value, 3000);

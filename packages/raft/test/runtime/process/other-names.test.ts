@@ -64,7 +64,7 @@ function writer(
   return seen;
 }
 
-test("one that is added to a second group by its address is dialled anew, and commands under way to it end at once", () => {
+test("a peer that is added to a second group by address is redialed, and in-flight commands to it settle at once", () => {
   const world = new VirtualHosts(THREE);
   world.create("a", "one");
   world.create("a", "two", ["a", "b"]);
@@ -81,7 +81,7 @@ test("one that is added to a second group by its address is dialled anew, and co
   expect(new Set(seen.errors)).toEqual(new Set(["leadershipLost"]));
 });
 
-test("one that has moved keeps its connection when the last group learns its address", () => {
+test("a peer that has moved keeps its connection when the last group learns its address", () => {
   const world = new VirtualHosts(THREE, { each: () => ({ cluster: FOUNDERS }) });
   world.create("a", "one");
   world.create("a", "two");
@@ -110,7 +110,7 @@ test("one that has moved keeps its connection when the last group learns its add
   expect(seen.slowestMs).toBeLessThan(100);
 });
 
-test("one that took the address of a member that is gone is told what was applied, and missed as soon as it restarts", () => {
+test("a peer at a dead member's address is told what was applied, and its restart is detected at once", () => {
   const blocks: string[] = [];
   const world = new VirtualHosts(THREE, {
     standby: ["d"],
@@ -146,7 +146,7 @@ test("one that took the address of a member that is gone is told what was applie
   expect(restarts.sort()).toEqual(["a", "b"]);
 });
 
-test("the status of a group names its members, and nobody of other groups", () => {
+test("a group's status lists only its own members", () => {
   const world = new VirtualHosts(THREE);
   world.create("a", "two", ["a", "b"]);
   world.write("a", "two", 1);

@@ -19,7 +19,7 @@ function damage(world: VirtualHosts, name: string, path: string): void {
 
 // 10 writes end with a snapshot of everything, 12 do not; in both an older snapshot is of no use once the old segments are gone.
 it.each([8, 9, 10, 11, 12])(
-  "a group of one member that was written to %d times, and had to free the log, outlives the loss of its newest snapshot",
+  "a single-member group survives the loss of its newest snapshot after %d writes and a forced compaction",
   (writes) => {
     const world = new VirtualHosts(["a"], { options: { snapshotLogEntries: 5, trailingEntries: 0 } });
     world.create("a", "still");
@@ -73,7 +73,7 @@ function opens(world: VirtualHosts): void {
   );
 }
 
-it("a group that is damaged beyond repair does not keep the others of its process from opening, and what there is of it stays", () => {
+it("an unrepairable group does not prevent the other groups from opening, and its data is kept", () => {
   const world = withLostGroup();
   const before = checksums(world);
   for (let life = 1; life <= 3; life += 1) {
@@ -94,7 +94,7 @@ it("a group that is damaged beyond repair does not keep the others of its proces
   expect(world.read("a", "lost")).toEqual([1]);
 });
 
-it("also when the power goes again and again while the process starts", () => {
+it("an unrepairable group's data also survives repeated power losses during startup", () => {
   const world = withLostGroup();
   const before = checksums(world);
   const chance = new SeededRandom(5);
@@ -116,7 +116,7 @@ it("also when the power goes again and again while the process starts", () => {
   expect([...checksums(world)]).toEqual(expect.arrayContaining([...before]));
 });
 
-it("a group whose file can't be removed keeps no other from beginning or ending, and goes when it can", () => {
+it("a group whose file cannot be removed does not block other groups, and is removed when possible", () => {
   const world = new VirtualHosts(["a"]);
   for (const name of ["stuck", "other"]) world.create("a", name);
   const { host, virtualDisk } = world.at("a");
@@ -145,7 +145,7 @@ it("a group whose file can't be removed keeps no other from beginning or ending,
   expect(world.read("a", "stuck")).toEqual([1]);
 });
 
-it("a log that is damaged in a group whose machine can't be opened is left as it is: nobody can say whether others hold what is lost", () => {
+it("a log is left unchanged if it is corrupt in a group whose machine cannot be opened", () => {
   let isBroken = false;
   const stateMachine = (name: string): Ledger => {
     if (isBroken && name === "shut") throw new Error("its database is locked");

@@ -35,7 +35,7 @@ function restart(world: VirtualHosts, name: string, address = world.at(name).add
   world.until("it is open", () => world.at(name).opened);
 }
 
-it("a process that was readdressed in one group, and not yet in the others, is reached by all", () => {
+it("a process that has been readdressed in only one group is reachable in all groups", () => {
   const world = new VirtualHosts(three);
   world.create("a", "one");
   change(world, world.at("b").host.root, { kind: "readdress", name: "a", address: "x:7000" });
@@ -55,7 +55,7 @@ it("a process that was readdressed in one group, and not yet in the others, is r
   expect(world.read("b", "one")).toEqual([1, 3]);
 });
 
-it("a leader that has moved, and is dialled by its address, is missed as well when it stands still", () => {
+it("a stall is detected in a leader that has moved and is dialed by address", () => {
   const world = new VirtualHosts(three);
   world.create("a", "one");
   restart(world, "a", "x:7000");
@@ -75,7 +75,7 @@ it("a leader that has moved, and is dialled by its address, is missed as well wh
   world.until("another leads", () => leads(world, "one", ["b", "c"]) !== undefined, 6000);
 });
 
-it("a group at rest has another leader also when a follower missed the word that its leader's node has failed", () => {
+it("a quiescent group elects a new leader even if a follower missed the notice that the leader's node failed", () => {
   const world = new VirtualHosts(three);
   world.create("a", "one");
   world.until("it rests", () => rests(world, "one"));

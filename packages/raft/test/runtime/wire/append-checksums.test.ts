@@ -28,7 +28,7 @@ function frameOf(payload: Uint8Array): Uint8Array {
   return frame;
 }
 
-test("the checksum is that of the whole, and the commands have theirs on both sides", () => {
+test("the frame checksum covers the whole payload, and sender and receiver both get each command's checksum", () => {
   for (const lengths of [[5000], [0, 1, 4096, 0], Array.from({ length: 300 }, (_, place) => place)]) {
     const message = append(lengths);
     const payload = encodeMessage(1, message);
@@ -43,7 +43,7 @@ test("the checksum is that of the whole, and the commands have theirs on both si
   }
 });
 
-test("damage anywhere is found, also in the count and the lengths that the checksum is made by", () => {
+test("corruption is detected anywhere, including in the entry count and lengths", () => {
   const frame = frameOf(encodeMessage(1, append([2000, 0, 3000])));
   const places = [
     ...Array.from({ length: HEADER + 60 }, (_, at) => at).filter((at) => at >= HEADER),
@@ -62,7 +62,7 @@ test("damage anywhere is found, also in the count and the lengths that the check
     }
 });
 
-test("data that a state machine has had is read again each time it is sent", () => {
+test("data that a state machine has seen is checksummed again each time it is sent", () => {
   const message = append([5000]);
   const [entry] = message.entries;
   if (entry === undefined) throw new Error("no entry");

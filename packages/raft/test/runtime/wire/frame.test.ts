@@ -10,12 +10,12 @@ function text(payloads: readonly Uint8Array[]): string[] {
 const letters = (word: string): Uint8Array => Uint8Array.from(word, (letter) => letter.charCodeAt(0));
 
 describe("frames", () => {
-  test("a header is length and checksum, little endian", () => {
+  test("a header has the length and the checksum, in little-endian order", () => {
     // 0xe3069283 is the check value of CRC-32C for "123456789".
     expect(Array.from(frame(letters("123456789")).subarray(0, 8))).toEqual([9, 0, 0, 0, 0x83, 0x92, 0x06, 0xe3]);
   });
 
-  test("frames come out whole, in order, however the stream is cut", () => {
+  test("frames are decoded intact and in order, however the stream is split", () => {
     const random = seededRandom(1);
     const payloads = Array.from({ length: 40 }, (_, place) =>
       randomBytes(random, place % 7 === 0 ? 1 + (random() % 200_000) : 1 + (random() % 60)),
@@ -38,7 +38,7 @@ describe("frames", () => {
     }
   });
 
-  test("a payload is a copy that is exactly its own size", () => {
+  test("a payload is copied into a buffer of exactly its size", () => {
     const chunk = bytesOf(frame(letters("first")), frame(letters("second")), new Uint8Array(100_000));
     const [first, second] = new FrameDecoder().push(chunk);
     chunk.fill(0);
@@ -47,7 +47,7 @@ describe("frames", () => {
     expect(second?.buffer.byteLength).toBe(6);
   });
 
-  test("a length above the limit is refused before anything is allocated for it", () => {
+  test("a length above the limit is rejected before any allocation", () => {
     const decoder = new FrameDecoder(1000);
     const fits = new Uint8Array(1000).fill(7);
     expect(decoder.push(frame(fits))).toEqual([fits]);
@@ -57,13 +57,13 @@ describe("frames", () => {
     expect(decoder.bufferedBytes).toBe(0);
   });
 
-  test("one byte above the limit is above it", () => {
+  test("a frame one byte above the limit is rejected", () => {
     const decoder = new FrameDecoder(1000);
     expect(decoder.push(frame(new Uint8Array(1001)))).toEqual([]);
     expect(decoder.failure).toContain("1001");
   });
 
-  test("an announced length takes no memory until bytes come, and then no more than eight times theirs", () => {
+  test("an announced length allocates nothing until data arrives, and then at most eight times the received bytes", () => {
     const decoder = new FrameDecoder(80 * 1024 * 1024);
     decoder.push(Uint8Array.of(0, 0, 0, 4, 0, 0, 0, 0)); // 64 MiB
     expect(decoder.bufferedBytes).toBeLessThanOrEqual(64 * 1024);
@@ -74,13 +74,13 @@ describe("frames", () => {
     expect(decoder.failure).toBeNull();
   });
 
-  test("an empty frame is refused: zeros are not a stream", () => {
+  test("an empty frame is rejected, so that zeros are not a valid stream", () => {
     const decoder = new FrameDecoder();
     expect(decoder.push(new Uint8Array(64))).toEqual([]);
     expect(decoder.failure).toContain("announces no bytes");
   });
 
-  test("damage is named, what came before it is kept, and nothing comes after it", () => {
+  test("corruption is reported, earlier frames are delivered, and later ones are not", () => {
     const damaged = frame(letters("damaged"));
     damaged[FRAME_HEADER_BYTES] = 0;
     const decoder = new FrameDecoder();
@@ -89,7 +89,7 @@ describe("frames", () => {
     expect(decoder.push(frame(letters("lost")))).toEqual([]);
   });
 
-  test("a flipped bit never yields a payload that was not sent, and rubbish never throws", () => {
+  test("a flipped bit never yields a payload that was not sent, and garbage never throws", () => {
     const random = seededRandom(2);
     const sent = ["a", "bb", "a somewhat longer payload", "d"];
     const stream = bytesOf(...sent.map((word) => frame(letters(word))));

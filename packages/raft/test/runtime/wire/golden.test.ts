@@ -226,12 +226,12 @@ const NOTES: readonly (readonly [string, Uint8Array, string])[] = [
   ],
 ];
 
-test.each(MESSAGES)("a message is written as ever, and read: %o", (message, bytes) => {
+test.each(MESSAGES)("a message's encoding is stable, and decodes: %o", (message, bytes) => {
   expect(hex(encodeMessage(258, message))).toBe(bytes);
   expect(decodePayload(Buffer.from(bytes, "hex"))).toMatchObject({ ok: true, group: 258, message: { type: message.type } });
 });
 
-test.each(NOTES)("a note of the runtime is written as ever, and read: %s", (kind, note, bytes) => {
+test.each(NOTES)("a runtime note's encoding is stable, and decodes: %s", (kind, note, bytes) => {
   expect(hex(note)).toBe(bytes);
   expect(decodePayload(note)).toMatchObject({ ok: true, kind });
 });

@@ -64,7 +64,7 @@ function envelope(kind: number, min: number, max: number, body: Uint8Array, rese
 }
 
 describe("the handshake", () => {
-  test("an opening on the wire, byte by byte", () => {
+  test("an opening has exactly the expected bytes", () => {
     const bytes = encodeOpening("bulk", { ...HELLO, founders: [{ name: "b", incarnation: 2n }] });
     const body = [
       2,
@@ -109,7 +109,7 @@ describe("the handshake", () => {
     );
   });
 
-  test("openings and answers come back as they were said", () => {
+  test("openings and responses round-trip", () => {
     for (const channel of ["main", "bulk"] as const) {
       expect(decodeOpening(envelopeOf(encodeOpening(channel, HELLO)))).toEqual({
         channel,
@@ -138,7 +138,7 @@ describe("the handshake", () => {
     expect(decodeOpening(envelopeOf(bytes)).hello.founders).toEqual(founders);
   });
 
-  test("it is found in pieces of any size, and what follows it is noticed", () => {
+  test("is parsed from chunks of any size, and trailing bytes are detected", () => {
     const bytes = encodeOpening("main", HELLO);
     const followed = bytesOf(bytes, Uint8Array.of(9, 8, 7));
     for (let cut = 0; cut <= bytes.length; cut += 1) {
@@ -156,92 +156,92 @@ describe("the handshake", () => {
 });
 
 describe("versions", () => {
-  test("a caller that speaks only newer versions is told so in words, whatever its body is", () => {
+  test("a caller that supports only newer versions gets a readable rejection, whatever its body", () => {
     expect(opening(envelope(1, 97, 99, Uint8Array.of(1, 2, 3)))).toEqual({
       ok: false,
       reason: "it speaks peer protocol version 97 to 99, this node speaks 5 to 9: upgrade this node first",
     });
   });
 
-  test("a caller that is too old is to be upgraded itself", () => {
+  test("a caller that is too old is told to upgrade", () => {
     expect(opening(encodeOpening("main", HELLO), { min: 97, max: 98 })).toEqual({
       ok: false,
       reason: "it speaks peer protocol version 5 to 9, this node speaks 97 to 98: upgrade the caller first",
     });
   });
 
-  test("the highest version that both speak is taken", () => {
+  test("the highest common version is chosen", () => {
     const bytes = encodeOpening("main", HELLO, { min: 1, max: 9 });
     expect(opening(bytes)).toMatchObject({ ok: true, value: { hello: { version: PROTOCOL_VERSIONS.max } } });
     expect(opening(bytes, { min: 1, max: 1 })).toMatchObject({ ok: true, value: { hello: { version: 1 } } });
     expect(opening(bytes, { min: 1, max: 3 })).toMatchObject({ ok: true, value: { hello: { version: 3 } } });
   });
 
-  test("with a node of version 5, which offers 1 to 5, version 5 is spoken, whoever dials", () => {
+  test("version 5 is chosen with a node that offers 1 to 5, whichever side dials", () => {
     const range = { min: 1, max: 5 };
     expect(opening(encodeOpening("main", HELLO, range))).toMatchObject({ ok: true, value: { hello: { version: 5 } } });
     expect(opening(encodeOpening("main", HELLO), range)).toMatchObject({ ok: true, value: { hello: { version: 5 } } });
     expect(answer(encodeAccepted(5, HELLO))).toMatchObject({ ok: true, value: { version: 5 } });
   });
 
-  test("a refusal by a newer version can be read", () => {
+  test("a rejection from a newer version can be parsed", () => {
     const words = Uint8Array.from("too old", (letter) => letter.charCodeAt(0));
     expect(answer(envelope(3, 7, 9, words))).toEqual({ ok: false, reason: "it refused this node and says: too old" });
   });
 
-  test("a version that was not offered is not taken", () => {
+  test("a version that was not offered is rejected", () => {
     expect(answer(encodeAccepted(97, HELLO))).toEqual({ ok: false, reason: "it chose version 97, which was not offered" });
   });
 });
 
-describe("refusals", () => {
+describe("rejections", () => {
   const said = (bytes: Uint8Array): string => {
     const answered = answer(bytes);
     return answered.ok ? "" : answered.reason.replace("it refused this node and says: ", "");
   };
 
-  test("the reason is cut to 1 KiB, between characters; half a pair is replaced", () => {
+  test("the reason is truncated to 1 KiB at a character boundary, and a lone surrogate is replaced", () => {
     expect(said(encodeRefused("€".repeat(2000)))).toBe("€".repeat(341));
     expect(said(encodeRefused("a\ud800b"))).toBe("a\ufffdb");
   });
 
-  test("a reason can't steer a terminal", () => {
+  test("a reason cannot inject terminal control sequences", () => {
     expect(said(encodeRefused("a\u001b[2Jb\n\u202ec"))).toBe("a [2Jb  c");
   });
 
-  test("a reason that is no text, or too long, is not believed", () => {
+  test("a reason that is not valid text, or is too long, is rejected", () => {
     expect(said(envelope(3, 1, 1, Uint8Array.of(0xff)))).toContain("can't be read");
     expect(said(envelope(3, 1, 1, new Uint8Array(1025).fill(97)))).toContain("can't be read");
   });
 });
 
-describe("rubbish", () => {
-  test("a stranger is known by its first byte, and named where it is a usual one", () => {
+describe("invalid input", () => {
+  test("a foreign protocol is detected at its first byte, and named if it is a common one", () => {
     const letters = (text: string): Uint8Array => Uint8Array.from(text, (letter) => letter.charCodeAt(0));
     expect(read(letters("X"))).toBe("it does not speak the peer protocol (it begins with 58)");
     expect(read(letters("GET / HTTP/1.1"))).toContain("that is HTTP");
     expect(read(Uint8Array.of(0x16, 3, 1, 2, 0))).toContain("that is TLS");
   });
 
-  test("an announced length above 4 KiB is refused at the header", () => {
+  test("an announced length above 4 KiB is rejected at the header", () => {
     const header = Uint8Array.of(0x51, 0x55, 0x4f, 0x52, 1, 0, 1, 0, 1, 0, 0xff, 0xff);
     expect(read(header)).toBe("its handshake announces 65535 bytes, at most 4080 are allowed");
   });
 
-  test("the body may fill the 4 KiB, and no more", () => {
+  test("the body may be exactly 4 KiB, but no larger", () => {
     expect(read(envelope(1, 1, 1, new Uint8Array(4080)))).toMatchObject({ isFollowed: false });
     expect(read(bytesOf(envelope(1, 1, 1, new Uint8Array(4080)), Uint8Array.of(0)))).toMatchObject({ isFollowed: true });
     expect(read(envelope(1, 1, 1, new Uint8Array(4081)))).toContain("at most 4080");
   });
 
-  test("ranges that are none, and what is reserved", () => {
+  test("invalid version ranges and nonzero reserved fields are rejected", () => {
     const body = new Uint8Array(1);
     expect(read(envelope(1, 0, 1, body))).toContain("which is no range");
     expect(read(envelope(1, 2, 1, body))).toContain("which is no range");
     expect(read(envelope(1, 1, 1, body, 1))).toContain("holds 1 where 0 is wanted");
   });
 
-  test("an echo is no answer, and an answer is no opening", () => {
+  test("an opening is not accepted as a response, nor a response as an opening", () => {
     expect(answer(encodeOpening("main", HELLO))).toMatchObject({ ok: false, reason: expect.stringContaining("echoes") });
     expect(opening(encodeAccepted(1, HELLO))).toMatchObject({ ok: false });
     expect(answer(envelope(9, 1, 1, new Uint8Array()))).toMatchObject({ ok: false });
@@ -268,13 +268,13 @@ describe("rubbish", () => {
           ...Array.from({ length: 16 }, (_, place) => Uint8Array.of(1, 0, 97 + place, 0, 0, 0, 0, 0, 0, 0, 0)),
         ),
     ],
-  ])("a body with %s is refused, and the caller is told", (_, change) => {
+  ])("a body with %s is rejected, and the caller is told why", (_, change) => {
     const body = envelopeOf(encodeOpening("main", HELLO)).body;
     const reason = expect.stringContaining("can't be understood");
     expect(opening(envelope(1, 5, 5, change(body)))).toMatchObject({ ok: false, reason });
   });
 
-  test("no flipped bit goes unseen", () => {
+  test("every flipped bit is detected", () => {
     const bytes = encodeOpening("main", HELLO);
     for (let bit = 0; bit < bytes.length * 8; bit += 1) {
       // A changed length makes it wait for more, or end early; the checksum is then looked for elsewhere.
@@ -282,7 +282,7 @@ describe("rubbish", () => {
     }
   });
 
-  test("random bodies under a good checksum are understood, or refused with a reason", () => {
+  test("random bodies with a valid checksum are either parsed or rejected with a reason", () => {
     const random = seededRandom(3);
     const good = envelopeOf(encodeOpening("main", HELLO)).body;
     for (let round = 0; round < 5000; round += 1) {

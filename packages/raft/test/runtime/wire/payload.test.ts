@@ -143,7 +143,7 @@ const message: fc.Arbitrary<Message> = fc.oneof(
     })),
 );
 
-test("every message comes back as it went", () => {
+test("every message round-trips", () => {
   fc.assert(
     fc.property(message, fc.nat(9), (sent, group) => {
       expect(decodePayload(encodeMessage(group, sent))).toEqual({ ok: true, kind: "message", group, message: sent });
@@ -152,7 +152,7 @@ test("every message comes back as it went", () => {
   );
 });
 
-test("the notes of the runtime come back as they went", () => {
+test("runtime notes round-trip", () => {
   const peerLog = { lastIndex: 7, lastTerm: 3, recovering: true, priority: 9, wasMember: false };
   expect(decodePayload(encodeNote(4, { kind: "peerLog", peerLog }))).toEqual({ ok: true, kind: "peerLog", group: 4, peerLog });
   const notice = {
@@ -165,7 +165,7 @@ test("the notes of the runtime come back as they went", () => {
   expect(decodePayload(encodeNote(0, { kind: "founding", notice }))).toEqual({ ok: true, kind: "founding", group: 0, notice });
 });
 
-test("a payload that is cut anywhere, or has a byte too many, is refused", () => {
+test("a payload that is truncated anywhere, or has an extra byte, is rejected", () => {
   fc.assert(
     fc.property(message, (sent) => {
       const whole = encodeMessage(0, sent);
@@ -178,7 +178,7 @@ test("a payload that is cut anywhere, or has a byte too many, is refused", () =>
   );
 });
 
-test("rubbish and flipped bits never throw, and what is accepted is encoded to the same bytes", () => {
+test("garbage and flipped bits never throw, and an accepted payload re-encodes to the same bytes", () => {
   const check = (payload: Uint8Array): void => {
     const decoded = decodePayload(payload);
     if (decoded.ok && decoded.kind === "message")
@@ -203,7 +203,7 @@ test("rubbish and flipped bits never throw, and what is accepted is encoded to t
   );
 });
 
-test("where a member has moved comes back as it went", () => {
+test("a member's new address round-trips", () => {
   const moved = { id: "b#00000000000000aa", address: "10.0.0.2:2380" };
   expect(decodePayload(encodeNote(3, { kind: "moved", moved }))).toEqual({ ok: true, kind: "moved", group: 3, moved });
 });

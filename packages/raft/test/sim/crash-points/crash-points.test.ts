@@ -51,7 +51,7 @@ const eachSeed = (body: (seed: number) => void): void => {
   for (let seed = firstSeed; seed < firstSeed + seeds; seed += 1) body(seed);
 };
 
-describe("after a crash at any effect, whatever the disk keeps,", () => {
+describe("after a crash at any disk operation, whichever unsynced data survives,", () => {
   test("the log has everything that it reported as durable", { timeout: HANG_MS }, () => {
     eachSeed((seed) => {
       const log = logCase({ seed, operations: isLong ? 1500 : 700 });
@@ -111,7 +111,7 @@ function firstError<Expected, Found>(of: CrashCase<Expected, Found>): string {
   return complaint ?? `nothing was found in ${images} crashes`;
 }
 
-describe("is caught: a build that", () => {
+describe("the crash tests catch a build that", () => {
   const log = (wrap: Parameters<typeof logCase>[0]["wrap"] & {}): string =>
     firstError(logCase({ seed: 1, operations: 300, wrap }));
   const snapshots = (wrap: Parameters<typeof logCase>[0]["wrap"] & {}): string =>
@@ -138,7 +138,7 @@ describe("is caught: a build that", () => {
     expect(log(namesBeforeItSyncs("log"))).toMatch(/\(rename of log\/prepared\.tmp .*it is not opened: .* is damaged/);
   });
 
-  test("does not sync the folder of the log", () => {
+  test("does not sync the log's directory", () => {
     expect(log(doesNotSyncFolder("log"))).toMatch(/no change of names: .*was called durable/);
     expect(firstError(nodeCase({ seed: 1, operations: 200, wrap: doesNotSyncFolder("log") }))).toMatch(
       /its log is gone|was durable/,
@@ -149,7 +149,7 @@ describe("is caught: a build that", () => {
     expect(firstError(identityCase({ operations: 60, wrap: namesBeforeItSyncs("") }))).toMatch(/is damaged in both copies/);
   });
 
-  test("does not sync the folder of the identity", () => {
+  test("does not sync the identity's directory", () => {
     expect(firstError(identityCase({ operations: 60, wrap: doesNotSyncFolder("") }))).toMatch(/boot -1 is found, between 0 and/);
     expect(firstError(nodeCase({ seed: 1, operations: 200, wrap: doesNotSyncFolder("") }))).toMatch(
       /holds a log but no identity/,
@@ -160,7 +160,7 @@ describe("is caught: a build that", () => {
     expect(snapshots(namesBeforeItSyncs("snapshots"))).toMatch(/damage is found where nothing but a crash was/);
   });
 
-  test("does not sync the folder of the snapshots", () => {
+  test("does not sync the snapshot directory", () => {
     expect(snapshots(doesNotSyncFolder("snapshots"))).toMatch(/the snapshot at \d+ was reported and is gone/);
   });
 });

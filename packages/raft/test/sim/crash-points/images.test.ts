@@ -38,12 +38,12 @@ const durable: readonly Effect[] = [
   { kind: "syncDirectory", path: "" },
 ];
 
-describe("content", () => {
-  test("synced data is always there", () => {
+describe("file content after a crash", () => {
+  test("synced data always survives", () => {
     expect(pictures(after(...durable))).toEqual(["everything: | f 1536×1"]);
   });
 
-  test("three sectors: none, all, each lost, each alone", () => {
+  test("three unsynced sectors give images with none, all, each one lost, and each one alone", () => {
     const state = after(...durable, { kind: "write", file: 0, position: 0, data: bytes(3 * SECTOR, 2) });
     state.lastWrite = null;
     expect(pictures(state)).toEqual([
@@ -58,7 +58,7 @@ describe("content", () => {
     ]);
   });
 
-  test("a growing file: the size may be kept without the bytes, and the file ends with its last kept sector", () => {
+  test("a growing file may keep its size without the data, or end at its last surviving sector", () => {
     const state = after(...durable, { kind: "write", file: 0, position: 3 * SECTOR, data: bytes(SECTOR + 10, 2) });
     state.lastWrite = null;
     expect(pictures(state)).toEqual([
@@ -70,7 +70,7 @@ describe("content", () => {
     ]);
   });
 
-  test("a write is cut at every byte that makes a difference", () => {
+  test("a write is torn at every byte that makes a difference", () => {
     const state = after(...durable, { kind: "write", file: 0, position: 100, data: Uint8Array.of(1, 2, 3, 1, 4, 1, 1) });
     expect(pictures(state)).toEqual([
       "nothing that was not synced: | f 1536×1",
@@ -80,7 +80,7 @@ describe("content", () => {
     ]);
   });
 
-  test("cuts are sampled evenly, including those at the ends of sectors", () => {
+  test("tear points are sampled evenly, including sector boundaries", () => {
     const state = after(...durable, { kind: "write", file: 0, position: 0, data: bytes(3 * SECTOR, 2) });
     const cuts = pictures(state, { tears: 3 }).flatMap((text) => /and (\d+) of 1536 bytes/.exec(text)?.[1] ?? []);
     expect(cuts).toEqual(["1", "513", "768", "1025", "1535"]);
@@ -102,8 +102,8 @@ describe("content", () => {
   });
 });
 
-describe("names", () => {
-  test("a new name, a rename and a removal: each prefix of them", () => {
+describe("directory entries after a crash", () => {
+  test("any prefix of a creation, a rename and a removal may survive", () => {
     const state = after(
       ...durable,
       { kind: "create", path: "new", file: 1 },
@@ -118,7 +118,7 @@ describe("names", () => {
     ]);
   });
 
-  test("a name without its content, and content under its old name", () => {
+  test("a name may survive without its content, and content under its old name", () => {
     const state = after(
       ...durable,
       { kind: "create", path: "new", file: 1 },
@@ -136,7 +136,7 @@ describe("names", () => {
     ]);
   });
 
-  test("each folder keeps its own changes", () => {
+  test("each directory's changes survive independently", () => {
     const state = after(
       { kind: "makeDirectory", path: "log" },
       { kind: "create", path: "log/a", file: 0 },

@@ -5,7 +5,7 @@ import { type HostCounters, RandomHosts } from "./random-hosts.js";
 const seeds = Number(process.env["GROUP_SEEDS"] ?? 20);
 const first = Number(process.env["GROUP_FIRST_SEED"] ?? 1);
 
-it(`many groups keep their rules and stay separate, over ${seeds} seeds`, { timeout: 10_000 + seeds * 20_000 }, () => {
+it(`many groups keep their invariants and stay isolated, over ${seeds} seeds`, { timeout: 10_000 + seeds * 20_000 }, () => {
   let total: HostCounters | null = null;
   for (let seed = first; seed < first + seeds; seed += 1) {
     const hosts = new RandomHosts(seed);

@@ -57,7 +57,7 @@ describe("figure 8 of the paper", () => {
     expectAccepted(trace);
   });
 
-  it("commits the old entry with one of the current term, and then nobody without it is elected (e)", () => {
+  it("commits the old entry with one of the current term, after which no node without it is elected (e)", () => {
     const trace = upToC();
     for (const id of ["b", "c"]) trace.replicate("a", id);
     trace.commit("a", 3);
@@ -73,8 +73,8 @@ describe("figure 8 of the paper", () => {
   });
 });
 
-describe("old leaders", () => {
-  it("may learn of its election when a later term has a leader, and commit nothing then", () => {
+describe("an old leader", () => {
+  it("may learn of its election after a later term has a leader, but commits nothing then", () => {
     const trace = new HandTrace(voters(...FIVE), FIVE);
     trace.campaign("a");
     for (const id of ["b", "c"]) trace.ask("a", id);
@@ -131,7 +131,7 @@ describe("entries that are truncated and appended again", () => {
 });
 
 describe("a read", () => {
-  it("needs no round while the leader is a quorum by itself, and one as soon as a second voter is in the log", () => {
+  it("needs no heartbeat round while the leader alone is a quorum, but does once a second voter is in the log", () => {
     const trace = new HandTrace(voters("a"), ["a"], ["b"]);
     trace.elect("a", []);
     trace.commit("a", 1);
@@ -144,7 +144,7 @@ describe("a read", () => {
 });
 
 describe("a member whose disk is lost", () => {
-  it("does not come back under its id, and nothing waits for it", () => {
+  it("may not restart under its old ID, and does not block commits", () => {
     const trace = new HandTrace(voters("a", "b", "c"), ["a", "b", "c"]);
     trace.elect("a", ["b"]);
     trace.add({ type: "stop", node: "c", forGood: true });

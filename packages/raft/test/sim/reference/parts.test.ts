@@ -18,7 +18,7 @@ const isMajority = (members: readonly string[], having: readonly string[]): bool
   members.filter((member) => having.includes(member)).length * 2 > members.length;
 
 describe("a quorum", () => {
-  it("is a majority of the voters, and of the outgoing ones while there are any", () => {
+  it("is a majority of the voters, and also of the outgoing voters if there are any", () => {
     for (const voters of subsets(IDS))
       for (const votersOutgoing of subsets(IDS))
         for (const having of subsets(IDS)) {
@@ -28,7 +28,7 @@ describe("a quorum", () => {
         }
   });
 
-  it("meets every quorum of a configuration that may follow", () => {
+  it("intersects every quorum of any configuration that may follow", () => {
     const configurations = subsets(["a", "b", "c", "d"])
       .filter((voters) => voters.length > 0)
       .flatMap((voters) => subsets(["a", "b", "c", "d"]).map((votersOutgoing) => ({ voters, votersOutgoing, learners: [] })));
@@ -46,7 +46,7 @@ describe("a quorum", () => {
 });
 
 describe("ranges", () => {
-  it("hold what was added and nothing else", () => {
+  it("contain exactly the values that were added", () => {
     const random = randomOf(7);
     for (let round = 0; round < 300; round += 1) {
       const ranges = createRanges();
@@ -67,7 +67,7 @@ describe("ranges", () => {
 });
 
 describe("a log of terms", () => {
-  it("is what a list of terms would be", () => {
+  it("behaves like a plain list of terms", () => {
     const random = randomOf(11);
     for (let round = 0; round < 200; round += 1) {
       const log = new TermLog({ index: 0, term: 0 });
@@ -101,7 +101,7 @@ describe("a log of terms", () => {
 });
 
 describe("entries that every server has compacted", () => {
-  it("are forgotten, but for configurations, which a restarted server may send again", () => {
+  it("are forgotten, except configurations, which a restarted server may send again", () => {
     const known = new KnownEntries();
     const configuration = { voters: ["a"], votersOutgoing: [], learners: [] };
     for (const index of [1, 2, 3]) known.make(index, 1, index === 1 ? 0 : 1);

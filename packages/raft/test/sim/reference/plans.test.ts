@@ -5,7 +5,7 @@
 import { expect, test } from "vitest";
 import { type Plan, registers, World } from "../../../src/sim/index.js";
 
-test("a member whose newest snapshot is damaged starts with an older one, after all have compacted the configuration there", () => {
+test("a member whose newest snapshot is corrupt starts from an older one, whose configuration all nodes have compacted", () => {
   const plan: Plan = {
     seed: 698006006112,
     nodes: 7,

@@ -21,7 +21,7 @@ const firstSeed = Number(process.env["REFERENCE_FIRST_SEED"] ?? 1);
 
 describe("the reference and the core", () => {
   // The limit only catches a hang.
-  it(`agree over ${seeds} random worlds`, { timeout: 120_000 + 1000 * seeds }, () => {
+  it(`agree over ${seeds} random clusters`, { timeout: 120_000 + 1000 * seeds }, () => {
     const kinds = new Map<string, number>();
     for (let seed = firstSeed; seed < firstSeed + seeds; seed += 1) {
       const trace = randomTrace(seed, 2000, seed % 2 === 0 ? "longTurns" : "shortTurns", { damages: seed % 5 < 2 });
@@ -42,7 +42,7 @@ describe("the reference and the core", () => {
       expect(kinds.get(kind), kind).toBeGreaterThan(seeds / 8);
   });
 
-  it(`agree over ${seeds} random worlds in which the members change`, { timeout: 120_000 + 1000 * seeds }, () => {
+  it(`agree over ${seeds} random clusters with membership changes`, { timeout: 120_000 + 1000 * seeds }, () => {
     const kinds = new Map<string, number>();
     for (let seed = firstSeed; seed < firstSeed + seeds; seed += 1) {
       const trace = randomTrace(seed, 2000, seed % 2 === 0 ? "longTurns" : "shortTurns", {
@@ -58,8 +58,8 @@ describe("the reference and the core", () => {
   });
 });
 
-describe("what the reference remembers", () => {
-  it("a leader may write its whole log again, as a disk with many old segments requires, without new stamps", () => {
+describe("the reference model's memory", () => {
+  it("lets a leader rewrite its whole log without new timestamps, as a disk with many old segments requires", () => {
     const reference = new Reference();
     const refusals: (string | null)[] = [];
     const start = {
@@ -83,7 +83,7 @@ describe("what the reference remembers", () => {
     expect(refusals.filter((refusal) => refusal !== null)).toEqual([]);
   });
 
-  it("are the entries that some node still has, and the terms that some node is not beyond", () => {
+  it("holds only the entries and terms that some node still has", () => {
     const reference = new Reference();
     const view = new View();
     let most = 0;
@@ -103,8 +103,8 @@ describe("what the reference remembers", () => {
   });
 });
 
-describe("the reference and changes of membership by hand", () => {
-  it.each([0, 3])("agree, after %d campaigns that were lost", (lost) => {
+describe("the reference model and scripted membership changes", () => {
+  it.each([0, 3])("agree after %d lost elections", (lost) => {
     for (const { records } of [throughJoint(lost), rolledBack(lost), oneByOne(lost)]) {
       const { refusal, place } = check(records);
       expect(refusal, around(records, place)).toBeNull();
@@ -170,7 +170,7 @@ describe.each([
   ["membership", MEMBERSHIP, byHand, TRACES],
   ["lost entries and their repair", REPAIR, damaged, TRACES],
   ["lost entries and their repair", DISCARDS, damaged, 1],
-])("the reference refuses, of %s,", (_name, corruptions, traces, enough) => {
+])("the reference model rejects corrupted traces of %s:", (_name, corruptions, traces, enough) => {
   it.each(corruptions.map((corruption): [string, Corruption] => [corruption.name, corruption]))("%s", (_what, corruption) => {
     expectRefused(corruption, traces, enough);
   });

@@ -4,15 +4,15 @@ import { parseTrace, printTrace, TRACE_HEADER, TraceError } from "../../../src/s
 import { throughJoint } from "./membership-traces.js";
 import { check, randomTrace } from "./traces.js";
 
-describe("a trace in lines", () => {
-  it.each([3, 6, 7])("is the same after reading (seed %d)", (seed) => {
+describe("a trace as JSON lines", () => {
+  it.each([3, 6, 7])("round-trips (seed %d)", (seed) => {
     const trace = randomTrace(seed, 1500, "longTurns");
     const read = parseTrace(printTrace(trace));
     expect(read).toEqual(trace);
     expect(check(read).refusal).toBeNull();
   });
 
-  it("is the same after reading, with membership changes", () => {
+  it("round-trips with membership changes", () => {
     const { records } = throughJoint(1);
     expect(parseTrace(printTrace(records))).toEqual(records);
   });

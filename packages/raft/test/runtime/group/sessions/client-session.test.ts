@@ -89,8 +89,8 @@ class Follower {
   }
 }
 
-describe("a command of a session", () => {
-  test("is repeated when its answer is lost, and executed once: the repetition gets the first answer", () => {
+describe("a command in a session", () => {
+  test("is retried if its response is lost, executes once, and returns the first result", () => {
     const follower = new Follower();
     const session = follower.opens();
     follower.proposes(session, 7);
@@ -108,7 +108,7 @@ describe("a command of a session", () => {
     expect(follower.bench.host.status().sessions).toMatchObject({ open: 1, answeredAgain: 1, answeredAcrossTerms: 0 });
   });
 
-  test("whose time is over is unknown if anybody may have it, and not executed if nobody does", () => {
+  test("that times out is unknown if any node may have it, and not executed otherwise", () => {
     const follower = new Follower();
     const session = follower.opens();
     follower.proposes(session, 7, 1000);
@@ -122,7 +122,7 @@ describe("a command of a session", () => {
     expect(told).toEqual(["timeout, not-executed"]);
   });
 
-  test("that was refused after it was in doubt stays in doubt", () => {
+  test("keeps its unknown outcome if a later attempt is rejected", () => {
     const follower = new Follower();
     const session = follower.opens();
     follower.proposes(session, 7, 4000);
@@ -144,7 +144,7 @@ describe("a command of a session", () => {
     expect(follower.told).toEqual([expect.stringMatching(/^7: \w+, unknown$/)]);
   });
 
-  test("is overloaded at once when nothing is in doubt", () => {
+  test("fails at once with overloaded if no earlier attempt is in doubt", () => {
     const follower = new Follower();
     const session = follower.opens();
     follower.proposes(session, 7);
@@ -160,7 +160,7 @@ describe("a command of a session", () => {
     expect(follower.told).toEqual(["7: overloaded, not-executed"]);
   });
 
-  test("says from where its client waits; as many wait as may, and one more is refused", () => {
+  test("carries the lowest pending sequence number, and is rejected beyond maxSessionRequests", () => {
     const follower = new Follower({ maxSessionRequests: 2 });
     const session = follower.opens();
     follower.proposes(session, 1);
@@ -177,7 +177,7 @@ describe("a command of a session", () => {
     expect([executed?.size, follower.bench.host.running?.host.sessions.sessions.get(session.id)?.lowestWaiting]).toEqual([1, 3]);
   });
 
-  test("that its caller gives up is unknown, and is not waited for any more", () => {
+  test("that its caller aborts has an unknown outcome, and is no longer pending", () => {
     const follower = new Follower({ maxSessionRequests: 1 });
     const session = follower.opens();
     const giveUp = follower.proposes(session, 1);
@@ -189,7 +189,7 @@ describe("a command of a session", () => {
     expect(follower.told.slice(1)).toEqual(["2: 1 at 3"]);
   });
 
-  test("is settled when its node closes, also between two attempts", () => {
+  test("is settled when its node closes, even between two attempts", () => {
     const follower = new Follower();
     const session = follower.opens();
     follower.proposes(session, 7);
@@ -210,7 +210,7 @@ describe("a command of a session", () => {
     expect(follower.bench.host.whenStopped.size).toBe(0);
   });
 
-  test("that is too large is refused before it has a number", () => {
+  test("that is too large is rejected before it gets a sequence number", () => {
     const follower = new Follower({ maxEntryBytes: 10 });
     const session = follower.opens();
     const told: string[] = [];
@@ -221,7 +221,7 @@ describe("a command of a session", () => {
     expect(told).toEqual(["tooLarge", "done"]);
   });
 
-  test("that its node refuses at once leaves its number to the next one", () => {
+  test("that its node rejects at once does not use up a sequence number", () => {
     const follower = new Follower({ maxPendingProposals: 1 });
     const session = follower.opens();
     follower.proposes(session, 1);
@@ -234,7 +234,7 @@ describe("a command of a session", () => {
     expect(session.nextSequence).toBe(3);
   });
 
-  test("whose result was too large to be kept is known to be executed", () => {
+  test("whose result was too large to keep is reported as executed", () => {
     const follower = new Follower({ maxSessionResultBytes: 0 });
     const session = follower.opens();
     follower.proposes(session, 7);
@@ -246,7 +246,7 @@ describe("a command of a session", () => {
   });
 });
 
-test("what a caller does with a result changes nothing of what the session keeps", () => {
+test("mutating a result does not change the session's cached copy", () => {
   const follower = new Follower();
   const session = follower.opens();
   const results: (readonly number[])[] = [];
@@ -264,7 +264,7 @@ test("what a caller does with a result changes nothing of what the session keeps
 });
 
 describe("a session", () => {
-  test("that has expired says so to every command, and is never opened again by itself", () => {
+  test("that has expired fails every command, and is never reopened automatically", () => {
     const follower = new Follower();
     const session = follower.opens({ expireAfterMs: 500 });
     follower.proposes(session, 1);
@@ -277,7 +277,7 @@ describe("a session", () => {
     expect(follower.bench.host.status().sessions).toMatchObject({ open: 0, expired: 1 });
   });
 
-  test("that expired between two copies of a command leaves it unknown", () => {
+  test("that expires between two attempts of a command leaves its outcome unknown", () => {
     const follower = new Follower();
     const session = follower.opens({ expireAfterMs: 500 });
     follower.proposes(session, 1);
@@ -288,7 +288,7 @@ describe("a session", () => {
     expect(follower.bench.values).toEqual([1]);
   });
 
-  test("keeps itself alive while nothing is asked, and rests when it is over or its node is", () => {
+  test("sends keep-alives while idle, and stops when it or its node is closed", () => {
     const follower = new Follower();
     const session = follower.opens({ expireAfterMs: 2000, keepAlive: true });
     follower.passes(3000);
@@ -305,7 +305,7 @@ describe("a session", () => {
     expect(follower.bench.host.whenStopped.size).toBe(0);
   });
 
-  test("keeps itself alive however long it lives", () => {
+  test("keeps itself alive whatever its expiry time", () => {
     const weekMs = 604_800_000;
     const bench = new NodeBench(new BytesDisk(), ["a"], { heartbeatIntervalMs: 60_000, electionTimeoutMs: 600_000 });
     bench.lead();
@@ -319,7 +319,7 @@ describe("a session", () => {
     expect(told).toEqual(["done"]);
   });
 
-  test("is refused when as many are open as there may be", () => {
+  test("is rejected at the session limit", () => {
     const follower = new Follower({ maxSessions: 1 });
     const session = follower.opens();
     expect(() => follower.opens()).toThrow(expect.objectContaining({ code: "overloaded", outcome: "not-executed" }));
@@ -329,7 +329,7 @@ describe("a session", () => {
     follower.opens();
   });
 
-  test("goes on after its client has started again: the same commands in the same order are the same commands", () => {
+  test("can be resumed after a client restart, and deduplicates the same commands in the same order", () => {
     const follower = new Follower();
     const session = follower.opens();
     follower.proposes(session, 1);
@@ -349,7 +349,7 @@ describe("a session", () => {
     expect(follower.bench.values).toEqual([1, 2, 3, 4]);
   });
 
-  test("that expires after its client has started again leaves unknown what the first client may have got done", () => {
+  test("that expires after a client restart reports unknown for commands that the earlier client may have sent", () => {
     const follower = new Follower({ maxSessionRequests: 2 });
     const session = follower.opens({ expireAfterMs: 500 });
     const from = session.nextSequence;
@@ -366,7 +366,7 @@ describe("a session", () => {
     expect(() => follower.opens({ resume: { id: session.id, nextSequence: from } })).toThrow(expect.objectContaining(error));
   });
 
-  test("is sure again of commands that no client before can have numbered", () => {
+  test("reports definite outcomes again for sequence numbers that no earlier client can have used", () => {
     const follower = new Follower({ maxSessionRequests: 2, maxPendingProposals: 1 });
     const session = follower.opens({ expireAfterMs: 500 });
     const resumed = follower.opens({ resume: { id: session.id, nextSequence: 1 } });
@@ -383,7 +383,7 @@ describe("a session", () => {
     expect(follower.told.slice(1)).toEqual(["1: 1 at 4", "2: 2 at 5", "3: sessionExpired, not-executed"]);
   });
 
-  test("that is resumed too far back is told that nothing is known there any more", () => {
+  test("that is resumed at too old a sequence number reports that the results are gone", () => {
     const follower = new Follower();
     const session = follower.opens();
     for (const value of [1, 2]) {
@@ -397,7 +397,7 @@ describe("a session", () => {
     expect(follower.bench.values).toEqual([1, 2]);
   });
 
-  test("that is not there can't be resumed, and what makes no sense is not sent", () => {
+  test("cannot be resumed if it does not exist, and invalid requests are not sent", () => {
     const follower = new Follower();
     const error = { code: "sessionExpired", outcome: "unknown" };
     expect(() => follower.opens({ resume: { id: 99, nextSequence: 1 } })).toThrow(expect.objectContaining(error));
@@ -412,7 +412,7 @@ describe("a session", () => {
   });
 });
 
-test("sessions come through the promises of a node, and outlive its restart", async () => {
+test("sessions work through a node's promise API, and survive its restart", async () => {
   const disk = new BytesDisk();
   const run = async <T>(bench: NodeBench, promise: Promise<T>): Promise<T> => {
     for (let turn = 0; turn < 20; turn += 1) {

@@ -22,14 +22,14 @@ function play(sequences: readonly number[]): { readonly executed: readonly strin
   return { executed: host.machine.executed, replies: replies.slice(1) };
 }
 
-test("a command that arrives after later ones is executed, and answered with its own result", () => {
+test("a command that arrives after later ones is executed, and gets its own result", () => {
   expect(play([2, 3, 1])).toEqual({
     executed: ["b", "c", "a"],
     replies: ['"b#1" of index 2/1', '"c#2" of index 3/1', '"a#3" of index 4/1'],
   });
 });
 
-test("whatever the order, each is executed once and keeps its first answer", () => {
+test("in any order, each command is executed once and keeps its first result", () => {
   expect(play([3, 1, 3, 2, 1, 2, 4])).toEqual({
     executed: ["c", "a", "b", "d"],
     replies: [
@@ -65,7 +65,7 @@ function repliesTo(commands: readonly (readonly [ledFor: number, sequence: numbe
   return replies.slice(1);
 }
 
-test("the answer from which on a client waits is kept, and those before it go", () => {
+test("the result at the lowest pending sequence number is kept, and earlier results are discarded", () => {
   const replies = repliesTo([
     [0, 1, 1],
     [0, 2, 1],
@@ -75,7 +75,7 @@ test("the answer from which on a client waits is kept, and those before it go", 
   expect(replies[3]).toBe(replies[1]);
 });
 
-test("cluster time never goes back: a session that was used with a lower stamp lives as long as with the highest so far", () => {
+test("cluster time never goes back, so an earlier timestamp does not shorten a session", () => {
   const replies = repliesTo([
     [900_000, 1, 1],
     [100_000, 2, 1],
@@ -84,7 +84,7 @@ test("cluster time never goes back: a session that was used with a lower stamp l
   expect(replies[2]).toBe('"c#3" of index 4/1');
 });
 
-test("a snapshot that is installed brings the sessions with the state: a command that was answered before is not executed again", () => {
+test("an installed snapshot includes the sessions, so a completed command is not executed again", () => {
   const command = { kind: "command", session: 1, sequence: 1, lowestWaiting: 1, command: Uint8Array.of(97) } as const;
   const first = new MachineHost(new EchoMachine());
   first.apply([sessionEntry(1, 1, 0, { kind: "open", ...LIMITS }), sessionEntry(2, 1, 0, command)], () => undefined);

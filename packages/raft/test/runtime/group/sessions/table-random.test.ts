@@ -99,7 +99,7 @@ function play(log: readonly Entry[], cutAfter: (place: number) => Step["cut"]): 
   return { replies, executed: host.machine.executed, table: tableLines(host) };
 }
 
-test("the table is the same however the log is cut into batches and snapshots", () => {
+test("the session table does not depend on how the log is split into batches and snapshots", () => {
   let repeated = 0;
   let expired = 0;
   fc.assert(
@@ -151,7 +151,7 @@ function openBy(log: readonly Entry[], steps: readonly Step[]): readonly (readon
   });
 }
 
-test("a session is over with the first entry after its time, not earlier and not later, whatever was restored between", () => {
+test("a session expires exactly at the first entry after its deadline, even across restores", () => {
   let expired = 0;
   fc.assert(
     fc.property(fc.array(step, { minLength: 30, maxLength: 80 }), (steps) => {
