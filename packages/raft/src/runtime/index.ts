@@ -3,8 +3,8 @@
  * callback API, and `createNodeApi` wraps it in promises. Node.js programs should import `openRaftNode` from @quorate/raft
  * instead.
  */
-import { createNodeApi } from "./api/node-api.js";
-import { createHostApi } from "./api/raft-host.js";
+import { createNodeApi } from "./facade/node-api.js";
+import { createHostApi } from "./facade/raft-host.js";
 
 export * from "./api/address.js";
 export { withChecksums } from "./api/checksums.js";
@@ -13,17 +13,8 @@ export type { MachineStatus } from "./api/executor.js";
 export { checkOptionNames, conflictingOptions, invalid, invalidOption, invalidValue, shown } from "./api/given-options.js";
 export { type MemberOptions, type PeerOptions, parseCluster } from "./api/member-options.js";
 export type * from "./api/node.js";
-export { createNodeApi } from "./api/node-api.js";
 export type * from "./api/node-options.js";
 export { checkAddress, checkCluster, checkName, checkNodeOptions, type NodeOptions, NUMERIC_OPTIONS } from "./api/options.js";
-export {
-  type CreateGroupOptions,
-  createGroupHost,
-  createHostApi,
-  type RaftHost,
-  type RaftHostOptions,
-  type RaftHostStatus,
-} from "./api/raft-host.js";
 export { isEveryAddress } from "./api/reachable-address.js";
 export type { CommittedEntry, DurableStorage, KeptRecord, StateMachine } from "./api/state-machine.js";
 export * from "./api/structured-error.js";
@@ -39,20 +30,30 @@ export {
 } from "./discovery/options.js";
 export { type ClusterView, type MemberHealth, type MembershipPolicy, planMembership } from "./discovery/policy.js";
 export { ReplicaHost, type ReplicaListener, type ReplicaPorts, type ReplicaStatus } from "./discovery/replica-host.js";
+export { createNodeApi } from "./facade/node-api.js";
+export {
+  type CreateGroupOptions,
+  createGroupHost,
+  createHostApi,
+  type RaftHost,
+  type RaftHostOptions,
+  type RaftHostStatus,
+} from "./facade/raft-host.js";
 export { Group } from "./group/group.js";
 export { type ClientSession, openClientSession } from "./group/sessions/client-session.js";
 export { decodeSessionEntry } from "./group/sessions/request.js";
+export type { NodeStorage } from "./group/storage.js";
 export type { GroupLog, GroupLogHandler, RecoveredGroup } from "./log/group-log.js";
 export { LogDamage } from "./log/recovery.js";
 export { incarnationText, memberId, memberName } from "./member-id.js";
 export * from "./offline/index.js";
 export * from "./ports.js";
-export { type NodeStorage, openStorage, type StorageOptions } from "./process/data-directory.js";
-export type { FounderRecord, FoundingNotice } from "./process/founding.js";
+export { openStorage, type StorageOptions } from "./process/data-directory.js";
 export { GroupHost, type HostedGroup } from "./process/group-host.js";
 export { NodeHost, openHost } from "./process/host.js";
 export { awaitsFounders } from "./process/imported.js";
 export { call, perform, runTask, type Task } from "./task.js";
+export type { FounderRecord, FoundingNotice } from "./wire/notes.js";
 
 /** @deprecated Use `createNodeApi`. */
 export const createFace = createNodeApi;

@@ -175,17 +175,17 @@ describe("the import rules", () => {
   });
 
   it.each([
-    ["group/group.ts", 'import { Peers } from "../process/peers.js";', "group may not load process"],
-    ["wire/frame.ts", 'import { openLog } from "../log/write-ahead-log.js";', "wire may not load log"],
-    ["api/options.ts", 'import { Driver } from "../group/driver.js";', "options, errors and helpers may not load group"],
-    ["group/sub/store.ts", 'import { createNodeApi } from "../../api/node-api.js";', "group may not load promises"],
+    ["group/group.ts", 'import type { Peers } from "../process/peers.js";', "group may not import process"],
+    ["wire/frame.ts", 'import { openLog } from "../log/write-ahead-log.js";', "wire may not import log"],
+    ["api/options.ts", 'import { Driver } from "../group/driver.js";', "options, errors and helpers may not import group"],
+    ["group/sub/store.ts", 'import { createNodeApi } from "../../facade/node-api.js";', "group may not import facade"],
     ["extra/deep/file.ts", "", "no such part of the runtime"],
   ])("reject an import within the runtime: %s: %s", (path, text, complaint) => {
     expect(wrongInRuntime(new Map([[`packages/raft/src/runtime/${path}`, text]]))).toEqual([expect.stringContaining(complaint)]);
   });
 
-  it("let a runtime layer import lower layers, and types from any layer", () => {
-    const text = 'import type { Peers } from "../process/peers.js"; import { openLog } from "../log/write-ahead-log.js";';
+  it("allow imports from lower layers of the runtime", () => {
+    const text = 'import { openLog } from "../log/write-ahead-log.js";';
     expect(wrongInRuntime(new Map([["packages/raft/src/runtime/group/group.ts", text]]))).toEqual([]);
   });
 

@@ -61,7 +61,7 @@ export function circles(sources: Sources): string[] {
 
 const RUNTIME = "packages/raft/src/runtime/";
 
-/** Files of the runtime that load what stands above or beside them. */
+/** Files of the runtime that import, even as a type, from a higher part or from another part of their own layer. */
 export function wrongInRuntime(sources: Sources): string[] {
   const partOf = (path: string): (typeof RUNTIME_PARTS)[number] | undefined =>
     path.startsWith(RUNTIME) ? RUNTIME_PARTS.find(({ files }) => files.test(path.slice(RUNTIME.length))) : undefined;
@@ -69,10 +69,10 @@ export function wrongInRuntime(sources: Sources): string[] {
   for (const [path, imports] of importsOf(sources)) {
     const own = partOf(path);
     if (own === undefined && path.startsWith(RUNTIME)) wrong.push(`${path}: no such part of the runtime`);
-    for (const { specifier, typeOnly, line } of imports) {
-      const into = typeOnly || specifier === null ? undefined : partOf(fileOf(path, specifier) ?? "");
+    for (const { specifier, line } of imports) {
+      const into = specifier === null ? undefined : partOf(fileOf(path, specifier) ?? "");
       if (own === undefined || into === undefined || into === own || into.layer < own.layer) continue;
-      wrong.push(`${path}:${line}: ${own.part} may not load ${into.part} (${specifier})`);
+      wrong.push(`${path}:${line}: ${own.part} may not import ${into.part} (${specifier})`);
     }
   }
   return wrong;

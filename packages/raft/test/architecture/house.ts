@@ -63,12 +63,11 @@ export const RULES: Readonly<Record<Folder, Rule>> = {
 };
 
 /**
- * The runtime from the bottom up: a file loads only files of its own part, and of parts below. What stands side by side does not load
- * each other. The first that matches counts; types may be named anywhere.
+ * The layers of the runtime. A file may import values and types only from its own part and from lower layers. The first match counts.
  */
 export const RUNTIME_PARTS: readonly { readonly part: string; readonly layer: number; readonly files: RegExp }[] = [
   { part: "the door", layer: 6, files: /^index\.ts$/ },
-  { part: "promises", layer: 5, files: /^api\/(node-api|raft-host)\.ts$/ },
+  { part: "facade", layer: 5, files: /^facade\// },
   { part: "offline", layer: 4, files: /^offline\// },
   { part: "discovery", layer: 4, files: /^discovery\// },
   { part: "process", layer: 3, files: /^process\// },

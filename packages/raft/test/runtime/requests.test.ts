@@ -1,8 +1,8 @@
 /** What callers ask of a node is settled, whatever the node is doing. */
 import { expect, test } from "vitest";
-import { createNodeApi } from "../../src/runtime/api/node-api.js";
 import { checkNodeOptions } from "../../src/runtime/api/options.js";
 import type { CommittedEntry } from "../../src/runtime/api/state-machine.js";
+import { createNodeApi } from "../../src/runtime/facade/node-api.js";
 import { submitProposal, submitRead } from "../../src/runtime/group/requests.js";
 import { NodeHost, type RaftError } from "../../src/runtime/index.js";
 import { Registers, Scheduler, SeededRandom, VirtualClock, VirtualDisk, VirtualNetwork } from "../../src/sim/index.js";

@@ -6,8 +6,10 @@
  * Blocks start at fixed indexes, so no state has to survive restarts or snapshots. A node that starts in the middle of a block
  * skips it.
  */
+
 import type { Entry, EntryType, Index } from "../../core/types.js";
 import { crc32cOfView, joinedCrc32c } from "../crc32c.js";
+import type { AppliedBlock } from "../wire/notes.js";
 
 /** Entries in a block, a power of two; part of the protocol. */
 export const BLOCK_ENTRIES = 256;
@@ -16,12 +18,6 @@ export const REMEMBERED_BLOCKS = 64;
 const CODES: Readonly<Record<EntryType, number>> = { noop: 0, command: 1, configuration: 2, session: 3 };
 const HIGH = 2 ** 32;
 const HEAD_BYTES = 9;
-
-export interface AppliedBlock {
-  /** The block's last index. */
-  readonly through: Index;
-  readonly checksum: number;
-}
 
 export class AppliedChecksums {
   readonly #blocks = new Map<Index, number>();

@@ -8,24 +8,16 @@
  * differed were removed, replayed the command with a fixed program, or installed a snapshot. Later results that agree do not end
  * it, because the states may still differ.
  */
+
 import type { Raft } from "../../core/raft.js";
-import type { Index, MemberId, Term } from "../../core/types.js";
+import type { Index, MemberId } from "../../core/types.js";
 import type { Divergence, NodeEvent } from "../api/node.js";
 import type { CommittedEntry, Results } from "../api/state-machine.js";
 import { memberName } from "../member-id.js";
+import type { DivergenceNote, Mismatch, ResultRun } from "../wire/notes.js";
 import { MAX_MISMATCHES } from "../wire/payload.js";
 import { BLOCK_ENTRIES, REMEMBERED_BLOCKS } from "./applied-checksums.js";
-import { areComparable, ResultChecksums, type ResultRun, UNKNOWN } from "./result-checksums.js";
-
-/** A command whose results differ, with the checksum of each member that has reported one. */
-export interface Mismatch {
-  readonly index: Index;
-  readonly reports: readonly { readonly member: MemberId; readonly checksum: number }[];
-}
-
-export type DivergenceNote =
-  | { readonly kind: "results"; readonly run: ResultRun }
-  | { readonly kind: "mismatches"; readonly term: Term; readonly mismatches: readonly Mismatch[] };
+import { areComparable, ResultChecksums, UNKNOWN } from "./result-checksums.js";
 
 /** How many runs a leader holds until it has applied their entries itself. Further runs are not compared. */
 const MAX_EARLY_RUNS = 4096;

@@ -21,10 +21,9 @@ import { GROUP } from "../log/group-log.js";
 import { REMEDY } from "../log/remedy.js";
 import { memberName, memberOf } from "../member-id.js";
 import type { Clock, PeerHello } from "../ports.js";
-import type { NodeStorage } from "../process/data-directory.js";
-import type { HostProcess } from "../process/host-process.js";
 import { asError, runTask, type Task } from "../task.js";
 import type { GroupPayload, PeerLog } from "../wire/payload.js";
+import type { GroupProcess } from "./group-process.js";
 import { handOver } from "./hand-over.js";
 import type { MembershipWork } from "./membership.js";
 import { EventCounts } from "./metrics.js";
@@ -35,6 +34,7 @@ import { type BackupSource, openBackup } from "./snapshots/online-backup.js";
 import { canLeadAlone, firstRequestOf, type StartedGroup, startGroup } from "./start-group.js";
 import { type LoadedState, StateLoader } from "./state-loader.js";
 import { recoveringIn, statusOf } from "./status.js";
+import type { NodeStorage } from "./storage.js";
 import { Transfers } from "./transfers.js";
 
 /** How long a removed node keeps running, so that its last messages are delivered. */
@@ -71,7 +71,7 @@ export class Group<Machine extends StateMachine = StateMachine> {
   readonly name: string | null;
   readonly founding: Configuration | null;
   /** @internal */
-  readonly hostProcess: HostProcess;
+  readonly hostProcess: GroupProcess;
   /** @internal */
   readonly newMachine: () => Machine;
   /** @internal */
@@ -113,7 +113,7 @@ export class Group<Machine extends StateMachine = StateMachine> {
   onEvent: ((event: NodeEvent) => void) | null = null;
   onFailure: ((reason: string) => void) | null = null;
 
-  constructor(hostProcess: HostProcess, { number = GROUP, name, founding = null, newMachine, newRaft }: GroupParts<Machine>) {
+  constructor(hostProcess: GroupProcess, { number = GROUP, name, founding = null, newMachine, newRaft }: GroupParts<Machine>) {
     this.hostProcess = hostProcess;
     this.number = number;
     this.name = name ?? null;

@@ -15,9 +15,9 @@ import type { MembershipProgress, MembershipResult, NewMember } from "../api/nod
 import type { StateMachine } from "../api/state-machine.js";
 import { memberId, memberName } from "../member-id.js";
 import type { TimerHandle } from "../ports.js";
+import type { Moved } from "../wire/notes.js";
 import type { Driver } from "./driver.js";
 import type { Group } from "./group.js";
-import type { Moved } from "./moved-members.js";
 import { notExecuted, unknownOutcome } from "./proposals.js";
 import { type Settle, settleNow } from "./requests.js";
 

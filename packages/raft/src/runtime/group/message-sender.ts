@@ -1,17 +1,17 @@
 /** Sends a group's messages. Followers at the same position receive the same entries, which are encoded only once. */
 import type { AppendEntries, Message } from "../../core/message.js";
 import type { MemberId } from "../../core/types.js";
-import type { Peers } from "../process/peers.js";
 import { encodeMessage } from "../wire/messages.js";
+import type { GroupPeers } from "./group-process.js";
 
 export class MessageSender {
-  readonly #peers: Peers;
+  readonly #peers: GroupPeers;
   readonly #group: number;
   readonly #flush: () => void;
   /** The last append that was encoded, until the next flush. */
   #lastAppend: { readonly message: AppendEntries; readonly bytes: Uint8Array } | null = null;
 
-  constructor(peers: Peers, group: number, flush: () => void) {
+  constructor(peers: GroupPeers, group: number, flush: () => void) {
     this.#peers = peers;
     this.#group = group;
     this.#flush = flush;

@@ -8,19 +8,16 @@
  * An announced address is used only for dialing. The handshake identifies the node that answers, and messages go only to the
  * intended member.
  */
+
 import type { Raft } from "../../core/raft.js";
 import type { MemberId } from "../../core/types.js";
 import { isEveryAddress } from "../api/reachable-address.js";
 import { memberName } from "../member-id.js";
 import type { PeerAddress } from "../ports.js";
-import type { Peers } from "../process/peers.js";
+import type { Moved } from "../wire/notes.js";
 import { encodeNote, MOVED_SINCE } from "../wire/payload.js";
 import type { Group } from "./group.js";
-
-export interface Moved {
-  readonly id: MemberId;
-  readonly address: string;
-}
+import type { GroupPeers } from "./group-process.js";
 
 interface Claim {
   readonly address: string;
@@ -32,7 +29,7 @@ const NOBODY: readonly Moved[] = [];
 
 export class MovedMembers {
   readonly #group: Group;
-  readonly #peers: Peers;
+  readonly #peers: GroupPeers;
   readonly #raft: Raft;
   /** The addresses that members, including this one, have announced for themselves. */
   readonly #claims = new Map<MemberId, Claim>();

@@ -5,8 +5,8 @@
 import type { Raft } from "../../core/raft.js";
 import type { Index, MemberId } from "../../core/types.js";
 import { memberName } from "../member-id.js";
-import type { NodeStorage } from "../process/data-directory.js";
 import type { Group } from "./group.js";
+import type { NodeStorage } from "./storage.js";
 
 /** The index of an imported snapshot's configuration. In a bootstrapped cluster, it holds the first leader's no-op. */
 const IMPORTED_AT = 1;

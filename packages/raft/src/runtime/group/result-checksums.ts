@@ -5,10 +5,12 @@
  *
  * How a checksum is computed is part of the protocol.
  */
+
 import type { Index } from "../../core/types.js";
 import { checksumsOf } from "../api/checksums.js";
 import type { CommittedEntry, Results } from "../api/state-machine.js";
 import { mixed, mixedBytes } from "../mix.js";
+import type { ResultRun } from "../wire/notes.js";
 import { BLOCK_ENTRIES, REMEMBERED_BLOCKS } from "./applied-checksums.js";
 
 /** The checksum of an entry that ran no command, that this node has not applied, or that must not be compared. */
@@ -22,12 +24,6 @@ const FROM_RESULT = 1;
 const FROM_MACHINE = 2;
 /** Leaves out the highest bit too, because the engine would box larger numbers. */
 const HASH_MASK = 0x7ffffffc;
-
-/** The checksums of consecutive entries within one block. */
-export interface ResultRun {
-  readonly first: Index;
-  readonly checksums: readonly number[];
-}
 
 export function areComparable(one: number, other: number): boolean {
   return one !== UNKNOWN && (one & SOURCE_MASK) === (other & SOURCE_MASK);

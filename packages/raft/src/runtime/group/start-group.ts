@@ -7,7 +7,6 @@ import { executorOf } from "../api/executor.js";
 import type { StateMachine } from "../api/state-machine.js";
 import type { GroupLog } from "../log/group-log.js";
 import { memberId } from "../member-id.js";
-import type { NodeStorage } from "../process/data-directory.js";
 import { CodeVersions } from "./code-versions.js";
 import { Driver } from "./driver.js";
 import { Execution } from "./execution.js";
@@ -21,6 +20,7 @@ import { PeerNotes } from "./peer-notes.js";
 import { RemovalDetection } from "./removal-detection.js";
 import { createSnapshotWork, metadataAt, type SnapshotWork } from "./snapshots/snapshot-work.js";
 import { type LoadedState, reconcile } from "./state-loader.js";
+import type { NodeStorage } from "./storage.js";
 
 /**
  * Each boot gets its own range of request IDs, so that IDs never repeat. The number of boots is limited to keep the IDs safe

@@ -10,7 +10,6 @@ import type { DurableStorage, StateMachine } from "../api/state-machine.js";
 import { GROUP, type RecoveredGroup } from "../log/group-log.js";
 import { REMEDY, REMEDY_ALONE, REMEDY_GROUP } from "../log/remedy.js";
 import { memberId } from "../member-id.js";
-import type { LostLog, NodeStorage, StoredGroup } from "../process/data-directory.js";
 import { asError, type Task } from "../task.js";
 import { type Checkpoint, type CheckpointOwner, readCheckpoint } from "./durable-machine.js";
 import type { Group } from "./group.js";
@@ -18,6 +17,7 @@ import { MachineHost } from "./machine-host.js";
 import { SessionTable } from "./sessions/table.js";
 import { restoreFrom } from "./snapshots/restore.js";
 import { positionOf } from "./snapshots/snapshot-file.js";
+import type { LostLog, NodeStorage, StoredGroup } from "./storage.js";
 import { checkIterable, guard } from "./user-code.js";
 
 /** The state loaded from the data directory. */

@@ -11,9 +11,9 @@ import { ifThere, listFolder, readWhole, sizeOf, withFile } from "../log/read.js
 import { BLOCK_BYTES } from "../log/record.js";
 import { type Disk, DiskError } from "../ports.js";
 import { readBlock } from "../process/block.js";
-import type { FounderRecord } from "../process/founding.js";
 import { DamagedIdentity, type Identity, readIdentity } from "../process/identity.js";
 import { call, perform, type Task } from "../task.js";
+import type { FounderRecord } from "../wire/notes.js";
 import type { FoundEntry } from "./found-log.js";
 import { type FoundSegment, scanLog } from "./scan-log.js";
 

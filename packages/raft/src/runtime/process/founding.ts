@@ -5,24 +5,12 @@
  *
  * A node whose term is above 0 has completed bootstrap, unless it was just imported (imported.ts).
  */
+
 import { type Configuration, NO_CONFIGURATION } from "../../core/membership/configuration.js";
 import type { Founder } from "../api/node-options.js";
 import { memberId } from "../member-id.js";
+import type { FounderRecord, FoundingNotice } from "../wire/notes.js";
 import { isSameImport } from "./imported.js";
-
-/** A founder that this node has heard of, with its incarnation. */
-export interface FounderRecord {
-  readonly name: string;
-  readonly incarnation: bigint;
-}
-
-/** The message that founders exchange on every new connection, and whenever their records change. */
-export interface FoundingNotice {
-  /** Sorted by name; complete when it has all founders. */
-  readonly records: readonly FounderRecord[];
-  /** True once the sender has seen all founders agree, and has started participating. */
-  readonly founded: boolean;
-}
 
 export class Founding {
   /** The names of the other founders. */

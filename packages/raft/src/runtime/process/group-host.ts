@@ -1,5 +1,5 @@
 /**
- * Runs many groups in one process, with a callback API that ../api/raft-host.ts wraps in promises. Each group has its own term,
+ * Runs many groups in one process, with a callback API that ../facade/raft-host.ts wraps in promises. Each group has its own term,
  * log, leader and members, but they share one directory, write-ahead log, transport and clock (host-process.ts). Simultaneous
  * writes from a hundred groups therefore need one sync, and an idle group costs almost nothing (core/replication/quiescence.ts).
  *
@@ -16,9 +16,10 @@ import type { StateMachine } from "../api/state-machine.js";
 import { Group } from "../group/group.js";
 import { notExecuted, unknownOutcome } from "../group/proposals.js";
 import { type GiveUp, type Settle, settleNow, submitProposal, submitRead } from "../group/requests.js";
+import type { StoredGroup } from "../group/storage.js";
 import type { Ports, TimerHandle } from "../ports.js";
 import { OneByOne, perform, runTask, type Task, together } from "../task.js";
-import type { Directory, StoredGroup } from "./data-directory.js";
+import type { Directory } from "./data-directory.js";
 import { type GroupRecord, readGroupFiles, removeGroupFile, writeGroupFiles } from "./group-files.js";
 import { decodeOutcome, encodeCreate, encodeRemove, GroupList, type ListOutcome } from "./group-list.js";
 import { HostProcess } from "./host-process.js";

@@ -17,7 +17,7 @@ import { replaceFile } from "../log/replace-file.js";
 import type { Disk } from "../ports.js";
 import type { Task } from "../task.js";
 import { founderRecords } from "../wire/handshake.js";
-import type { FounderRecord } from "./founding.js";
+import type { FounderRecord } from "../wire/notes.js";
 
 /** Marks a directory that was created to join a cluster, and must never bootstrap one. */
 export interface Joined {

@@ -10,15 +10,11 @@ import { MAX_MEMBERS } from "../../core/membership/configuration-codec.js";
 import type { Message } from "../../core/message.js";
 import type { Index, Term } from "../../core/types.js";
 import type { CodeVersion } from "../api/executor.js";
-import type { AppliedBlock } from "../group/applied-checksums.js";
-import type { DivergenceNote, Mismatch } from "../group/divergence.js";
-import type { Moved } from "../group/moved-members.js";
-import type { ResultRun } from "../group/result-checksums.js";
-import type { FoundingNotice } from "../process/founding.js";
 import { cacheChecksums } from "./append-checksums.js";
 import { constant, type Field, flag, listOf, struct, text, u8, u32, u64 } from "./fields.js";
 import { founders } from "./handshake.js";
 import { MAX_MEMBER_ID_BYTES, readMessage } from "./messages.js";
+import type { AppliedBlock, DivergenceNote, FoundingNotice, Mismatch, Moved, ResultRun } from "./notes.js";
 
 /** The first note for each group on a new connection, which reports where the sender's durable log ends. */
 export interface PeerLog {

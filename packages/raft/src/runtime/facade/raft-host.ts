@@ -1,17 +1,17 @@
 /// <reference lib="esnext.disposable" preserve="true" />
 /** The public types of RaftHost, and its promise-based wrapper around ../process/group-host.ts. */
 
+import { checkOptionNames, invalid } from "../api/given-options.js";
+import { checkFactory } from "../api/machine-factory.js";
+import type { AbortSignalLike, CloseOptions, Membership, NodeEvent, NodeStatus, RaftNode } from "../api/node.js";
+import type { RaftNodeOptions } from "../api/node-options.js";
+import { checkNodeOptions, NEEDED, OPTION_NAMES } from "../api/options.js";
+import type { StateMachine } from "../api/state-machine.js";
 import type { Group } from "../group/group.js";
 import { metricsOf } from "../group/metrics.js";
 import type { Ports } from "../ports.js";
 import { GroupHost, type HostedGroup } from "../process/group-host.js";
-import { checkOptionNames, invalid } from "./given-options.js";
-import { checkFactory } from "./machine-factory.js";
-import type { AbortSignalLike, CloseOptions, Membership, NodeEvent, NodeStatus, RaftNode } from "./node.js";
 import { createNodeApi, promised } from "./node-api.js";
-import type { RaftNodeOptions } from "./node-options.js";
-import { checkNodeOptions, NEEDED, OPTION_NAMES } from "./options.js";
-import type { StateMachine } from "./state-machine.js";
 
 /** Options for `openRaftHost`. Limits and timeouts apply to each group separately. `cluster` must be the same on every host. */
 export interface RaftHostOptions<Machine extends StateMachine = StateMachine> extends Omit<RaftNodeOptions, "stateMachine"> {

@@ -2,6 +2,26 @@
  * The promise-based API of a node. It submits proposals and reads to the driver, and holds no protocol state. Every promise is
  * eventually settled by the driver, by `timeoutMs`, by the caller's signal or by `close`.
  */
+
+import { RaftError } from "../api/errors.js";
+import { invalid, shown } from "../api/given-options.js";
+import type {
+  AbortSignalLike,
+  ChangeOptions,
+  CloseOptions,
+  Membership,
+  MembershipResult,
+  NodeEvent,
+  NodeReadiness,
+  OpenSessionOptions,
+  ProposeOptions,
+  ProposeResult,
+  RaftNode,
+  ReadOptions,
+  Session,
+  TransferOptions,
+} from "../api/node.js";
+import type { StateMachine } from "../api/state-machine.js";
 import type { Group } from "../group/group.js";
 import type { WantedChange } from "../group/membership.js";
 import { metricsOf } from "../group/metrics.js";
@@ -21,25 +41,6 @@ import {
 import { type ClientSession, openClientSession } from "../group/sessions/client-session.js";
 import { relayCommand } from "../group/sessions/relay.js";
 import type { BackupSource } from "../group/snapshots/online-backup.js";
-import { RaftError } from "./errors.js";
-import { invalid, shown } from "./given-options.js";
-import type {
-  AbortSignalLike,
-  ChangeOptions,
-  CloseOptions,
-  Membership,
-  MembershipResult,
-  NodeEvent,
-  NodeReadiness,
-  OpenSessionOptions,
-  ProposeOptions,
-  ProposeResult,
-  RaftNode,
-  ReadOptions,
-  Session,
-  TransferOptions,
-} from "./node.js";
-import type { StateMachine } from "./state-machine.js";
 
 const NO_OPTIONS: ProposeOptions = {};
 

@@ -1,0 +1,43 @@
+/** The contents of the notes that runtimes exchange. payload.ts encodes them. */
+import type { Index, MemberId, Term } from "../../core/types.js";
+
+/** A founder that this node has heard of, with its incarnation. */
+export interface FounderRecord {
+  readonly name: string;
+  readonly incarnation: bigint;
+}
+
+/** The message that founders exchange on every new connection, and whenever their records change. */
+export interface FoundingNotice {
+  /** Sorted by name; complete when it has all founders. */
+  readonly records: readonly FounderRecord[];
+  /** True once the sender has seen all founders agree, and has started participating. */
+  readonly founded: boolean;
+}
+
+export interface AppliedBlock {
+  /** The block's last index. */
+  readonly through: Index;
+  readonly checksum: number;
+}
+
+export interface Moved {
+  readonly id: MemberId;
+  readonly address: string;
+}
+
+/** The checksums of consecutive entries within one block. */
+export interface ResultRun {
+  readonly first: Index;
+  readonly checksums: readonly number[];
+}
+
+/** A command whose results differ, with the checksum of each member that has reported one. */
+export interface Mismatch {
+  readonly index: Index;
+  readonly reports: readonly { readonly member: MemberId; readonly checksum: number }[];
+}
+
+export type DivergenceNote =
+  | { readonly kind: "results"; readonly run: ResultRun }
+  | { readonly kind: "mismatches"; readonly term: Term; readonly mismatches: readonly Mismatch[] };
