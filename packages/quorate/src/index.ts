@@ -105,6 +105,10 @@ export interface QuorateServer extends AsyncDisposable {
  * Opens this process's member of the cluster. Resolves when the cluster has a leader; the first start needs all initial members
  * for that. With `waitUntilReady: false`, it resolves without waiting. Rejects with a StoreError: `invalidArgument` for an option, `dataDirectory` for an unusable directory, or `address`
  * for an unusable port.
+ *
+ * ```ts
+ * await using store = await openStore({ directory: "data" });
+ * ```
  */
 export function openStore(options: StoreOptions): Promise<EmbeddedStore>;
 export function openStore<Value>(options: StoreOptions<Value> & { readonly codec: Codec<Value> }): Promise<EmbeddedStore<Value>>;
@@ -118,6 +122,11 @@ export async function openStore(options: StoreOptions<unknown>): Promise<Embedde
  * be waiting for the other initial members or for a leader; see `node.status()`. Rejects with a RaftError, and leaves nothing
  * open: `invalidArgument` for an option, `dataDirectory` for a directory that is locked, foreign, damaged or read-only, or
  * `address` for an unusable port.
+ *
+ * ```ts
+ * await using server = await openServer({ directory: "data", listenClient: "127.0.0.1:2379" });
+ * await server.ready;
+ * ```
  */
 export async function openServer(options: ServerOptions): Promise<QuorateServer> {
   const given = snapshotOf(options, INHERITED_BY_SERVER);

@@ -133,6 +133,11 @@ export interface OpenExtras {
  * - `invalidArgument`: an option is invalid.
  * - `dataDirectory`: the directory is locked, damaged, not writable, or belongs to another node.
  * - `address`: the node cannot listen on its address.
+ *
+ * ```ts
+ * const cluster = [{ name: "a", address: "127.0.0.1:7400" }];
+ * await using node = await openRaftNode({ id: "a", cluster, directory: "data/a", stateMachine: counter });
+ * ```
  */
 export async function openRaftNode<Machine extends StateMachine>(
   options: RaftNodeOptions<Machine> | (Omit<RaftNodeOptions<Machine>, "id" | "cluster"> & MemberOptions),
@@ -157,6 +162,10 @@ export async function openRaftNode<Machine extends StateMachine>(
 /**
  * Opens a host, which runs many Raft groups in one process (see docs/guides/many-groups.md). Resolves once the host is listening
  * and has opened the groups in its data directory. Rejects with the same errors as `openRaftNode`.
+ *
+ * ```ts
+ * await using host = await openRaftHost({ id: "a", cluster, directory: "data/a", stateMachine: counter });
+ * ```
  */
 export async function openRaftHost<Machine extends StateMachine>(
   options: RaftHostOptions<Machine> | (Omit<RaftHostOptions<Machine>, "id" | "cluster"> & MemberOptions),

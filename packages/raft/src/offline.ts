@@ -116,7 +116,13 @@ export function backUpDirectory(
   );
 }
 
-/** Writes a backup stream, such as the one from `node.backup()`, to a new file and verifies it. */
+/**
+ * Writes a backup stream, such as the one from `node.backup()`, to a new file and verifies it.
+ *
+ * ```ts
+ * await writeBackupFile("monday.backup", node.backup());
+ * ```
+ */
 export function writeBackupFile(
   file: string,
   parts: AsyncIterable<Uint8Array>,
@@ -144,6 +150,10 @@ export function checkBackup(file: string, options: ProgressOptions = {}): Promis
 /**
  * Restores a backup into a new data directory, as the only member of a new cluster. If `rewrite` is given, it modifies the state
  * first.
+ *
+ * ```ts
+ * await restoreDirectory("monday.backup", "data/a", { name: "a", address: "10.0.0.1:7400", token: "restored" });
+ * ```
  */
 export function restoreDirectory<Machine extends StateMachine>(
   file: string,

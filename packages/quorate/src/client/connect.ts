@@ -37,6 +37,10 @@ const NEEDED = '{ endpoints: "10.0.0.1:2379,10.0.0.2:2379" }';
 /**
  * Creates a client for a running cluster. It connects on first use. Throws a StoreError with code `invalidArgument` if an option
  * is invalid.
+ *
+ * ```ts
+ * await using store = connect({ endpoints: "10.0.0.1:2379,10.0.0.2:2379,10.0.0.3:2379" });
+ * ```
  */
 export function connect(options: ConnectOptions): Store;
 export function connect<Value>(options: ConnectOptions<Value> & { readonly codec: Codec<Value> }): Store<Value>;

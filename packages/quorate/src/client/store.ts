@@ -85,18 +85,39 @@ export class Store<Value = string> implements AsyncDisposable {
     return new Store({ ...context, member, closed: null }, codec);
   }
 
-  /** Returns a view of the same store that encodes values with another codec. Closing either one closes both. */
+  /**
+   * Returns a view of the same store that encodes values with another codec. Closing either one closes both.
+   *
+   * ```ts
+   * import { json } from "quorate";
+   * await store.as(json<{ isOn: boolean }>()).put("flags/search", { isOn: true });
+   * ```
+   */
   as<Other>(codec: Codec<Other>): Store<Other> {
     return new Store(this.#shared, codec);
   }
 
-  /** Resolves with the key's value, or with undefined if the key does not exist. */
+  /**
+   * Resolves with the key's value, or with undefined if the key does not exist.
+   *
+   * ```ts
+   * await store.put("greeting", "hello");
+   * console.log(await store.get("greeting")); // hello
+   * ```
+   */
   async get(key: string, options?: ReadOptions): Promise<Value | undefined> {
     this.#checkOptions("get", options);
     return (await this.#entry(key, options))?.value;
   }
 
-  /** Like `get`, but resolves with the key's revisions and version as well as its value. */
+  /**
+   * Like `get`, but resolves with the key's revisions and version as well as its value.
+   *
+   * ```ts
+   * await store.put("theme", "dark");
+   * console.log((await store.entry("theme"))?.version); // 1
+   * ```
+   */
   async entry(key: string, options?: ReadOptions): Promise<Entry<Value> | undefined> {
     this.#checkOptions("entry", options);
     return this.#entry(key, options);
@@ -162,6 +183,11 @@ export class Store<Value = string> implements AsyncDisposable {
   /**
    * Writes the value only if the key was last modified at `revision`. Pass 0 to write only if the key does not exist. Resolves
    * with the new revision, or with null if the comparison failed.
+   *
+   * ```ts
+   * await store.compareAndSwap("owner", 0, "ann");
+   * console.log(await store.compareAndSwap("owner", 0, "bob")); // null
+   * ```
    */
   async compareAndSwap(key: string, revision: number, value: Value, options?: WriteOptions): Promise<number | null> {
     this.#checkOptions("compareAndSwap", options);
@@ -198,7 +224,13 @@ export class Store<Value = string> implements AsyncDisposable {
     return this.#shared.counters.increment(key, by, options);
   }
 
-  /** Deletes the key, and resolves with whether it existed. */
+  /**
+   * Deletes the key, and resolves with whether it existed.
+   *
+   * ```ts
+   * console.log(await store.delete("no/such/key")); // false
+   * ```
+   */
   async delete(key: string, options?: RequestOptions): Promise<boolean> {
     this.#checkOptions("delete", options);
     const { response } = await deleteRange(this.#shared.calls, { key: keyBytes(key) }, options);
@@ -208,6 +240,11 @@ export class Store<Value = string> implements AsyncDisposable {
   /**
    * Deletes the selected keys atomically, and resolves with their number. Lock keys are deleted too, so their holders lose the
    * locks.
+   *
+   * ```ts
+   * await store.put("drafts/1", "text");
+   * console.log(await store.deleteAll("drafts/")); // 1
+   * ```
    */
   async deleteAll(keys: Keys, options?: RequestOptions): Promise<number> {
     this.#checkOptions("deleteAll", options);
@@ -220,6 +257,12 @@ export class Store<Value = string> implements AsyncDisposable {
   /**
    * Runs the function as an optimistic transaction, and commits its writes atomically. If another client changes a key that the
    * function has read, the function runs again. It should therefore have no side effects other than writes through its argument.
+   *
+   * ```ts
+   * await store.transact(async (transaction) => {
+   *   transaction.put("stock/pens", String(Number((await transaction.get("stock/pens")) ?? 10) - 1));
+   * });
+   * ```
    */
   transact<Result>(
     work: (transaction: Transaction<Value>) => Result | Promise<Result>,
@@ -229,7 +272,14 @@ export class Store<Value = string> implements AsyncDisposable {
     return transact(this.#shared, this.#codec, work, options);
   }
 
-  /** Resolves with the store's current revision. Every write has a higher revision than all earlier writes. */
+  /**
+   * Resolves with the store's current revision. Every write has a higher revision than all earlier writes.
+   *
+   * ```ts
+   * const before = await store.revision();
+   * console.log((await store.put("note", "hi")) > before); // true
+   * ```
+   */
   async revision(options?: RequestOptions): Promise<number> {
     this.#checkOptions("revision", options);
     return (await currentHeader(this.#shared.calls, options)).revision;
@@ -239,6 +289,14 @@ export class Store<Value = string> implements AsyncDisposable {
    * Yields the current entries as `put` changes, and then every change, in order and exactly once, even across reconnects and
    * leader changes. Ends when you leave the loop or the store is closed. Rejects with code `compacted` if the history that it
    * needs is gone, because it was compacted or the cluster was restored from a backup.
+   *
+   * ```ts
+   * await store.put("settings/color", "blue");
+   * for await (const { key, value } of store.watch("settings/")) {
+   *   console.log(key, value); // settings/color blue
+   *   break;
+   * }
+   * ```
    */
   async *watch(keys: Keys, options: WatchOptions = {}): AsyncGenerator<Change<Value>, void> {
     this.#checkOptions("watch", options);
@@ -263,6 +321,11 @@ export class Store<Value = string> implements AsyncDisposable {
 
   /**
    * Grants a lease and keeps it alive. Keys attached to the lease exist as long as this process runs and can reach the cluster.
+   *
+   * ```ts
+   * await using lease = await store.lease();
+   * await store.put("workers/7", "10.0.0.7", { lease });
+   * ```
    */
   lease(options?: LeaseOptions): Promise<Lease> {
     this.#checkOptions("lease", options);
@@ -273,6 +336,10 @@ export class Store<Value = string> implements AsyncDisposable {
    * Acquires the named lock, waiting for other holders if necessary. If you pass a function, `lock` runs it, releases the lock,
    * and resolves with its result. It rejects with code `lost` if the lock was lost before the function finished, and with
    * code `closed` if `close` has asked the function to stop.
+   *
+   * ```ts
+   * await store.lock("orders/42", async ({ signal, token }) => console.log("order 42 is ours")); // order 42 is ours
+   * ```
    */
   lock(name: string, options?: LockOptions): Promise<Lock>;
   lock<Result>(name: string, options: LockOptions | undefined, work: (lock: Lock) => Result | Promise<Result>): Promise<Result>;
@@ -388,6 +455,10 @@ export class Store<Value = string> implements AsyncDisposable {
    *
    * If leadership is lost before the function finishes, its result or error is ignored, and it runs again when this process is
    * reelected. If the function throws while this process is the leader, `lead` resigns and rejects with that error.
+   *
+   * ```ts
+   * await store.lead("worker", async ({ signal }) => console.log("this process leads")); // this process leads
+   * ```
    */
   lead<Result>(
     name: string,

@@ -43,7 +43,14 @@ export interface TestCluster extends AsyncDisposable {
 
 const MAX_NODES = 15;
 
-/** Starts a test cluster in this process, and resolves when it has a leader and accepts writes. */
+/**
+ * Starts a test cluster in this process, and resolves when it has a leader and accepts writes.
+ *
+ * ```ts
+ * await using cluster = await startCluster({ nodes: 3 });
+ * await using store = connect({ endpoints: cluster.endpoints });
+ * ```
+ */
 export async function startCluster(options: ClusterOptions = {}): Promise<TestCluster> {
   const { nodes = 1, electionTimeoutMs = 500, quotaBytes, ...unknown } = options;
   const [stranger] = Object.keys(unknown);

@@ -69,7 +69,13 @@ const DEFAULT_MAX_MEMO_BYTES = 512 * 2 ** 20;
 const SMALLEST_MEMO_BYTES = 2 ** 20;
 const STEPS_A_TURN = 10_000;
 
-/** Checks whether a history is linearizable with respect to a model. */
+/**
+ * Checks whether a history is linearizable with respect to a model.
+ *
+ * ```ts
+ * const result = checkHistory(operations, casRegister);
+ * ```
+ */
 export function checkHistory<State>(
   operations: readonly Operation[],
   model: Model<State>,

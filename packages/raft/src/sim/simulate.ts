@@ -74,7 +74,14 @@ export interface SimulationResult {
   readonly failure: SimulationFailure | null;
 }
 
-/** Runs consecutive seeds until one fails or all have passed. The same options always give the same result. */
+/**
+ * Runs consecutive seeds until one fails or all have passed. The same options always give the same result.
+ *
+ * ```ts
+ * const workload = { name: "counter", stateMachine: counter, operation: () => counter.operation("add", 1) };
+ * const { failure } = simulate({ workload, seeds: 100 });
+ * ```
+ */
 export function simulate<Machine extends StateMachine, State>(options: SimulationOptions<Machine, State>): SimulationResult {
   checkOptionNames("simulate", options, OPTION_NAMES, "{ workload }");
   const { workload, seeds = 100, firstSeed = 1 } = options;

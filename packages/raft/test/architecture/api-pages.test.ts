@@ -2,7 +2,7 @@
 import { readdirSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import { expect, test } from "vitest";
-import { apiPages, undocumented } from "./api-pages.js";
+import { apiPages, unclassified, undocumented, withoutExample } from "./api-pages.js";
 import { ROOT } from "./house.js";
 
 const FOLDER = new URL("docs/api/", ROOT);
@@ -18,4 +18,12 @@ test("there are no other pages", () => {
 
 test("every export is documented", () => {
   expect(undocumented()).toEqual([]);
+});
+
+test("every export is listed in api-contents.ts, is a type that a listed name uses, or is marked @internal", () => {
+  expect(unclassified()).toEqual([]);
+});
+
+test("every everyday call has an example", () => {
+  expect(withoutExample()).toEqual([]);
 });

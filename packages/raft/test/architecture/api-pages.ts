@@ -1,9 +1,7 @@
-/**
- * The API reference: a page for each entry point of the packages, made of the declarations that the compiler writes into `dist`. A declaration
- * that several entry points export stands on the first of their pages, and the others refer to it.
- */
+/** Generates the API reference from the declarations that the compiler writes into `dist`. api-contents.ts says what it contains. */
 import { posix } from "node:path";
 import { parseAst } from "rolldown/parseAst";
+import { CONTENTS, EVERYDAY } from "./api-contents.js";
 import { readJson, readText } from "./house.js";
 
 type Statement = ReturnType<typeof parseAst>["body"][number];
@@ -16,11 +14,9 @@ export interface EntryPoint {
   readonly types: string;
 }
 
-const KINDS = ["Functions", "Classes", "Values", "Types"] as const;
-
 export interface Declaration {
   readonly name: string;
-  readonly kind: (typeof KINDS)[number];
+  readonly kind: "Functions" | "Classes" | "Values" | "Types";
   readonly file: string;
   /** Without the marks around it. */
   readonly comment: string;
@@ -250,65 +246,87 @@ function brokenUp(line: string): string {
   return line;
 }
 
-/** The page of each declaration that is exported. What is deprecated has none. */
-const PAGES: ReadonlyMap<Declaration, EntryPoint> = (() => {
-  const pages = new Map<Declaration, EntryPoint>();
-  for (const entry of ENTRY_POINTS)
-    for (const name of exportsOf(entry.types))
-      for (const declaration of find(entry.types, name))
-        if (!pages.has(declaration) && !declaration.comment.startsWith("@deprecated")) pages.set(declaration, entry);
-  return pages;
-})();
+// ---- What is on which page ----
 
-/** What the types in a declaration are. Names from elsewhere, such as `Promise`, lead to nothing. */
+const PUBLIC = Object.keys(CONTENTS).flatMap((specifier) => ENTRY_POINTS.filter((entry) => entry.specifier === specifier));
+
+function isHidden({ comment }: Declaration): boolean {
+  return /^@(internal|deprecated)\b/m.test(comment);
+}
+
+function exportedBy(entry: EntryPoint): readonly Declaration[] {
+  return exportsOf(entry.types).flatMap((name) => find(entry.types, name));
+}
+
+/** The types that a declaration uses. Built-in names, such as `Promise`, lead to nothing. */
 function namedIn({ code, file }: Declaration): readonly Declaration[] {
   const types = code.replaceAll(/\/\/.*$|"[^"]*"/gm, "").match(/(?<![.\w])[A-Z]\w*/g) ?? [];
   return types.flatMap((name) => find(file, name).slice(0, 1));
 }
 
-/** Types that nobody exports, in the order in which they are named. */
-function unexported(from: readonly Declaration[]): readonly Declaration[] {
-  const found = new Set<Declaration>();
-  const look = (declaration: Declaration): void => {
-    for (const each of namedIn(declaration)) {
-      if (each.kind !== "Types" || PAGES.has(each) || found.has(each)) continue;
-      found.add(each);
-      look(each);
-    }
-  };
-  for (const each of from) look(each);
-  return [...found];
+function listedIn(entry: EntryPoint, names: readonly string[]): readonly Declaration[] {
+  return names.flatMap((name) => {
+    const found = find(entry.types, name);
+    if (found.length === 0) throw new Error(`api-contents.ts lists ${name}, which ${entry.specifier} does not export`);
+    return found;
+  });
 }
 
+interface Place {
+  readonly entry: EntryPoint;
+  readonly task: string;
+}
+
+/** In the order of the reference. A type follows the first declaration that uses it, on the page of the entry point that owns it. */
+const PLACES: ReadonlyMap<Declaration, Place> = (() => {
+  const tasks = PUBLIC.flatMap((entry) =>
+    Object.entries(CONTENTS[entry.specifier] ?? {}).map(([task, names]) => ({ entry, task, listed: listedIn(entry, names) })),
+  );
+  const isListed = new Set(tasks.flatMap(({ listed }) => listed));
+  const exported = new Set(ENTRY_POINTS.flatMap(exportedBy));
+  const places = new Map<Declaration, Place>();
+  const add = (declaration: Declaration, place: Place, isOwn: (used: Declaration) => boolean): void => {
+    places.set(declaration, place);
+    for (const used of namedIn(declaration)) {
+      const isShown = exported.has(used) ? isOwn(used) : used.kind === "Types";
+      if (isShown && !places.has(used) && !isListed.has(used) && !isHidden(used)) add(used, place, isOwn);
+    }
+  };
+  // The library comes first, so that the types which `quorate` re-exports stay on its page.
+  const isLibrary = ({ entry }: Place): number => Number(entry.specifier === "@quorate/raft");
+  for (const { listed, ...place } of tasks.toSorted((a, b) => isLibrary(b) - isLibrary(a))) {
+    const own = new Set(exportedBy(place.entry));
+    for (const declaration of listed) add(declaration, place, (used) => own.has(used));
+  }
+  // A type that the page of its own entry point does not need goes where it is used.
+  for (const [declaration, place] of places) add(declaration, place, () => true);
+  return places;
+})();
+
 export function apiPage(entry: EntryPoint): string {
-  const names = exportsOf(entry.types).toSorted((a, b) => a.localeCompare(b, "en"));
-  const exported = names.flatMap((name) => find(entry.types, name));
-  const here = exported.filter((each) => PAGES.get(each) === entry);
-  const hidden = unexported(here);
+  const here = [...PLACES].filter(([, place]) => place.entry === entry);
+  const tasks = Object.entries(CONTENTS[entry.specifier] ?? {});
+  const link = (name: string, page = ""): string => `[\`${name}\`](${page}#${name.toLowerCase()})`;
   const parts = [
     `# ${entry.specifier}`,
     introduction(entry),
-    `\`npm run docs:api\` makes this page from the comments in [the source](../../${entry.source}).`,
-    ...KINDS.flatMap((kind) =>
+    [
+      "| To | Use |",
+      "|---|---|",
+      ...tasks.map(([task, names]) => `| ${task} | ${names.map((name) => link(name)).join(", ")} |`),
+    ].join("\n"),
+    `\`npm run docs:api\` generates this page from the comments in [the source](../../${entry.source}).`,
+    ...tasks.flatMap(([task]) =>
       section(
-        kind,
-        here.filter((each) => each.kind === kind),
+        task,
+        here.flatMap(([declaration, place]) => (place.task === task ? [declaration] : [])),
       ),
     ),
-    ...section("Not exported, and named above", hidden),
   ];
-  const named = new Set([...exported, ...[...here, ...hidden].flatMap(namedIn)]);
-  for (const other of ENTRY_POINTS) {
-    const there = [...named].filter((each) => other !== entry && PAGES.get(each) === other);
-    for (const [title, isExported] of [
-      ["Also exported here", true],
-      ["Named above", false],
-    ] as const) {
-      const links = there
-        .filter((each) => exported.includes(each) === isExported)
-        .map(({ name }) => `[\`${name}\`](${other.page}#${name.toLowerCase()})`);
-      if (links.length > 0) parts.push(`${title}, and described in \`${other.specifier}\`: ${[...new Set(links)].join(", ")}`);
-    }
+  const used = new Set(here.flatMap(([declaration]) => namedIn(declaration)));
+  for (const other of PUBLIC.filter((each) => each !== entry)) {
+    const links = [...used].filter((each) => PLACES.get(each)?.entry === other).map(({ name }) => link(name, other.page));
+    if (links.length > 0) parts.push(`Types from \`${other.specifier}\`: ${links.join(", ")}`);
   }
   return `${parts.join("\n\n")}\n`;
 }
@@ -339,23 +357,38 @@ function linked(comment: string): string {
 
 /** Each page by its path, and the list of them. */
 export function apiPages(): ReadonlyMap<string, string> {
-  const rows = ENTRY_POINTS.map((entry) => {
+  const rows = PUBLIC.map((entry) => {
     const [first = ""] = introduction(entry).split(/(?<=\.)\s|\n\n/);
     return `| [\`${entry.specifier}\`](${entry.page}) | ${first.replaceAll("\n", " ")} |`;
   });
   const list = [
     "# API reference",
-    "Each entry point of the two packages has a page.",
-    ["| import from | |", "|---|---|", ...rows].join("\n"),
+    ["| Import from | Contents |", "|---|---|", ...rows].join("\n"),
+    "The packages export further names, which are marked `@internal` or `@deprecated`. Those of earlier releases keep working, but new code should not use them. `@quorate/raft/internal` exists only for the `quorate` package, and can change in any release.",
   ];
-  return new Map([
-    ["README.md", `${list.join("\n\n")}\n`],
-    ...ENTRY_POINTS.map((entry) => [entry.page, apiPage(entry)] as const),
-  ]);
+  return new Map([["README.md", `${list.join("\n\n")}\n`], ...PUBLIC.map((entry) => [entry.page, apiPage(entry)] as const)]);
 }
 
-/** Exported without a word on what it is. */
+function named(declarations: readonly Declaration[]): readonly string[] {
+  return [...new Set(declarations.map(({ file, name }) => `${name} (${file})`))];
+}
+
+/** Exports that are neither in the reference nor marked as internal. */
+export function unclassified(): readonly string[] {
+  const exported = ENTRY_POINTS.filter(({ specifier }) => specifier !== "@quorate/raft/internal").flatMap(exportedBy);
+  const classified = new Set(named(exported.filter((each) => PLACES.has(each) || isHidden(each))));
+  return named(exported).filter((each) => !classified.has(each));
+}
+
+/** Public exports without a doc comment. */
 export function undocumented(): readonly string[] {
-  const said = new Set([...PAGES.keys()].flatMap(({ comment, file, name }) => (comment === "" ? [] : [`${name} (${file})`])));
-  return [...PAGES.keys()].map(({ file, name }) => `${name} (${file})`).filter((each) => !said.has(each));
+  const exported = PUBLIC.flatMap(exportedBy).filter((each) => PLACES.has(each));
+  const documented = new Set(named(exported.filter(({ comment }) => comment !== "")));
+  return named(exported).filter((each) => !documented.has(each));
+}
+
+export function withoutExample(): readonly string[] {
+  return PUBLIC.flatMap((entry) =>
+    (EVERYDAY[entry.specifier] ?? []).filter((name) => !find(entry.types, name).some(({ comment }) => comment.includes("```ts"))),
+  );
 }

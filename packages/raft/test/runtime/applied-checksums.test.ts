@@ -64,16 +64,12 @@ test("a leader reports once where a follower first diverges, and does not report
   cluster.pass(SECOND);
   const differences = (): unknown[] => (cluster.events.get(leader) ?? []).filter(({ type }) => type === "appliedDiffers");
   expect(differences()).toEqual([]);
-  const host = cluster.nodes.get(leader)?.host;
+  const hostProcess = cluster.nodes.get(leader)?.host.hostProcess as HostProcess;
   const hello = { clusterId: new Uint8Array(16), name: "x", incarnation: 1n, boot: 1, founders: [], version: 5 };
   for (const checksum of [1, 2])
-    host?.hostProcess.received(
-      hello,
-      "main",
-      encodeNote(0, { kind: "appliedBlock", block: { through: BLOCK_ENTRIES, checksum } }),
-    );
+    hostProcess.received(hello, "main", encodeNote(0, { kind: "appliedBlock", block: { through: BLOCK_ENTRIES, checksum } }));
   // Of what it has not applied as a whole it says nothing.
-  host?.hostProcess.received(
+  hostProcess.received(
     { ...hello, name: "y" },
     "main",
     encodeNote(0, { kind: "appliedBlock", block: { through: 2 * BLOCK_ENTRIES, checksum: 1 } }),

@@ -228,13 +228,25 @@ export interface MembershipProgress {
  * - Another call canceled the change: `changeCancelled`.
  */
 export interface Membership {
-  /** Adds voters. With `learner: true`, adds members that receive the log but do not vote. */
+  /**
+   * Adds voters. With `learner: true`, adds members that receive the log but do not vote.
+   *
+   * ```ts
+   * await node.membership.add({ name: "d", address: "10.0.0.4:7400" });
+   * ```
+   */
   add(
     members: NewMember | readonly NewMember[],
     options?: ChangeOptions & { readonly learner?: boolean },
   ): Promise<MembershipResult>;
   remove(names: string | readonly string[], options?: ChangeOptions): Promise<MembershipResult>;
-  /** Removes and adds members atomically: the old members leave when the new ones become voters. */
+  /**
+   * Removes and adds members atomically: the old members leave when the new ones become voters.
+   *
+   * ```ts
+   * await node.membership.replace({ remove: ["c"], add: [{ name: "d", address: "10.0.0.4:7400" }] });
+   * ```
+   */
   replace(
     change: { readonly remove: readonly string[]; readonly add: readonly NewMember[] },
     options?: ChangeOptions,
@@ -401,7 +413,14 @@ export interface RaftNode<Machine extends StateMachine = StateMachine> extends A
    * ```
    */
   propose(command: Uint8Array, options?: ProposeOptions): Promise<ProposeResult>;
-  /** Opens a session, or resumes one with `resume`. Fails with `overloaded` if `maxSessions` sessions are already open. */
+  /**
+   * Opens a session, or resumes one with `resume`. Fails with `overloaded` if `maxSessions` sessions are already open.
+   *
+   * ```ts
+   * const session = await node.openSession();
+   * const { result } = await session.propose(command);
+   * ```
+   */
   openSession(options?: OpenSessionOptions): Promise<Session>;
   /**
    * Calls `query` with the state machine once the requested consistency level is satisfied. `query` must not modify the state.
@@ -418,6 +437,10 @@ export interface RaftNode<Machine extends StateMachine = StateMachine> extends A
    *
    * In addition to the errors of any call, it can reject with `transferring` (another transfer is in progress), `changePending`,
    * `unknownMember`, `notVoter`, `noTarget`, `transferFailed` or `notLeader` (no leader is known).
+   *
+   * ```ts
+   * await node.transferLeadership({ to: "b" });
+   * ```
    */
   transferLeadership(options?: TransferOptions): Promise<string>;
   /**
@@ -427,6 +450,10 @@ export interface RaftNode<Machine extends StateMachine = StateMachine> extends A
   /**
    * Streams a backup that contains every write acknowledged before the call, in the file format that `restoreDirectory` reads.
    * `takenAt` is a human-readable label of at most 64 bytes. Leaving the loop early releases all resources.
+   *
+   * ```ts
+   * await writeBackupFile("monday.backup", node.backup());
+   * ```
    */
   backup(takenAt?: string): AsyncIterableIterator<Uint8Array>;
   status(): NodeStatus;
@@ -450,11 +477,19 @@ export interface RaftNode<Machine extends StateMachine = StateMachine> extends A
   /**
    * Streams events from now on. Up to 1,024 events are buffered for a slow listener. Further events are replaced by one `dropped`
    * event that gives their count.
+   *
+   * ```ts
+   * for await (const event of node.events()) if (event.type === "warning") console.warn(event.message);
+   * ```
    */
   events(): AsyncIterableIterator<NodeEvent>;
   /**
    * Transfers leadership if this node leads, settles all pending calls, and releases the data directory and the port. It is safe
    * to call more than once.
+   *
+   * ```ts
+   * process.once("SIGTERM", () => void node.close());
+   * ```
    */
   close(options?: CloseOptions): Promise<void>;
 }

@@ -39,7 +39,7 @@ export const NUMERIC_OPTIONS = {
 
 export type NumberOptions = { readonly [Name in keyof typeof NUMERIC_OPTIONS]: number };
 
-/** The validated options of a node, with defaults filled in. */
+/** @internal The validated options of a node, with defaults filled in. */
 export interface NodeOptions extends NumberOptions {
   readonly id: string;
   /** Sorted by name. */

@@ -14,6 +14,7 @@ import type { Disk, Ports, TimerHandle, Transport } from "../ports.js";
 import { blockCopy } from "../process/block.js";
 import { foundingConfiguration } from "../process/founding.js";
 import { NodeHost } from "../process/host.js";
+import type { HostProcess } from "../process/host-process.js";
 import { asError, OneByOne, perform, runTask, type Task } from "../task.js";
 import { Applicant } from "./applicant.js";
 import { afterStep, UNPROMISED } from "./bootstrap.js";
@@ -363,7 +364,7 @@ export class ReplicaHost<Machine extends StateMachine> {
     );
     this.node = node;
     const whereabouts = new DiscoveredWhereabouts(this.#neighbors, clock, options.electionTimeoutMs * 1000);
-    node.hostProcess.vetting.whereabouts = whereabouts;
+    (node.hostProcess as HostProcess).vetting.whereabouts = whereabouts;
     node.onFailure = (reason) => this.#fail(new RaftError("failed", reason, { outcome: "not-executed", retry: "never" }));
     this.#listener.created?.(node);
     this.#isOpeningNode = true;

@@ -65,7 +65,7 @@ export interface GroupParts<Machine extends StateMachine> {
   readonly newRaft?: ((start: RaftStart) => Raft) | undefined;
 }
 
-/** The local replica of a Raft group, with a callback interface. */
+/** @internal The local replica of a Raft group, with a callback interface. */
 export class Group<Machine extends StateMachine = StateMachine> {
   readonly number: number;
   readonly name: string | null;

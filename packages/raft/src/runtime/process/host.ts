@@ -13,11 +13,8 @@ import type { Ports } from "../ports.js";
 import { asError } from "../task.js";
 import { HostProcess } from "./host-process.js";
 
-/** A node, with callbacks in place of promises. */
+/** @internal A node, with callbacks in place of promises. */
 export class NodeHost<Machine extends StateMachine> extends Group<Machine> {
-  /** @internal */
-  declare readonly hostProcess: HostProcess;
-
   /** `newRaft` lets tools substitute an instrumented core, which must behave like `Raft`. */
   constructor(options: NodeOptions, ports: Ports, newMachine: () => Machine, newRaft?: (start: RaftStart) => Raft) {
     super(new HostProcess(options, ports), { newMachine, newRaft });

@@ -3,12 +3,12 @@ import { expect, it } from "vitest";
 import type { Raft } from "../../../src/core/index.js";
 import type { WantedChange } from "../../../src/runtime/group/membership.js";
 import { submitChange } from "../../../src/runtime/group/requests.js";
-import type { Group, StateMachine } from "../../../src/runtime/index.js";
+import type { NodeHost, StateMachine } from "../../../src/runtime/index.js";
 import { VirtualHosts } from "./virtual-hosts.js";
 
 const three = ["a", "b", "c"];
 
-function change<Machine extends StateMachine>(world: VirtualHosts, node: Group<Machine>, wanted: WantedChange): void {
+function change<Machine extends StateMachine>(world: VirtualHosts, node: NodeHost<Machine>, wanted: WantedChange): void {
   let done = false;
   const options = { expectedIndex: null, timeoutMs: 60_000, onProgress: null, untilCommitted: false };
   submitChange(node, wanted, options, (error) => {

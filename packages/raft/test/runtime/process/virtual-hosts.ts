@@ -5,7 +5,7 @@ import {
   createGroupHost,
   type GroupHost,
   type NodeEvent,
-  type Group,
+  type NodeHost,
   type RaftError,
   type RaftHostOptions,
   type StateMachine,
@@ -184,7 +184,7 @@ export class VirtualHosts {
     this.scheduler.runUntil(() => false, ms * 1000);
   }
 
-  node(name: string, group: string): Group<Ledger> {
+  node(name: string, group: string): NodeHost<Ledger> {
     const found = this.at(name).host.find(group);
     if (found === null) throw new Error(`${name} has no group ${group}`);
     return found.node;
