@@ -2,6 +2,7 @@
 import { describe, expect, test } from "vitest";
 import type { Entry } from "../../src/core/index.js";
 import { AppliedChecksums, BLOCK_ENTRIES } from "../../src/runtime/group/applied-checksums.js";
+import type { HostProcess } from "../../src/runtime/process/host-process.js";
 import { decodePayload, encodeNote } from "../../src/runtime/wire/payload.js";
 import { BytesDisk } from "./log/bytes-disk.js";
 import { SECOND, VirtualCluster } from "./log/virtual-cluster.js";

@@ -231,8 +231,8 @@ const BUGS: readonly Bug[] = [
     "DS34",
     "the peers of a self-managing cluster accept any caller",
     "replica-host",
-    "node.hostProcess.vetting.whereabouts = whereabouts;",
-    "node.hostProcess.vetting.whereabouts = { objectionToMove: () => null, objectionToStranger: () => null };",
+    "vetting.whereabouts = whereabouts;",
+    "vetting.whereabouts = { objectionToMove: () => null, objectionToStranger: () => null };",
   ],
   [
     "DS35",
