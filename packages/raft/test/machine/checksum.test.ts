@@ -77,7 +77,7 @@ describe.each([
   });
 
   // The engine represents, and therefore serializes, this array differently from the literal [1].
-  const preallocated = new Array<number>(1).fill(1);
+  const preallocated = Object.assign([] as number[], { length: 1 }).fill(1);
 
   test.each<[string, Command, Command]>([
     ["the representation of a value", set([1]), set(preallocated)],

@@ -75,8 +75,8 @@ describe("logger", () => {
 
   test.each([
     ["console", {}, [message]],
-    ["pino", { child: vi.fn() }, [fields, message]],
-    ["winston", { child: vi.fn(), log: vi.fn() }, [message, fields]],
+    ["pino", { child: (): void => undefined }, [fields, message]],
+    ["winston", { child: (): void => undefined, log: (): void => undefined }, [message, fields]],
   ])("a logger like %s is called in its own convention, and never per command", async (_name, methods, expected) => {
     const logger = Object.assign(new Recorder(), methods);
     const node = await closedLater(openRaftNode({ ...(await optionsOf("a"))(), logger }));
@@ -165,7 +165,7 @@ test("a random number that no result shows is reported in the log and the metric
 });
 
 test("a host reports each of its groups, and logs their elections at the debug level", async () => {
-  const debug = vi.fn();
+  const debug = vi.fn<(message: string) => void>();
   const host = await closedLater(openRaftHost({ ...(await optionsOf("a"))(), logger: Object.assign(new Recorder(), { debug }) }));
   for (const name of ["one", "two"]) await counter.client(await host.createGroup(name)).add();
   const leaders = [...parse(host.metrics()).keys()].filter((key) => key.startsWith("has_leader"));

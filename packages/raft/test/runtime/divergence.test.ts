@@ -1,6 +1,6 @@
 /** Members compare their results, report where they diverged, and stop reporting once they are repaired. */
 import { serialize } from "node:v8";
-import { afterEach, describe, expect, test, vi } from "vitest";
+import { afterEach, assert, describe, expect, test, vi } from "vitest";
 import { BLOCK_ENTRIES, REMEMBERED_BLOCKS } from "../../src/runtime/group/applied-checksums.js";
 import type { WantedChange } from "../../src/runtime/group/membership.js";
 import { submitChange, submitTransfer } from "../../src/runtime/group/requests.js";
@@ -66,20 +66,20 @@ class Cluster extends VirtualNodes {
     const options = { expectedIndex: null, timeoutMs: undefined, onProgress: null, untilCommitted: false };
     submitChange(this.node("a").host, wanted, options, (error) => errors.push(error));
     this.until("the change", () => errors.length > 0);
-    expect(errors).toEqual([null]);
+    assert.deepEqual(errors, [null]);
     this.run(500);
   }
 
   expectEverywhere(divergences: readonly Divergence[], names = NAMES): void {
     for (const name of names) {
       const status = this.node(name).host.status();
-      expect({ name, ...status }).toMatchObject({ name, state: "running", divergences });
-      expect(status.warnings.filter((warning) => warning.includes("diverged"))).toHaveLength(divergences.length);
+      const warnings = status.warnings.filter((warning) => warning.includes("diverged"));
+      assert.deepEqual([status.state, status.divergences, warnings.length], ["running", divergences, divergences.length], name);
     }
   }
 
   expectNoAlarm(): void {
-    expect(this.nodes.flatMap(({ events }) => events.filter(({ type }) => type === "diverged"))).toEqual([]);
+    assert.isEmpty(this.nodes.flatMap(({ events }) => events.filter(({ type }) => type === "diverged")));
   }
 }
 
@@ -213,7 +213,7 @@ describe("no false alarm", () => {
   const serializing = (value: unknown) => returning((entries) => entries.map(() => serialize(value)));
   const named = (checksum: unknown) => (): Tally => Object.assign(new Tally(), { checksum, checksums: checksum });
   // The engine represents, and therefore serializes, this array differently from the literal [1].
-  const preallocated = new Array<number>(1).fill(1);
+  const preallocated = Object.assign([] as number[], { length: 1 }).fill(1);
 
   test.each<[string, Record<string, () => Tally>]>([
     ["results that differ by member, with equal checksums", { a: local("a", 7), b: local("b", 7), c: local("c", null) }],
@@ -228,7 +228,7 @@ describe("no false alarm", () => {
   });
 
   test.each(["a", "c"])("a member of an earlier release is sent none of the new notes (%s leads)", (leader) => {
-    const hello = Reflect.get(Endpoint.prototype, "hello") as Endpoint<unknown>["hello"];
+    const hello = Reflect.get<Endpoint<unknown>, "hello">(Endpoint.prototype, "hello");
     vi.spyOn(Endpoint.prototype, "hello").mockImplementation(function (this: Endpoint<unknown>) {
       const own = hello.call(this);
       return own?.name === "c" ? { ...own, version: 7 } : own;
@@ -237,7 +237,9 @@ describe("no false alarm", () => {
     const cluster = new Cluster();
     cluster.transferTo(leader);
     cluster.write(300);
-    const kinds = send.mock.calls.filter(([to]) => to === "c").map(([, bytes]) => Reflect.get(decodePayload(bytes), "kind"));
+    const kinds = send.mock.calls
+      .filter(([to]) => to === "c")
+      .map(([, bytes]): unknown => Reflect.get(decodePayload(bytes), "kind"));
     expect(kinds).toContain("message");
     expect(kinds).not.toContain("results");
     expect(kinds).not.toContain("mismatches");

@@ -25,6 +25,8 @@ const FROM_MACHINE = 2;
 /** Leaves out the highest bit too, because the engine would box larger numbers. */
 const HASH_MASK = 0x7ffffffc;
 
+const EMPTY_BLOCK: readonly number[] = Array.from({ length: BLOCK_ENTRIES }, () => UNKNOWN);
+
 export function areComparable(one: number, other: number): boolean {
   return one !== UNKNOWN && (one & SOURCE_MASK) === (other & SOURCE_MASK);
 }
@@ -61,7 +63,7 @@ export class ResultChecksums {
       if (this.#blocks.size < REMEMBERED_BLOCKS || oldest + BLOCK_ENTRIES > logStart) break;
       this.#blocks.delete(oldest);
     }
-    const block = new Array<number>(BLOCK_ENTRIES).fill(UNKNOWN);
+    const block = EMPTY_BLOCK.slice();
     this.#blocks.set(start, block);
     return block;
   }

@@ -76,8 +76,8 @@ const checksums: Field<readonly number[]> = {
     for (const value of values) writer.u32(value);
   },
   read(reader) {
-    const values = new Array<number>(reader.count(4, MAX_RUN_CHECKSUMS));
-    for (let place = 0; place < values.length; place += 1) values[place] = reader.u32();
+    const values: number[] = [];
+    for (let left = reader.count(4, MAX_RUN_CHECKSUMS); left > 0; left -= 1) values.push(reader.u32());
     return values;
   },
 };
