@@ -29,7 +29,7 @@ async function type(member: Child, line: string): Promise<Answer> {
   return { value: Number(match[1]), leader: match[2] ?? "" };
 }
 
-test("three processes count together, lose their leader to kill -9, and agree again", async () => {
+test("three processes share a counter, lose their leader to kill -9, and converge again", async () => {
   const data = processes.folder();
   const [port] = await freePorts(3);
   const start = (name: string): Child => processes.node(name, COUNTER, [name], { DATA: data, PORT: String(port) });

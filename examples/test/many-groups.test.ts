@@ -11,7 +11,7 @@ afterEach(async () => {
   processes = new Processes();
 });
 
-test("three processes keep several counters apart, also over kill -9 of one of them", async () => {
+test("three processes keep several counters separate, even after kill -9 of one process", async () => {
   const data = processes.folder();
   const [port] = await freePorts(3);
   const start = (name: string): Child => processes.node(name, COUNTERS, [name], { DATA: data, PORT: String(port) });

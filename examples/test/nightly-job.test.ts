@@ -8,7 +8,7 @@ const JOB = fileURLToPath(new URL("../dist/nightly-job/nightly-job.js", import.m
 const processes = new Processes();
 afterAll(() => processes.endAll());
 
-test("each run of the job happens in one process, also when one is killed", async () => {
+test("each run of the job happens in one process, even when a process is killed", async () => {
   const environment = { DATA: processes.folder(), PORT: String((await freePorts(3))[0]) };
   const members = ["a", "b", "c"].map((name) => processes.node(name, JOB, [name], environment));
   const runs: { readonly by: string; readonly at: string }[] = [];

@@ -40,7 +40,7 @@ async function count(member: Child, name: string): Promise<number> {
   return found;
 }
 
-test("killed again and again while it writes, it counts nothing twice, forgets nothing, and applies nothing again", async () => {
+test("a member that is repeatedly killed while writing neither loses, duplicates nor reapplies a command", async () => {
   const data = processes.folder();
   const [port] = await freePorts(1);
   const env = { DATA: data, PORT: String(port), MEMBERS: "a" };
@@ -71,7 +71,7 @@ test("killed again and again while it writes, it counts nothing twice, forgets n
   expect(last).toBeLessThanOrEqual(total + 10);
 });
 
-test("a member that was away for long is given the others' state, although they keep no snapshots", async () => {
+test("a member that was down for long receives the others' state, although they keep no snapshots", async () => {
   const data = processes.folder();
   const [port] = await freePorts(3);
   const start = async (name: string): Promise<Child> => processes.node(name, TALLY, [name], { DATA: data, PORT: String(port) });
@@ -88,7 +88,7 @@ test("a member that was away for long is given the others' state, although they 
   expect(readFileSync(join(data, "c", "tally")).includes("coffee")).toBe(true);
 });
 
-test("its file holds whole transactions, whatever of the last one is missing, and is written anew when most of it is old", () => {
+test("the file holds only whole transactions after a torn write, and is rewritten when it is mostly obsolete", () => {
   const path = join(processes.folder(), "file");
   const text = (file: TransactionFile): string =>
     [...file.frozen()].map(([key, value]) => `${key}=${value.toString()}`).join(" ");

@@ -24,7 +24,7 @@ afterAll(async () => {
 const pay = (order: string, more: Readonly<Record<string, string>> = {}): Child =>
   processes.node(`pay ${order}`, program("pay"), [order], { ...environment, ...more });
 
-test("three that pay the same order pay it once", async () => {
+test("three processes that pay the same order pay it only once", async () => {
   const payers = [pay("1"), pay("1"), pay("1")];
   expect((await Promise.all(payers.map(({ ended }) => ended))).map(({ code }) => code)).toEqual([0, 0, 0]);
   expect(payers.filter(({ lines }) => lines.includes("paid"))).toHaveLength(1);
@@ -46,7 +46,7 @@ globalThis.fetch = (url, options) => {
 const isStopped = ({ pid }: Child): boolean =>
   spawnSync("ps", ["-o", "state=", "-p", String(pid)], { encoding: "utf8" }).stdout.includes("T");
 
-test("the bank refuses who was stopped for so long that another has paid", async () => {
+test("the bank rejects a process that was paused until another one had paid", async () => {
   const slow = pay("2", { NODE_OPTIONS: `--import=data:text/javascript,${encodeURIComponent(STOP_BEFORE_PAYING)}` });
   await slow.waitForLine((line) => line.startsWith("pays"), "that it pays");
   await until(

@@ -3,7 +3,7 @@ import { Finding, runPlan, simulate } from "@quorate/raft/sim";
 import { expect, test } from "vitest";
 import { tickets } from "../simulate/tickets.js";
 
-test("a right state machine passes, through storms that did happen", () => {
+test("a correct state machine passes, and faults were injected", () => {
   const { runs, failure, coverage } = simulate({ workload: tickets(false), seeds: 12, firstSeed: 500, stormMicros: 4_000_000 });
   expect(failure?.timeline ?? []).toEqual([]);
   expect(runs).toBe(12);
@@ -11,7 +11,7 @@ test("a right state machine passes, through storms that did happen", () => {
     expect(coverage[situation], situation).toBeGreaterThan(0);
 });
 
-test("one that forgets something in its snapshots is caught, shrunk, described in at most ten lines, and replayed", () => {
+test("a machine with incomplete snapshots is caught, shrunk, described in at most ten lines, and replayed", () => {
   const workload = tickets(true);
   const { failure } = simulate({ workload, seeds: 30, stormMicros: 4_000_000 });
   if (failure === null) return expect.fail("the forgetful machine was not caught");

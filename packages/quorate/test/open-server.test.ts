@@ -104,7 +104,7 @@ test("while a server loads its data, /health responds and gRPC clients wait", as
 test.each<[string, Partial<ServerOptions>, string]>([
   ["a name that is empty", { name: "" }, 'name is ""'],
   ["an address for clients without a port", { listenClient: "localhost" }, 'listenClient is "localhost": write it as host:port'],
-  ["every address, without one to tell clients", { listenClient: "0.0.0.0:0" }, "set advertiseClient to the URL"],
+  ["a wildcard address without an advertised one", { listenClient: "0.0.0.0:0" }, "set advertiseClient to the URL"],
   ["an address for peers without a port", { listenPeer: "10.0.0.1" }, 'listenPeer is "10.0.0.1": write it as host:port'],
   [
     "a misspelled option",
@@ -112,7 +112,7 @@ test.each<[string, Partial<ServerOptions>, string]>([
     "openServer has no option memoryByte (it is 5): did you mean memoryBytes?",
   ],
   [
-    "an option as the command line names it",
+    "an option under its command-line name",
     { listenClient: undefined, clientListen: "127.0.0.1:0" } as object,
     'openServer has no option clientListen (it is "127.0.0.1:0"): did you mean listenClient?',
   ],

@@ -38,7 +38,7 @@ describe("citations", () => {
     expect(readFileSync(new URL(file, SOURCES), "utf8")).toMatch(new RegExp(`\\b(function|class) ${symbol}\\b`));
   });
 
-  test("every reason for stepping down that is put into words is one that the core gives", () => {
+  test("every step-down reason that has an explanation exists in the core", () => {
     const files = readdirSync(new URL("core", SOURCES), { recursive: true, encoding: "utf8" }).filter((name) =>
       name.endsWith(".ts"),
     );

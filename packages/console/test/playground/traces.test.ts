@@ -67,7 +67,7 @@ const manyNodes = Array.from({ length: 17 }, (_, place) => ({ ...records[0], nod
 test.each([
   ["empty", "", "there is no header"],
   ["not JSON", "hello", "line 1: not JSON"],
-  ["cut off", text.slice(0, text.indexOf("\n", 2000) - 5), "not JSON"],
+  ["truncated", text.slice(0, text.indexOf("\n", 2000) - 5), "not JSON"],
   ["only a header", printTrace([]), "no records"],
   ["an invalid record", `${printTrace([])}{"type":"stop"}`, 'line 2: stop: "node" must be a string'],
   ["too many nodes", printTrace(manyNodes), "17 nodes, and the limit is 16"],

@@ -145,13 +145,13 @@ describe("histories", () => {
   const log = "INFO jepsen.util - 0\t:invoke\t:read\t[7 nil]\nINFO jepsen.util - 0\t:ok\t:read\t[7 nil]\n";
 
   it.each<readonly [string, string, readonly string[], number, string]>([
-    ["EDN, guessed", edn, ["--model", "cas-register"], 0, "1 operations"],
-    ["EDN, named", edn, ["--model", "cas-register", "--format", "edn"], 0, "1 operations"],
-    ["EDN, in which a failed cas was refused", edn, ["--model", "cas-register", "--failed-cas", "refused"], 1, "2 operations"],
-    ["a log, keyed by the looks of it", log, ["--model", "register"], 0, "1 operations"],
-    ["a log that is said not to be keyed", log, ["--model", "register", "--no-keyed"], 1, "1 operations"],
-    ["a log that is said to be", log, ["--model", "register", "--keyed"], 0, "1 operations"],
-    ["another value to begin with", STALE, ["--model", "register", "--initial", "7"], 1, "2 operations"],
+    ["EDN is detected automatically", edn, ["--model", "cas-register"], 0, "1 operations"],
+    ["EDN is selected with --format", edn, ["--model", "cas-register", "--format", "edn"], 0, "1 operations"],
+    ["EDN with --failed-cas refused", edn, ["--model", "cas-register", "--failed-cas", "refused"], 1, "2 operations"],
+    ["a log is detected as keyed", log, ["--model", "register"], 0, "1 operations"],
+    ["a log with --no-keyed", log, ["--model", "register", "--no-keyed"], 1, "1 operations"],
+    ["a log with --keyed", log, ["--model", "register", "--keyed"], 0, "1 operations"],
+    ["another initial value", STALE, ["--model", "register", "--initial", "7"], 1, "2 operations"],
     [
       "an open operation at the end",
       lines({ process: 0, type: "invoke", f: "read" }),
@@ -169,7 +169,7 @@ describe("histories", () => {
   it.each([
     ["an empty file", ""],
     ["an empty array", "[]"],
-    ["one in which every operation failed", failed],
+    ["a history in which every operation failed", failed],
   ])("%s is linearizable, with a hint", async (_, text) => {
     const said = await say(["-", "--model", "register"], text);
     expect(said).toMatchObject({ code: 0, error: "" });

@@ -97,7 +97,7 @@ describe("the terminal view", () => {
 
   it.each<[string, NodeView, string]>([
     [
-      "its last words",
+      "dead, with its last error",
       node("b", { processState: { phase: "dead", how: "exit 1", reason: "no room" } }),
       'dead (exit 1): no room; "restart b" starts it again',
     ],
@@ -105,10 +105,10 @@ describe("the terminal view", () => {
     ["stopping", node("b", { processState: { phase: "stopping" } }), "stopping"],
     ["stopped", node("b", { pid: null, processState: { phase: "stopped" } }), "stopped"],
     ["failed", node("b", {}, { state: "failed", failure: "a sync failed" }), "failed: a sync failed"],
-    ["failed without a word", node("b", {}, { state: "failed" }), "failed: no reason given"],
+    ["failed without a reason", node("b", {}, { state: "failed" }), "failed: no reason given"],
     ["silent", node("b", { silentMs: SILENT_AFTER_MS }), "silent: no reports; frozen or overloaded"],
     [
-      "removed, and ended",
+      "removed, and has exited",
       node("b", { processState: { phase: "dead", how: "exit 3", reason: "node b was removed from the cluster" } }),
       "gone: node b was removed from the cluster",
     ],

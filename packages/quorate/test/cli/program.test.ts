@@ -559,7 +559,7 @@ describe("errors from commands", () => {
 
   it.each([
     [
-      "an option out of its range, in the words of the command line",
+      "an out-of-range option is reported under its flag name",
       new Below(
         "invalidArgument",
         "heartbeatIntervalMs is 900: it must be at most half of electionTimeoutMs (1000), or one late heartbeat starts an election",
@@ -574,25 +574,25 @@ describe("errors from commands", () => {
       "the directory /x belongs to node b: start it as b",
     ],
     [
-      "a remedy that names a field",
+      "a field in a remedy is reported under its flag name",
       new Below("address", "clients can't be served at h:1: choose another address with listenClient"),
       1,
       "clients can't be served at h:1: choose another address with --client-listen",
     ],
     [
-      "ordinary words that are also fields stay what they are",
+      "ordinary words that are also field names are unchanged",
       new Below("dataDirectory", "lock /x: another process uses this data directory: stop it; a cluster: and an id is kept"),
       1,
       "lock /x: another process uses this data directory: stop it; a cluster: and an id is kept",
     ],
     [
-      "what the disk refused, without the names of system calls and their codes",
+      "a disk error is reported without system call names and error codes",
       new Below("dataDirectory", "lock /x y/a: EEXIST another process uses this data directory: stop it first"),
       1,
       "/x y/a: another process uses this data directory: stop it first",
     ],
     [
-      "a path that is none",
+      "a path that does not exist",
       new Below("dataDirectory", "list /x: ENOENT there is no such file or directory"),
       1,
       "/x: there is no such file or directory: check the path",

@@ -5,8 +5,8 @@ import { ask, RedrawnLine } from "../../src/cli/terminal.js";
 
 describe("ask", () => {
   it.each([
-    ["an answer", "yes\r", "yes"],
-    ["Ctrl-C, which ended the program with a stack trace", "\x03", ""],
+    ["returns the typed answer", "yes\r", "yes"],
+    ["Ctrl-C gives an empty answer, without a stack trace", "\x03", ""],
     ["Ctrl-D", "\x04", ""],
   ])("%s", async (_, keys, answer) => {
     const [input, output] = [new PassThrough(), new PassThrough()];

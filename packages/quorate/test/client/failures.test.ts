@@ -18,14 +18,14 @@ const harm: readonly (readonly [string, (leader: ClusterNode) => Promise<() => P
     },
   ],
   [
-    "stands still",
+    "is paused",
     async (leader) => {
       await leader.pause();
       return async () => leader.resume();
     },
   ],
   [
-    "is cut off",
+    "is partitioned",
     async (leader) => {
       cluster.partition(leader);
       return async () => cluster.heal();

@@ -147,7 +147,11 @@ test.each<[string, unknown, string]>([
   ["nothing", undefined, 'it needs at least { directory: "data" }'],
   ["no directory", {}, "directory is missing"],
   ["a misspelled option", { directory: "x", clusters: "" }, "openStore has no option clusters"],
-  ["half a member", { directory: "x", cluster: "a=127.0.0.1:1,b" }, 'cluster contains "b": write each member as name=host:port'],
+  [
+    "a member without an address",
+    { directory: "x", cluster: "a=127.0.0.1:1,b" },
+    'cluster contains "b": write each member as name=host:port',
+  ],
   ["a single node with a cluster", { directory: "x", singleNode: true, cluster: "a=127.0.0.1:1" }, "remove one of them"],
   [
     "a name that is not in the cluster",

@@ -76,8 +76,8 @@ test("a gRPC client that gives up before the member is ready frees its connectio
 
 test.each([
   ["headers without an end", "GET / HTTP/1.1\r\nhost: a\r\n"],
-  ["a body that is cut short", "POST / HTTP/1.1\r\nhost: a\r\ncontent-length: 10\r\n\r\n123"],
-  ["a second request, after a whole one", "GET / HTTP/1.1\r\nhost: a\r\n\r\nGET / HTTP/1.1\r\n"],
+  ["a truncated body", "POST / HTTP/1.1\r\nhost: a\r\ncontent-length: 10\r\n\r\n123"],
+  ["an incomplete second request after a complete one", "GET / HTTP/1.1\r\nhost: a\r\n\r\nGET / HTTP/1.1\r\n"],
 ])("an HTTP/1.1 request that is not completed in time closes its connection: %s", async (_what, bytes) => {
   const port = await clientPort({ requestTimeoutMs: 100 }).listen("127.0.0.1", 0);
   const socket = connect(port, "127.0.0.1", () => socket.write(bytes));

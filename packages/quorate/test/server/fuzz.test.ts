@@ -101,7 +101,7 @@ function raw(bytes: Buffer): Promise<void> {
   });
 }
 
-test("bytes that are no protocol, and HTTP/2 that is none after its preface", { timeout: 120_000 }, async () => {
+test("the server survives garbage bytes, and invalid HTTP/2 after the preface", { timeout: 120_000 }, async () => {
   for (let round = 0; round < 40; round += 1) {
     await raw(rubbish(1 + random(600)));
     await raw(Buffer.concat([PREFACE, rubbish(random(600))]));
@@ -121,7 +121,7 @@ test("bytes that are no protocol, and HTTP/2 that is none after its preface", { 
   await serves();
 });
 
-test("bodies that are no message, for every method", { timeout: 120_000 }, async () => {
+test("every method survives bodies that are not valid messages", { timeout: 120_000 }, async () => {
   for (let round = 0; round < 25; round += 1) {
     for (const method of METHODS) {
       const whole = frame(rubbish(random(80)));
@@ -135,7 +135,7 @@ test("bodies that are no message, for every method", { timeout: 120_000 }, async
   await serves();
 });
 
-test("messages with a bit flipped, an end missing, a piece doubled", { timeout: 120_000 }, async () => {
+test("the server survives messages with a flipped bit, a missing end or a duplicated part", { timeout: 120_000 }, async () => {
   for (let round = 0; round < 250; round += 1) {
     const [method, good] = (
       [

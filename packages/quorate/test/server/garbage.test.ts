@@ -20,7 +20,7 @@ test.each([
   expect(heapGrowth(used * MB, 64 * MB)).toBe(percent);
 });
 
-test("when the last server of a process is closed, Node.js decides again", () => {
+test("closing the last server of a process restores the default heap growth", () => {
   const flags: string[] = [];
   const [first, second] = [1, 2].map(() => collectLate(1e6 * MB, (flag) => flags.push(flag)));
   first?.();
@@ -29,7 +29,7 @@ test("when the last server of a process is closed, Node.js decides again", () =>
   expect(flags).toEqual(["--heap-growing-percent=200", "--heap-growing-percent=0"]);
 });
 
-test("what the process was started with counts more", () => {
+test("a heap growth flag on the command line takes precedence", () => {
   process.execArgv = ["--heap_growing_percent=30"];
   const flags: string[] = [];
   collectLate(1e6 * MB, (flag) => flags.push(flag))();

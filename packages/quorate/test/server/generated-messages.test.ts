@@ -74,7 +74,7 @@ describe("a request", () => {
   });
 });
 
-describe("a long list is encoded in steps, to the same bytes as at once", () => {
+describe("a long list encodes to the same bytes in steps as at once", () => {
   const header = { revision: 7n };
   const ids = Array.from({ length: 5000 }, (_, index) => BigInt(index + 1));
 
@@ -87,7 +87,7 @@ describe("a long list is encoded in steps, to the same bytes as at once", () => 
     }
   }
 
-  test("of leases", async () => {
+  test("a list of leases", async () => {
     const chunks = finish(
       encodingLeases(
         header,
@@ -99,7 +99,7 @@ describe("a long list is encoded in steps, to the same bytes as at once", () => 
     expect([...(await liveLeases(() => Promise.resolve(chunks)))]).toEqual(ids);
   });
 
-  test("of attached keys", () => {
+  test("a list of attached keys", () => {
     const keys = ids.map((id) => `\xff${id}`);
     const response = decode(LeaseTimeToLiveResponseSchema, Buffer.concat(finish(encodingTimeToLive({ header, TTL: 3n }, keys))));
     expect(response).toMatchObject({ header, TTL: 3n });

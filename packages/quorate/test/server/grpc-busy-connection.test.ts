@@ -72,7 +72,7 @@ async function finished(stream: ClientHttp2Stream): Promise<{ readonly status: u
 }
 
 test.each(["127.0.0.1:2379", "http://127.0.0.1:2379", "#initially=[127.0.0.1:2379]", "#initially=[http://a:1;http://b:1]"])(
-  "any :authority is taken, as etcd takes it: %s",
+  "any :authority is accepted, as in etcd: %s",
   async (authority) => {
     const { port } = await open();
     const call = begin(session(port), "Echo", { ":authority": authority });
@@ -80,7 +80,7 @@ test.each(["127.0.0.1:2379", "http://127.0.0.1:2379", "#initially=[127.0.0.1:237
   },
 );
 
-test("large answers that wait for their reader do not hinder small ones on the same connection", async () => {
+test("large unread responses do not block small ones on the same connection", async () => {
   const { port } = await open();
   const client = session(port);
   await new Promise((resolve) => client.once("remoteSettings", resolve));
@@ -93,7 +93,7 @@ test("large answers that wait for their reader do not hinder small ones on the s
   expect(new Set(sizes)).toEqual(new Set([4 * MEBIBYTE + 5]));
 });
 
-test("thousands of calls that are cancelled, or too late, leave the connection as it was", async () => {
+test("thousands of canceled or timed-out calls leave the connection usable", async () => {
   const { port, grpc, release } = await open();
   const client = session(port);
   await new Promise((resolve) => client.once("remoteSettings", resolve));

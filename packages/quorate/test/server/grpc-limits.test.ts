@@ -60,7 +60,7 @@ function get(client: ClientHttp2Session): Called {
   };
 }
 
-test("answers that nobody reads do not fill the memory: those that have waited longest are cut off", async () => {
+test("unread responses use bounded memory, and the oldest are dropped", async () => {
   const { grpc, port } = await open({ maxUnreadBytes: 8 * MEBIBYTE });
   const silent = session(port);
   const unread = Array.from({ length: 40 }, () => get(silent));
@@ -75,7 +75,7 @@ test("answers that nobody reads do not fill the memory: those that have waited l
   for (const { ended } of late) expect(await ended).toEqual({ bytes: MEBIBYTE + 5, reset: 0 });
 });
 
-test("a connection that stays silent is asked again and again whether somebody is there, not once", {
+test("an idle connection is pinged repeatedly, not just once", {
   timeout: 20_000,
 }, async () => {
   const { port } = await open({ idleMs: 50, pingTimeoutMs: 100 });
@@ -104,7 +104,7 @@ test("a connection that stays silent is asked again and again whether somebody i
   expect(asked).toBe(ANSWERED + 1);
 });
 
-test("an answer that lies unread while this process stood still counts as a sign of life", async () => {
+test("a ping response that arrived while this process was paused keeps the connection alive", async () => {
   const { port } = await open({ idleMs: 20, pingTimeoutMs: 40 });
   const client = await RawClient.open(port);
   ends.push(() => void client.socket.destroy());

@@ -44,14 +44,14 @@ function compressed(message: Uint8Array): Buffer {
 }
 
 describe("compressed requests", () => {
-  test("gzip is read, and so is a plain message of a client that uses it", async () => {
+  test("gzip is accepted, and so is an uncompressed message from a gzip client", async () => {
     expect(await call(single.port, PUT_PATH, compressed(gzipSync(put(Buffer.alloc(100_000, 7)))), GZIP)).toMatchObject({
       code: 0,
     });
     expect(await call(single.port, PUT_PATH, frame(put(Buffer.from("v"))), GZIP)).toMatchObject({ code: 0 });
   });
 
-  test("a small message that stands for a large one is unpacked up to the limit only", async () => {
+  test("a decompression bomb is inflated only up to the limit", async () => {
     const bomb = gzipSync(Buffer.alloc(64 * 1024 * 1024));
     expect(bomb.length).toBeLessThan(100_000);
     expect(await call(single.port, PUT_PATH, compressed(bomb), GZIP)).toMatchObject({
@@ -60,7 +60,7 @@ describe("compressed requests", () => {
     });
   });
 
-  test("another encoding is refused with those that are there; so is what is no gzip", async () => {
+  test("an unsupported encoding is rejected with the supported ones, and invalid gzip is rejected", async () => {
     expect(await call(single.port, PUT_PATH, frame(put(Buffer.from("v"))), { "grpc-encoding": "snappy" })).toMatchObject({
       code: GrpcCode.UNIMPLEMENTED,
       text: 'grpc: Decompressor is not installed for grpc-encoding "snappy"',
@@ -74,7 +74,7 @@ describe("compressed requests", () => {
   });
 });
 
-test("hasleader: true is refused at once where no leader is known", async () => {
+test("a call with hasleader: true is rejected at once if no leader is known", async () => {
   const wanted = { hasleader: "true" };
   expect((await call(single.port, PUT_PATH, frame(put(Buffer.from("v"))), wanted)).code).toBe(GrpcCode.OK);
   expect(await call(lonely.port, PUT_PATH, frame(put(Buffer.from("v"))), wanted)).toMatchObject({
@@ -83,7 +83,7 @@ test("hasleader: true is refused at once where no leader is known", async () => 
   });
 });
 
-test("a stream that wants a leader ends when there has been none for a while, and no other does", async () => {
+test("only streams that require a leader end after a period without one", async () => {
   const opened: string[] = [];
   const leaders = new LeaderWatch(1);
   leaders.begin(single.server.node.status());
@@ -116,7 +116,7 @@ test("a stream that wants a leader ends when there has been none for a while, an
   server.close();
 });
 
-test("an error with a very long text still fits into the headers", async () => {
+test("a very long error message still fits into the headers", async () => {
   const handle = (): never => {
     throw new GrpcError(GrpcCode.INVALID_ARGUMENT, "長".repeat(100_000));
   };
@@ -130,7 +130,7 @@ test("an error with a very long text still fits into the headers", async () => {
   server.close();
 });
 
-test("a connection goes on however many of its calls are refused", async () => {
+test("a connection stays open however many of its calls are rejected", async () => {
   const line = new Line(single.port);
   const unknownLease = Buffer.from([0x08, 0x07]);
   for (let count = 0; count < 200; count += 1)

@@ -14,7 +14,7 @@ async function get({ port }: Single, path: string, method = "GET"): Promise<read
   return [answer.status, await answer.text()];
 }
 
-describe("a member that is well", () => {
+describe("a healthy member", () => {
   test.each([
     ["/health", '{"health":"true","reason":""}'],
     ["/health?serializable=true&exclude=NOSPACE", '{"health":"true","reason":""}'],
@@ -31,14 +31,14 @@ describe("a member that is well", () => {
     expect(await get(single, path)).toEqual([200, text]);
   });
 
-  test("answers nothing but GET, and no path that is not there", async () => {
+  test("accepts only GET, and rejects unknown paths", async () => {
     expect(await get(single, "/readyz", "POST")).toEqual([405, "Method Not Allowed\n"]);
     expect((await get(single, "/readyz/unknown"))[0]).toBe(404);
     expect((await get(single, "/livez/linearizable_read"))[0]).toBe(404);
   });
 });
 
-test("a member without a cluster says what fails, also unasked", async () => {
+test("a member without a cluster names the failing check, even without ?verbose", async () => {
   expect(await get(lonely, "/health")).toEqual([503, '{"health":"false","reason":"RAFT NO LEADER"}']);
   const [status, text] = await get(lonely, "/readyz");
   expect(status).toBe(503);

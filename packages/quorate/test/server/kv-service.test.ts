@@ -67,7 +67,7 @@ async function refused(method: string, request: Uint8Array, code: number, text: 
 }
 
 describe("KV", () => {
-  test("answers carry cluster, member, revision and term", async () => {
+  test("responses carry the cluster ID, member ID, revision and term", async () => {
     const status = single.server.node.status();
     const { header } = decodePutResponse((await kv("Put", encodePutRequest(put("header", "x")))).message);
     expect(header.clusterId).toBe(BigInt(`0x${status.clusterId.slice(0, 16)}`));
@@ -83,7 +83,7 @@ describe("KV", () => {
     }
   });
 
-  test("requests that make no sense are refused in etcd's words, and change nothing", async () => {
+  test("invalid requests are rejected with etcd's messages, and change nothing", async () => {
     const before = decodeRangeResponse((await kv("Range", encodeRangeRequest(range("nothing")))).message).header.revision;
     const { INVALID_ARGUMENT, OUT_OF_RANGE, NOT_FOUND } = GrpcCode;
     await refused("Put", encodePutRequest(put("", "x")), INVALID_ARGUMENT, "etcdserver: key is not provided");
@@ -144,13 +144,13 @@ describe("KV", () => {
     expect(after).toBe(before);
   });
 
-  test("a message above the receive limit is refused before it is read", async () => {
+  test("a message above the receive limit is rejected before it is read", async () => {
     const answer = await kv("Put", new Uint8Array(2 * 1024 * 1024 + 1));
     expect([GrpcCode.RESOURCE_EXHAUSTED, null]).toContain(answer.code);
     expect((await kv("Range", encodeRangeRequest(range("k")))).code).toBe(0);
   });
 
-  test("a transaction answers with the branch it took, and compaction takes old revisions away", async () => {
+  test("a transaction reports the branch that it took, and compaction removes old revisions", async () => {
     await kv("Put", encodePutRequest(put("t", "1")));
     const compare = [{ result: 0, target: 3, key: bytes("t"), rangeEnd: EMPTY, number: 0, value: bytes("1"), lease: 0n }];
     const success = [
@@ -177,7 +177,7 @@ describe("KV", () => {
   });
 });
 
-test("a transaction that only reads is answered like a range, and is not written into everybody's log", async () => {
+test("a read-only transaction is served like a range, and is not written to the log", async () => {
   await introduced(single);
   await kv("Put", encodePutRequest(put("read", "1")));
   const before = single.server.node.status().lastLogIndex;
@@ -193,7 +193,7 @@ test("a transaction that only reads is answered like a range, and is not written
   expect(single.server.node.status().lastLogIndex).toBe(before);
 });
 
-test("a compaction that was made is not called a fault when the node closes before the memory is given back", async () => {
+test("a committed compaction still succeeds if the node closes before the memory is freed", async () => {
   const machine = new KvMachine();
   const command = encodeCommand("compact", encodeCompactionRequest({ revision: 1, physical: true }));
   const [result] = machine.apply([{ index: 1, term: 1, data: command }]);
@@ -207,8 +207,8 @@ test("a compaction that was made is not called a fault when the node closes befo
   expect(await compact.handle(command.subarray(1), context)).toBeInstanceOf(Uint8Array);
 });
 
-describe("the rest of the client port", () => {
-  test("health, version, and what is not there", async () => {
+describe("other routes on the client port", () => {
+  test("health and version are served, and unknown paths are not found", async () => {
     const base = `http://127.0.0.1:${single.port}`;
     const health = await fetch(`${base}/health`);
     expect([health.status, await health.text()]).toEqual([200, '{"health":"true","reason":""}']);
@@ -225,13 +225,13 @@ describe("the rest of the client port", () => {
     expect(unknown.code).toBe(GrpcCode.NOT_FOUND);
   });
 
-  test("a path that begins like a host is not there either", async () => {
+  test("a path that starts with // is not found", async () => {
     for (const path of ["//", "//health", "/health/"])
       expect((await fetch(`http://127.0.0.1:${single.port}${path}`)).status).toBe(404);
     expect((await fetch(`http://127.0.0.1:${single.port}/health?exclude=NOSPACE`)).status).toBe(200);
   });
 
-  test("a web page that a browser on this machine shows can't add a member", async () => {
+  test("a web page in a local browser cannot add a member", async () => {
     const body = JSON.stringify({
       change: { kind: "add", members: [{ address: "192.0.2.1:2380" }], learner: true },
       timeoutMs: 500,
@@ -245,7 +245,7 @@ describe("the rest of the client port", () => {
     expect(single.server.node.status().members).toHaveLength(1);
   });
 
-  test("methods and services that are not there are unimplemented; what is no gRPC gets plain HTTP", async () => {
+  test("unknown methods and services are unimplemented, and non-gRPC requests get plain HTTP", async () => {
     expect(await call(single.port, "/etcdserverpb.KV/Nothing", frame(EMPTY))).toMatchObject({
       code: GrpcCode.UNIMPLEMENTED,
       text: "unknown method Nothing for service etcdserverpb.KV",
@@ -264,7 +264,7 @@ describe("the rest of the client port", () => {
   });
 });
 
-test("a member that is not founded yet says Unavailable within the client's deadline, and stops cleanly", async () => {
+test("a member that has not bootstrapped returns Unavailable within the client's deadline, and stops cleanly", async () => {
   const lonely = await openSingle(false);
   try {
     for (const [method, request] of [

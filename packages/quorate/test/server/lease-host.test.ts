@@ -29,7 +29,7 @@ function hostOf(store: TestStore, overrides: object): LeaseHost {
   return new LeaseHost(node, new FeatureGate(node, 0xan));
 }
 
-test("a keep-alive is answered by the log, not by what a member remembers that was cut off", async () => {
+test("a keep-alive is confirmed through the log, not from a partitioned member's memory", async () => {
   const store = new TestStore();
   store.grant(1n, 60);
   let isCutOff = true;
@@ -51,7 +51,7 @@ test("a keep-alive is answered by the log, not by what a member remembers that w
   expect(await answer).toMatchObject({ ttl: 0 });
 });
 
-test("a lease that is renewed while a long command holds up all reads has its full time from then on", async () => {
+test("a lease that is renewed while a long command blocks reads gets its full TTL", async () => {
   vi.useFakeTimers({ toFake: ["setInterval", "clearInterval", "performance"] });
   const store = new TestStore();
   let isApplied = Promise.resolve();
@@ -135,7 +135,7 @@ function leaseService(node: RaftNode<KvMachine>): InnerCall {
   return onBehalfOf({ path: "", caller: IN_PROCESS, metadata: {}, timeoutMs: null }, new Map(routes));
 }
 
-test.each(["leaseLeases", "leaseTimeToLive"] as const)("%s is not served by a member that is cut off", async (method) => {
+test.each(["leaseLeases", "leaseTimeToLive"] as const)("%s is not served by a partitioned member", async (method) => {
   const store = new TestStore();
   const read = async (
     query: (machine: KvMachine) => unknown,

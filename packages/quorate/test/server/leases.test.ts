@@ -48,7 +48,7 @@ const count = async (key: string): Promise<number> => {
   return decodeRangeResponse(bytes).response.count;
 };
 
-test("a lease is granted, asked for, listed and revoked with its keys", async () => {
+test("a lease can be granted, inspected, listed, and revoked with its keys", async () => {
   const begun = performance.now();
   const granted = await lease("LeaseGrant", 100n);
   const [id = 0n] = numbers(granted, 2) as bigint[];
@@ -71,7 +71,7 @@ test("a lease is granted, asked for, listed and revoked with its keys", async ()
   expect(numbers(await lease("LeaseTimeToLive", id), 2, 3, 4)).toEqual([id, -1n, 0n]);
 });
 
-test("what is refused is refused in etcd's words", async () => {
+test("invalid lease requests are rejected with etcd's messages", async () => {
   expect(await lease("LeaseRevoke", 1234n)).toMatchObject({
     code: GrpcCode.NOT_FOUND,
     text: "etcdserver: requested lease not found",
@@ -89,7 +89,7 @@ test("what is refused is refused in etcd's words", async () => {
   });
 });
 
-test("without space none is granted, and those that there are can be renewed and revoked", async () => {
+test("when space runs out, grants are rejected, but existing leases can be renewed and revoked", async () => {
   const NOSPACE = 1n;
   await lease("LeaseGrant", 100n, 88n);
   await call(single.port, "/etcdserverpb.Maintenance/Alarm", frame(message(1n, 0n, NOSPACE)));
@@ -128,7 +128,7 @@ function keepAlive(session: ClientHttp2Session): { ask: (ids: readonly bigint[])
   return { ask: (ids) => stream.write(Buffer.concat(ids.map((id) => frame(message(id))))), answers, end: () => stream.end() };
 }
 
-test("a lease lives as long as it is renewed, and its keys go soon after", async () => {
+test("a lease lives as long as it is renewed, and its keys are deleted soon after it expires", async () => {
   const session = connect(`http://127.0.0.1:${single.port}`);
   try {
     await lease("LeaseGrant", 1n, 5n);

@@ -81,7 +81,7 @@ async function longReads(): Promise<void> {
   for (let count = 0; count < 20; count += 1) await turn();
 }
 
-test("a member that is cut off gives nobody a lock: the lease of who waits may have ended", async () => {
+test("a partitioned member grants no lock, because the waiter's lease may have expired", async () => {
   const member = new Member();
   await member.lock(1n);
   const waiting = member.lock(2n);
@@ -95,7 +95,7 @@ test("a member that is cut off gives nobody a lock: the lease of who waits may h
   await expect(waiting).rejects.toThrow("mutex: session is expired");
 });
 
-test("a call that is given up takes nothing from the next one of the same lease", async () => {
+test("cleaning up a canceled call does not affect the next call with the same lease", async () => {
   const member = new Member();
   await member.lock(1n);
   const givenUp = new AbortController();
@@ -186,7 +186,7 @@ test("the leader is the oldest candidate, not older data or a younger candidate"
   expect(await leaderOf(member)).toContain("lock/2");
 });
 
-test("a member that is cut off does not report the leader from its own copy", async () => {
+test("a partitioned member does not report the leader from its local state", async () => {
   const member = new Member();
   await member.lock(1n);
   member.isCutOff = true;

@@ -59,7 +59,7 @@ describe.each([["quorate", quorate] as const, ...(hasEtcd ? [["etcd", etcd] as c
 
   const leases = async (): Promise<number> => (await client.call("/etcdserverpb.Lease/LeaseLeases", {})).count(2);
 
-  test("a lock is one's at a time, in the order of the calls", async () => {
+  test("a lock has one holder at a time, in the order of the calls", async () => {
     const first = await client.call(LOCK, { 1: "orders" });
     expect(first.text(2)).toMatch(/^orders\/[0-9a-f]+$/);
     expect(first.message(1).number(3)).toBeGreaterThan(1);
@@ -80,7 +80,7 @@ describe.each([["quorate", quorate] as const, ...(hasEtcd ? [["etcd", etcd] as c
     expect(await candidates("orders")).toBe(0);
   });
 
-  test("calls that are cancelled or too late leave nothing behind", async () => {
+  test("canceled and timed-out calls leave nothing behind", async () => {
     const lease = await grant(60);
     const held = await client.call(LOCK, { 1: "cancelled", 2: lease });
     const mine = await grant(60);
@@ -110,7 +110,7 @@ describe.each([["quorate", quorate] as const, ...(hasEtcd ? [["etcd", etcd] as c
     await client.call(UNLOCK, { 1: held.text(2) });
   });
 
-  test("whoever follows the recipe takes part", async () => {
+  test("the Lock service and the client's lock exclude each other", async () => {
     const lock = await store.lock("shared", { ttlMs: 60_000 });
     const waiting = client.call(LOCK, { 1: "shared" });
     await untilCandidates("shared", 2);
@@ -124,7 +124,7 @@ describe.each([["quorate", quorate] as const, ...(hasEtcd ? [["etcd", etcd] as c
   test.skipIf(!hasEtcd).each([
     ["lock", LOCK],
     ["elect", `${ELECTION}/Campaign`],
-  ])("so does etcdctl %s", async (command, path) => {
+  ])("the Lock service interoperates with etcdctl %s", async (command, path) => {
     const name = `etcdctl-${command}`;
     const words = [`--endpoints=${endpoint}`, command, name, ...(command === "elect" ? ["candidate"] : [])];
     const etcdctl = processes.start("etcdctl", "etcdctl", words, { ETCDCTL_API: "3" });
@@ -152,7 +152,7 @@ describe.each([["quorate", quorate] as const, ...(hasEtcd ? [["etcd", etcd] as c
     await (await next).release();
   });
 
-  test("a lease that is not there is refused", async () => {
+  test("an unknown lease is rejected", async () => {
     await expect(client.call(LOCK, { 1: "leases", 2: 4711 })).rejects.toMatchObject({
       // etcd forgets the code on the way from one service to the other.
       code: server === "etcd" ? 2 : 5,
@@ -162,7 +162,7 @@ describe.each([["quorate", quorate] as const, ...(hasEtcd ? [["etcd", etcd] as c
   });
 
   // Debian's etcd gives it the lock all the same.
-  test.skipIf(server === "etcd")("a call whose lease ends while it waits is over", async () => {
+  test.skipIf(server === "etcd")("a waiting call fails when its lease ends", async () => {
     const held = await client.call(LOCK, { 1: "ended" });
     const lease = await grant(60);
     const waiting = client.call(LOCK, { 1: "ended", 2: lease });
@@ -173,7 +173,7 @@ describe.each([["quorate", quorate] as const, ...(hasEtcd ? [["etcd", etcd] as c
     await client.call(UNLOCK, { 1: held.text(2) });
   });
 
-  test("a leader is elected, says something else, is observed, and resigns", async () => {
+  test("a leader is elected, proclaims a new value, is observed, and resigns", async () => {
     const name = "election";
     await expect(client.call(`${ELECTION}/Leader`, { 1: name })).rejects.toMatchObject({
       code: 2,
@@ -208,7 +208,7 @@ describe.each([["quorate", quorate] as const, ...(hasEtcd ? [["etcd", etcd] as c
   });
 
   // etcd takes any key below the name for a leader's.
-  test.skipIf(server === "etcd")("data below the name of an election leads nothing", async () => {
+  test.skipIf(server === "etcd")("data under an election's name is not treated as a leader", async () => {
     await store.put("mixed/data", "no leader");
     await expect(client.call(`${ELECTION}/Leader`, { 1: "mixed" })).rejects.toMatchObject({ details: "election: no leader" });
     const won = await client.call(`${ELECTION}/Campaign`, { 1: "mixed", 3: "leader" });
@@ -233,7 +233,7 @@ describe.each([["quorate", quorate] as const, ...(hasEtcd ? [["etcd", etcd] as c
     await client.call(`${ELECTION}/Resign`, { 1: leaderKey(await next) });
   });
 
-  test("a call without the leader that it is about is refused", async () => {
+  test("Proclaim and Resign are rejected without the leader field", async () => {
     for (const method of ["Proclaim", "Resign"])
       await expect(client.call(`${ELECTION}/${method}`, {})).rejects.toMatchObject({
         code: 2,

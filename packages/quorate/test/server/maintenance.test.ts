@@ -27,21 +27,21 @@ function fieldsOf(message: Uint8Array): ReadonlyMap<number, number | null> {
   return fields;
 }
 
-describe("Alarm, which etcdctl endpoint health asks of every member", () => {
-  test("a GET answers with a header and no alarm", async () => {
+describe("Alarm, which etcdctl endpoint health calls on every member", () => {
+  test("a GET returns a header and no alarms", async () => {
     const answer = await maintenance("Alarm");
     expect(answer.code).toBe(GrpcCode.OK);
     expect([...fieldsOf(answer.message).keys()]).toEqual([1]);
   });
 
-  test("ending alarms where there are none is no error", async () => {
+  test("disarming when there are no alarms is not an error", async () => {
     const writer = new WireWriter(8);
     writer.int64Field(1, 2);
     expect((await maintenance("Alarm", writer.finish())).code).toBe(GrpcCode.OK);
   });
 });
 
-test("an empty store has a size, because etcdctl divides by it", async () => {
+test("an empty store has a nonzero size, because etcdctl divides by it", async () => {
   const answer = await maintenance("Status");
   expect(fieldsOf(answer.message).get(3)).toBeGreaterThan(0);
 });

@@ -115,7 +115,7 @@ async function startB(): Promise<QuorateServer> {
   return other;
 }
 
-test("clients are told the port that was taken where any free one was asked for", async () => {
+test("the client URL has the actual port if the server listens on port 0", async () => {
   const clientUrls = [`http://127.0.0.1:${single.port}`];
   expect(single.port).toBeGreaterThan(0);
   await until(
@@ -125,7 +125,7 @@ test("clients are told the port that was taken where any free one was asked for"
   expect(await list()).toEqual([expect.objectContaining({ name: "a", clientUrls })]);
 });
 
-test("a voter is added before it runs: listed without a name, and not a second one meanwhile; it can be taken back", async () => {
+test("a voter that is added before it runs is listed without a name, blocks a second addition, and can be removed", async () => {
   const { second, third } = await done("MemberAdd", request({ add: [`http://${peerB}`] }));
   const unstarted = { id: idOfAddress(peerB), name: "", peerUrls: [`http://${peerB}`], clientUrls: [], isLearner: false };
   expect(second).toEqual([unstarted]);
@@ -159,7 +159,7 @@ test.each([
   [["http://127.0.0.1:0"]],
   [["http://127.0.0.1:2380/x"]],
   [["http://127.0.0.1:2380", "http://127.0.0.1:2381"]],
-])("no address of a member: %j", async (add) => {
+])("an invalid peer URL is rejected: %j", async (add) => {
   await refused("MemberAdd", request({ add }), GrpcCode.INVALID_ARGUMENT, "given member URLs are invalid");
   const [own] = await list();
   await refused(
@@ -170,7 +170,7 @@ test.each([
   );
 });
 
-test("a member that is none, and the last one", async () => {
+test("changing an unknown member and removing the last member are rejected", async () => {
   for (const method of ["MemberRemove", "MemberPromote"])
     await refused(method, request({ id: 7n }), GrpcCode.NOT_FOUND, "member not found");
   await refused("MemberRemove", request({}), GrpcCode.NOT_FOUND, "member not found");
@@ -190,7 +190,7 @@ test("a member that is none, and the last one", async () => {
   );
 });
 
-test("a learner starts, moves, is promoted when it is in step and not before, and is removed", async () => {
+test("a learner starts, moves, is promoted only once it has caught up, and is removed", async () => {
   await done("MemberAdd", request({ add: [`http://${peerB}`], learner: true }));
   const inSync = "can only promote a learner member which is in sync with leader";
   await refused("MemberPromote", request({ id: idOfAddress(peerB) }), GrpcCode.FAILED_PRECONDITION, inSync);

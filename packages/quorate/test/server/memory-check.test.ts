@@ -9,7 +9,7 @@ import { TestStore } from "../store/harness.js";
 
 const MB = 1_000_000;
 
-test("a snapshot that can't be held in memory is named before the node opens, with both sizes and the remedy", () => {
+test("a snapshot that does not fit in memory is reported before the node opens, with both sizes and the remedy", () => {
   const directory = mkdtempSync(join(tmpdir(), "quorate-fits-"));
   try {
     checkFits(directory, 1);
@@ -31,7 +31,7 @@ test("a snapshot that can't be held in memory is named before the node opens, wi
   }
 });
 
-test("a store that outgrows its memory stops with a sentence, while it is restored too", () => {
+test("a store that outgrows its memory stops with a clear error, even during a restore", () => {
   const store = new TestStore();
   for (let at = 0; at < 30; at += 1) store.put({ key: `k${at}`, value: "x".repeat(100_000) });
   const small = new TestStore({ maxMemoryBytes: 2 * MB });
@@ -45,7 +45,7 @@ test("a store that outgrows its memory stops with a sentence, while it is restor
   }).toThrow(words);
 });
 
-test("the parts of the memory fit together, on small machines and large ones", () => {
+test("the memory budgets fit within the total, on small and large machines", () => {
   for (const available of [200 * MB, 400 * MB, 1000 * MB, 4000 * MB, 64_000 * MB]) {
     const plan = planMemory(available, 4000 * MB);
     // Data, a second copy of it in a snapshot, and the log.

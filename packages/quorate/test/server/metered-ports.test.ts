@@ -3,7 +3,7 @@ import type { Disk, DiskFile, Ports } from "@quorate/raft/runtime";
 import { expect, test } from "vitest";
 import { meterPorts } from "../../src/server/metrics/metered-ports.js";
 
-test("a write can go on in the background, and no sync may block a server's thread", () => {
+test("the metered disk allows background writes, and never lets a sync block the server's thread", () => {
   const given: Record<"write" | "sync", unknown[]> = { write: [], sync: [] };
   const file = {
     path: "log",

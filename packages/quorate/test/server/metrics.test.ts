@@ -60,7 +60,7 @@ const PUT = encodePutRequest({
 });
 const method = (name: string): string => `grpc_type="unary",grpc_service="etcdserverpb.KV",grpc_method="${name}"`;
 
-test("every name of the mixin is there, and the values follow the calls", async () => {
+test("every metric of etcd's monitoring mixin exists, and the values reflect the calls", async () => {
   expect((await call(single.port, "/etcdserverpb.KV/Put", frame(PUT))).code).toBe(0);
   const before = await scrape();
   const names = new Set([...before.keys()].map((sample) => sample.replace(/\{.*/, "")));
@@ -81,7 +81,7 @@ test("every name of the mixin is there, and the values follow the calls", async 
   expect(after.get("etcd_server_leader_changes_seen_total")).toBe(1);
 });
 
-test("the watchers of all clients are counted, until they are cancelled or their connection ends", async () => {
+test("the watchers of all clients are counted until they are canceled or their connection closes", async () => {
   const counted = async (): Promise<number | undefined> => (await scrape()).get("etcd_debugging_mvcc_watcher_total");
   expect(await counted()).toBe(0);
   const [one, other] = [new WatchClient(single.port), new WatchClient(single.port)];

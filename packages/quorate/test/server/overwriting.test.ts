@@ -53,7 +53,7 @@ function realTurn(): Promise<void> {
   });
 }
 
-test("three stores that are overwritten all the time stay within their quota, and take every write", {
+test("three stores under constant overwrites stay within their quota, and accept every write", {
   timeout: 1_800_000,
 }, async () => {
   const scheduler = new Scheduler();

@@ -29,7 +29,7 @@ function play(): { readonly backend: Backend; readonly letGo: Promise<void> } {
   return { backend: { node: { backup }, clusterId: 1n, memberId: 1n, term: 1 } as unknown as Backend, letGo };
 }
 
-test("the snapshot is not kept on disk for ever for a client that has stopped reading", { timeout: 10_000 }, async () => {
+test("the snapshot is eventually released if the client stops reading", { timeout: 10_000 }, async () => {
   const { backend, letGo } = play();
   let pieces = 0;
   const failures: GrpcError[] = [];
@@ -58,16 +58,19 @@ async function snapshotOf(port: number, quorateFormat: string): Promise<Buffer> 
   return Buffer.concat(blobs);
 }
 
-test.each(["quorate", "etcd"] as const)("a server with the default format %s sends either on request", async (snapshotFormat) => {
-  const single = await openSingle(true, { snapshotFormat });
-  onTestFinished(single.close);
-  const formatOf = async (requested: string): Promise<string> => {
-    const file = await snapshotOf(single.port, requested);
-    return isBoltFile(file) ? "etcd" : file.includes("QuorateBackup") ? "quorate" : "neither";
-  };
-  expect([await formatOf(""), await formatOf("quorate"), await formatOf("etcd")]).toEqual([snapshotFormat, "quorate", "etcd"]);
-  await expect(formatOf("zip")).rejects.toThrow("the snapshot format must be");
-});
+test.each(["quorate", "etcd"] as const)(
+  "a server with the default format %s sends either format on request",
+  async (snapshotFormat) => {
+    const single = await openSingle(true, { snapshotFormat });
+    onTestFinished(single.close);
+    const formatOf = async (requested: string): Promise<string> => {
+      const file = await snapshotOf(single.port, requested);
+      return isBoltFile(file) ? "etcd" : file.includes("QuorateBackup") ? "quorate" : "neither";
+    };
+    expect([await formatOf(""), await formatOf("quorate"), await formatOf("etcd")]).toEqual([snapshotFormat, "quorate", "etcd"]);
+    await expect(formatOf("zip")).rejects.toThrow("the snapshot format must be");
+  },
+);
 
 test("a member sends a limited number of snapshots in etcd's format at once", async () => {
   const service = new SnapshotService("etcd");

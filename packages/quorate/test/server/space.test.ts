@@ -55,7 +55,7 @@ async function status(): Promise<{ memberId: bigint | undefined; dbSize: number;
 }
 const health = async (): Promise<string> => (await fetch(`http://127.0.0.1:${single?.port}/health`)).text();
 
-test("a full member refuses writes until room was made and the alarm disarmed", { timeout: 60_000 }, async () => {
+test("a full member rejects writes until space is freed and the alarm is disarmed", { timeout: 60_000 }, async () => {
   single = await openSingle(true, { quotaBytes: QUOTA_BYTES, autoCompaction: null });
   expect((await status()).dbSize).toBeGreaterThan(0);
   expect(await alarms(GET)).toEqual([]);
@@ -90,7 +90,7 @@ test("a full member refuses writes until room was made and the alarm disarmed", 
   expect(await health()).toBe('{"health":"true","reason":""}');
 });
 
-test("an alarm can be raised and ended by hand", { timeout: 60_000 }, async () => {
+test("an alarm can be raised and disarmed manually", { timeout: 60_000 }, async () => {
   single = await openSingle(true);
   expect(await alarms(ACTIVATE, 0n, AlarmType.NOSPACE)).toEqual([`0 ${AlarmType.NOSPACE}`]);
   expect(await alarms(ACTIVATE, 0n, AlarmType.NOSPACE)).toEqual([`0 ${AlarmType.NOSPACE}`]);
@@ -101,7 +101,7 @@ test("an alarm can be raised and ended by hand", { timeout: 60_000 }, async () =
   expect(await put("k", 1)).toEqual(OK);
 });
 
-test("history goes before anything is refused", { timeout: 60_000 }, async () => {
+test("history is compacted before any write is rejected", { timeout: 60_000 }, async () => {
   single = await openSingle(true, { quotaBytes: QUOTA_BYTES });
   for (let written = 0; written < 60; written += 1) expect(await put(`k${written % 2}`, 400 * KIB)).toEqual(OK);
   expect((await status()).dbSize).toBeLessThanOrEqual(QUOTA_BYTES);

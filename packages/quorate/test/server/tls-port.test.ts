@@ -107,7 +107,7 @@ function range(url: string, shown?: Certificate): Promise<Ended> {
 }
 
 describe.skipIf(!hasOpenssl)("a port with TLS", () => {
-  test("answers gRPC and pages, and tells clients an https URL", async () => {
+  test("serves gRPC and HTTP, and advertises an https URL", async () => {
     const port = await start({ clientTls: forAll });
     expect(await range(`https://localhost:${port}`)).toEqual({ status: "0", message: "" });
     expect(await page("https", port, "/health")).toEqual({ status: 200, text: '{"health":"true","reason":""}' });
@@ -131,7 +131,7 @@ describe.skipIf(!hasOpenssl)("a port with TLS", () => {
     expect(warnings).toEqual(["a client at 127.0.0.1 is refused: it does not use TLS"]);
   });
 
-  test("warns of a certificate that does not name the host that clients are told", async () => {
+  test("warns about a certificate that does not cover the advertised host", async () => {
     const advertiseClient = "https://etcd.example:2379";
     await start({ clientTls: forAll, advertiseClient });
     await until(
@@ -146,13 +146,13 @@ describe.skipIf(!hasOpenssl)("a port with TLS", () => {
     );
   });
 
-  test("serves one without it where TLS is optional", async () => {
+  test("serves plaintext clients if TLS is optional", async () => {
     const port = await start({ clientTls: { ...forAll, optional: true } });
     expect(await range(`http://127.0.0.1:${port}`)).toEqual({ status: "0", message: "" });
     expect(await range(`https://127.0.0.1:${port}`)).toEqual({ status: "0", message: "" });
   });
 
-  test("speaks no version before 1.2", async () => {
+  test("rejects TLS versions before 1.2", async () => {
     const port = await start({ clientTls: forAll });
     const error = await new Promise((resolve) => {
       connectTls({ port, host: "127.0.0.1", minVersion: "TLSv1.1", maxVersion: "TLSv1.1", ciphers: "DEFAULT@SECLEVEL=0" }).on(
@@ -164,8 +164,8 @@ describe.skipIf(!hasOpenssl)("a port with TLS", () => {
   });
 });
 
-describe.skipIf(!hasOpenssl)("a port that asks for certificates", () => {
-  test("serves clients that show one from its authority, and no others", async () => {
+describe.skipIf(!hasOpenssl)("a port that requires client certificates", () => {
+  test("serves only clients with a certificate from its CA", async () => {
     const port = await start({ clientTls: { ...server, trustedCaFile: ours.certFile } });
     const url = `https://127.0.0.1:${port}`;
     expect(await range(url, client)).toEqual({ status: "0", message: "" });
@@ -191,7 +191,7 @@ describe.skipIf(!hasOpenssl)("a port that asks for certificates", () => {
   });
 
   test.each(["TLSv1.2", "TLSv1.3"] as const)(
-    "resumes no session of %s: it would stand for a certificate that is not shown",
+    "does not resume %s sessions, which would bypass the certificate check",
     async (version) => {
       const port = await start({ clientTls: { ...server, trustedCaFile: ours.certFile } });
       const visit = (options: ConnectionOptions): Promise<{ readonly session: Buffer | undefined; readonly isReused: boolean }> =>
@@ -223,7 +223,7 @@ describe.skipIf(!hasOpenssl)("a port that asks for certificates", () => {
     },
   );
 
-  test("takes up replaced files", async () => {
+  test("reloads replaced files", async () => {
     const shown = ours.issue("renewed");
     const port = await start({ clientTls: shown });
     const next = ours.issue("next", { names: "DNS:localhost,IP:127.0.0.1,DNS:renewed.example" });
@@ -243,7 +243,7 @@ describe.skipIf(!hasOpenssl)("a port that asks for certificates", () => {
   });
 });
 
-test.skipIf(!hasOpenssl)("whoever is refused can't stay, and so keep others out", async () => {
+test.skipIf(!hasOpenssl)("a rejected client is disconnected, so it cannot hold a connection slot", async () => {
   const guard = guardOf(forAll, new Map(), (message) => warnings.push(message), { refusedForMs: 100 });
   const port = new ClientPort({ grpc: new GrpcServer({ routes: new Map() }), http: (_, response) => response.end(), guard });
   const number = await port.listen("127.0.0.1", 0);
@@ -255,7 +255,7 @@ test.skipIf(!hasOpenssl)("whoever is refused can't stay, and so keep others out"
   await port.stop(0);
 });
 
-test.skipIf(!hasOpenssl)("a connection that does not finish the handshake is closed in time, however much it sends", async () => {
+test.skipIf(!hasOpenssl)("a connection that does not finish the handshake times out, however much it sends", async () => {
   const guard = guardOf(forAll, new Map(), (message) => warnings.push(message));
   const grpc = new GrpcServer({ routes: new Map() });
   const port = new ClientPort({ grpc, http: (_, response) => response.end(), guard, firstBytesTimeoutMs: 300 });
@@ -276,7 +276,7 @@ test.skipIf(!hasOpenssl)("a connection that does not finish the handshake is clo
 });
 
 describe.skipIf(!hasOpenssl)("a port without TLS", () => {
-  test("says in its log that somebody speaks it", async () => {
+  test("logs a warning when a client tries TLS", async () => {
     const port = await start({});
     await expect(range(`https://127.0.0.1:${port}`)).rejects.toMatchObject({
       message: expect.stringMatching(/wrong version number/),
@@ -287,8 +287,8 @@ describe.skipIf(!hasOpenssl)("a port without TLS", () => {
   });
 });
 
-describe.skipIf(!hasOpenssl)("files of a server that can't be used", () => {
-  test("are named as the server's options are", async () => {
+describe.skipIf(!hasOpenssl)("unusable TLS files", () => {
+  test("are reported under the server's option names", async () => {
     await expect(start({ clientTls: { ...server, keyFile: client.keyFile } })).rejects.toMatchObject({
       code: "invalidArgument",
       message: expect.stringMatching(/^clientTls\.keyFile is ".*client\.key", which is not the key of/),

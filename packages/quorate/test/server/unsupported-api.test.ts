@@ -11,7 +11,7 @@ beforeAll(async () => {
 });
 afterAll(() => single.close());
 
-test("a client that asks for a downgrade is told each time that there is none, and the log once", async () => {
+test("every downgrade request is rejected as unsupported, and logged only once", async () => {
   const text = "quorate does not have this part of etcd's API: downgrades";
   for (let attempt = 0; attempt < 2; attempt += 1) {
     const answer = await call(single.port, "/etcdserverpb.Maintenance/Downgrade", frame(Buffer.alloc(0)));

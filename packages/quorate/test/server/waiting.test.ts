@@ -14,7 +14,7 @@ afterEach(() => {
   rmSync(folder, { recursive: true, force: true });
 });
 
-it("leaves no listener behind", async () => {
+it("waiting for the cluster leaves no abort listener behind", async () => {
   const listens = vi.spyOn(AbortSignal.prototype, "addEventListener");
   const [own = 0, other = 0] = await freePorts(2);
   const cluster = [

@@ -13,7 +13,7 @@ function complaintsAbout(tokens: readonly number[]): string[] {
   return complaints;
 }
 
-it("notices a token that is smaller than that of the holder before", () => {
+it("the guarded resource detects a fencing token below the previous holder's", () => {
   expect(complaintsAbout([5, 7, 9])).toEqual([]);
   expect(complaintsAbout([5, 9, 7])).toEqual([expect.stringContaining("refused token 7 of its holder")]);
 });

@@ -6,7 +6,7 @@ import { churningRun, timedRun } from "./watched-run.js";
 const SEEDS = Number(process.env["WATCH_SEEDS"] ?? 8);
 const FIRST = Number(process.env["WATCH_FIRST_SEED"] ?? 1);
 
-it("no lease ends early, each one ends when its client is gone, and no two clients rely on one lock", {
+it("no lease expires early, each expires once its client is gone, and no two clients hold one lock", {
   timeout: 24 * 3_600_000,
 }, () => {
   for (let seed = FIRST; seed < FIRST + SEEDS; seed += 1) expect(timedRun(store, seed), `seed ${seed}`).toBeNull();

@@ -30,10 +30,10 @@ async function complaintAbout(
   }
 }
 
-it.each(BUGS)("$bug: noticed", { timeout: 900_000 }, async (bug) => {
+it.each(BUGS)("$bug: detected", { timeout: 900_000 }, async (bug) => {
   expect(await complaintAbout(bug, watchedRun, /watcher|lock/)).not.toBeNull();
 });
 
-it.each(LEASE_BUGS)("$bug: noticed", { timeout: 900_000 }, async (bug) => {
+it.each(LEASE_BUGS)("$bug: detected", { timeout: 900_000 }, async (bug) => {
   expect(await complaintAbout(bug, bug.needsChurn === true ? churningRun : timedRun, bug.complaint)).not.toBeNull();
 });

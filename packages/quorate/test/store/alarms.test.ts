@@ -39,7 +39,7 @@ function play(store: TestStore, steps: readonly Step[]): string[] {
 const named = ({ type, memberId: id }: Alarm): string => `${type} ${id}`;
 
 describe("alarms", () => {
-  it("stand until they are ended, survive a snapshot, and make no difference to what is written", () => {
+  it("stay active until disarmed, survive a snapshot, and do not affect how writes are applied", () => {
     fc.assert(
       fc.property(fc.array(step, { maxLength: 40 }), (steps) => {
         const store = new TestStore();

@@ -31,7 +31,7 @@ function written(): TestStore {
 }
 
 describe("the hash of a history", () => {
-  it("is etcd's, at any revision", () => {
+  it("matches etcd's at any revision", () => {
     const store = written();
     const hashes = [0, 1, 2, 3, 4, 5, 6, 7, 8, 9].map((revision) => hashOf(store, revision));
     expect(hashes).toEqual([
@@ -40,7 +40,7 @@ describe("the hash of a history", () => {
     expect(hashOf(store, 10)).toBe("etcdserver: mvcc: required revision is a future revision");
   });
 
-  it("is etcd's after compactions, whether or not their memory was given back", () => {
+  it("matches etcd's after compactions, whether or not their memory was freed", () => {
     const store = written();
     const hashes: (number | string)[] = [];
     for (const revision of [4, 5, 7, 8]) {
@@ -59,7 +59,7 @@ describe("the hash of a history", () => {
     expect(hashOf(store, 9)).toBe("etcdserver: mvcc: required revision has been compacted");
   });
 
-  it("is etcd 3.7's at the revision of a compaction, and includes what the compaction deleted", () => {
+  it("matches etcd 3.7's at the revision of a compaction, and includes what the compaction deleted", () => {
     const store = written();
     store.delete({ key: "a", rangeEnd: "z" });
     const revisions = [4, 5, 7, 8, 9, 10];
@@ -92,7 +92,7 @@ describe("the hash of a history", () => {
     expect(hashOf(store, 90)).toBe("etcdserver: mvcc: required revision has been compacted");
   });
 
-  it("is that of the first step, however many follow", () => {
+  it("reflects the state at its first step, despite writes during later steps", () => {
     const store = new TestStore();
     for (let key = 0; key < 2 * STEP_KEYS; key += 1) store.put({ key: `k${key}`, value: "v" });
     const expected = hashOf(store);

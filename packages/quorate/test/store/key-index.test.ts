@@ -42,7 +42,7 @@ function expectRange({ index }: MvccStore, model: string[], low: string, high: s
   expect([next, index.count(low, high, closed)]).toEqual([expected[most] ?? null, expected.length]);
 }
 
-describe("the index of keys", () => {
+describe("the key index", () => {
   it.each([1, 2, 3, 4])("agrees with a sorted array while it grows and shrinks (seed %i)", (seed) => {
     let state = seed;
     const below = (limit: number): number => {
@@ -80,7 +80,7 @@ describe("the index of keys", () => {
     expect(store.index.bytes).toBe(storeWith().index.bytes);
   });
 
-  it("knows its last key when the last leaf becomes empty beside a full one", () => {
+  it("finds its last key when the last leaf becomes empty next to a full one", () => {
     const keys = Array.from({ length: 200 }, (_, at) => `z${999 - at}`);
     const store = storeWith(...keys);
     for (const key of keys) {
@@ -91,7 +91,7 @@ describe("the index of keys", () => {
 
   const twins = ["1u9lnxj", "ijwvqk"] as const;
   it.each([twins, [twins[1], twins[0]] as const])(
-    "tells keys of one hash apart when %s is deleted before %s",
+    "distinguishes keys with the same hash when %s is deleted before %s",
     (first, second) => {
       expect(hashOf(first)).toBe(hashOf(second));
       const store = storeWith(...twins);
@@ -111,7 +111,7 @@ describe("the index of keys", () => {
 });
 
 describe("the size of a store", () => {
-  it("includes the text of a key while a lease has it", () => {
+  it("includes a key's bytes while the key is attached to a lease", () => {
     const store = storeWith();
     const leaseBytes = (): number => store.sizeInUseInBytes - store.records.usedBytes - store.index.bytes;
     for (const id of [1n, 2n]) store.leases.grant(id, 60, 1);

@@ -39,7 +39,7 @@ class Watched {
 }
 
 describe("a lease keeper", () => {
-  it("names each lease soon after its time, and again while it is still there", () => {
+  it("reports each lease soon after it expires, and again until it is revoked", () => {
     const watched = new Watched();
     watched.store.grant(1n, 2);
     watched.store.grant(2n, 5);
@@ -81,7 +81,7 @@ describe("a lease keeper", () => {
     expect(watched.run(1000)).toHaveProperty("1");
   });
 
-  it("gives a renewed lease its full time from the renewal on", () => {
+  it("gives a renewed lease its full TTL from the renewal", () => {
     const watched = new Watched();
     watched.store.grant(1n, 2);
     for (let round = 0; round < 10; round += 1) {
@@ -92,7 +92,7 @@ describe("a lease keeper", () => {
     expect(watched.run(500)).toHaveProperty("1");
   });
 
-  it("gives every lease its full time again under a new leader, if no checkpoint tells its age", () => {
+  it("gives every lease its full TTL under a new leader, unless a checkpoint records its age", () => {
     const watched = new Watched();
     watched.store.grant(1n, 2);
     watched.run(1900);
@@ -101,7 +101,7 @@ describe("a lease keeper", () => {
     expect(watched.run(500)).toHaveProperty("1");
   });
 
-  it("does not count time in which the process stood still, and first lets the log hear what clients sent meanwhile", () => {
+  it("does not count a process pause, and lets pending renewals commit before it expires a lease", () => {
     const watched = new Watched();
     watched.store.grant(1n, 2);
     watched.run(1900);
@@ -116,7 +116,7 @@ describe("a lease keeper", () => {
     expect(watched.run(1900)).toEqual({});
   });
 
-  it("goes on with the table of an installed snapshot", () => {
+  it("continues with the lease table of an installed snapshot", () => {
     const watched = new Watched();
     watched.store.grant(1n, 2);
     watched.run(1000);
@@ -126,7 +126,7 @@ describe("a lease keeper", () => {
     expect(Object.keys(watched.run(2500)).sort()).toEqual(["1", "2"]);
   });
 
-  it("soon forgets leases that were revoked long before their time", () => {
+  it("soon forgets leases that were revoked long before their expiry", () => {
     const watched = new Watched();
     for (let second = 0; second < 200; second += 1) {
       watched.store.grant(BigInt(second + 1), 3600);
@@ -139,7 +139,7 @@ describe("a lease keeper", () => {
     expect(watched.run(500)).toHaveProperty("1");
   });
 
-  it("tells how long a lease has left, to the hundredth after hours of renewals", () => {
+  it("reports the remaining TTL to within one percent after hours of renewals", () => {
     const watched = new Watched();
     watched.store.grant(1n, 40_000);
     watched.store.grant(2n, 2);

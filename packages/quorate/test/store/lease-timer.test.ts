@@ -47,7 +47,7 @@ class Member {
   }
 }
 
-it("ends a lease when its time has passed, if it leads", () => {
+it("expires a lease after its TTL, if it is the leader", () => {
   const member = new Member();
   member.timer.look();
   member.store.grant(1n, 2);
@@ -57,7 +57,7 @@ it("ends a lease when its time has passed, if it leads", () => {
   expect(member.run(5000)).toBeGreaterThanOrEqual(2000);
 });
 
-it("counts from the election on, however long the term had no leader before", () => {
+it("counts from the election, however long the term had no leader", () => {
   const member = new Member();
   member.timer.look();
   member.store.grant(1n, 2);
@@ -67,7 +67,7 @@ it("counts from the election on, however long the term had no leader before", ()
   expect(member.run(5000)).toBeGreaterThanOrEqual(2000);
 });
 
-it("ends no lease while leadership is handed over, when renewals wait, and gives a grace period afterwards", () => {
+it("expires no lease during a leadership transfer, which delays renewals, and gives a grace period afterwards", () => {
   const member = new Member();
   member.timer.look();
   member.store.grant(1n, 2);
@@ -78,7 +78,7 @@ it("ends no lease while leadership is handed over, when renewals wait, and gives
   expect(member.run(5000)).toBeGreaterThanOrEqual(2000);
 });
 
-it("ends a lease in the term in which its time was counted, or not at all: the next leader owes it a grace period", () => {
+it("expires a lease only in the term in which its time was counted, because the next leader must give a grace period", () => {
   const store = new TestStore();
   const terms: number[] = [];
   let nowMs = 0;

@@ -19,7 +19,7 @@ function holding(store: TestStore, id: bigint): string {
 }
 
 describe("a lease", () => {
-  it("is granted once, renewed by many at a time, and revoked once", () => {
+  it("is granted once, renewed in batches, and revoked once", () => {
     const store = new TestStore();
     expect(store.grant(7n, 10)).toEqual({ revision: 1, response: { id: 7n, ttl: 10 } });
     expect(store.grant(7n, 10)).toBe("FailedPrecondition: etcdserver: lease already exists");
@@ -31,7 +31,7 @@ describe("a lease", () => {
     expect(store.machine.leases.size).toBe(1);
   });
 
-  it("takes its keys with it, at one revision and in their order", () => {
+  it("deletes its keys when it ends, at one revision and in key order", () => {
     const store = new TestStore();
     store.grant(7n);
     for (const key of ["c", "a", "\xff", "b"]) store.put({ key, lease: 7n });
@@ -43,7 +43,7 @@ describe("a lease", () => {
     expect(order).toEqual(["a", "b", "c", "\xff"]);
   });
 
-  it("ends by expiry only if it was not renewed since", () => {
+  it("expires only if it has not been renewed since the expiry was proposed", () => {
     const store = new TestStore();
     store.grant(7n);
     store.put({ key: "a", lease: 7n });
@@ -55,7 +55,7 @@ describe("a lease", () => {
     expect([store.list(ALL), store.machine.currentRevision, store.machine.leases.size]).toEqual(["", 3, 0]);
   });
 
-  it("with many keys ends in steps", () => {
+  it("with many keys is revoked in steps", () => {
     const store = new TestStore();
     store.grant(7n);
     for (let key = 0; key < 3 * STEP_KEYS; key += 1) store.put({ key: `k${(key * 7919) % 100_003}`, lease: 7n });
@@ -107,7 +107,7 @@ function take(store: TestStore, each: Step): TestStore {
 }
 
 describe("leases and keys", () => {
-  it("stay apart once a key is rewritten with another lease or with none", () => {
+  it("are detached once a key is rewritten with another lease or none", () => {
     const store = new TestStore();
     for (const id of [1n, 2n]) store.grant(id);
     for (const key of ["a", "b"]) store.put({ key, lease: 1n });
@@ -117,7 +117,7 @@ describe("leases and keys", () => {
     expect(store.list({ key: "a", rangeEnd: "c" })).toBe("a=@4 b=@5");
   });
 
-  it("agree on who belongs to whom, whatever happens", () => {
+  it("agree on their attachments after any sequence of operations", () => {
     fc.assert(
       fc.property(fc.array(step, { maxLength: 60 }), (steps) => {
         let store = new TestStore();

@@ -161,7 +161,7 @@ function textual<Request extends object>(request: Request): Texts<Request> {
 }
 
 describe("the store and the model", () => {
-  it("answer alike in short histories of everything", () => {
+  it("give the same responses in short histories of all operations", () => {
     fc.assert(
       fc.property(fc.array(step, { maxLength: 40 }), (steps) => {
         expect(play(steps)).toBeGreaterThan(4);
@@ -170,7 +170,7 @@ describe("the store and the model", () => {
     );
   });
 
-  it("answer alike in long ones", () => {
+  it("give the same responses in long histories", () => {
     fc.assert(
       fc.property(fc.array(step, { minLength: 200, maxLength: 300, size: "max" }), (steps) => {
         expect(play(steps)).toBeGreaterThan(200);

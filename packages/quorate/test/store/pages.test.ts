@@ -30,9 +30,9 @@ function expectKeys(store: TestStore, names: readonly string[], limit = 0, revis
 describe("a range of several pages", () => {
   it.each([
     ["no tombstones", 0, 0],
-    ["tombstones around a border", STEP_KEYS - 1, STEP_KEYS + 1],
+    ["tombstones around a page boundary", STEP_KEYS - 1, STEP_KEYS + 1],
     ["a whole page of tombstones", STEP_KEYS, 2 * STEP_KEYS],
-  ])("with %s keeps to its limit, now and at an old revision", (_what, from, to) => {
+  ])("with %s respects its limit, at the current and at an old revision", (_what, from, to) => {
     const store = filled();
     const before = store.machine.currentRevision;
     store.delete({ key: nameOf(from), rangeEnd: nameOf(to) });
@@ -62,7 +62,7 @@ describe("a range of several pages", () => {
 });
 
 describe("a delete", () => {
-  it.each(BORDERS)("over %i keys takes each that exists once, and none beside them", (length) => {
+  it.each(BORDERS)("over %i keys removes each existing key once, and no others", (length) => {
     const store = filled();
     const gone = nameOf(7);
     store.delete({ key: gone });
@@ -72,26 +72,29 @@ describe("a delete", () => {
     expectKeys(store, [nameOf(0), ...NAMES.slice(1 + length)]);
   });
 
-  it("with an open end takes a last key that is alone on its page", () => {
+  it("with an open end removes a last key that is alone on its page", () => {
     const store = filled();
     expect(responseOf(store.delete({ key: nameOf(2), rangeEnd: OPEN })).deleted).toBe(2 * STEP_KEYS + 1);
     expectKeys(store, NAMES.slice(0, 2));
   });
 
-  it.each([2, 127, 128, 253, 254, 300, 16_384])("of keys of %i bytes frees them of their lease, also in a snapshot", (length) => {
-    const store = new TestStore();
-    const long = (start: string): string => start.padEnd(length, "\xff");
-    store.grant(7n);
-    for (const start of ["ka", "kb", "kd"]) store.put({ key: long(start), value: "v", lease: 7n });
-    store.put({ key: long("kc"), value: "v" });
-    store.delete({ key: long("ka") });
-    store.delete({ key: "kb", rangeEnd: "kd" });
-    for (const each of [store, store.restored()]) {
-      expectKeys(each, [long("kd")]);
-      expect([...each.machine.leases.keysOf(7n)]).toEqual([long("kd")]);
-      each.put({ key: long("ka") });
-      each.revoke(7n);
-      expectKeys(each, [long("ka")]);
-    }
-  });
+  it.each([2, 127, 128, 253, 254, 300, 16_384])(
+    "of keys of %i bytes detaches them from their lease, in a snapshot too",
+    (length) => {
+      const store = new TestStore();
+      const long = (start: string): string => start.padEnd(length, "\xff");
+      store.grant(7n);
+      for (const start of ["ka", "kb", "kd"]) store.put({ key: long(start), value: "v", lease: 7n });
+      store.put({ key: long("kc"), value: "v" });
+      store.delete({ key: long("ka") });
+      store.delete({ key: "kb", rangeEnd: "kd" });
+      for (const each of [store, store.restored()]) {
+        expectKeys(each, [long("kd")]);
+        expect([...each.machine.leases.keysOf(7n)]).toEqual([long("kd")]);
+        each.put({ key: long("ka") });
+        each.revoke(7n);
+        expectKeys(each, [long("ka")]);
+      }
+    },
+  );
 });

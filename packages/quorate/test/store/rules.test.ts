@@ -45,7 +45,7 @@ function seeded(...keys: string[]): TestStore {
 }
 
 describe("put", () => {
-  it("raises the revision from 1, keeps createRevision and counts versions", () => {
+  it("increments the revision from 1, keeps createRevision, and counts versions", () => {
     const store = new TestStore();
     expect(store.machine.currentRevision).toBe(1);
     expect(answerOf(store.put({ key: "a", value: "1" })).revision).toBe(2);
@@ -54,14 +54,14 @@ describe("put", () => {
     expect(answerOf(store.range({ key: "a" })).response.kvs[0]).toMatchObject({ createRevision: 2, modRevision: 4, version: 2 });
   });
 
-  it("begins again after a deletion", () => {
+  it("restarts the version and createRevision after a deletion", () => {
     const store = seeded("a", "a");
     store.delete({ key: "a" });
     store.put({ key: "a", value: "x" });
     expect(answerOf(store.range({ key: "a" })).response.kvs[0]).toMatchObject({ createRevision: 5, modRevision: 5, version: 1 });
   });
 
-  it("gives the previous version on request, and nothing for a key that was deleted", () => {
+  it("returns the previous version on request, and nothing for a deleted key", () => {
     const store = seeded("a");
     expect(answerOf(store.put({ key: "a", value: "x" })).response.prevKv).toBeNull();
     const { prevKv } = answerOf(store.put({ key: "a", value: "y", prevKv: true })).response;
@@ -70,7 +70,7 @@ describe("put", () => {
     expect(answerOf(store.put({ key: "a", value: "z", prevKv: true })).response.prevKv).toBeNull();
   });
 
-  it("refuses what makes no sense, and changes nothing then", () => {
+  it("rejects an invalid request, and changes nothing", () => {
     const store = seeded("a");
     expect(store.put({ key: "", value: "x" })).toBe(EMPTY_KEY);
     expect(store.put({ key: "a", value: "x", ignoreValue: true })).toBe("InvalidArgument: etcdserver: value is provided");
@@ -83,7 +83,7 @@ describe("put", () => {
     expect(store.list({ key: "a" })).toBe("a=va@2");
   });
 
-  it("keeps value or lease when told to, and detaches the lease otherwise", () => {
+  it("keeps the value or lease on request, and otherwise detaches the lease", () => {
     const store = new TestStore();
     store.grant(9n);
     store.put({ key: "a", value: "x", lease: 9n });
@@ -94,7 +94,7 @@ describe("put", () => {
     expect(answerOf(store.range({ key: "a" })).response.kvs[0]).toMatchObject({ lease: 9n, value: bytes("z") });
   });
 
-  it("takes any bytes: empty values, keys of zeros and of 255s, and large ones", () => {
+  it("accepts any bytes: empty values, keys of 0x00 and 0xff, and large values", () => {
     const store = new TestStore();
     const large = "\xff".repeat(3000);
     for (const key of ["\0", "\0\0", "\xff", large]) store.put({ key, value: "" });
@@ -106,7 +106,7 @@ describe("put", () => {
 });
 
 describe("range", () => {
-  it("reads a point, an interval, a prefix, from a key on, and all", () => {
+  it("reads a single key, an interval, a prefix, an open-ended range, and all keys", () => {
     const store = seeded("a", "ab", "b", "c");
     expect(store.list({ key: "ab" })).toBe("ab=vab@3");
     expect(store.list({ key: "a", rangeEnd: "b" })).toBe("a=va@2 ab=vab@3");
@@ -148,12 +148,12 @@ describe("range", () => {
     expect(answerOf(store.range({ key: "b", countOnly: true })).response.count).toBe(0);
   });
 
-  it("gives keys without values", () => {
+  it("returns keys without values on request", () => {
     const store = seeded("a");
     expect(answerOf(store.range({ key: "a", keysOnly: true })).response.kvs[0]).toMatchObject({ value: bytes(""), version: 1 });
   });
 
-  it("sorts by every target, both ways", () => {
+  it("sorts by every target, in both directions", () => {
     const store = new TestStore();
     // key: a b c; version: 2 1 1; create: 2 3 4; mod: 5 3 4; value: x z y
     store.put({ key: "a", value: "1" });
@@ -181,7 +181,7 @@ describe("range", () => {
     expect(store.range({ key: "", sortOrder: 9 })).toBe(EMPTY_KEY);
   });
 
-  it("filters by revisions before the limit and outside the count", () => {
+  it("applies revision filters before the limit, without affecting the count", () => {
     const store = seeded("a", "b", "c", "a");
     const all = { key: "a", rangeEnd: OPEN };
     expect(store.list({ ...all, minModRevision: 4 })).toBe("a=va@5 c=vc@4");
@@ -195,7 +195,7 @@ describe("range", () => {
     expect(answerOf(store.range({ ...all, minModRevision: 4, limit: 2 })).response).toMatchObject({ count: 3, more: false });
   });
 
-  it("answers the same in bytes as in data", () => {
+  it("gives the same response encoded as decoded", () => {
     const store = seeded("a", "b", "c");
     const origin = { clusterId: 5n, memberId: 6n, raftTerm: 7 };
     for (const more of [{}, { keysOnly: true }, { countOnly: true }, { limit: 1 }, { sortOrder: 2 }]) {
@@ -215,7 +215,7 @@ describe("range", () => {
 });
 
 describe("deleteRange", () => {
-  it("deletes at one revision, and takes none when there is nothing", () => {
+  it("deletes at one revision, and uses no revision if nothing matches", () => {
     const store = seeded("a", "b", "c");
     expect(answerOf(store.delete({ key: "x" }))).toMatchObject({ revision: 4, response: { deleted: 0 } });
     expect(answerOf(store.delete({ key: "a", rangeEnd: "c" }))).toMatchObject({
@@ -227,7 +227,7 @@ describe("deleteRange", () => {
     expect(store.delete({ key: "" })).toBe(EMPTY_KEY);
   });
 
-  it("gives what it deleted, on request, in the order of keys", () => {
+  it("returns the deleted keys on request, in key order", () => {
     const store = seeded("b", "a");
     const { prevKvs, deleted } = answerOf(store.delete({ key: "a", rangeEnd: OPEN, prevKv: true })).response;
     expect([deleted, prevKvs.map((each) => text(each.key))]).toEqual([2, ["a", "b"]]);
@@ -282,7 +282,7 @@ describe("txn", () => {
     expect(holds(compare({ key: "a", target: 9, result: EQUAL }))).toBe(true);
   });
 
-  it("asks a comparison of every key in its range", () => {
+  it("applies a comparison to every key in its range", () => {
     const store = seeded("a", "b", "a");
     const holds = (number: number): boolean =>
       answerOf(
@@ -293,7 +293,7 @@ describe("txn", () => {
     expect([holds(2), holds(3)]).toEqual([true, false]);
   });
 
-  it("decides nested comparisons before anything is written", () => {
+  it("evaluates nested comparisons before anything is written", () => {
     const store = new TestStore();
     const absent = compare({ key: "a", target: CompareTarget.CREATE, number: 0 });
     store.txn({ success: [put("a", "1"), txn([put("then", "1")], [put("else", "1")], [absent])] });
@@ -306,7 +306,7 @@ describe("txn", () => {
     expect(revisions).toEqual([0, 2]);
   });
 
-  it("makes every check before the first write", () => {
+  it("runs every check before the first write", () => {
     const store = seeded("a", "a", "a");
     store.compact(3);
     const after = (...ops: RequestOp[]): unknown => store.txn({ success: [put("w", "1"), ...ops] });
@@ -327,7 +327,7 @@ describe("txn", () => {
     expect(store.txn({ compare: [compare({ key: "" })] })).toBe(EMPTY_KEY);
   });
 
-  it("refuses a key that is written twice in a branch", () => {
+  it("rejects a key that is written twice in a branch", () => {
     const store = new TestStore();
     const twice = (...success: RequestOp[]): unknown => store.txn({ success });
     expect(twice(put("a", "1"), put("a", "2"))).toBe(DUPLICATE);
@@ -345,7 +345,7 @@ describe("txn", () => {
     expect(store.machine.currentRevision).toBe(1);
   });
 
-  it("allows what only looks like it", () => {
+  it("allows operations that etcd does not count as duplicate writes", () => {
     const store = seeded("a");
     const fine = (...success: RequestOp[]): unknown => typeof store.txn({ success });
     expect(fine(txn([put("a", "1")], [put("a", "2")]))).toBe("object");
@@ -358,7 +358,7 @@ describe("txn", () => {
     expect(store.list({ key: "q" })).toBe("");
   });
 
-  it("may put and delete one key at one revision, and reads right before, at and after it", () => {
+  it("may put and delete one key at one revision, and reads are correct before, at and after it", () => {
     const store = seeded("q");
     store.txn({ success: [txn([put("q", "2")]), txn([del("q")])] });
     expect([store.list({ key: "q", revision: 2 }), store.list({ key: "q", revision: 3 })]).toEqual(["q=vq@2", ""]);
@@ -370,7 +370,7 @@ describe("txn", () => {
     });
   });
 
-  it("takes 128 operations a branch, fewer inside", () => {
+  it("accepts 128 operations per branch, and fewer in nested transactions", () => {
     const store = new TestStore();
     const many = (count: number): RequestOp[] => Array.from({ length: count }, (_, at) => range(`k${at}`));
     expect(typeof store.txn({ success: many(128), failure: many(128) })).toBe("object");
@@ -382,7 +382,7 @@ describe("txn", () => {
     expect(typeof new TestStore({ maxTxnOps: 200 }).txn({ success: many(200) })).toBe("object");
   });
 
-  it("makes its writes although its answer is too large, and says so", () => {
+  it("applies its writes even if its response is too large, and says so", () => {
     const store = new TestStore({ maxResponseBytes: 1000 });
     store.put({ key: "big", value: "x".repeat(2000) });
     const answer = store.txn({ success: [range("big"), put("after", "1")] });
@@ -390,7 +390,7 @@ describe("txn", () => {
     expect(store.list({ key: "after" })).toBe("after=1@3");
   });
 
-  it("names the first of several faults, in the order of the operations", () => {
+  it("reports the first of several errors, in the order of the operations", () => {
     const store = seeded("a", "b");
     const lost = put("a", "x", { lease: 7n });
     const future = range("a", { revision: 100 });
@@ -400,7 +400,7 @@ describe("txn", () => {
     expect(store.txn({ success: [txn([put("b", "x")]), txn([lost]), future] })).toBe(LEASE_NOT_FOUND);
   });
 
-  it("is answered as a read when it can't write, and only then", () => {
+  it("is served as a read only if neither branch can write", () => {
     const { machine } = seeded("a");
     const origin = { clusterId: 1n, memberId: 2n, raftTerm: 3 };
     const asked = (op: RequestOp): unknown => machine.txnResponse({ compare: [], success: [op], failure: [] }, origin);
@@ -413,7 +413,7 @@ describe("txn", () => {
 });
 
 describe("compact", () => {
-  it("refuses what is compacted already and what is still to come", () => {
+  it("rejects a revision that is already compacted or in the future", () => {
     const store = seeded("a", "b");
     expect(store.machine.compactedRevision).toBe(-1);
     expect(store.compact(4)).toBe(FUTURE);
@@ -426,7 +426,7 @@ describe("compact", () => {
     expect(store.machine.compactedRevision).toBe(3);
   });
 
-  it("leaves the revision itself readable, and nothing below", () => {
+  it("keeps the compaction revision readable, but no earlier one", () => {
     const store = seeded("a", "a", "a", "b");
     store.compact(3);
     expect(store.list({ key: "a", revision: 2 })).toBe(COMPACTED);
@@ -448,7 +448,7 @@ describe("compact", () => {
 });
 
 describe("commands", () => {
-  it("answers rubbish with an error and stays as it was", () => {
+  it("returns an error for garbage, and leaves the state unchanged", () => {
     const store = seeded("a");
     for (const rubbish of [
       [],
@@ -467,7 +467,7 @@ describe("commands", () => {
     expect(store.machine.currentRevision).toBe(2);
   });
 
-  it("takes several entries at once, and answers each", () => {
+  it("applies several entries at once, with a result for each", () => {
     const store = new TestStore();
     const command = encodeCommand("put", new Uint8Array([0x0a, 1, 0x61]));
     const results = store.machine.apply([1, 2, 3].map((index) => ({ index, term: 1, data: command })));

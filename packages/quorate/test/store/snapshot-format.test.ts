@@ -70,8 +70,8 @@ function restored(parts: Parts): KvMachine {
   return machine;
 }
 
-describe("the format of a snapshot", () => {
-  it("is what the file says", () => {
+describe("the snapshot format", () => {
+  it("restores a snapshot that the test builds from the specification", () => {
     const machine = restored({
       records: [
         { revision: 2, body: body(2, 2, 1) },
@@ -95,9 +95,9 @@ describe("the format of a snapshot", () => {
   it.each<[string, Parts]>([
     ["leases in format 1", { leases: [[7, 60]] }],
     ["a lease without an id", { format: 2, leases: [[0, 60]] }],
-    ["a lease without a time to live", { format: 2, leases: [[7, 0]] }],
+    ["a lease without a TTL", { format: 2, leases: [[7, 0]] }],
     [
-      "a lease that comes twice",
+      "a duplicate lease",
       {
         format: 2,
         leases: [
@@ -106,31 +106,31 @@ describe("the format of a snapshot", () => {
         ],
       },
     ],
-    ["another name", { magic: "quorate-vk" }],
+    ["a wrong magic string", { magic: "quorate-vk" }],
     ["a newer format", { format: SUPPORTED_FEATURE_VERSION + 1 }],
     ["format zero", { format: 0 }],
     ["revision zero", { current: 0 }],
     ["a compacted revision in the future", { compacted: 10 }],
-    ["a revision that no number holds", { current: 2 ** 60 }],
-    ["a member that is no message", { members: [bytes("\xff\xff")] }],
+    ["a revision beyond the safe integers", { current: 2 ** 60 }],
+    ["a malformed member", { members: [bytes("\xff\xff")] }],
     ["a record of unknown kind", { records: [{ kind: 3, revision: 2, body: body(2, 2, 1) }] }],
     ["a record from the future", { records: [{ revision: 10, body: body(10, 10, 1) }] }],
     ["records out of order", { records: [2, 2].map((revision) => ({ revision, body: body(2, 2, 1) })) }],
-    ["a record with another revision than it says", { records: [{ revision: 3, body: body(2, 2, 1) }] }],
-    ["a version without a number", { records: [{ revision: 2, body: body(2, 2, 0) }] }],
+    ["a record whose revision contradicts its body", { records: [{ revision: 3, body: body(2, 2, 1) }] }],
+    ["a key with version zero", { records: [{ revision: 2, body: body(2, 2, 0) }] }],
     ["a version created later than it was written", { records: [{ revision: 2, body: body(3, 2, 1) }] }],
     ["a tombstone with a value", { records: [{ kind: 2, revision: 2, body: body(0, 0, 0) }] }],
-    ["a record that is no message", { records: [{ revision: 2, body: bytes("\x0a\x05k") }] }],
+    ["a malformed record", { records: [{ revision: 2, body: bytes("\x0a\x05k") }] }],
     ["a record without a key", { records: [{ revision: 2, body: bytes("\x10\x02\x18\x02\x20\x01") }] }],
     ["a record whose key comes last", { records: [{ revision: 2, body: bytes("\x10\x02\x18\x02\x20\x01\x0a\x01k") }] }],
     ["a record with two keys", { records: [{ revision: 2, body: bytes("\x0a\x01j\x0a\x01k\x10\x02\x18\x02\x20\x01") }] }],
-    ["another number of records", { count: 1 }],
-    ["bytes after its end", { tail: "x" }],
+    ["a wrong record count", { count: 1 }],
+    ["trailing bytes", { tail: "x" }],
   ])("refuses %s", (_what, parts) => {
     expect(() => restored(parts)).toThrow(SnapshotError);
   });
 
-  it("names the format that it does not know", () => {
+  it("names an unknown format in its error", () => {
     expect(() => restored({ format: 7 })).toThrow(/format 7/);
   });
 });

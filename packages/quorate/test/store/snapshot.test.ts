@@ -27,7 +27,7 @@ function restore(pieces: readonly Uint8Array[]): KvMachine {
 }
 
 describe("a snapshot", () => {
-  it("gives the same state, which gives the same snapshot", () => {
+  it("restores the same state, which produces the same snapshot", () => {
     const store = filled();
     const copy = store.restored();
     expect(copy.machine.currentRevision).toBe(store.machine.currentRevision);
@@ -41,14 +41,14 @@ describe("a snapshot", () => {
     expect(join(copy.machine.snapshot())).toBe(join(store.machine.snapshot()));
   });
 
-  it("does not depend on what was tidied", () => {
+  it("does not depend on whether compacted memory has been freed", () => {
     const [store, freeCompacted] = [filled(), filled()];
     while (freeCompacted.machine.tidying) freeCompacted.machine.tidy();
     expect(freeCompacted.machine.sizeInUseInBytes).toBeLessThan(store.machine.sizeInUseInBytes);
     expect(join(freeCompacted.machine.snapshot())).toBe(join(store.machine.snapshot()));
   });
 
-  it("stays as it was frozen while the store writes, compacts and tidies on", () => {
+  it("is unaffected by later writes, compactions and tidying", () => {
     const store = filled();
     const before = join(store.machine.snapshot());
     const pieces = store.machine.snapshot()[Symbol.iterator]();
@@ -66,7 +66,7 @@ describe("a snapshot", () => {
     expect(join(store.machine.snapshot())).not.toBe(before);
   });
 
-  it("is frozen when it is asked for, not when its first piece is", () => {
+  it("is frozen when it is requested, not when its first chunk is read", () => {
     const store = filled();
     const before = join(store.machine.snapshot());
     const lazy = store.machine.snapshot();
@@ -74,7 +74,7 @@ describe("a snapshot", () => {
     expect(join(lazy)).toBe(before);
   });
 
-  it("comes in pieces of 256 KiB, with a record larger than that across several", () => {
+  it("is split into chunks of 256 KiB, and a larger record spans several", () => {
     const store = new TestStore();
     const large = "x".repeat(3 * MIB);
     store.put({ key: "small", value: "1" });
@@ -86,7 +86,7 @@ describe("a snapshot", () => {
     expect(store.restored().list(ALL)).toBe(`after=2@4 large=${large}@3 small=1@2`);
   });
 
-  it("holds an empty store, and one with nothing but members", () => {
+  it("can hold an empty store, and one with only members", () => {
     const store = new TestStore();
     expect(store.restored().machine.currentRevision).toBe(1);
     const member = { memberId: 2n ** 64n - 1n, name: "näme 🗳", clientUrls: ["http://a:1", "http://b:2"] };
@@ -104,7 +104,7 @@ describe("a snapshot", () => {
 });
 
 describe("attributes", () => {
-  it("replace what the member said before, and keep to their limits", () => {
+  it("replace the member's previous ones, and respect their limits", () => {
     const store = new TestStore();
     const say = (name: string): Uint8Array =>
       store.command(encodeCommand("attributes", encodeAttributes({ memberId: 1n, name, clientUrls: ["u"] })));
@@ -119,28 +119,28 @@ describe("attributes", () => {
   });
 });
 
-describe("a wrong snapshot", () => {
+describe("an invalid snapshot", () => {
   const pieces = [...filled().machine.snapshot()];
 
-  it("is of several pieces, or this proves little", () => {
+  it("is derived from a valid fixture of several chunks", () => {
     expect(pieces.length).toBeGreaterThan(1);
     expect(() => restore(pieces)).not.toThrow();
   });
 
   it.each([
-    ["cut short", (): Uint8Array[] => pieces.slice(0, -1)],
-    ["without its first piece", (): Uint8Array[] => pieces.slice(1)],
+    ["with its end truncated", (): Uint8Array[] => pieces.slice(0, -1)],
+    ["without its first chunk", (): Uint8Array[] => pieces.slice(1)],
     ["out of order", (): Uint8Array[] => pieces.toReversed()],
-    ["with a piece twice", (): Uint8Array[] => pieces.flatMap((piece) => [piece, piece])],
-    ["with an empty piece", (): Uint8Array[] => [new Uint8Array(0), ...pieces]],
-    ["of nothing", (): Uint8Array[] => [new Uint8Array(0)]],
-    ["with a piece after its end", (): Uint8Array[] => [...pieces, pieces[0] ?? new Uint8Array(0)]],
-    ["of another thing", (): Uint8Array[] => [new TextEncoder().encode("not a snapshot at all, whatever it is")]],
-  ])("is refused: %s", (_what, wrong) => {
+    ["with a duplicate chunk", (): Uint8Array[] => pieces.flatMap((piece) => [piece, piece])],
+    ["with an empty chunk", (): Uint8Array[] => [new Uint8Array(0), ...pieces]],
+    ["with no data", (): Uint8Array[] => [new Uint8Array(0)]],
+    ["with a chunk after its end", (): Uint8Array[] => [...pieces, pieces[0] ?? new Uint8Array(0)]],
+    ["in a foreign format", (): Uint8Array[] => [new TextEncoder().encode("not a snapshot at all, whatever it is")]],
+  ])("is rejected: %s", (_what, wrong) => {
     expect(() => restore(wrong())).toThrow(SnapshotError);
   });
 
-  it("is refused whichever byte is changed", () => {
+  it("is rejected whichever byte is changed", () => {
     const any = fc.tuple(fc.nat({ max: pieces.length - 1 }), fc.nat(), fc.integer({ min: 1, max: 255 }));
     fc.assert(
       fc.property(any, ([place, at, difference]) => {
@@ -153,7 +153,7 @@ describe("a wrong snapshot", () => {
     );
   });
 
-  it("is refused by a store that is in use", () => {
+  it("is rejected by a store that is in use", () => {
     const store = new TestStore();
     store.put({ key: "a", value: "1" });
     expect(() => store.machine.restore(pieces[0] ?? new Uint8Array(0), false)).toThrow(SnapshotError);

@@ -33,12 +33,12 @@ describe("a range read in steps", () => {
   it.each<[string, Texts<RangeRequest>]>([
     ["all", all],
     ["keys only", { ...all, keysOnly: true }],
-    ["the first ones, and how many there are", { ...all, limit: STEP_KEYS + 7 }],
-    ["how many there are", { ...all, countOnly: true }],
-    ["those of some revisions", { ...all, minModRevision: 100, maxModRevision: KEYS - 100 }],
+    ["a limit with a count", { ...all, limit: STEP_KEYS + 7 }],
+    ["count only", { ...all, countOnly: true }],
+    ["a revision filter", { ...all, minModRevision: 100, maxModRevision: KEYS - 100 }],
     ["backwards", { ...all, sortOrder: 2 }],
-    ["as it was before", { ...all, revision: KEYS - 5 }],
-  ])("%s: is what one go would have given at the first step", (_what, fields) => {
+    ["an old revision", { ...all, revision: KEYS - 5 }],
+  ])("%s: returns the state as of the first step", (_what, fields) => {
     const store = filled();
     // With a tombstone the tree can't count for itself.
     store.delete({ key: nameOf(5) });
@@ -56,7 +56,7 @@ describe("a range read in steps", () => {
     expect(count).toBeGreaterThanOrEqual(3);
   });
 
-  it("that is compacted away meanwhile gives the newest state, and not an old one that was asked for", () => {
+  it("that is compacted meanwhile returns the newest state, or fails if it requested an old revision", () => {
     const store = filled();
     const [newest, old] = [rangeRequest(all), rangeRequest({ ...all, revision: 1000 })];
     const [one, other] = [store.machine.rangeResponseInSteps(newest, origin), store.machine.rangeResponseInSteps(old, origin)];
@@ -71,7 +71,7 @@ describe("a range read in steps", () => {
     expect(isSame(step.value, expected)).toBe(true);
   });
 
-  it("ends, however often it is overtaken", () => {
+  it("finishes however often compaction overtakes it", () => {
     const store = filled();
     const steps = store.machine.rangeResponseInSteps(rangeRequest(all), origin);
     let count = 1;

@@ -36,13 +36,13 @@ describe("a long history", () => {
     return cursor.moves + probe.moves;
   }
 
-  it("is searched in few steps, whichever revision is asked for", () => {
+  it("is searched in few steps for any revision", () => {
     let most = 0;
     for (let revision = 2; revision <= versions + 1; revision += 37) most = Math.max(most, stepsTo(revision));
     expect(most).toBeLessThan(100);
   });
 
-  it("is searched in few steps after its old end was compacted and more was written", () => {
+  it("is searched in few steps after a compaction and further writes", () => {
     store.compact(30_000);
     while (store.tidying.busy) store.tidying.step();
     for (let at = 0; at < 1000; at += 1) put(store, "k");
@@ -58,8 +58,8 @@ describe("a long history", () => {
   });
 });
 
-describe("a history with two records of each revision", () => {
-  it("is read at the later of them", () => {
+describe("a history with two records per revision", () => {
+  it("returns the later record", () => {
     const store = new MvccStore();
     for (let at = 0; at < 200; at += 1) {
       store.put("k", bytes("k"), bytes("x"), 0n);
@@ -84,7 +84,7 @@ describe("compaction", () => {
     return found;
   }
 
-  it("leaves of each key the newest version at or below the revision, and a tombstone only there", () => {
+  it("keeps each key's newest version at or below the revision, and a tombstone only at that revision", () => {
     const store = new MvccStore();
     put(store, "a"); // 2
     put(store, "a"); // 3
@@ -110,7 +110,7 @@ describe("compaction", () => {
 });
 
 describe("memory", () => {
-  it("comes back after a compaction, a slab a step", () => {
+  it("is freed after a compaction, one slab per step", () => {
     const store = new TestStore();
     for (let at = 0; at < 8000; at += 1) store.put({ key: `hot${at % 10}`, value: "x".repeat(KIB) });
     const before = store.machine.sizeInBytes;
@@ -124,7 +124,7 @@ describe("memory", () => {
     expect(store.list({ key: "hot", rangeEnd: OPEN, limit: 1, keysOnly: true })).toBe("hot0=@7992");
   });
 
-  it("comes back almost whole when it is asked for, also where half of each slab is alive", () => {
+  it("is freed almost completely on request, even if half of each slab is live", () => {
     const store = new TestStore();
     const write = (from: number, step: number): void => {
       for (let at = from; at < 6000; at += step) store.put({ key: `k${at}`, value: "x".repeat(KIB) });
@@ -143,7 +143,7 @@ describe("memory", () => {
     expect(store.list({ key: "k", rangeEnd: OPEN, limit: 2, keysOnly: true })).toBe("k0=@6002 k1=@3");
   });
 
-  it("does not leave a trail of slabs behind keys that live long among much traffic", () => {
+  it("is not pinned in sparse slabs by long-lived keys under heavy traffic", () => {
     const store = new MvccStore();
     for (let at = 0; at < 12_000; at += 1) {
       put(store, `hot${at % 10}`, "x".repeat(KIB));
@@ -170,7 +170,7 @@ describe("memory", () => {
     expect(cold.filter((at) => store.index.find(`cold${at}`) !== NO_SLOT)).toEqual(kept);
   });
 
-  it("lets deleted keys out of the index, and counts the tombstones right", () => {
+  it("is freed by removing deleted keys from the index, and tombstones are counted correctly", () => {
     const store = new MvccStore();
     for (let at = 0; at < 1000; at += 1) put(store, `k${at}`);
     for (let at = 0; at < 1000; at += 2) store.delete(`k${at}`);
@@ -187,7 +187,7 @@ describe("memory", () => {
     expect([store.index.size, store.tombstones]).toEqual([501, 0]);
   });
 
-  it("is given back by a store that is only written to, and reaches the end under many compactions", () => {
+  it("stays bounded in a write-only store under constant compaction", () => {
     const store = new TestStore();
     for (let at = 0; at < 6000; at += 1) {
       store.put({ key: "hot", value: "x".repeat(2 * KIB) });
@@ -196,7 +196,7 @@ describe("memory", () => {
     expect(store.machine.sizeInBytes).toBeLessThan(4 * 1024 * KIB);
   });
 
-  it("comes back without taking a version that can still be read, wherever in a slab the compaction ends", () => {
+  it("is freed without losing a readable version, wherever in a slab the compaction ends", () => {
     const store = new MvccStore();
     for (let at = 0; at < 5000; at += 1) put(store, `hot${at % 5}`, `${at}`.padEnd(KIB));
     const wrong: number[] = [];
@@ -218,7 +218,7 @@ describe("memory", () => {
     expect(store.sizeInUseInBytes).toBeLessThan(1200 * KIB);
   });
 
-  it("keeps a key that was written again after its tombstone was forgotten but not yet swept away", () => {
+  it("is kept for a key that was rewritten after its tombstone was compacted but before it was swept", () => {
     const store = new MvccStore();
     put(store, "a");
     store.delete("a");
@@ -242,15 +242,15 @@ describe("memory", () => {
   });
 });
 
-describe("keys and entries of the index", () => {
-  it("order as bytes do, and come back", () => {
+describe("index keys and entries", () => {
+  it("sort in byte order, and round-trip", () => {
     const long = new Uint8Array(5000).map((_, at) => at);
     expect(keyToBytes(keyFromBytes(long))).toEqual(long);
     expect(keyFromBytes(long, 4990, 4995)).toBe(keyFromBytes(long.subarray(4990, 4995)));
     expect(keyFromBytes(bytes("\xff")) > keyFromBytes(bytes("\x7f\xff"))).toBe(true);
   });
 
-  it("tell tombstones apart, the first record too", () => {
+  it("distinguish tombstones, even for the first record", () => {
     for (const reference of [0, 1, 2 ** 40]) {
       expect(entryReference(indexEntry(reference, true))).toBe(reference);
       expect([isTombstoneEntry(indexEntry(reference, true)), isTombstoneEntry(indexEntry(reference, false))]).toEqual([

@@ -38,7 +38,7 @@ async function leaderAndFollower() {
   return { leader, follower };
 }
 
-test("a killed leader is followed by another one, and has its data when it is restarted", async () => {
+test("a killed leader is replaced, and keeps its data when it is restarted", async () => {
   expect(cluster.nodes.map(({ name }) => name)).toEqual(["a", "b", "c"]);
   expect(cluster.endpoints).toEqual(cluster.nodes.map(({ endpoint }) => endpoint));
   const { leader, follower } = await leaderAndFollower();
@@ -57,7 +57,7 @@ test("a killed leader is followed by another one, and has its data when it is re
   expect(await get(leader.endpoint, "greeting")).toBe("hello again");
 });
 
-test("a store that is connected goes on when its server is killed", async () => {
+test("a connected store keeps working when its server is killed", async () => {
   const store = cluster.connect();
   await store.put("greeting", "hello from a store");
   const leader = await cluster.waitForLeader();
@@ -68,7 +68,7 @@ test("a store that is connected goes on when its server is killed", async () => 
   expect(await store.get("numbers")).toBe("[1,2]");
 });
 
-test("a paused leader takes connections and says nothing; resumed, it has what it missed", async () => {
+test("a paused leader accepts connections without responding, and catches up when it resumes", async () => {
   const { leader, follower } = await leaderAndFollower();
   await leader.pause();
   expect(leader.state).toBe("paused");
@@ -102,7 +102,7 @@ test("a paused node can be killed", async () => {
   await expect(alone.waitForLeader({ timeoutMs: 1 })).rejects.toThrow("no leader was elected within 1 ms: a is killed");
 });
 
-test("a leader on the small side of a partition is replaced, and follows when the network is healed", async () => {
+test("a leader in the minority of a partition is replaced, and follows once the partition heals", async () => {
   const { leader, follower } = await leaderAndFollower();
   cluster.partition(leader);
   expect(cluster.leader).toBeNull();
@@ -127,7 +127,7 @@ test.each<[ClusterOptions, string]>([
   await expect(startCluster(options)).rejects.toThrow(sentence);
 });
 
-test("a node may be killed while clients have calls open: that once took the whole process along", async () => {
+test("killing a node with calls in flight does not crash the process", async () => {
   await using cluster = await startCluster();
   const store = cluster.connect();
   let isOver = false;

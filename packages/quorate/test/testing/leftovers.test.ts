@@ -42,7 +42,7 @@ test.concurrent.each([
   ["forgets it", "", 0],
   ["throws", 'throw new Error("the test has failed");', 1],
   ["exits", "process.exit(3);", 3],
-])("a test that %s ends, and its files and ports are free", async (name, program, code) => {
+])("a test that %s terminates, and its cluster's files and ports are released", async (name, program, code) => {
   const { child, files } = run(name, program);
   const endpoint = await child.waitForLine((line) => line.startsWith("127."), "its endpoint");
   expect(await child.ended).toEqual({ code, signal: null });
@@ -56,16 +56,19 @@ test.concurrent.each([
   expect(await isListening(endpoint)).toBe(false);
 });
 
-test.concurrent.each(["SIGINT", "SIGTERM", "SIGKILL"] as const)("a test that %s ends leaves nothing", async (signal) => {
-  const { child, files } = run(signal, "setInterval(() => {}, 1000);");
-  const endpoint = await child.waitForLine((line) => line.startsWith("127."), "its endpoint");
-  expect(files()).toHaveLength(1);
-  expect(await isListening(endpoint)).toBe(true);
-  child.kill(signal);
-  expect(await child.ended).toEqual({ code: null, signal });
-  await until(
-    () => files().length === 0,
-    () => "its files to go",
-  );
-  expect(await isListening(endpoint)).toBe(false);
-});
+test.concurrent.each(["SIGINT", "SIGTERM", "SIGKILL"] as const)(
+  "a test that is killed by %s leaves nothing behind",
+  async (signal) => {
+    const { child, files } = run(signal, "setInterval(() => {}, 1000);");
+    const endpoint = await child.waitForLine((line) => line.startsWith("127."), "its endpoint");
+    expect(files()).toHaveLength(1);
+    expect(await isListening(endpoint)).toBe(true);
+    child.kill(signal);
+    expect(await child.ended).toEqual({ code: null, signal });
+    await until(
+      () => files().length === 0,
+      () => "its files to go",
+    );
+    expect(await isListening(endpoint)).toBe(false);
+  },
+);

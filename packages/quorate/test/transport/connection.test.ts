@@ -57,7 +57,7 @@ function open(answer: Uint8Array, pieceMs: number, idleMs: number): Opened {
   return { connection, socket, taken: () => taken };
 }
 
-test("a client that takes a long answer slowly, and says nothing meanwhile, shows that it is there", async () => {
+test("a client that slowly reads a long response counts as alive, although it sends nothing", async () => {
   const answer = new Uint8Array(2 * 1024 * 1024);
   const { connection, socket, taken } = open(answer, 20, 60_000);
   await until(
@@ -73,7 +73,7 @@ test("a client that takes a long answer slowly, and says nothing meanwhile, show
   socket.destroy();
 });
 
-test("pings in the middle of a long answer do not stop it", async () => {
+test("pings do not interrupt a long response", async () => {
   const answer = new Uint8Array(2 * 1024 * 1024);
   const { socket, taken } = open(answer, 20, 60_000);
   let pings = 0;
@@ -93,7 +93,7 @@ test("pings in the middle of a long answer do not stop it", async () => {
   socket.destroy();
 });
 
-test("a connection on which nothing happens keeps no large buffer", async () => {
+test("an idle connection keeps no large buffer", async () => {
   const answer = new Uint8Array(300_000);
   const { connection, socket, taken } = open(answer, 0, 50);
   const { output } = connection.sender;

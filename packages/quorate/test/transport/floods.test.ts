@@ -87,7 +87,7 @@ function* requests(client: RawClient, method: string, count: number, after?: (st
 describe("floods", () => {
   test.each<readonly [string, (client: RawClient) => Promise<void>]>([
     [
-      "calls that are reset at once, while the server still works on them",
+      "calls that the client resets at once, while their handlers still run",
       async (client) => {
         const reset = (streamId: number): Buffer => frameOf(FrameType.RST_STREAM, 0, streamId, number(ErrorCode.CANCEL));
         await send(client, requests(client, "Never", 50_000, reset));
@@ -98,7 +98,7 @@ describe("floods", () => {
       },
     ],
     [
-      "calls that the server has to reset, while it still works on them",
+      "calls that the server has to reset, while their handlers still run",
       async (client) => {
         const before = grpc.calls;
         const wrong = (streamId: number): Buffer => frameOf(FrameType.WINDOW_UPDATE, 0, streamId, number(0));
@@ -108,7 +108,7 @@ describe("floods", () => {
       },
     ],
     [
-      "data in single bytes for calls that read none",
+      "one-byte data frames for calls that read nothing",
       async (client) => {
         const single = Buffer.concat(Array.from({ length: 10_000 }, () => frameOf(FrameType.DATA, 0, 1, Buffer.from([0]))));
         for (let streamId = 1; streamId < 6; streamId += 2) {
@@ -123,28 +123,28 @@ describe("floods", () => {
     ["settings", (client) => send(client, repeated(frameOf(FrameType.SETTINGS, 0, 0), 20 * MEBIBYTE))],
     ["pings", (client) => send(client, repeated(frameOf(FrameType.PING, 0, 0, Buffer.alloc(8)), 20 * MEBIBYTE))],
     [
-      "pings of a client that takes no answers",
+      "pings from a client that reads no responses",
       async (client) => {
         client.ignore(false);
         await send(client, repeated(frameOf(FrameType.PING, 0, 0, Buffer.alloc(8)), 100 * MEBIBYTE));
       },
     ],
     [
-      "refusals that the client does not take",
+      "rejections that the client does not read",
       async (client) => {
         client.ignore(false);
         await send(client, requests(client, "Unknown", 100_000));
       },
     ],
     [
-      "empty frames of data",
+      "empty data frames",
       async (client) => {
         await client.write(client.request(1, "/test.Test/Echo"));
         await send(client, repeated(frameOf(FrameType.DATA, 0, 1), 20 * MEBIBYTE));
       },
     ],
     [
-      "header blocks without an end",
+      "endless header blocks",
       async (client) => {
         await client.write(frameOf(FrameType.HEADERS, 0, 1));
         await send(client, repeated(frameOf(FrameType.CONTINUATION, 0, 1), MEBIBYTE));
@@ -153,7 +153,7 @@ describe("floods", () => {
       },
     ],
     [
-      "headers that stand for a thousand times as much",
+      "headers that expand a thousandfold",
       async (client) => {
         const large: Header = ["x-large", "v".repeat(3900)];
         const writer = new HeaderWriter();
@@ -184,7 +184,7 @@ describe("floods", () => {
       },
     ],
     [
-      "answers for which the client gives no window",
+      "responses for which the client grants no flow control window",
       async (client) => {
         await client.write(
           frameOf(FrameType.SETTINGS, 0, 0, Buffer.concat([Buffer.from([0, Setting.INITIAL_WINDOW_SIZE]), number(0)])),
@@ -194,7 +194,7 @@ describe("floods", () => {
       },
     ],
     [
-      "answers that the client asks for and never takes",
+      "responses that the client requests and never reads",
       async (client) => {
         const window = Buffer.concat([Buffer.from([0, Setting.INITIAL_WINDOW_SIZE]), number(2 ** 31 - 1)]);
         await client.write(frameOf(FrameType.SETTINGS, 0, 0, window));
@@ -224,7 +224,7 @@ describe("floods", () => {
   });
 });
 
-test("a client with many open calls may not change their windows again and again", async () => {
+test("a client with many open calls may not keep changing their flow control windows", async () => {
   const client = await RawClient.open(port);
   await send(client, requests(client, "Never", 4000));
   const window = (bytes: number): Buffer =>
@@ -234,7 +234,7 @@ test("a client with many open calls may not change their windows again and again
   expect(goodbye?.payload.readUInt32BE(4)).toBe(ErrorCode.ENHANCE_YOUR_CALM);
 });
 
-test("a flood of frames that ask for nothing ends the connection, and as many in more time do not", () => {
+test("a flood of no-op frames closes the connection, but the same number at a lower rate does not", () => {
   const slow = new IdleFrames();
   for (let frames = 0; frames < 100_000; frames++) slow.add(frames / 10);
   const quick = new IdleFrames();

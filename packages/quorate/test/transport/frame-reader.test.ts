@@ -13,7 +13,7 @@ function frameOf(payload: Uint8Array, type: number): Buffer {
   return frame;
 }
 
-test("however the bytes are cut, the frames are the same", () => {
+test("the same frames are read however the bytes are split", () => {
   const payloads = fc.array(fc.uint8Array({ maxLength: 60 }), { maxLength: 12 });
   const cuts = fc.array(fc.integer({ min: 0, max: 40 }), { minLength: 1, maxLength: 50 });
   fc.assert(
@@ -35,19 +35,19 @@ test("however the bytes are cut, the frames are the same", () => {
   );
 });
 
-test("what does not begin with the preface is refused at its first wrong byte", () => {
+test("a connection without the preface is rejected at its first wrong byte", () => {
   const reader = new FrameReader({ frame: () => {} });
   reader.push(Buffer.from("PRI * "));
   expect(() => reader.push(Buffer.from("HTTP/1"))).toThrow("preface");
 });
 
-test("a frame that is announced as too long is refused before it arrives", () => {
+test("a frame with an oversized length is rejected before its payload arrives", () => {
   const reader = new FrameReader({ frame: () => {} });
   reader.push(PREFACE);
   expect(() => reader.push(Buffer.from([0, 0x40, 1, 0, 0, 0, 0, 0, 1]))).toThrow("16385 bytes");
 });
 
-test("a padded frame without a payload is refused, also where nothing follows it", () => {
+test("a padded frame without a payload is rejected, even if nothing follows it", () => {
   const frame = frameOf(new Uint8Array(0), 0);
   expect(() => paddingOf(frame, 9, 9)).toThrow("does not say how much padding");
 });

@@ -100,7 +100,7 @@ const spoiled = fc
     return block;
   });
 
-test("whatever a header block holds, it is read or refused, and no field comes from nowhere", () => {
+test("any header block is either decoded or rejected, and yields no spurious field", () => {
   fc.assert(
     fc.property(fc.array(fc.oneof(spoiled, fc.uint8Array({ maxLength: 200 })), { maxLength: 6 }), (blocks) => {
       const decoder = new HeaderDecoder();
@@ -123,7 +123,7 @@ test.each([
   ["rubbish", fc.array(payload, { maxLength: 5 }).map((chunks) => [PREFACE, ...chunks])],
   ["frames of any kind", fc.array(fc.oneof(anyFrame, goodFrame), { maxLength: 12 }).map((frames) => [PREFACE, ...frames])],
   [
-    "good frames with a wrong byte",
+    "valid frames with a corrupt byte",
     fc
       .tuple(fc.array(goodFrame, { minLength: 1, maxLength: 12 }), fc.nat(), fc.integer({ min: 0, max: 255 }))
       .map(([frames, place, byte]) => {

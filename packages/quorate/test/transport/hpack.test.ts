@@ -87,7 +87,7 @@ describe("the examples of RFC 7541", () => {
         "88c1 6196 d07a be94 1054 d444 a820 0595 040b 8166 e084 a62d 1bff c05a 839b d9ab 77ad 94e7 821d d7f2 e6c7 b335 dfdf cd5b 3960 d5af 2708 7f36 72c1 ab27 0fb5 291f 9587 3160 65c0 03ed 4ee5 b106 3d50 07",
       ],
     ],
-  ] as const)("%s: a table for three blocks", (_section, lists, blocks) => {
+  ] as const)("%s: three blocks share a dynamic table", (_section, lists, blocks) => {
     const decoder = new HeaderDecoder();
     expect(blocks.map((block) => read(decoder, bytes(block)))).toEqual(lists);
   });
@@ -108,7 +108,7 @@ const block = fc.record({
   fields: fc.array(field, { maxLength: 12 }),
 });
 
-test("whatever a client writes is read as it was meant, block after block", () => {
+test("any sequence of header blocks from a client is decoded correctly", () => {
   fc.assert(
     fc.property(fc.array(block, { minLength: 1, maxLength: 20 }), (blocks) => {
       const writer = new HeaderWriter();
@@ -123,7 +123,7 @@ test("whatever a client writes is read as it was meant, block after block", () =
   );
 });
 
-test("a literal that refers to the dynamic table means what the table says now", () => {
+test("a literal that refers to the dynamic table uses the table's current entry", () => {
   const decoder = new HeaderDecoder();
   // Its name is that of the latest field in the table.
   const literal = bytes("0f2f 0176");
@@ -133,7 +133,7 @@ test("a literal that refers to the dynamic table means what the table says now",
   );
 });
 
-test("a list that is too long is not kept, and the table goes on", () => {
+test("an oversized header list is dropped, but still updates the dynamic table", () => {
   const writer = new HeaderWriter();
   const decoder = new HeaderDecoder();
   const long: Header = ["x-long", "v".repeat(2000)];
@@ -145,18 +145,18 @@ test("a list that is too long is not kept, and the table goes on", () => {
 test.each([
   ["an index that no table has", "be"],
   ["index 0", "80"],
-  ["a text that is longer than the block", "400a 6375"],
+  ["a string that is longer than the block", "400a 6375"],
   ["a field without a value", "4001 61"],
-  ["a number without an end", "ffff ffff ffff ffff ff"],
+  ["an unterminated integer", "ffff ffff ffff ffff ff"],
   ["a table larger than allowed", "3fe2 1f"],
-  ["a size of the table after the first field", "8220"],
+  ["a table size update after the first field", "8220"],
   ["padding that is not all ones", "4081 0082 0000"],
   ["a whole byte of padding", "0001 6182 ffff"],
-])("refused: %s", (_what, hex) => {
+])("an invalid block is rejected: %s", (_what, hex) => {
   expect(() => read(new HeaderDecoder(), bytes(hex))).toThrow();
 });
 
-describe("what the server writes", () => {
+describe("the server's header encoder", () => {
   const common = new PreparedHeaders([
     { name: ":status", value: "200" },
     { name: "content-type", value: "application/grpc", isCommon: true },
@@ -167,7 +167,7 @@ describe("what the server writes", () => {
     return into.subarray(0, encoder.write(headers, into, 0));
   };
 
-  test("what comes again is one byte a field", () => {
+  test("encodes a repeated field in one byte", () => {
     const encoder = new HeaderEncoder();
     const decoder = new HeaderDecoder();
     for (let round = 0; round < 3; round++) {
@@ -183,7 +183,7 @@ describe("what the server writes", () => {
     }
   });
 
-  test("headers that are prepared again and again take one place in the table", () => {
+  test("uses one table entry for headers that are prepared repeatedly", () => {
     const encoder = new HeaderEncoder();
     const decoder = new HeaderDecoder();
     for (let round = 0; round < 200; round++) {
@@ -198,7 +198,7 @@ describe("what the server writes", () => {
     }
   });
 
-  test("a full table can be referred to in all its places: the first need two bytes", () => {
+  test("can refer to every entry of a full table, including those with a two-byte index", () => {
     const encoder = new HeaderEncoder();
     const decoder = new HeaderDecoder();
     const all = Array.from(
@@ -209,7 +209,7 @@ describe("what the server writes", () => {
       for (const [place, headers] of all.entries()) expect(read(decoder, write(encoder, headers))).toEqual([[`n${place}`, "v"]]);
   });
 
-  test("a client that wants a smaller table is told that it is empty, and gets all headers in full", () => {
+  test("empties the table and sends all headers as literals if a client requests a smaller table", () => {
     const encoder = new HeaderEncoder();
     write(encoder, common);
     encoder.setTableBytes(100);

@@ -5,7 +5,7 @@ import { HeldData, UnsentData } from "../../src/transport/http2/stream-data.js";
 
 const pieces = fc.array(fc.uint8Array({ maxLength: 50 }), { maxLength: 300 });
 
-test("what is to be sent leaves in order, in portions of any size", () => {
+test("unsent data is taken in order, in chunks of any size", () => {
   fc.assert(
     fc.property(pieces, fc.array(fc.integer({ min: 1, max: 200 })), (sent, portions) => {
       const data = new UnsentData();
@@ -22,7 +22,7 @@ test("what is to be sent leaves in order, in portions of any size", () => {
   );
 });
 
-test("a row that is never empty does not grow with what it has sent", () => {
+test("a queue that is never empty does not grow with the data that it has sent", () => {
   const data = new UnsentData();
   const into = Buffer.alloc(10);
   data.add(new Uint8Array(10));
@@ -33,7 +33,7 @@ test("a row that is never empty does not grow with what it has sent", () => {
   expect(data.places).toBeLessThan(200);
 });
 
-test("what is held is given in order, also when more comes in between", () => {
+test("held data is delivered in order, even if more arrives in between", () => {
   fc.assert(
     fc.property(
       fc.array(fc.tuple(fc.uint8Array({ maxLength: 40_000, size: "max" }), fc.boolean()), { maxLength: 20 }),

@@ -36,33 +36,41 @@ describe("key-value", () => {
     operation("cas", times, [expected, value], swapped, "a");
 
   checkCases(keyValue, [
-    ["no value at first", "linearizable", [get([0, 1], null)]],
-    ["a value out of nowhere", "not", [get([0, 1], "x")]],
-    ["what was put is got", "linearizable", [put([0, 1], { n: 1 }), get([2, 3], { n: 1 })]],
+    ["a key is initially absent", "linearizable", [get([0, 1], null)]],
+    ["a get returns a value that was never put", "not", [get([0, 1], "x")]],
+    ["a get returns the value that was put", "linearizable", [put([0, 1], { n: 1 }), get([2, 3], { n: 1 })]],
     ["a stale get", "not", [put([0, 1], "x"), put([2, 3], "y"), get([4, 5], "x")]],
-    ["keys have nothing to do with each other", "not", [put([0, 1], "x", "b"), get([2, 3], "x", "a")]],
-    ["deleted", "linearizable", [put([0, 1], "x"), remove([2, 3]), get([4, 5], null)]],
-    ["deleted, and still there", "not", [put([0, 1], "x"), remove([2, 3]), get([4, 5], "x")]],
+    ["a get returns another key's value", "not", [put([0, 1], "x", "b"), get([2, 3], "x", "a")]],
+    ["a deleted key is absent", "linearizable", [put([0, 1], "x"), remove([2, 3]), get([4, 5], null)]],
+    ["a deleted key is still present", "not", [put([0, 1], "x"), remove([2, 3]), get([4, 5], "x")]],
     ["an open delete is seen", "linearizable", [put([0, 1], "x"), remove([2, null]), get([4, 5], "x"), get([6, 7], null)]],
-    ["and not undone", "not", [put([0, 1], "x"), remove([2, null]), get([4, 5], null), get([6, 7], "x")]],
-    ["appended", "linearizable", [append([0, 1], "x"), append([2, 3], "y"), get([4, 5], "xy")]],
-    ["appended in the wrong order", "not", [append([0, 1], "x"), append([2, 3], "y"), get([4, 5], "yx")]],
-    ["appended at once, in either order", "linearizable", [append([0, 3], "x"), append([0, 3], "y"), get([4, 5], "yx")]],
+    ["an open delete is seen and then undone", "not", [put([0, 1], "x"), remove([2, null]), get([4, 5], null), get([6, 7], "x")]],
+    ["appends are seen in order", "linearizable", [append([0, 1], "x"), append([2, 3], "y"), get([4, 5], "xy")]],
+    ["appends are seen in the wrong order", "not", [append([0, 1], "x"), append([2, 3], "y"), get([4, 5], "yx")]],
+    [
+      "concurrent appends are seen in either order",
+      "linearizable",
+      [append([0, 3], "x"), append([0, 3], "y"), get([4, 5], "yx")],
+    ],
     [
       "two readers disagree on the order",
       "not",
       [append([0, 3], "x"), append([0, 3], "y"), get([4, 5], "yx"), get([4, 5], "xy")],
     ],
     ["one append is lost", "not", [append([0, 1], "x"), append([2, 3], "y"), get([4, 5], "y")]],
-    ["an open append is seen once", "not", [append([0, null], "x"), get([4, 5], "xx")]],
+    ["an open append is seen twice", "not", [append([0, null], "x"), get([4, 5], "xx")]],
     [
-      "an open append comes late",
+      "an open append takes effect late",
       "linearizable",
       [append([0, null], "x"), append([1, 2], "y"), get([3, 4], "y"), get([5, 6], "yx")],
     ],
-    ["it is seen in what was put there since", "linearizable", [append([0, null], "x"), put([1, 2], "ax"), get([3, 4], "ax")]],
     [
-      "a text that two others make together",
+      "a later put contains the text of an open append",
+      "linearizable",
+      [append([0, null], "x"), put([1, 2], "ax"), get([3, 4], "ax")],
+    ],
+    [
+      "one appended string equals two others concatenated",
       "linearizable",
       [
         append([0, 1], "a"),
@@ -73,23 +81,35 @@ describe("key-value", () => {
         get([9, 10], "abab"),
       ],
     ],
-    ["an open append of nothing makes a value", "linearizable", [append([0, null], ""), get([3, 4], ""), get([5, 6], "")]],
-    ["which is not undone", "not", [append([0, null], ""), get([3, 4], ""), get([5, 6], null)]],
-    ["created, if absent", "linearizable", [cas([0, 1], null, "x"), cas([2, 3], null, "y", false), get([4, 5], "x")]],
-    ["created twice", "not", [cas([0, 3], null, "x"), cas([0, 3], null, "y")]],
-    ["refused although it would fit", "not", [put([0, 1], "x"), cas([2, 3], "x", "y", false)]],
     [
-      "refused because of an open append",
+      "an open append of an empty string creates the key",
+      "linearizable",
+      [append([0, null], ""), get([3, 4], ""), get([5, 6], "")],
+    ],
+    ["a key that an open append created disappears again", "not", [append([0, null], ""), get([3, 4], ""), get([5, 6], null)]],
+    [
+      "a cas creates a key only if it is absent",
+      "linearizable",
+      [cas([0, 1], null, "x"), cas([2, 3], null, "y", false), get([4, 5], "x")],
+    ],
+    ["two cas operations both create the key", "not", [cas([0, 3], null, "x"), cas([0, 3], null, "y")]],
+    ["a cas fails although the value matches", "not", [put([0, 1], "x"), cas([2, 3], "x", "y", false)]],
+    [
+      "a cas fails because of an open append",
       "linearizable",
       [put([0, 1], "x"), append([2, null], "y"), cas([3, 4], "x", "z", false)],
     ],
-    ["swapped by content", "linearizable", [put([0, 1], { a: 1, b: 2 }), cas([2, 3], { b: 2, a: 1 }, "y"), get([4, 5], "y")]],
+    [
+      "a cas compares values by content",
+      "linearizable",
+      [put([0, 1], { a: 1, b: 2 }), cas([2, 3], { b: 2, a: 1 }, "y"), get([4, 5], "y")],
+    ],
   ]);
 
   checkCases(keyValueModel({ initial: "" }), [
-    ["a missing key that reads as an empty text", "linearizable", [get([0, 1], ""), append([2, 3], "x"), get([4, 5], "x")]],
-    ["and does so again when it is deleted", "linearizable", [put([0, 1], "x"), remove([2, 3]), get([4, 5], "")]],
-    ["is not null then", "not", [get([0, 1], null)]],
+    ["a missing key reads as the initial empty string", "linearizable", [get([0, 1], ""), append([2, 3], "x"), get([4, 5], "x")]],
+    ["a deleted key reads as the initial empty string", "linearizable", [put([0, 1], "x"), remove([2, 3]), get([4, 5], "")]],
+    ["a missing key reads as null despite an initial value", "not", [get([0, 1], null)]],
   ]);
 
   refuses(keyValue, [
@@ -108,43 +128,55 @@ describe("set", () => {
   const read = (times: Times, elements: readonly unknown[]): Operation => operation("read", times, null, elements);
 
   checkCases(set, [
-    ["empty at first", "linearizable", [read([0, 1], []), contains([2, 3], 1, false)]],
-    ["added", "linearizable", [add([0, 1], 1), add([2, 3], [2]), read([4, 5], [[2], 1]), contains([6, 7], [2], true)]],
-    ["an element out of nowhere", "not", [add([0, 1], 1), read([2, 3], [1, 2])]],
+    ["initially empty", "linearizable", [read([0, 1], []), contains([2, 3], 1, false)]],
+    [
+      "added elements are present",
+      "linearizable",
+      [add([0, 1], 1), add([2, 3], [2]), read([4, 5], [[2], 1]), contains([6, 7], [2], true)],
+    ],
+    ["a read returns an element that was never added", "not", [add([0, 1], 1), read([2, 3], [1, 2])]],
     ["an element is lost", "not", [add([0, 1], 1), add([2, 3], 2), read([4, 5], [2])]],
-    ["an element twice", "not", [add([0, 1], 1), add([2, 3], 1), read([4, 5], [1, 1])]],
-    ["added twice is there once", "linearizable", [add([0, 1], 1), add([2, 3], 1), read([4, 5], [1])]],
-    ["removed", "linearizable", [add([0, 1], 1), remove([2, 3], 1), read([4, 5], []), remove([6, 7], 1)]],
-    ["removed, and still there", "not", [add([0, 1], 1), remove([2, 3], 1), contains([4, 5], 1, true)]],
-    ["being added: missed, then seen", "linearizable", [add([0, 9], 1), read([1, 2], []), contains([3, 4], 1, true)]],
-    ["being added: seen, then missed", "not", [add([0, 9], 1), contains([1, 2], 1, true), read([3, 4], [])]],
+    ["a read returns an element twice", "not", [add([0, 1], 1), add([2, 3], 1), read([4, 5], [1, 1])]],
+    ["an element that is added twice is present once", "linearizable", [add([0, 1], 1), add([2, 3], 1), read([4, 5], [1])]],
+    ["a removed element is absent", "linearizable", [add([0, 1], 1), remove([2, 3], 1), read([4, 5], []), remove([6, 7], 1)]],
+    ["a removed element is still present", "not", [add([0, 1], 1), remove([2, 3], 1), contains([4, 5], 1, true)]],
+    ["an add in progress is missed and then seen", "linearizable", [add([0, 9], 1), read([1, 2], []), contains([3, 4], 1, true)]],
+    ["an add in progress is seen and then missed", "not", [add([0, 9], 1), contains([1, 2], 1, true), read([3, 4], [])]],
     [
       "two readers see two additions in different orders",
       "not",
       [add([0, 9], 1), add([0, 9], 2), read([1, 2], [1]), read([3, 4], [2])],
     ],
-    ["two readers at once do", "not", [add([0, 9], 1), add([0, 9], 2), read([1, 4], [1]), read([1, 4], [2])]],
-    ["an open addition is never seen", "linearizable", [add([0, null], 1), read([1, 2], []), read([8, 9], [])]],
-    ["it is seen late", "linearizable", [add([0, null], 1), read([1, 2], []), read([8, 9], [1])]],
-    ["it is seen, and lost", "not", [add([0, null], 1), read([1, 2], [1]), read([8, 9], [])]],
-    ["it is seen before it was asked for", "not", [add([5, null], 1), read([1, 2], [1])]],
-    ["an open removal", "linearizable", [add([0, 1], 1), remove([2, null], 1), read([3, 4], [1]), read([5, 6], [])]],
     [
-      "missed only because it had been removed",
+      "two concurrent readers see two additions in different orders",
+      "not",
+      [add([0, 9], 1), add([0, 9], 2), read([1, 4], [1]), read([1, 4], [2])],
+    ],
+    ["an open addition is never seen", "linearizable", [add([0, null], 1), read([1, 2], []), read([8, 9], [])]],
+    ["an open addition is seen late", "linearizable", [add([0, null], 1), read([1, 2], []), read([8, 9], [1])]],
+    ["an open addition is seen and then lost", "not", [add([0, null], 1), read([1, 2], [1]), read([8, 9], [])]],
+    ["an open addition is seen before it was invoked", "not", [add([5, null], 1), read([1, 2], [1])]],
+    [
+      "an open removal takes effect late",
+      "linearizable",
+      [add([0, 1], 1), remove([2, null], 1), read([3, 4], [1]), read([5, 6], [])],
+    ],
+    [
+      "an element is missed only because it had been removed",
       "linearizable",
       [add([0, null], 1), read([1, 10], [1]), add([2, 3], 2), remove([3, 4], 1), read([5, 6], [2])],
     ],
     [
-      "added again by an open addition, long after the first was seen",
+      "an open addition adds an element again long after it was first seen",
       "linearizable",
       [add([0, null], 1), add([1, 2], 1), read([3, 4], [1]), remove([5, 6], 1), read([7, 8], []), read([9, 10], [1])],
     ],
     [
-      "an open removal does not remove twice",
+      "an open removal takes effect twice",
       "not",
       [remove([0, null], 1), add([1, 2], 1), read([3, 4], []), add([5, 6], 1), read([7, 8], [])],
     ],
-    ["a text is not a number", "not", [add([0, 1], 1), contains([2, 3], "1", true)]],
+    ["a string is mistaken for a number", "not", [add([0, 1], 1), contains([2, 3], "1", true)]],
     [
       "more elements than fit into one character of the state",
       "linearizable",
@@ -158,7 +190,7 @@ describe("set", () => {
       ],
     ],
     [
-      "of which one is missing",
+      "one of many elements is missing",
       "not",
       [
         ...Array.from({ length: 40 }, (_, at) => add([at, at], at)),
@@ -183,34 +215,46 @@ describe("queue", () => {
   const dequeue = (times: Times, value: unknown): Operation => operation("dequeue", times, null, value);
 
   checkCases(queue, [
-    ["empty at first", "linearizable", [dequeue([0, 1], null)]],
+    ["initially empty", "linearizable", [dequeue([0, 1], null)]],
     ["first in, first out", "linearizable", [enqueue([0, 1], 1), enqueue([2, 3], 2), dequeue([4, 5], 1), dequeue([6, 7], 2)]],
     ["last in, first out", "not", [enqueue([0, 1], 1), enqueue([2, 3], 2), dequeue([4, 5], 2), dequeue([6, 7], 1)]],
     [
-      "put in at once, in either order",
+      "concurrent enqueues are dequeued in either order",
       "linearizable",
       [enqueue([0, 3], 1), enqueue([0, 3], 2), dequeue([4, 5], 2), dequeue([6, 7], 1)],
     ],
-    ["taken out twice", "not", [enqueue([0, 1], 1), dequeue([2, 5], 1), dequeue([3, 6], 1)]],
+    ["a value is dequeued twice", "not", [enqueue([0, 1], 1), dequeue([2, 5], 1), dequeue([3, 6], 1)]],
     [
-      "put in twice, taken out twice",
+      "a value is enqueued twice and dequeued twice",
       "linearizable",
       [enqueue([0, 1], 1), enqueue([0, 1], 1), dequeue([2, 5], 1), dequeue([3, 6], 1)],
     ],
-    ["out of nowhere", "not", [enqueue([0, 1], 1), dequeue([2, 3], 2)]],
-    ["empty although something is in it", "not", [enqueue([0, 1], 1), dequeue([2, 3], null)]],
-    ["empty for one of two", "linearizable", [enqueue([0, 1], 1), dequeue([2, 5], null), dequeue([3, 6], 1)]],
-    ["taken out before it was put in", "not", [dequeue([0, 1], 1), enqueue([2, 3], 1)]],
-    ["taken out while it was put in", "linearizable", [dequeue([0, 2], 1), enqueue([2, 3], 1)]],
-    ["what was put in later came out, the other stayed", "not", [enqueue([0, 1], 1), enqueue([2, 3], 2), dequeue([4, 5], 2)]],
+    ["a dequeue returns a value that was never enqueued", "not", [enqueue([0, 1], 1), dequeue([2, 3], 2)]],
+    ["a dequeue finds a non-empty queue empty", "not", [enqueue([0, 1], 1), dequeue([2, 3], null)]],
     [
-      "an open dequeue took it",
+      "one of two concurrent dequeues finds the queue empty",
+      "linearizable",
+      [enqueue([0, 1], 1), dequeue([2, 5], null), dequeue([3, 6], 1)],
+    ],
+    ["a value is dequeued before it is enqueued", "not", [dequeue([0, 1], 1), enqueue([2, 3], 1)]],
+    ["a value is dequeued while it is enqueued", "linearizable", [dequeue([0, 2], 1), enqueue([2, 3], 1)]],
+    [
+      "a later value is dequeued while an earlier one remains",
+      "not",
+      [enqueue([0, 1], 1), enqueue([2, 3], 2), dequeue([4, 5], 2)],
+    ],
+    [
+      "an open dequeue took the earlier value",
       "linearizable",
       [enqueue([0, 1], 1), enqueue([2, 3], 2), dequeue([3, null], null), dequeue([4, 5], 2)],
     ],
-    ["it was too late for that", "not", [enqueue([0, 1], 1), enqueue([2, 3], 2), dequeue([4, 5], 2), dequeue([6, null], null)]],
     [
-      "one open dequeue takes one value",
+      "an open dequeue was invoked too late to take the earlier value",
+      "not",
+      [enqueue([0, 1], 1), enqueue([2, 3], 2), dequeue([4, 5], 2), dequeue([6, null], null)],
+    ],
+    [
+      "one open dequeue would have to take two values",
       "not",
       [enqueue([0, 1], 1), enqueue([2, 3], 2), dequeue([3, null], null), dequeue([4, 5], null)],
     ],
@@ -220,13 +264,13 @@ describe("queue", () => {
       [enqueue([0, null], 1), enqueue([2, 3], 2), dequeue([4, 5], 2), dequeue([6, 7], null)],
     ],
     [
-      "an open enqueue comes late",
+      "an open enqueue takes effect late",
       "linearizable",
       [enqueue([0, null], 1), enqueue([2, 3], 2), dequeue([4, 5], 2), dequeue([6, 7], 1)],
     ],
-    ["it comes once", "not", [enqueue([0, null], 1), dequeue([4, 5], 1), dequeue([6, 7], 1)]],
+    ["an open enqueue takes effect twice", "not", [enqueue([0, null], 1), dequeue([4, 5], 1), dequeue([6, 7], 1)]],
     [
-      "dequeues tell an order of the enqueues in which each two can follow each other, but not all three",
+      "the dequeue order is possible for each pair of enqueues, but not for all three",
       "not",
       [
         enqueue([0, 5], 1),
@@ -237,7 +281,11 @@ describe("queue", () => {
         dequeue([17, 18], 1),
       ],
     ],
-    ["values by content", "linearizable", [enqueue([0, 1], { a: 1, b: "x\ny" }), dequeue([2, 3], { b: "x\ny", a: 1 })]],
+    [
+      "values are compared by content",
+      "linearizable",
+      [enqueue([0, 1], { a: 1, b: "x\ny" }), dequeue([2, 3], { b: "x\ny", a: 1 })],
+    ],
   ]);
 
   refuses(queue, [
@@ -253,30 +301,46 @@ describe("counter", () => {
   const read = (times: Times, count: number): Operation => operation("read", times, null, count);
 
   checkCases(counter, [
-    ["nothing at first", "linearizable", [read([0, 1], 0)]],
-    ["added up", "linearizable", [add([0, 1], 5), add([2, 3], -2), increment([4, 5]), read([6, 7], 4)]],
-    ["one is lost", "not", [add([0, 1], 5), add([2, 3], 5), read([6, 7], 5)]],
-    ["being added: before or after", "linearizable", [add([0, 9], 5), read([1, 2], 0), read([3, 4], 5)]],
-    ["being added: after, then before", "not", [add([0, 9], 5), read([1, 2], 5), read([3, 4], 0)]],
-    ["half of it", "not", [add([0, 9], 4), read([1, 2], 2)]],
-    ["some of those at once", "linearizable", [add([0, 9], 1), add([0, 9], 2), add([0, 9], 4), read([1, 2], 5)]],
+    ["the initial state is read", "linearizable", [read([0, 1], 0)]],
+    ["additions are summed", "linearizable", [add([0, 1], 5), add([2, 3], -2), increment([4, 5]), read([6, 7], 4)]],
+    ["an addition is lost", "not", [add([0, 1], 5), add([2, 3], 5), read([6, 7], 5)]],
+    [
+      "reads during an addition see the old and then the new count",
+      "linearizable",
+      [add([0, 9], 5), read([1, 2], 0), read([3, 4], 5)],
+    ],
+    ["reads during an addition see the new and then the old count", "not", [add([0, 9], 5), read([1, 2], 5), read([3, 4], 0)]],
+    ["a read sees half of an addition", "not", [add([0, 9], 4), read([1, 2], 2)]],
+    [
+      "a read sees a subset of the concurrent additions",
+      "linearizable",
+      [add([0, 9], 1), add([0, 9], 2), add([0, 9], 4), read([1, 2], 5)],
+    ],
     ["two increments return the same count", "not", [increment([0, 5], 1), increment([0, 5], 1)]],
     ["two increments return different counts", "linearizable", [increment([0, 5], 2), increment([0, 5], 1), read([6, 7], 2)]],
     ["increments return counts in the wrong order", "not", [increment([0, 1], 2), increment([2, 3], 1)]],
-    ["an open addition", "linearizable", [add([0, null], 5), read([1, 2], 0), read([3, 4], 5), read([5, 6], 5)]],
-    ["twice", "not", [add([0, null], 5), read([1, 2], 5), read([3, 4], 10)]],
     [
-      "two of three open ones",
+      "an open addition takes effect late",
+      "linearizable",
+      [add([0, null], 5), read([1, 2], 0), read([3, 4], 5), read([5, 6], 5)],
+    ],
+    ["an open addition takes effect twice", "not", [add([0, null], 5), read([1, 2], 5), read([3, 4], 10)]],
+    [
+      "two of three open additions take effect",
       "linearizable",
       [add([0, null], 5), add([0, null], 5), increment([0, null]), read([3, 4], 10), read([5, 6], 11)],
     ],
-    ["which are not enough", "not", [add([0, null], 5), add([0, null], 5), increment([0, null]), read([3, 4], 12)]],
     [
-      "one open addition in place of two that are as much",
+      "a read exceeds the sum of the open additions",
+      "not",
+      [add([0, null], 5), add([0, null], 5), increment([0, null]), read([3, 4], 12)],
+    ],
+    [
+      "one open addition takes effect instead of two with the same sum",
       "linearizable",
       [add([0, null], 1), add([0, null], 2), add([0, null], 3), read([3, 4], 3), read([5, 6], 4)],
     ],
-    ["one of them was called too late", "not", [add([0, null], 5), add([5, null], 5), read([3, 4], 10)]],
+    ["an open addition was invoked too late to explain a read", "not", [add([0, null], 5), add([5, null], 5), read([3, 4], 10)]],
   ]);
 
   test("can start from another initial value", () => {
@@ -301,37 +365,49 @@ describe("mutex", () => {
   };
 
   checkCases(mutex, [
-    ["one after the other", "linearizable", [acquire(0, [0, 1]), release(0, [2, 3]), acquire(1, [4, 5])]],
-    ["two have it", "not", [acquire(0, [0, 1]), acquire(1, [2, 3])]],
-    ["taken while it is given back", "linearizable", [acquire(0, [0, 1]), acquire(1, [2, 5]), release(0, [3, 6])]],
-    ["taken before it is given back", "not", [acquire(0, [0, 1]), acquire(1, [2, 3]), release(0, [4, 6])]],
-    ["given back by another", "not", [acquire(0, [0, 1]), release(1, [2, 3])]],
+    ["clients hold the mutex in turn", "linearizable", [acquire(0, [0, 1]), release(0, [2, 3]), acquire(1, [4, 5])]],
+    ["two clients hold the mutex", "not", [acquire(0, [0, 1]), acquire(1, [2, 3])]],
+    ["an acquire overlaps the release", "linearizable", [acquire(0, [0, 1]), acquire(1, [2, 5]), release(0, [3, 6])]],
+    ["an acquire completes before the release", "not", [acquire(0, [0, 1]), acquire(1, [2, 3]), release(0, [4, 6])]],
+    ["another client releases the mutex", "not", [acquire(0, [0, 1]), release(1, [2, 3])]],
     [
-      "given back by another process of the same owner",
+      "another process of the same owner releases the mutex",
       "linearizable",
       [acquire(0, [0, 1], null, "x"), release(1, [2, 3], null, "x")],
     ],
-    ["given back twice", "not", [acquire(0, [0, 1]), release(0, [2, 3]), release(0, [4, 5])]],
-    ["taken twice by one", "not", [acquire(0, [0, 1]), acquire(0, [2, 3])]],
-    ["refused while another has it", "linearizable", [acquire(0, [0, 1]), acquire(1, [2, 3], false), release(0, [4, 5])]],
-    ["refused while nobody has it", "not", [acquire(0, [0, 1]), release(0, [2, 3]), acquire(1, [4, 5], false)]],
-    ["a release is refused to whoever does not have it", "linearizable", [acquire(0, [0, 1]), release(1, [2, 3], false)]],
-    ["a release is refused to whoever has it", "not", [acquire(0, [0, 1]), release(0, [2, 3], false)]],
-    ["an open acquire did not happen", "linearizable", [acquire(0, [0, null]), acquire(1, [2, 3])]],
-    ["an open acquire may be why another is refused", "linearizable", [acquire(0, [0, null]), acquire(1, [2, 3], false)]],
-    ["but not for a while only", "not", [acquire(0, [0, null]), acquire(1, [2, 3], false), acquire(1, [4, 5])]],
+    ["the mutex is released twice", "not", [acquire(0, [0, 1]), release(0, [2, 3]), release(0, [4, 5])]],
+    ["one client acquires the mutex twice", "not", [acquire(0, [0, 1]), acquire(0, [2, 3])]],
     [
-      "an open acquire happened, since it was given back",
+      "an acquire fails while another client holds the mutex",
+      "linearizable",
+      [acquire(0, [0, 1]), acquire(1, [2, 3], false), release(0, [4, 5])],
+    ],
+    ["an acquire fails while the mutex is free", "not", [acquire(0, [0, 1]), release(0, [2, 3]), acquire(1, [4, 5], false)]],
+    ["a release by a non-holder fails", "linearizable", [acquire(0, [0, 1]), release(1, [2, 3], false)]],
+    ["a release by the holder fails", "not", [acquire(0, [0, 1]), release(0, [2, 3], false)]],
+    ["an open acquire did not happen", "linearizable", [acquire(0, [0, null]), acquire(1, [2, 3])]],
+    ["an open acquire explains why another acquire fails", "linearizable", [acquire(0, [0, null]), acquire(1, [2, 3], false)]],
+    [
+      "an open acquire blocks one acquire but not a later one",
+      "not",
+      [acquire(0, [0, null]), acquire(1, [2, 3], false), acquire(1, [4, 5])],
+    ],
+    [
+      "an open acquire must have happened, because it was released",
       "linearizable",
       [acquire(0, [0, null]), release(0, [2, 3]), acquire(1, [4, 5])],
     ],
     [
-      "another's open acquire, called before, did not happen",
+      "another client's earlier open acquire did not happen",
       "linearizable",
       [acquire(0, [0, null]), release(0, [9, null]), acquire(1, [1, null]), release(1, [2, 3])],
     ],
     ["an open release happened", "linearizable", [acquire(0, [0, 1]), release(0, [2, null]), acquire(1, [4, 5])]],
-    ["an open release, once", "not", [acquire(0, [0, 1]), release(0, [2, null]), acquire(1, [4, 5]), acquire(2, [6, 7])]],
+    [
+      "an open release takes effect twice",
+      "not",
+      [acquire(0, [0, 1]), release(0, [2, null]), acquire(1, [4, 5]), acquire(2, [6, 7])],
+    ],
   ]);
 
   refuses(mutex, [
@@ -348,13 +424,17 @@ describe("multi-register", () => {
   };
 
   checkCases(multiRegister, [
-    ["nothing at first", "linearizable", [txn([0, 1], ["r", "x"], ["r", "y"])]],
+    ["the initial state is read", "linearizable", [txn([0, 1], ["r", "x"], ["r", "y"])]],
     [
-      "written together, read together",
+      "a transaction's writes are read together",
       "linearizable",
       [txn([0, 1], ["w", "x", 1], ["w", "y", 1]), txn([2, 3], ["r", "y", 1], ["r", "x", 1])],
     ],
-    ["half of a transaction", "not", [txn([0, 9], ["w", "x", 1], ["w", "y", 1]), txn([2, 3], ["r", "x", 1], ["r", "y"])]],
+    [
+      "a read sees half of a transaction",
+      "not",
+      [txn([0, 9], ["w", "x", 1], ["w", "y", 1]), txn([2, 3], ["r", "x", 1], ["r", "y"])],
+    ],
     [
       "write skew",
       "not",
@@ -374,10 +454,14 @@ describe("multi-register", () => {
         txn([1, 2], ["r", "x"], ["r", "y", 1]),
       ],
     ],
-    ["its own writes", "linearizable", [txn([0, 1], ["r", "x"], ["w", "x", 1], ["r", "x", 1], ["w", "x", 2])]],
-    ["not its own writes", "not", [txn([0, 1], ["w", "x", 1], ["r", "x"])]],
     [
-      "what a transaction wrote in between is never seen",
+      "a transaction reads its own writes",
+      "linearizable",
+      [txn([0, 1], ["r", "x"], ["w", "x", 1], ["r", "x", 1], ["w", "x", 2])],
+    ],
+    ["a transaction misses its own write", "not", [txn([0, 1], ["w", "x", 1], ["r", "x"])]],
+    [
+      "a read sees a transaction's intermediate write",
       "not",
       [txn([0, 5], ["w", "x", 1], ["w", "x", 2]), txn([1, 2], ["r", "x", 1])],
     ],
@@ -387,19 +471,19 @@ describe("multi-register", () => {
       [txn([0, null], ["w", "x", 1], ["w", "y", 1]), txn([2, 3], ["r", "x", 1], ["r", "y", 1])],
     ],
     [
-      "an open transaction is seen by half",
+      "half of an open transaction is seen",
       "not",
       [txn([0, null], ["w", "x", 1], ["w", "y", 1]), txn([2, 3], ["r", "x", 1]), txn([4, 5], ["r", "y"])],
     ],
     ["an open transaction is never seen", "linearizable", [txn([0, null], ["w", "x", 1]), txn([4, 5], ["r", "x"])]],
     [
-      "what it wrote is partly overwritten",
+      "an open transaction's writes are partly overwritten",
       "linearizable",
       [txn([0, null], ["w", "x", 1], ["w", "y", 1]), txn([2, 3], ["w", "x", 2]), txn([4, 5], ["r", "x", 2], ["r", "y", 1])],
     ],
     ["keys are compared by content", "not", [txn([0, 1], ["w", 1, "a"]), txn([2, 3], ["r", "1", "a"])]],
     [
-      "long names of the functions",
+      "micro-operations may use their long names",
       "linearizable",
       [
         operation(
@@ -417,7 +501,7 @@ describe("multi-register", () => {
       ],
     ],
     [
-      "a transaction without an answer",
+      "a transaction has no output",
       "linearizable",
       [
         operation(

@@ -12,13 +12,13 @@ describe("a custom stack model", () => {
   checkCases(stack, [
     ["last in, first out", "linearizable", [push([0, 1], 1), push([2, 3], 2), pop([4, 5], 2), pop([6, 7], 1), pop([8, 9], null)]],
     ["first in, first out", "not", [push([0, 1], 1), push([2, 3], 2), pop([4, 5], 1)]],
-    ["first in, first out, at once", "linearizable", [push([0, 3], 1), push([2, 3], 2), pop([4, 5], 1), pop([6, 7], 2)]],
     [
-      "an open pop took what was on top",
+      "first in, first out, with concurrent operations",
       "linearizable",
-      [push([0, 1], 1), push([2, 3], 2), pop([4, null], null), pop([6, 7], 1)],
+      [push([0, 3], 1), push([2, 3], 2), pop([4, 5], 1), pop([6, 7], 2)],
     ],
-    ["an open push came late", "linearizable", [push([0, null], 1), pop([2, 3], null), pop([4, 5], 1)]],
+    ["an open pop took the top value", "linearizable", [push([0, 1], 1), push([2, 3], 2), pop([4, null], null), pop([6, 7], 1)]],
+    ["an open push takes effect late", "linearizable", [push([0, null], 1), pop([2, 3], null), pop([4, 5], 1)]],
   ]);
 
   test("can require an order between operations", () => {

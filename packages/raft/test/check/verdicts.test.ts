@@ -27,35 +27,39 @@ const swap = (times: Times, expected: number, value: string, revision: number | 
 
 describe("register", () => {
   checkCases(register, [
-    ["nothing happened", "linearizable", []],
+    ["an empty history", "linearizable", []],
     ["a read before any write finds null", "linearizable", [read([0, 1], null)]],
-    ["a value out of nowhere", "not", [read([0, 1], 7)]],
-    ["read what was written", "linearizable", [write([0, 1], 1), read([2, 3], 1)]],
+    ["a read returns a value that was never written", "not", [read([0, 1], 7)]],
+    ["a read returns the written value", "linearizable", [write([0, 1], 1), read([2, 3], 1)]],
     ["a stale read", "not", [write([0, 1], 1), write([2, 3], 2), read([4, 5], 1)]],
     ["a read during the write sees the old value", "linearizable", [write([0, 9], 1), read([2, 3], null)]],
     ["a read during the write sees the new value", "linearizable", [write([0, 9], 1), read([2, 3], 1)]],
-    ["new, then old, during one write", "not", [write([0, 9], 1), read([1, 2], 1), read([3, 4], null)]],
-    ["new and old by readers that overlap", "linearizable", [write([0, 9], 1), read([1, 4], 1), read([3, 5], null)]],
-    ["a read of the future", "not", [read([0, 1], 1), write([2, 3], 1)]],
+    ["reads during one write see the new and then the old value", "not", [write([0, 9], 1), read([1, 2], 1), read([3, 4], null)]],
+    [
+      "overlapping readers see the new and the old value",
+      "linearizable",
+      [write([0, 9], 1), read([1, 4], 1), read([3, 5], null)],
+    ],
+    ["a read returns a future write", "not", [read([0, 1], 1), write([2, 3], 1)]],
     [
       "two readers disagree on the order of two writes",
       "not",
       [write([0, 9], 1), write([0, 9], 2), read([1, 2], 1), read([3, 4], 2), read([5, 6], 1)],
     ],
     ["operations that touch are concurrent", "linearizable", [write([10, 20], 1), read([20, 30], null)]],
-    ["operations that just do not touch are not", "not", [write([10, 20], 1), read([21, 30], null)]],
-    ["two moments at the same time", "linearizable", [write([5, 5], 1), read([5, 5], null)]],
+    ["a read misses a write that ended one tick earlier", "not", [write([10, 20], 1), read([21, 30], null)]],
+    ["two instantaneous operations at the same time are concurrent", "linearizable", [write([5, 5], 1), read([5, 5], null)]],
     ["an open write is seen later", "linearizable", [write([0, null], 1), read([5, 6], null), read([7, 8], 1)]],
     ["an open write is never seen", "linearizable", [write([0, null], 1), read([5, 6], null), read([70, 80], null)]],
-    ["an open write is seen, and then not any more", "not", [write([0, null], 1), read([5, 6], 1), read([7, 8], null)]],
-    ["an open write is seen before it was asked for", "not", [write([7, null], 1), read([5, 6], 1)]],
+    ["an open write is seen and then disappears", "not", [write([0, null], 1), read([5, 6], 1), read([7, 8], null)]],
+    ["an open write is seen before it was invoked", "not", [write([7, null], 1), read([5, 6], 1)]],
     [
       "an open write hides a finished one, and is hidden by another",
       "linearizable",
       [write([0, 1], 1), write([2, null], 2), read([3, 4], 1), read([5, 6], 2), write([7, 8], 3), read([9, 10], 3)],
     ],
     [
-      "an open write comes late, between two others",
+      "an open write takes effect late, between two others",
       "linearizable",
       [write([0, null], 2), write([1, 2], 1), read([3, 4], 1), read([5, 6], 2), write([7, 8], 1), read([9, 10], 1)],
     ],
@@ -64,12 +68,12 @@ describe("register", () => {
       "not",
       [write([0, null], 2), read([1, 2], 2), write([3, 4], 1), read([5, 6], 1), read([7, 8], 2)],
     ],
-    ["an open read says nothing", "linearizable", [write([0, 1], 1), read([2, null], 9), read([3, 4], 1)]],
+    ["an open read constrains nothing", "linearizable", [write([0, 1], 1), read([2, null], 9), read([3, 4], 1)]],
     ["values are compared by content", "linearizable", [write([0, 1], { a: 1, b: [2] }), read([2, 3], { b: [2], a: 1 })]],
-    ["and by all of it", "not", [write([0, 1], { a: 1, b: [2] }), read([2, 3], { b: [3], a: 1 })]],
-    ["a text is not a number", "not", [write([0, 1], 1), read([2, 3], "1")]],
-    ["writing the initial value again", "linearizable", [write([0, 1], 1), write([2, null], null), read([3, 4], null)]],
-    ["nobody wrote the initial value again", "not", [write([0, 1], 1), read([3, 4], null)]],
+    ["values differ in a nested element", "not", [write([0, 1], { a: 1, b: [2] }), read([2, 3], { b: [3], a: 1 })]],
+    ["a string is mistaken for a number", "not", [write([0, 1], 1), read([2, 3], "1")]],
+    ["an open write restores the initial value", "linearizable", [write([0, 1], 1), write([2, null], null), read([3, 4], null)]],
+    ["the initial value returns without a write", "not", [write([0, 1], 1), read([3, 4], null)]],
   ]);
 
   test("the initial value is configurable", () => {
@@ -83,16 +87,16 @@ describe("compare-and-swap register", () => {
   checkCases(casRegister, [
     ["a chain of swaps", "linearizable", [write([0, 1], 1), cas([2, 3], 1, 2), cas([4, 5], 2, 3), read([6, 7], 3)]],
     ["two swaps of the same value both succeed", "not", [write([0, 1], 1), cas([2, 5], 1, 2), cas([3, 6], 1, 3)]],
-    ["one of two swaps is refused", "linearizable", [write([0, 1], 1), cas([2, 5], 1, 2), cas([3, 6], 1, 3, false)]],
-    ["both are refused", "not", [write([0, 1], 1), cas([2, 5], 1, 2, false), cas([3, 6], 1, 3, false)]],
-    ["a refused swap has changed something", "not", [write([0, 1], 1), cas([2, 3], 5, 2, false), read([4, 5], 2)]],
+    ["one of two swaps fails", "linearizable", [write([0, 1], 1), cas([2, 5], 1, 2), cas([3, 6], 1, 3, false)]],
+    ["both swaps fail although one must succeed", "not", [write([0, 1], 1), cas([2, 5], 1, 2, false), cas([3, 6], 1, 3, false)]],
+    ["a failed swap changes the value", "not", [write([0, 1], 1), cas([2, 3], 5, 2, false), read([4, 5], 2)]],
     [
-      "the loser of a race is refused because of an open write",
+      "the loser of a race fails because of an open write",
       "linearizable",
       [write([0, 1], 1), write([2, null], 9), cas([3, 4], 1, 2, false), read([5, 6], 9)],
     ],
     [
-      "refused because of an open write that nobody else saw",
+      "a swap fails because of an open write that no other operation saw",
       "linearizable",
       [write([0, 1], 1), write([2, null], 9), cas([3, 4], 1, 2, false), write([5, 6], 3)],
     ],
@@ -106,13 +110,21 @@ describe("compare-and-swap register", () => {
       "linearizable",
       [write([0, 1], 1), cas([2, null], 1, 2), cas([4, null], 2, 3), read([5, 6], 3)],
     ],
-    ["an open swap without the value it replaces", "not", [write([0, 1], 1), cas([2, null], 7, 2), read([5, 6], 2)]],
     [
-      "two swaps are refused because of an open write, which one of them expects",
+      "an open swap is seen although its expected value never existed",
+      "not",
+      [write([0, 1], 1), cas([2, null], 7, 2), read([5, 6], 2)],
+    ],
+    [
+      "two swaps fail because of an open write, whose value one of them expects",
       "not",
       [write([0, null], 1), cas([1, 2], null, 5, false), cas([3, 4], 1, 6, false)],
     ],
-    ["there and back again", "linearizable", [write([0, 1], 1), cas([2, 9], 1, 2), cas([2, 9], 2, 1), read([10, 11], 1)]],
+    [
+      "two concurrent swaps restore the original value",
+      "linearizable",
+      [write([0, 1], 1), cas([2, 9], 1, 2), cas([2, 9], 2, 1), read([10, 11], 1)],
+    ],
   ]);
 
   test("a plain register does not support compare-and-swap", () => {
@@ -122,14 +134,14 @@ describe("compare-and-swap register", () => {
 
 describe("versioned register", () => {
   checkCases(versionedRegister, [
-    ["absent at first", "linearizable", [read([0, 1], null)]],
-    ["read what was written", "linearizable", [put([0, 1], "a", 5), seen([2, 3], "a", 5)]],
+    ["the key is initially absent", "linearizable", [read([0, 1], null)]],
+    ["a read returns the written value", "linearizable", [put([0, 1], "a", 5), seen([2, 3], "a", 5)]],
     ["the right value with a wrong revision", "not", [put([0, 1], "a", 5), seen([2, 3], "a", 6)]],
     ["a stale read", "not", [put([0, 1], "a", 5), put([2, 3], "b", 6), seen([4, 5], "a", 5)]],
-    ["absent after a write", "not", [put([0, 1], "a", 5), read([4, 5], null)]],
-    ["revisions against time", "not", [put([0, 1], "a", 6), put([2, 3], "b", 5)]],
+    ["the key is absent after a write", "not", [put([0, 1], "a", 5), read([4, 5], null)]],
+    ["revisions contradict the order in time", "not", [put([0, 1], "a", 6), put([2, 3], "b", 5)]],
     [
-      "revisions decide between concurrent writes",
+      "a read contradicts the revision order of concurrent writes",
       "not",
       [put([0, 9], "a", 6), put([0, 9], "b", 5), seen([2, 3], "a", 6), seen([4, 5], "b", 5)],
     ],
@@ -159,24 +171,20 @@ describe("versioned register", () => {
       "not",
       [put([0, 1], "a", 3), put([2, null], "b", null), seen([3, 4], "b", 4), seen([5, 6], "a", 3)],
     ],
-    [
-      "an open write is what a swap replaced",
-      "linearizable",
-      [put([0, 1], "a", 3), put([2, null], "b", null), swap([3, 4], 4, "c", 5)],
-    ],
+    ["a swap replaces an open write", "linearizable", [put([0, 1], "a", 3), put([2, null], "b", null), swap([3, 4], 4, "c", 5)]],
     ["a swap replaced a revision that nobody can have written", "not", [put([0, 1], "a", 3), swap([3, 4], 4, "c", 5)]],
     [
-      "an open swap of a revision long gone is seen",
+      "an open swap of a long-replaced revision is seen",
       "not",
       [put([0, 1], "a", 3), put([2, 3], "b", 4), swap([4, null], 3, "c", null), seen([5, 6], "c", 9)],
     ],
     [
-      "two unanswered writes fit between two answered ones",
+      "two open writes fit between two completed ones",
       "linearizable",
       [put([0, 1], "a", 3), put([2, 3], "b", null), put([4, 5], "c", null), put([6, 7], "d", 6)],
     ],
     [
-      "two do not fit where there is room for one",
+      "two open writes share the only free revision",
       "not",
       [put([0, 1], "a", 3), put([2, 3], "b", null), put([4, 5], "c", null), put([6, 7], "d", 5)],
     ],

@@ -68,8 +68,8 @@ describe.skipIf(!hasOpenssl)("replaced TLS files", () => {
       () => ours.issue("elsewhere", { names: "IP:10.0.0.2" }),
       /is for IP Address:10\.0\.0\.2, and not for 127/,
     ],
-    ["that has ended", () => ours.issue("ended", { isExpired: true }), /expired on 20/],
-    ["from another authority", () => folder.authority("new").issue("early"), /is not signed by a CA in ".*ours\.crt"/],
+    ["that has expired", () => ours.issue("ended", { isExpired: true }), /expired on 20/],
+    ["from another CA", () => folder.authority("new").issue("early"), /is not signed by a CA in ".*ours\.crt"/],
   ])("with a certificate %s do not replace a valid one", async (_, issue, words) => {
     const files = ours.issue("good");
     const credentials = new TlsCredentials(files, { patienceMs: 0, isMember: true, host: "127.0.0.1" });

@@ -29,16 +29,16 @@ function openssl(...words: readonly string[]): Uint8Array {
 }
 
 const SPELLINGS: readonly (readonly [string, (text: string) => string | Uint8Array])[] = [
-  ["line ends of Windows", (text) => text.replaceAll("\n", "\r\n")],
-  ["line ends of old Macs", (text) => text.replaceAll("\n", "\r")],
+  ["Windows line endings", (text) => text.replaceAll("\n", "\r\n")],
+  ["classic Mac line endings", (text) => text.replaceAll("\n", "\r")],
   ["a byte order mark", (text) => `\uFEFF${text}`],
   ["UTF-16, as PowerShell writes it", (text) => Buffer.from(`\uFEFF${text}`, "utf16le")],
   ["UTF-16 with the other byte order", (text) => Buffer.from(`\uFEFF${text}`, "utf16le").swap16()],
   ["indented lines", (text) => text.replaceAll(/^/gm, "    ")],
   ["empty lines and text in between", (text) => `made by hand\n\n${text.replaceAll("-----BEGIN", "\n\n# next\n-----BEGIN")}\n\n`],
-  ["no line end at the end", (text) => text.trimEnd()],
+  ["no final newline", (text) => text.trimEnd()],
   ["blocks without a line between them", (text) => text.replaceAll("-----\n-----", "----------")],
-  ["line ends that a variable has escaped", (text) => text.replaceAll("\n", "\\n")],
+  ["newlines escaped for an environment variable", (text) => text.replaceAll("\n", "\\n")],
 ];
 
 describe.skipIf(!hasOpenssl)("a PEM file", () => {

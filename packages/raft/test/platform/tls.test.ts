@@ -68,7 +68,7 @@ describe.skipIf(!hasOpenssl)("members with certificates", () => {
   });
 
   test.each([
-    ["another authority", () => theirs.issue("stranger"), "is not signed by a trusted CA"],
+    ["another CA", () => theirs.issue("stranger"), "is not signed by a trusted CA"],
     [
       "the wrong name",
       () => ours.issue("elsewhere", { names: "IP:10.9.8.7,DNS:b.example" }),
@@ -84,7 +84,7 @@ describe.skipIf(!hasOpenssl)("members with certificates", () => {
   });
 
   test.each([
-    ["another authority", () => theirs.issue("caller"), "the caller's certificate is not signed by a trusted CA"],
+    ["another CA", () => theirs.issue("caller"), "the caller's certificate is not signed by a trusted CA"],
     ["an expired certificate", () => ours.issue("late-caller", { isExpired: true }), "the caller's certificate has expired"],
   ])("reject a connection from a peer with %s, and both sides say why", async (_, issue, words) => {
     const [good, bad] = [await endpoint("a", { tls: a }), await endpoint("b", { tls: { ...issue(), trustedCaFile: both } })];
@@ -96,12 +96,12 @@ describe.skipIf(!hasOpenssl)("members with certificates", () => {
   test.each([
     ["none", () => null, "it showed no certificate"],
     [
-      "one for clients",
+      "a client-only certificate",
       () => ours.issue("client", { extendedKeyUsage: "clientAuth" }),
       "its certificate is not for servers and clients both, and members dial each other",
     ],
     [
-      "one for everything that names no host, like those of clients",
+      "a general-purpose certificate that names no host, like a client's",
       () => ours.issue("nobody", { extendedKeyUsage: null, names: null }),
       "its certificate names no host, and members dial each other",
     ],

@@ -26,29 +26,57 @@ const RIGHT = { id: "a", cluster: [{ name: "a", address: "127.0.0.1:7400" }], di
 
 const GIVEN: readonly (readonly [string, unknown, string])[] = [
   ["no options", undefined, 'was given no options: it needs at least { id: "a", cluster: ['],
-  ["a text", "a", 'was given "a": it needs at least'],
+  ["a string instead of options", "a", 'was given "a": it needs at least'],
   ["no id", { id: undefined }, 'id is missing: name this node as cluster does, like "a"'],
   ["a number as id", { id: 1 }, "id is 1: it must be a string"],
   ["no cluster", { cluster: undefined }, "cluster is missing: list the initial members, each as { name:"],
   [
-    "addresses alone",
+    "a cluster of addresses without names",
     { cluster: ["10.0.0.1:7400"] },
     'cluster lists "10.0.0.1:7400": write each initial member as { name: "a", ',
   ],
   ["a cluster string without names", { cluster: "127.0.0.1:7400" }, 'cluster contains "127.0.0.1:7400": write each member as'],
-  ["a founder without an address", { cluster: [{ name: "a" }] }, "cluster: address of a is missing"],
+  ["an initial member without an address", { cluster: [{ name: "a" }] }, "cluster: address of a is missing"],
   ["no directory", { directory: undefined }, `directory is missing: set it to this node's data directory, such as "data/a"`],
-  ["a machine", { stateMachine: new Counter() }, "stateMachine is an instance of Counter: write () => new Counter()"],
-  ["a class", { stateMachine: Counter }, "stateMachine is the class Counter: write () => new Counter(), because the node makes"],
-  ["an older class", { stateMachine: OldCounter }, "stateMachine is the class OldCounter: write () => new OldCounter()"],
+  [
+    "a machine instance instead of a factory",
+    { stateMachine: new Counter() },
+    "stateMachine is an instance of Counter: write () => new Counter()",
+  ],
+  [
+    "a class instead of a factory",
+    { stateMachine: Counter },
+    "stateMachine is the class Counter: write () => new Counter(), because the node makes",
+  ],
+  [
+    "an older class instead of a factory",
+    { stateMachine: OldCounter },
+    "stateMachine is the class OldCounter: write () => new OldCounter()",
+  ],
   ["no machine", { stateMachine: undefined }, "stateMachine is missing: write () => new Counter()"],
-  ["a number as a text", { electionTimeoutMs: "1000" }, 'electionTimeoutMs is "1000": it must be a whole number from 10'],
-  ["leases as a text", { leases: "false" }, 'leases is "false": it must be true or false'],
-  ["no unit", { electionTimeout: 500 }, "has no option electionTimeout (it is 500): did you mean electionTimeoutMs?"],
-  ["a word too few", { snapshotEntries: 5 }, "has no option snapshotEntries (it is 5): did you mean snapshotLogEntries?"],
-  ["wrong capitals", { clustertoken: "x" }, 'has no option clustertoken (it is "x"): did you mean clusterToken?'],
-  ["words in another order", { tokenCluster: "x" }, 'has no option tokenCluster (it is "x"): did you mean clusterToken?'],
-  ["a slip", { prioritiy: 3 }, "has no option prioritiy (it is 3): did you mean priority?"],
+  ["a number given as a string", { electionTimeoutMs: "1000" }, 'electionTimeoutMs is "1000": it must be a whole number from 10'],
+  ["leases given as a string", { leases: "false" }, 'leases is "false": it must be true or false'],
+  [
+    "an option name without its unit",
+    { electionTimeout: 500 },
+    "has no option electionTimeout (it is 500): did you mean electionTimeoutMs?",
+  ],
+  [
+    "an option name with a missing word",
+    { snapshotEntries: 5 },
+    "has no option snapshotEntries (it is 5): did you mean snapshotLogEntries?",
+  ],
+  [
+    "an option name with the wrong capitalization",
+    { clustertoken: "x" },
+    'has no option clustertoken (it is "x"): did you mean clusterToken?',
+  ],
+  [
+    "an option name with its words swapped",
+    { tokenCluster: "x" },
+    'has no option tokenCluster (it is "x"): did you mean clusterToken?',
+  ],
+  ["a typo in an option name", { prioritiy: 3 }, "has no option prioritiy (it is 3): did you mean priority?"],
 ];
 
 function options(wrong: unknown): RaftNodeOptions {
@@ -65,7 +93,11 @@ test.each(GIVEN)("%s", async (_, wrong, sentence) => {
 const MADE: readonly (readonly [string, () => unknown, string])[] = [
   ["nothing", () => undefined, "the function stateMachine returned undefined: it must return the state machine"],
   ["a promise", async () => new Counter(), "the function stateMachine returned a promise"],
-  ["no snapshot", () => ({ apply() {}, restore() {} }), "the state machine is an object without snapshot: it needs the methods"],
+  [
+    "an object without a snapshot method",
+    () => ({ apply() {}, restore() {} }),
+    "the state machine is an object without snapshot: it needs the methods",
+  ],
   ["the class", () => Counter, "the function stateMachine returned the function Counter"],
 ];
 

@@ -54,8 +54,8 @@ test("a partitioned leader learns of its removal, even with a later change of it
 
 describe("an uncommitted change of a deposed leader that is covered by the next leader's snapshot", () => {
   test.each([
-    ["is not said to be committed", true],
-    ["is not said to be undone by somebody", false],
+    ["is not reported as committed", true],
+    ["is not reported as reverted", false],
   ])("%s", (_what, untilCommitted) => {
     const nodes = new VirtualNodes(["a", "b", "c"], { snapshotLogEntries: 5, trailingEntries: 0 });
     const old = nodes.lead();
@@ -119,12 +119,12 @@ test("a change that is committed and then reverted before its caller is notified
 describe("the next leader admits a member whose admission only the deposed leader knew about", () => {
   const founders = ["a", "b", "c"].map((name) => ({ name, address: `${name}:7000` }));
   test.each([
-    ["as it is", false, 100_000, { name: "d" }, 0],
+    ["without a restart or snapshot", false, 100_000, { name: "d" }, 0],
     ["after a restart", true, 100_000, { name: "d" }, 0],
     ["with a snapshot of the old leader", false, 5, { name: "d" }, 0],
     ["after a restart with that snapshot", true, 5, { name: "d" }, 0],
-    ["with a snapshot of the next leader, where it waits under its name", false, 5, { name: "d" }, 20],
-    ["with a snapshot of the next leader, where it waits under its address", false, 5, {}, 20],
+    ["with a snapshot of the next leader that has a placeholder with its name", false, 5, { name: "d" }, 20],
+    ["with a snapshot of the next leader that has a placeholder with its address", false, 5, {}, 20],
   ])("%s", (_how, restarts, snapshotLogEntries, known, written) => {
     const options = { cluster: founders, snapshotLogEntries, trailingEntries: 0 };
     const nodes = new VirtualNodes(["a", "b", "c", "d"], options, (name) =>

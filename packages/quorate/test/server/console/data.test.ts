@@ -109,7 +109,7 @@ test("locks are listed with their holders and waiters, in order", async () => {
   ]);
 });
 
-test("of more locks than fit, the contended ones are listed", async () => {
+test("if there are too many locks to list, the contended ones are listed", async () => {
   const { port, store } = await open();
   await Promise.all([...Array.from({ length: 110 }, (_, place) => `a${place}`), "z"].map((name) => store.lock(name)));
   store.lock("z").catch(() => undefined);

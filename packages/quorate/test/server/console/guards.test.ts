@@ -130,7 +130,7 @@ describe("options", () => {
     await expect(openStore({ directory: "never-created", console: true })).rejects.toThrow("listenClient");
   });
 
-  test("the flags", () => {
+  test("the flags configure the console", () => {
     expect(consoleSettings({})).toEqual({});
     expect(consoleSettings({ console: true, consoleHosts: "a.example, b" })).toEqual({
       console: { actions: false, hosts: ["a.example", "b"] },

@@ -118,7 +118,7 @@ async function allHaveHistory(clients: readonly WatchClient[]): Promise<void> {
   );
 }
 
-test.skipIf(missing)("watchers of a real etcd and of this server are told the same", { timeout: 300_000 }, async () => {
+test.skipIf(missing)("watchers get the same events from this server as from a real etcd", { timeout: 300_000 }, async () => {
   const clients = [new WatchClient(etcdPort), new WatchClient(single.port)];
   const where = `BESIDE_SEED=${seed}`;
   /** Which of their last two events they see: a put of every key, and then its deletion. */

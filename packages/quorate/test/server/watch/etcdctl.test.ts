@@ -62,7 +62,7 @@ test.skipIf(missing)("watch prints history and previous values, as text, JSON, f
   expect(await watched([...HISTORY, "-w", "protobuf"], "two")).toContain("w/a");
 });
 
-test.skipIf(missing)("watch -i takes watches and questions about progress", async () => {
+test.skipIf(missing)("watch -i accepts watch and progress commands", async () => {
   const said = await watched(["-i"], "progress notify: ", "watch w/a --rev=4\nprogress\n");
   expect(said).toMatch(/progress notify: 4/);
 });

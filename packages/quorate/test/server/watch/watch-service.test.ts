@@ -59,7 +59,7 @@ function open(options: WatchOptions = {}): {
   return { service, store, call };
 }
 
-test("who wants to know hears now and then how far it is, but not right after an event", async () => {
+test("a watcher with progressNotify gets periodic progress, but not right after an event", async () => {
   const { store, call } = open({ progressIntervalMs: 100 });
   const one = call();
   one.create({ key: "a", progressNotify: true });
@@ -74,7 +74,7 @@ test("who wants to know hears now and then how far it is, but not right after an
   one.listener?.ended();
 });
 
-test("a member has room for so many watchers; one that ends makes room", () => {
+test("the number of watchers per member is limited, and a watcher that ends frees its slot", () => {
   const { service, call } = open({ maxWatchers: 2 });
   const [first, second] = [call(), call()];
   first.create({ key: "a" });
@@ -88,7 +88,7 @@ test("a member has room for so many watchers; one that ends makes room", () => {
   expect(service.watchers).toBe(0);
 });
 
-test("a full stream is given nothing more and asked for nothing more, until it has drained; then everything comes", async () => {
+test("a full stream is paused in both directions until it drains, and then gets everything", async () => {
   const { service, store, call } = open();
   const [slow, other] = [call(), call()];
   slow.create({ key: "a" });
@@ -116,7 +116,7 @@ test("a full stream is given nothing more and asked for nothing more, until it h
   expect([slow.reads, service.waitingBytes]).toEqual([true, 0]);
 });
 
-test("the parts of a long revision are sent as fast as they are read, and no progress is told between them", async () => {
+test("the fragments of a long revision are sent as fast as they are read, with no progress notification between them", async () => {
   const { store, call } = open();
   const [slow, other] = [call(), call()];
   slow.create({ key: "a", rangeEnd: "b", fragment: true });

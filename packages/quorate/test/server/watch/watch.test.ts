@@ -39,7 +39,7 @@ const put = async (key: string, value: string): Promise<number> =>
 const remove = (key: string, rangeEnd = ""): Promise<Uint8Array> =>
   ask("DeleteRange", encodeDeleteRangeRequest(deleteRequest({ key, rangeEnd })));
 
-test("a watcher is created before its first event; one stream has many, and each has an id", async () => {
+test("a watcher is confirmed before its first event, and each watcher of a stream has its own ID", async () => {
   const client = watch();
   const before = await put("ids", "0");
   client.create({ key: "ids" });
@@ -59,7 +59,7 @@ test("a watcher is created before its first event; one stream has many, and each
   expect(await client.nextWords()).toBe(`1@${after} created`);
 });
 
-test("what can't be watched is refused in etcd's words, and the stream goes on", async () => {
+test("an invalid watch is rejected with etcd's message, and the stream stays open", async () => {
   const client = watch();
   const revision = await put("refused", "0");
   client.create({ key: "b", rangeEnd: "b" });
@@ -74,7 +74,7 @@ test("what can't be watched is refused in etcd's words, and the stream goes on",
   expect(await client.ended()).toContain("13 grpc: error unmarshalling request");
 });
 
-test("filters leave out what is not wanted; an empty key with an open end is every key", async () => {
+test("filters omit event types, and an empty key with an open end matches every key", async () => {
   const client = watch();
   client.create({ key: "", rangeEnd: OPEN, filters: [0] });
   client.create({ key: "filters", filters: [1] });
@@ -88,7 +88,7 @@ test("filters leave out what is not wanted; an empty key with an open end is eve
   ]);
 });
 
-test("a watcher below the compacted revision is created and then cancelled", async () => {
+test("a watcher below the compacted revision is created and then canceled", async () => {
   const client = watch();
   const first = await put("compacted", "1");
   await put("compacted", "2");
@@ -118,7 +118,7 @@ test("an idle watch gets progress notifications at the configured interval", asy
   );
 });
 
-test("progress is told for all watchers at once, when all have everything and their start is reached", async () => {
+test("progress is reported for all watchers at once, when all have caught up and reached their start revision", async () => {
   const client = watch();
   const revision = await put("progress", "1");
   client.progress();
@@ -136,7 +136,7 @@ test("progress is told for all watchers at once, when all have everything and th
   expect(await client.nextWords()).toBe(`-1@${revision + 2}`);
 });
 
-test("all events of a revision are in one response, unless fragments are wanted", async () => {
+test("all events of a revision are in one response, unless fragments are requested", async () => {
   const value = "x".repeat(700_000);
   const large = async (): Promise<void> => {
     for (const key of ["f1", "f2", "f3", "f4"]) await put(key, value);
@@ -159,7 +159,7 @@ test("all events of a revision are in one response, unless fragments are wanted"
   expect(keys([...first.events, ...second.events])).toEqual(keys(one.events));
 });
 
-test("a client that does not read loses nothing, and holds up nobody", async () => {
+test("a client that does not read loses nothing, and blocks no other client", async () => {
   const slow = watch();
   const quick = watch();
   for (const client of [slow, quick]) {

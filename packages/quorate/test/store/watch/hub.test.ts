@@ -7,7 +7,7 @@ import { act, Run } from "./random-run.js";
 import { World } from "./world.js";
 
 describe("a watcher", () => {
-  it("sees what happens after it began, and history from the revision that it names", () => {
+  it("sees events after its creation, and history from its start revision", () => {
     const world = new World();
     world.store.put({ key: "a", value: "1" });
     world.store.put({ key: "b", value: "2" });
@@ -21,7 +21,7 @@ describe("a watcher", () => {
     expect(world.hub.isCurrent(now.watcher)).toBe(true);
   });
 
-  it("that names a revision in the future sees nothing before it, and is not current before it", () => {
+  it("with a future start revision sees no earlier events, and is not current before then", () => {
     const world = new World();
     world.store.put({ key: "a", value: "1" });
     const future = world.watch("a", "", 5);
@@ -36,7 +36,7 @@ describe("a watcher", () => {
     expect(world.hub.isCurrent(future.watcher)).toBe(true);
   });
 
-  it("sees all that a transaction wrote together, with what was there before", () => {
+  it("sees all writes of a transaction together, with the previous values", () => {
     const world = new World();
     world.store.put({ key: "a", value: "1" });
     const all = world.watch("", OPEN, 0, { previous: true });
@@ -51,7 +51,7 @@ describe("a watcher", () => {
     expect(all.batches).toEqual([["PUT a=2@3 was 1@2", "PUT b=2@3", "DELETE a@4 was 2@3", "DELETE b@4 was 2@3"]]);
   });
 
-  it("is told when compaction has removed what it needs, and sees a deletion at the compacted revision itself", () => {
+  it("is told when compaction has removed events that it needs, and sees a deletion at the compacted revision itself", () => {
     const world = new World();
     world.store.put({ key: "a", value: "1" });
     world.store.put({ key: "a", value: "2" });
@@ -65,7 +65,7 @@ describe("a watcher", () => {
     expect([at.lost, at.seen]).toEqual([null, ["DELETE a@4"]]);
   });
 
-  it("that took nothing for a while goes on where it was; the others do not wait for it", () => {
+  it("that stops reading resumes where it was, and does not delay the others", () => {
     const world = new World();
     const slow = world.watch("a");
     const other = world.watch("a");
@@ -83,7 +83,7 @@ describe("a watcher", () => {
     expect(world.hub.isCurrent(slow.watcher)).toBe(true);
   });
 
-  it("of a revision whose events are too many for memory is told so, alone", () => {
+  it("is told if its events of one revision exceed the memory limit, without affecting other watchers", () => {
     const world = new World({ revisionBytes: 1000 });
     const all = world.watch("", OPEN);
     const one = world.watch("b");
@@ -96,7 +96,7 @@ describe("a watcher", () => {
 });
 
 describe("the hub", () => {
-  it("wakes for nobody when nobody watches", () => {
+  it("does not wake when there are no watchers", () => {
     const world = new World();
     world.store.put({ key: "a", value: "1" });
     expect(world.woken).toBe(0);
@@ -108,7 +108,7 @@ describe("the hub", () => {
     expect([world.woken, watch.seen]).toEqual([0, []]);
   });
 
-  it("does long work in steps, and whole revisions all the same", () => {
+  it("splits long work into steps, but still delivers whole revisions", () => {
     const world = new World();
     const all = world.watch("", OPEN);
     for (let block = 0; block < 100; block += 1) {
@@ -127,7 +127,7 @@ describe("the hub", () => {
   });
 });
 
-it("gives a revision whole also when many others are lost to a compaction while it is read", () => {
+it("delivers a whole revision even if many others are compacted while it is read", () => {
   const world = new World({ stepWork: 20 });
   world.store.put({ key: "x" });
   const put = (_: unknown, at: number): RequestOp => ({ kind: "put", request: putRequest({ key: `${at}` }) });
@@ -142,7 +142,7 @@ it("gives a revision whole also when many others are lost to a compaction while 
   expect([all.seen.length, all.batches[0]?.length]).toEqual([61, 61]);
 });
 
-it("gives every watcher every event once and in order, whatever is compacted, restored or slow", () => {
+it("delivers every event to every watcher once and in order, despite compactions, restores and slow consumers", () => {
   fc.assert(
     fc.property(fc.array(act, { maxLength: 60 }), (acts) => {
       const run = new Run();

@@ -70,7 +70,7 @@ describe("voters", () => {
     ["a departing voter is swapped", { ...THREE, a: "leaving" }, { d: "stable" }, "+d -a"],
     ["without a substitute, departures shrink the voter set", { a: "leaving", b: "leaving", c: "stable" }, {}, "-a -b"],
     ["a departure waits for a substitute that is nearly stable", { ...THREE, a: "leaving" }, { d: "fresh" }, ""],
-    ["but not for long", { ...THREE, a: "impatient" }, { d: "fresh" }, "-a"],
+    ["a departure does not wait long for a substitute", { ...THREE, a: "impatient" }, { d: "fresh" }, "-a"],
     ["a departure does not leave the quorum to a silent voter", { a: "leaving", b: "stable", c: "silent" }, {}, "-a -c"],
     ["a full shutdown keeps the voters", { a: "leaving", b: "leaving", c: "leaving" }, {}, ""],
     ["the last voter never hands over to a silent one", { a: "leaving", b: "leaving", c: "silent" }, {}, ""],

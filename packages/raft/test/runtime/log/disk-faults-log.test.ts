@@ -231,8 +231,8 @@ function throughSwitches(disk: BytesDisk, log: Opened): { readonly written: numb
 
 describe("D16 running out of space at any operation of a segment switch", () => {
   test.each([
-    ["for once", 1],
-    ["also for the next one, which may be to remove what was begun,", 2],
+    ["a single failure", 1],
+    ["a failure that also hits the next operation, which may be the cleanup,", 2],
   ])("D16 %s either waits for space or fails the log, and loses no durable data", (_how, times) => {
     const counting = new BytesDisk();
     const first = open(counting);

@@ -33,8 +33,8 @@ test("an old segment of the same size is zeroed and recycled as the next one", (
 });
 
 test.each([
-  ["a smaller one grows", 2 * SIZE, 0],
-  ["a larger one does not become it", SIZE / 3, 1],
+  ["a smaller old segment is extended and recycled", 2 * SIZE, 0],
+  ["a larger old segment is not recycled", SIZE / 3, 1],
 ])("%s", (_, size, files) => {
   const disk = diskWith("log/1.segment");
   const spare = new SpareSegment(disk, STOPPED_CLOCK);

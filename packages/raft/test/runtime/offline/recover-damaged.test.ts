@@ -13,7 +13,7 @@ const SEEDS = 400;
 
 test.each([
   ["without snapshots", false],
-  ["with snapshots, its own and those of leaders that it did not follow before", true],
+  ["with local snapshots, and snapshots from new leaders", true],
 ])(
   "recovery either returns what the log held or fails: %s",
   (_how, snapshots) => {

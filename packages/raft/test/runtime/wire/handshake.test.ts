@@ -250,17 +250,17 @@ describe("invalid input", () => {
   test.each<[string, (body: Uint8Array) => Uint8Array]>([
     ["an unknown channel", (body) => bytesOf(Uint8Array.of(3), body.subarray(1))],
     ["channel 0", (body) => bytesOf(Uint8Array.of(0), body.subarray(1))],
-    ["a byte too many", (body) => bytesOf(body, Uint8Array.of(0))],
-    ["a byte too few", (body) => body.subarray(0, -1)],
+    ["an extra byte", (body) => bytesOf(body, Uint8Array.of(0))],
+    ["a missing byte", (body) => body.subarray(0, -1)],
     ["no body at all", () => new Uint8Array()],
     ["an empty name", (body) => bytesOf(body.subarray(0, 17), Uint8Array.of(0, 0), body.subarray(23))],
     ["a name that is not UTF-8", (body) => bytesOf(body.subarray(0, 19), Uint8Array.of(0xc0, 0x80, 97, 97), body.subarray(23))],
     ["half a surrogate pair", (body) => bytesOf(body.subarray(0, 19), Uint8Array.of(0xed, 0xa0, 0x80, 97), body.subarray(23))],
-    ["a boot above 2^53", (body) => bytesOf(body.subarray(0, 31), new Uint8Array(8).fill(0xff), body.subarray(39))],
-    ["founders out of order", (body) => bytesOf(body.subarray(0, 40), body.subarray(54), body.subarray(40, 54))],
-    ["a founder twice", (body) => bytesOf(body.subarray(0, 40), body.subarray(40, 54), body.subarray(40, 54))],
+    ["a boot number above 2^53", (body) => bytesOf(body.subarray(0, 31), new Uint8Array(8).fill(0xff), body.subarray(39))],
+    ["initial members out of order", (body) => bytesOf(body.subarray(0, 40), body.subarray(54), body.subarray(40, 54))],
+    ["a duplicate initial member", (body) => bytesOf(body.subarray(0, 40), body.subarray(40, 54), body.subarray(40, 54))],
     [
-      "more founders than there can be",
+      "too many initial members",
       (body) =>
         bytesOf(
           body.subarray(0, 39),
