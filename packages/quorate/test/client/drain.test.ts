@@ -135,7 +135,7 @@ test("waiters leave their queues at once", async () => {
   expect(cluster.store.list({ key: "x/", rangeEnd: "x0" }).split(" ")).toHaveLength(1);
 });
 
-test("a lock that is acquired as the drain begins is not handed out", async () => {
+test("a lock that is acquired as the drain begins is not returned to the caller", async () => {
   await track(store.lock("other", forever));
   cluster.beforeResponse = (method) => void (method === "Txn" && store.close());
   expect(await track(store.lock("x"))).toMatchObject({ error: { code: "closed" } });
@@ -167,7 +167,7 @@ describe("a lock without a function", () => {
   test.each([
     ["drainTimeoutMs is not set", undefined, true],
     ["its holder never took the signal", 30_000, false],
-  ])("that is left to close is released at once if %s", async (_, drainTimeoutMs, takesSignal) => {
+  ])("that is left for close() to release is released at once if %s", async (_, drainTimeoutMs, takesSignal) => {
     store = open(drainTimeoutMs);
     const { value: lock } = await track(store.lock("x"));
     if (takesSignal) expect(lock?.signal.aborted).toBe(false);

@@ -34,7 +34,7 @@ test("writes follow the leader, and reads go to all members", async () => {
   expect((await spread(write))[0]).toBe(10);
 });
 
-test("a server says that it leads, and counts the writes of a session under their own methods", async () => {
+test("a server reports that it leads, and counts the writes of a session under their own methods", async () => {
   const { port, close } = await openSingle();
   onTestFinished(close);
   const endpoint = new Endpoint(`127.0.0.1:${port}`);

@@ -204,7 +204,7 @@ test.each([
   expect((await track(acquire())).value?.token).toBe(2);
 });
 
-test("a holder is found behind more data than an acquisition lists", async () => {
+test("a holder is found even if the lock's prefix has more data keys than an acquisition lists", async () => {
   await lock();
   for (let index = 0; index < 20; index += 1) cluster.store.put({ key: `lock/-data ${index}` });
   expect(await track(lock())).toEqual({});

@@ -159,7 +159,7 @@ describe.concurrent.each(WAYS)("%s", (_, reach) => {
     await watch.return();
   });
 
-  test("a holder is found behind younger data, even data that is named like a lock key", async () => {
+  test("a holder is found among newer data keys, even ones that are named like lock keys", async () => {
     const { store, other } = reached;
     await using lease = await store.lease();
     await store.put("mixed/10", "older");
@@ -372,7 +372,7 @@ describe.concurrent.each(WAYS)("%s", (_, reach) => {
     await expect(store.schedule("tick", "* * * * * *", undefined as never)).rejects.toMatchObject({ code: "invalidArgument" });
   });
 
-  test("listLocks tells holders from waiters and from data", async ({ expect }) => {
+  test("listLocks distinguishes holders from waiters and from data", async ({ expect }) => {
     const { store, other, calls } = reached;
     await store.put("listed/1", "data");
     const lock = await store.lock("listed", { value: "first" });

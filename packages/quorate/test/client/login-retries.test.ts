@@ -93,7 +93,7 @@ test("a wrong password fails at once, and is not sent again for every call", asy
   expect(server.passwords).toEqual(["wrong", "wrong", "right"]);
 });
 
-test("a busy or unreachable server is asked again, and a failed login leaves no doubt about a write", async () => {
+test("a login is retried on a busy or unreachable server, and a failed login gives a write a definite outcome", async () => {
   const { server, store } = setUp();
   server.loginScript.push(RESET, BUSY);
   expect(await store.put("a", "1")).toBe(7);
@@ -103,7 +103,7 @@ test("a busy or unreachable server is asked again, and a failed login leaves no 
   await expect(store.put("a", "2", { timeoutMs: 200 })).rejects.toMatchObject({ code: "unavailable", outcome: "not-executed" });
 });
 
-test("a denial causes a login only if the request had no token", async () => {
+test("a permission error triggers a login only if the request had no token", async () => {
   const { server, store } = setUp();
   server.loginScript.push(DISABLED);
   server.script.push(DENIED, DENIED);

@@ -168,7 +168,7 @@ test("a host that is not valid in a URL fails the call and nothing else", async 
   });
 });
 
-test("a holder gives up its lock on the event of its key's deletion, even if reads stall", async () => {
+test("a holder gives up its lock when it sees its key's deletion event, even if reads stall", async () => {
   const server = await openSingle();
   onTestFinished(server.close);
   const channel = RemoteChannel.to([`127.0.0.1:${server.port}`]);

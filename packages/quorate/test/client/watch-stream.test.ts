@@ -156,7 +156,7 @@ test("watchers share a stream, get only their own events, and resume after their
   expect(await server.reconnect()).toEqual(["create 0 from 13", "create 1 from 21"]);
 });
 
-test("a revision that is cut off between fragments is delivered once and whole", async () => {
+test("a revision that is interrupted between fragments is delivered once and whole", async () => {
   const seen = follow({ revision: 10 });
   await server.send({ created: true });
   await server.send({ events: ["a@11", "a@12"], fragment: true });

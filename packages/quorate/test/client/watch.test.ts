@@ -143,7 +143,7 @@ describe.each(WAYS)("%s", (_, reach) => {
     await watch.return();
   });
 
-  test("more watches than a connection has streams leave room for other calls", async () => {
+  test("watches beyond a connection's stream limit do not block other calls", async () => {
     const after = await store.revision();
     const watches = Array.from({ length: 4500 }, (_each, index) => store.watch(`many/${index}`, { after }));
     const stop = watches.map((watch) => watch.next());

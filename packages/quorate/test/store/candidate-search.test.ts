@@ -94,7 +94,7 @@ describe.each([
     expect(search(store, (requests) => void (requests === at && store.put({ key: "lock/aa" })))).toMatch(/lock\/aa$/);
   });
 
-  test("only a rewritten key can be a holder's without its lease", () => {
+  test("a key without its lease counts as a holder's only if it was rewritten", () => {
     const store = open();
     enter(store, HOLDER);
     store.put({ key: "lock/aa", lease: WAITER });
@@ -102,7 +102,7 @@ describe.each([
     expect(search(store)).toBe("next lock/aa");
   });
 
-  test("a candidate whose key is deleted during the search is out", () => {
+  test("a candidate whose key is deleted during the search is no longer in the queue", () => {
     const store = open();
     store.put({ key: "lock/data" });
     expect(search(store, () => void store.delete({ key: "lock/cc" }))).toBe("over");
@@ -114,13 +114,13 @@ describe.each([
     expect(search(store, (requests) => expect(requests).toBeLessThanOrEqual(omitsLeases ? 102 : 2))).toBe("next");
   });
 
-  test("a candidate whose key is deleted and recreated during the search is out", () => {
+  test("a candidate whose key is deleted and recreated during the search is no longer in the queue", () => {
     const store = open();
     store.put({ key: "lock/data" });
     expect(search(store, () => recreate(store, SELF))).toBe("over");
   });
 
-  test("a candidate whose key was deleted and recreated before the search is out", () => {
+  test("a candidate whose key was deleted and recreated before the search is no longer in the queue", () => {
     const store = open();
     const steps = searchingTurn(NAME, candidateKey(NAME, SELF), enter(store, SELF));
     recreate(store, SELF);

@@ -133,7 +133,7 @@ describe("range", () => {
     expect(store.range({ key: "a", revision: 6 })).toBe(FUTURE);
   });
 
-  it("counts past the limit and says whether there is more", () => {
+  it("counts all matching keys despite the limit, and reports whether there are more", () => {
     const store = seeded("a", "b", "c");
     const all = { key: "a", rangeEnd: OPEN };
     expect(answerOf(store.range({ ...all, limit: 2 })).response).toMatchObject({ count: 3, more: true, kvs: { length: 2 } });

@@ -5,7 +5,7 @@ import { WarningLimiter } from "../../src/platform/tcp-warnings.js";
 import { FrameDecoder } from "../../src/runtime/wire/frame.js";
 
 describe("addresses", () => {
-  test("host:port, with brackets around colons", () => {
+  test("host:port is parsed, with brackets around an IPv6 address", () => {
     expect(parseAddress("localhost:1")).toEqual({ host: "localhost", port: 1 });
     expect(parseAddress("10.0.0.1:65535")).toEqual({ host: "10.0.0.1", port: 65_535 });
     expect(parseAddress("[::1]:2380")).toEqual({ host: "::1", port: 2380 });

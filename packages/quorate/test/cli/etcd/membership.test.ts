@@ -31,7 +31,7 @@ async function membershipOf(values: Parameters<typeof flags>[0]) {
   return { settings, membership: await findMembership(settings.given, settings) };
 }
 
-test("a member update outlasts an unchanged flag, and a changed flag outlasts a restart before the log has it", async () => {
+test("a member update overrides an unchanged flag, and a changed flag survives a restart before it is logged", async () => {
   const directory = processes.folder();
   const prepare = async (advertised: string) => {
     const { settings, membership } = await membershipOf({

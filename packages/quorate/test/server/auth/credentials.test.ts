@@ -69,7 +69,7 @@ test("only the right password logs in, and neither it nor the token reaches the 
   ]);
 });
 
-test("a simple token expires when it is not used, and dies with its user", async () => {
+test("a simple token expires when it is not used, and when its user is deleted", async () => {
   const root = await (await start()).enable();
   const [busy, idle] = [await root.addUser("alice", { "own/": "write" }), await root.logIn("alice")];
   for (let step = 0; step < 2; step += 1) {
@@ -89,7 +89,7 @@ test("a simple token expires when it is not used, and dies with its user", async
   expect(await root.outcome(put, own)).toBe(BAD_TOKEN);
 });
 
-test("a JWT is good for keys until users change, but its open watchers go on", async () => {
+test("a JWT is valid for key requests until the users change, but its open watchers continue", async () => {
   const root = await (await start({ auth: { jwt: { algorithm: "ES256", privateKeyFile } } })).enable();
   const alice = await root.addUser("alice", { "own/": "readwrite" });
   expect(await alice.outcome(put, own)).toBe("ok");
@@ -129,7 +129,7 @@ test("a member with only the public key accepts tokens of another issuer, and no
     expect(await outcomeWith(forged)).toBe(BAD_TOKEN);
 });
 
-test("a JWT has one spelling, so that its variants cannot fill the cache", async () => {
+test("a JWT has only one valid encoding, so that its variants cannot fill the cache", async () => {
   const root = await (await start({ auth: { jwt: { algorithm: "ES256", privateKeyFile } } })).enable();
   const token = String(root.token);
   const padded = `${token.slice(0, -10)}${" ".repeat(10_000)}${token.slice(-10)}`;
@@ -165,7 +165,7 @@ test("a large login is refused before it waits for a thread", async () => {
 });
 
 test.each([{}, { jwt: { algorithm: "ES256", privateKeyFile } }])(
-  "a login checks a password again that changes meanwhile",
+  "a login rechecks a password that changes while it is verified",
   async (auth) => {
     const root = await (await start({ auth })).enable();
     await root.addUser("alice");

@@ -31,7 +31,7 @@ test("pages cover a prefix exactly once, and a refresh counts only after a delet
   expect(await page(null, refreshed.next)).toEqual(first);
 });
 
-test("the range of a prefix carries over 0xff", () => {
+test("the range end of a prefix that ends in 0xff is computed correctly", () => {
   expect(prefixRange(Uint8Array.of(1, 0xff)).rangeEnd).toEqual(Uint8Array.of(2));
   expect(prefixRange(Uint8Array.of(0xff)).rangeEnd).toEqual(Uint8Array.of(0));
 });

@@ -45,7 +45,7 @@ test("every route rejects a foreign Host, even with a matching Origin", async ()
   expect(await store.get("k")).toBeUndefined();
 });
 
-test("only addresses, localhost, the advertised host and listed names are hosts", async () => {
+test("only IP addresses, localhost, the advertised host and listed names are accepted as Host", async () => {
   const { port } = await openWithStore(true, { console: { hosts: ["Ops.example"] }, advertiseClient: "http://a.example:1" });
   const statusFor = async (host: string) => [host, (await post(port, "cluster", { seconds: 0 }, { host })).status];
   for (const host of ["127.0.0.1:9", "[::1]:9", "192.0.2.1", "LOCALHOST:9", "ops.example", "ops.example.:9", "a.example:1"])

@@ -133,7 +133,7 @@ test("the gateway can be turned off", async () => {
   });
 });
 
-test.skipIf(!hasOpenssl)("with TLS, any host name is accepted, and a certificate identifies nobody", async () => {
+test.skipIf(!hasOpenssl)("with TLS, any host name is accepted, and a certificate does not identify a user", async () => {
   const folder = new CertificateFolder();
   onTestFinished(() => folder.remove());
   const ca = folder.authority("ca");

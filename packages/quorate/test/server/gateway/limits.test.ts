@@ -124,7 +124,7 @@ test("a stream that buffers too much is closed", async () => {
   await eventually(() => stream.ended === 1);
 });
 
-test("the oldest unread response gives way to a new one", async () => {
+test("the oldest unread response is dropped to make space for a new one", async () => {
   const { port } = await openGateway({ maxUnreadBytes: 30 * MEBIBYTE });
   const unread = new Exchange(port, "/v3/kv/range", {}, { isPaused: true });
   unread.request.end();
