@@ -69,6 +69,7 @@ export type {
   ConsoleOptions,
   GatewayOptions,
   JwtOptions,
+  Listener,
   Readiness,
   ServerOptions,
 } from "./server/index.js";

@@ -1,11 +1,10 @@
 /** Prints warnings of the client as messages of this program, not in the format of Node.js. */
-import { inOptionWords } from "./failure.js";
 
 /** Stays in effect until the returned function is called. */
 export function showClientWarnings(write: (text: string) => void): () => void {
   const usual = process.listeners("warning");
   const show = (warning: Error): void => {
-    if (warning.name === "QuorateWarning") write(`quorate: warning: ${inOptionWords(warning.message)}\n`);
+    if (warning.name === "QuorateWarning") write(`quorate: warning: ${warning.message}\n`);
     else for (const listener of usual) listener(warning);
   };
   process.removeAllListeners("warning");

@@ -9,12 +9,14 @@ import { totalmem } from "node:os";
 import { dirname, join, resolve } from "node:path";
 import { z } from "zod";
 import { cgroupMemoryLimit } from "../server/memory/cgroup.js";
+import { SERVER_OPTIONS } from "../server/options/table.js";
+import { type CompactionArgs, compactionSettings } from "./compaction-options.js";
 import { CommandFailure, usage } from "./failure.js";
-import { type SpaceArgs, spaceArguments, spaceSettings } from "./space-options.js";
 import { type TemporaryTlsFiles, temporaryTlsFiles } from "./temporary-tls.js";
 import { parseWhole } from "./values.js";
 
-export interface DevArgs extends SpaceArgs {
+export interface DevArgs extends CompactionArgs {
+  readonly quotaBytes?: string;
   readonly nodes: string;
   readonly data: string;
   readonly baseClientPort: string;
@@ -80,7 +82,8 @@ export function devPlan(args: DevArgs): DevPlan {
     };
   });
   // Validate these options here, so that an error is reported once instead of by every node.
-  spaceSettings(args);
+  compactionSettings(args);
+  if (args.quotaBytes !== undefined) SERVER_OPTIONS.quotaBytes.parse?.("quotaBytes", args.quotaBytes);
   const tls = args.tls === true ? temporaryTlsFiles(directory) : null;
   return { directory, basePeerPort, nodes, tls, options: [...memoryArguments(count), ...spaceArguments(args)] };
 }
@@ -96,6 +99,16 @@ export function serveArguments(plan: DevPlan, node: NodePlan): readonly string[]
   const cluster = plan.nodes.map(({ name, peerAddress }) => `${name}=${peerAddress}`).join(",");
   const own = ["--name", node.name, "--cluster", cluster, "--data", node.directory, "--client-listen", node.clientAddress];
   return ["serve", ...own, "--console-actions", ...tlsArguments(plan.tls), ...plan.options];
+}
+
+/** The flags as they were given, for the command line of a node. */
+function spaceArguments({ quotaBytes, autoCompactionMode, autoCompactionRetention }: DevArgs): readonly string[] {
+  const given = [
+    ["--quota-bytes", quotaBytes],
+    ["--auto-compaction-mode", autoCompactionMode],
+    ["--auto-compaction-retention", autoCompactionRetention],
+  ] as const;
+  return given.flatMap(([option, value]) => (value === undefined ? [] : [option, value]));
 }
 
 function tlsArguments(tls: TemporaryTlsFiles | null): readonly string[] {

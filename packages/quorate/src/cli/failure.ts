@@ -3,7 +3,10 @@
  * option or argument is invalid (nothing was changed), 3 if `serve`'s node was removed from its cluster, and 4 if the output
  * could not be written, regardless of any other result.
  */
-import { HOW_TO_LOG_IN } from "../client/errors.js";
+import { DiskError, type OptionNamer, StructuredError, type Wording } from "@quorate/raft/runtime";
+import { isTokenMissing } from "../client/auth/rejections.js";
+import { CallError } from "../client/channel.js";
+import { authAdvice, StoreError } from "../client/errors.js";
 
 /** `lock` and `lead` also pass on the exit codes of their command (hold/run.ts). */
 export type ExitCode = number;
@@ -14,83 +17,46 @@ export const OUTPUT_LOST = 4;
 /**
  * An expected failure. Its message is one human-readable line without codes or a stack trace, and is printed after `quorate: `.
  */
-export class CommandFailure extends Error {
+export class CommandFailure extends StructuredError {
   override readonly name = "CommandFailure";
   readonly exitCode: ExitCode;
 
-  constructor(message: string, exitCode: ExitCode = 1, cause?: unknown) {
-    super(message, cause === undefined ? undefined : { cause });
+  constructor(message: string | Wording, exitCode: ExitCode = 1, cause?: unknown) {
+    super(message, { cause });
     this.exitCode = exitCode;
   }
 }
 
 /** A usage error. The message should give the option, its value and the fix. */
-export function usage(message: string): CommandFailure {
+export function usage(message: string | Wording): CommandFailure {
   return new CommandFailure(message, 2);
 }
 
-/** Maps the option names in the library's errors to command-line flags. */
-const OPTION_OF_FIELD: Readonly<Record<string, string>> = {
-  heartbeatIntervalMs: "--heartbeat-ms",
-  electionTimeoutMs: "--election-ms",
-  snapshotLogEntries: "--snapshot-entries",
-  snapshotLogBytes: "--snapshot-bytes",
-  trailingEntries: "--trailing-entries",
-  snapshotBytesPerSecond: "--snapshot-send-bytes",
-  segmentBytes: "--segment-bytes",
-  maxConnections: "--max-connections",
-  clusterToken: "--cluster-token",
-  minVoters: "--min-voters",
-  replaceAfterMs: "--replace-after-ms",
-  listenPeer: "--peer-listen",
-  peerAddress: "--peer-address",
-  listenAddress: "--peer-listen",
-  listenClient: "--client-listen",
-  advertiseClient: "--advertise-client",
-  "clientTls.optional": "--tls-optional",
-  "peerTls.optional": "--tls-optional",
-  "clientTls.certFile": "--cert-file",
-  "clientTls.keyFile": "--key-file",
-  "clientTls.trustedCaFile": "--trusted-ca-file",
-  "peerTls.certFile": "--peer-cert-file",
-  "peerTls.keyFile": "--peer-key-file",
-  "peerTls.trustedCaFile": "--peer-trusted-ca-file",
-  // For client commands.
-  "tls.certFile": "--cert",
-  "tls.keyFile": "--key",
-  "tls.trustedCaFile": "--cacert",
-};
+export const HOW_TO_LOG_IN = "log in with --user, or set QUORATE_USER and QUORATE_PASSWORD";
 
-const FIELD = new RegExp(`\\b(${Object.keys(OPTION_OF_FIELD).join("|").replaceAll(".", "\\.")})\\b`, "g");
-
-const NO_SUCH_FILE = "there is no such file or directory";
-/** The form of the library's disk errors: `list /data: ENOENT there is no such …`. */
-const DISK_WORDS = /^[a-z]+ (\/[^\n]*?): (?:ENOENT|EEXIST|ENOSPC|EIO|EACCES|EROFS|ENOTDIR) /;
-
-/** Removes the system call and the error code from a disk error's message. */
-export function withoutCodes(message: string): string {
-  const plain = message.replace(DISK_WORDS, "$1: ");
-  return plain.endsWith(NO_SUCH_FILE) ? `${plain}: check the path` : plain;
+/** Words an error of the library, the server or the client for the command line. `name` returns the flag for an option. */
+export function messageOf(error: Error, name: OptionNamer): string {
+  const { cause } = error;
+  if (error instanceof DiskError) return diskMessage(error);
+  if (cause instanceof DiskError && "code" in error && error.code === "dataDirectory") return diskMessage(cause);
+  if (error instanceof StoreError && cause instanceof CallError && isTokenMissing(cause))
+    return `${cause.message}${authAdvice(cause, HOW_TO_LOG_IN)}`;
+  return error instanceof StructuredError ? error.messageWith(name) : error.message;
 }
 
-/** Rewrites an error of the library for the command line. */
-export function inOptionWords(message: string): string {
-  const named = withoutCodes(message).replaceAll(FIELD, (field) => OPTION_OF_FIELD[field] ?? field);
-  // These field names are also ordinary words, so they are replaced only at the start of the message.
-  return named
-    .replace(/^id is\b/, "--name is")
-    .replace(/^(name|discover|expect|voters) (?=is\b|has\b|names\b|lets\b)/, "--$1 ")
-    .replace(
-      /set secret (\(.*\)) or mandatory peer TLS, or set insecure/,
-      "set QUORATE_SECRET $1 or peer certificates, or pass --insecure",
-    )
-    .replace(/^address is\b/, "--peer-address is")
-    .replace(/^cluster(?=:| lists\b)/, "--cluster")
-    .replace(/^directory is\b/, "--data is");
+/** Omits the system call and the error code. */
+function diskMessage({ code, path, detail, message }: DiskError): string {
+  if (code === "ENOSPC") return `${path}: no space is left on the disk; free some space, and run the command again`;
+  if (code === "ENOENT") return `${path}: ${detail}: check the path`;
+  return code === "OTHER" ? message : `${path}: ${detail}`;
 }
 
-export function inLoginWords(message: string): string {
-  return message.replaceAll(HOW_TO_LOG_IN, "log in with --user, or set QUORATE_USER and QUORATE_PASSWORD");
+/**
+ * Whether an error of the offline tools is a refusal, a disk error, or a problem found while reading, such as another node's
+ * files or an unsupported version. Any other error is the system's own or a bug.
+ */
+export function isExpected(error: unknown): error is Error {
+  return error instanceof Error && !("syscall" in error) && ["Refusal", "DiskError", "Error"].includes(error.name);
 }
 
 interface SystemError extends Error {
@@ -118,11 +84,14 @@ const SYSTEM_SENTENCES: Readonly<Record<string, (where: string) => string>> = {
 };
 
 /** The message and the exit code for any error. Null for an unexpected one, which is a bug and must be shown with its stack. */
-export function describeFailure(error: unknown): { readonly message: string; readonly exitCode: ExitCode } | null {
-  if (error instanceof CommandFailure) return { message: inLoginWords(error.message), exitCode: error.exitCode };
+export function describeFailure(
+  error: unknown,
+  name: OptionNamer,
+): { readonly message: string; readonly exitCode: ExitCode } | null {
+  if (error instanceof CommandFailure) return { message: error.messageWith(name), exitCode: error.exitCode };
   // Checks the fields and not the class, because the error may come from another copy of the library.
   if (error instanceof Error && "outcome" in error && "code" in error) {
-    return { message: inLoginWords(inOptionWords(oneLine(error.message))), exitCode: error.code === "invalidArgument" ? 2 : 1 };
+    return { message: oneLine(messageOf(error, name)), exitCode: error.code === "invalidArgument" ? 2 : 1 };
   }
   if (isSystemError(error)) {
     const where = error.path ?? (error.port === undefined ? (error.address ?? "it") : `${error.address ?? "*"}:${error.port}`);

@@ -9,16 +9,14 @@ import { Command, CommanderError } from "commander";
 import { addAuth, addResetPassword } from "./auth/commands.js";
 import { type AskPassword, attachLogin } from "./auth/login-options.js";
 import type { AuthSettings, ResetPasswordSettings } from "./auth/settings.js";
-import { addAuthOptions } from "./auth-options.js";
 import { type CheckArgs, type CheckSettings, checkSettings } from "./check/settings.js";
+import { addCompactionFlags } from "./compaction-options.js";
 import { addConnection, type ConnectionArgs, connectionOf } from "./connection.js";
-import { addConsoleOptions } from "./console-options.js";
 import { type DevArgs, type DevPlan, devPlan } from "./dev-plan.js";
-import { addDiscoveryOptions } from "./discovery-options.js";
 import { etcdCommand } from "./etcd/command.js";
 import type { GivenFlags } from "./etcd/given.js";
-import { describeFailure, type ExitCode } from "./failure.js";
-import { addGatewayOptions } from "./gateway-options.js";
+import type { ExitCode } from "./failure.js";
+import { addFlags, FLAGS } from "./flags.js";
 import { addHelpCommands } from "./help-command.js";
 import { notes } from "./help-notes.js";
 import { addHold } from "./hold/commands.js";
@@ -38,8 +36,7 @@ import {
 } from "./member/settings.js";
 import { addOffline, type OfflineCommand } from "./offline/commands.js";
 import { addPlayground, type PlaygroundSettings } from "./playground/commands.js";
-import { type ServeArgs, type ServeSettings, serveSettings } from "./serve-options.js";
-import { addServeTls } from "./serve-tls.js";
+import { addServeFlags, type ServeArgs, type ServeSettings, serveSettings } from "./serve-options.js";
 import type { SimulateArgs, SimulateSettings } from "./simulate/settings.js";
 import type { Environment } from "./sources/environment.js";
 import { OptionSources } from "./sources/option-sources.js";
@@ -134,9 +131,9 @@ export async function run(
   } catch (error) {
     // The parser has already printed the error.
     if (error instanceof CommanderError) return error.exitCode === 0 ? 0 : 2;
-    const failure = describeFailure(error);
+    const failure = sources.describe(error);
     if (failure === null) throw error;
-    output.error(`quorate: ${sources.explain(failure.message)}\n`);
+    output.error(`quorate: ${failure.message}\n`);
     return failure.exitCode;
   }
 }
@@ -150,7 +147,7 @@ function build(actions: Actions, output: Output, sources: OptionSources, ended: 
     .addHelpText("after", notes(EXAMPLES))
     .exitOverride();
   addDev(program, actions, ended);
-  sources.attachToServe(addServe(program, actions, ended));
+  sources.attachToServe(addServe(program, actions, ended), ["data"]);
   program.command("etcd").description("Run one node with etcd's flags, variables or config file.");
   addStatus(program, actions, ended);
   addKv(program, async (settings) => ended(await actions.kv(settings)));
@@ -182,90 +179,13 @@ function configureTexts(command: Command, path: string, output: Output): void {
   for (const each of command.commands) configureTexts(each, `${path} ${each.name()}`, output);
 }
 
-/** Shared by `serve` and `dev`. */
-function addSpaceOptions(command: Command): void {
-  command
-    .option(
-      "--quota-bytes <n>",
-      "reject writes when a node's data exceeds this size (default: what fits in memory, at most 2147483648)",
-    )
-    .option(
-      "--auto-compaction-mode <mode>",
-      "retain history by age (periodic) or by number of revisions (revision) (default: periodic)",
-    )
-    .option(
-      "--auto-compaction-retention <n>",
-      "how much history to retain: hours, a duration such as 30m, or a number of revisions; less is retained when space runs low; 0 disables automatic compaction (default: 1h)",
-    );
-}
-
 function addServe(program: Command, actions: Actions, ended: (code: ExitCode) => void): Command {
   const serve = program
     .command("serve")
     .description("Run one node of a cluster until SIGINT or SIGTERM.")
-    .option("--name <name>", "this node's name; must be listed in --cluster unless --join or --discover is given")
-    .option(
-      "--cluster <members>",
-      "the initial members and their peer addresses or URLs, as a=host:port,b=host:port,…; must be the same on every node",
-    )
-    .requiredOption("--data <directory>", "this node's data directory; created if missing, and used by one process at a time")
-    .option("--client-listen <host:port>", "the address to listen on for clients", "127.0.0.1:2379")
-    .option(
-      "--peer-listen <host:port>",
-      "the address to listen on for peers, if it differs from this node's address in --cluster",
-    )
-    .option("--join", "join an existing cluster: wait to be added with quorate member add")
-    .option(
-      "--peer-address <host:port>",
-      "the address at which peers reach this node, if the node is not in --cluster or has moved",
-    )
-    .option("--advertise-client <url>", "the client URL to advertise (default: http:// or https:// followed by --client-listen)")
-    .option("--cluster-token <text>", "distinguishes clusters whose members have the same names; must be the same on every node")
-    .option(
-      "--leases",
-      "let the leader serve reads under a leader lease; fixed at bootstrap, and must be the same on every node, as must --election-ms if this is set",
-    )
-    .option(
-      "--priority <n>",
-      "a leader that shuts down transfers leadership to the node with the highest priority; 0 makes this node the last resort (default: 1)",
-    )
-    .option("--heartbeat-ms <n>", "the interval between the leader's heartbeats (default: 100)")
-    .option(
-      "--election-ms <n>",
-      "how long a node waits for the leader before it starts an election; at least twice --heartbeat-ms (default: 1000)",
-    )
-    .option("--snapshot-entries <n>", "take a snapshot after this many log entries (default: 100000)")
-    .option("--snapshot-bytes <n>", "take a snapshot after this many bytes of log entries (default: 67108864)")
-    .option(
-      "--trailing-entries <n>",
-      "the number of log entries to retain after taking a snapshot, so that slow followers can catch up (default: 10000)",
-    )
-    .option(
-      "--snapshot-send-bytes <n>",
-      "the rate limit for sending snapshots, in bytes per second across all peers (default: no limit)",
-    )
-    .option("--segment-bytes <n>", "the size of each log segment file (default: 67108864)")
-    .option("--memory-bytes <n>", "the memory that this node may use (default: the limit of the process, container or machine)")
-    .option(
-      "--max-connections <n>",
-      "the maximum number of client connections (default: derived from the open file and memory limits)",
-    )
-    .option(
-      "--watch-progress-notify-interval <duration>",
-      "the interval between progress notifications, for idle watches that request them (default: 10m)",
-    )
-    .option(
-      "--json-status",
-      "print the status as JSON lines, once a second and on every change, and write the log to standard error",
-    )
     .addHelpText("after", notes(SERVE_HELP))
     .action(async (args: ServeArgs) => ended(await actions.serve(serveSettings(args), args.jsonStatus === true)));
-  addDiscoveryOptions(serve);
-  addGatewayOptions(serve);
-  addConsoleOptions(serve);
-  addAuthOptions(serve);
-  addSpaceOptions(serve);
-  addServeTls(serve);
+  addServeFlags(serve);
   return serve;
 }
 
@@ -287,7 +207,11 @@ function addDev(program: Command, actions: Actions, ended: (code: ExitCode) => v
     )
     .option("--tls", "enable TLS with a CA and a certificate generated for this run; requires openssl")
     .action(async (args: DevArgs) => ended(await actions.dev(devPlan(args))));
-  addSpaceOptions(dev);
+  addFlags(
+    dev,
+    FLAGS.filter(({ option }) => option === "quotaBytes"),
+  );
+  addCompactionFlags(dev);
 }
 
 function addStatus(program: Command, actions: Actions, ended: (code: ExitCode) => void): void {

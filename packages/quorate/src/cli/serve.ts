@@ -6,7 +6,7 @@ import { hostname } from "node:os";
 import type { NodeEvent, NodeStatus, ReplicaExtras } from "@quorate/raft";
 import { describeEvent, type EventLine, RepeatedWarnings, roleWord } from "@quorate/raft/log";
 import { refuseEtcdDirectory } from "./etcd/etcd-directory.js";
-import { CommandFailure, type ExitCode, inOptionWords } from "./failure.js";
+import { CommandFailure, type ExitCode } from "./failure.js";
 import type { Report, StatusReport } from "./report.js";
 import type { ServeSettings } from "./serve-options.js";
 
@@ -82,7 +82,7 @@ export async function serve(
   });
   print({ level: "info", text: greeting(settings) });
   if (settings.console !== undefined)
-    print({ level: "info", text: `serves the console at ${settings.advertiseClient ?? settings.listenClient}/console` });
+    print({ level: "info", text: `serves the console at ${clientUrlsOf(settings)[0] ?? settings.listenClient}/console` });
   const ended = Promise.race([
     server.failed,
     host.stopRequested.then((reason) => {
@@ -94,7 +94,7 @@ export async function serve(
     const outcome = await Promise.race([server.started, ended]);
     if (outcome !== undefined) {
       await server.close();
-      if (outcome !== null) throw new CommandFailure(`node ${name} failed: ${inOptionWords(outcome)}`);
+      if (outcome !== null) throw new CommandFailure(`node ${name} failed: ${outcome}`);
       print({ level: "info", text: "stopped" });
       return 0;
     }
@@ -168,7 +168,11 @@ function greeting(settings: ServeSettings): string {
     .filter(({ name }) => name !== settings.name)
     .map(({ name, address }) => `${name}=${address}`);
   const peers = others.length === 0 ? "alone" : `peers ${others.join(", ")}`;
-  return `serves clients at ${settings.advertiseClient}, peers at ${settings.listenPeer ?? own}${(settings.peerTls ?? settings.secret) === undefined ? "" : " through TLS"} (${peers}), data in ${settings.directory}`;
+  return `serves clients at ${clientUrlsOf(settings).join(", ")}, peers at ${settings.listenPeer ?? own}${(settings.peerTls ?? settings.secret) === undefined && settings.peerAutoTls !== true ? "" : " through TLS"} (${peers}), data in ${settings.directory}`;
+}
+
+function clientUrlsOf({ advertiseClient, advertiseClientUrls }: ServeSettings): readonly string[] {
+  return advertiseClientUrls ?? (advertiseClient === undefined ? [] : [advertiseClient]);
 }
 
 function peerAddressOf({ name, peerAddress, cluster = [] }: ServeSettings): string {
@@ -249,7 +253,7 @@ export function statusReport(settings: ServeSettings, status: NodeStatus): Statu
     type: "status",
     name: status.id,
     pid: process.pid,
-    clientUrl: settings.advertiseClient ?? "",
+    clientUrl: clientUrlsOf(settings)[0] ?? "",
     state: status.state,
     failure: status.failure,
     role: status.role,

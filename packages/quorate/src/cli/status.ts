@@ -5,7 +5,7 @@ import { Cluster } from "../protocol/gen/cluster_pb.js";
 import { Maintenance } from "../protocol/gen/maintenance_pb.js";
 import { describeCallFailure } from "./call-failure.js";
 import type { Connection } from "./connection.js";
-import { type ExitCode, inLoginWords } from "./failure.js";
+import type { ExitCode } from "./failure.js";
 import { type Answer, isUnreachable, renderStatus, statusJson } from "./status-view.js";
 
 export interface StatusSettings extends Connection {
@@ -47,6 +47,6 @@ async function ask(endpoint: string, settings: MemberSettings): Promise<Answer> 
       errors: reported.errors,
     };
   } catch (error) {
-    return { endpoint, why: inLoginWords(describeCallFailure(error)) };
+    return { endpoint, why: describeCallFailure(error) };
   }
 }

@@ -2,12 +2,10 @@
  * Server addresses. The normalized form is host:port for plaintext and https://host:port for TLS. Users may also write http://,
  * and may omit https:// if they pass TLS options.
  */
+import { type HostAndPort, parseAddress as parseHostAndPort } from "@quorate/raft/runtime";
 
-export interface ParsedAddress {
+export interface ParsedAddress extends HostAndPort {
   readonly isSecure: boolean;
-  /** Without brackets. */
-  readonly host: string;
-  readonly port: number;
 }
 
 const SECURE = "https://";
@@ -16,10 +14,10 @@ const PLAIN = "http://";
 /** Returns null if the address is invalid. */
 export function parseAddress(address: string): ParsedAddress | null {
   const isSecure = address.startsWith(SECURE);
-  const [, inner, host = inner, digits] =
-    /^(?:\[([0-9a-fA-F:.]+)\]|([^:[\]\s/,=]+)):(\d{1,5})$/.exec(isSecure ? address.slice(SECURE.length) : address) ?? [];
-  const port = Number(digits);
-  return host === undefined || !(port >= 1 && port <= 65_535) ? null : { isSecure, host, port };
+  const bare = isSecure ? address.slice(SECURE.length) : address;
+  // A slash, comma or equals sign in the host is a mistake in a URL or a list.
+  const parsed = /[/,=]/.test(bare) ? null : parseHostAndPort(bare);
+  return parsed && { isSecure, ...parsed };
 }
 
 /** Converts user input to the form that the other functions expect. It does not validate the address. */

@@ -3,7 +3,15 @@
  * "unknown", only a read can tell), and `retry` says whether the same request may succeed later ("now") or not ("never").
  */
 import { inspect, types } from "node:util";
-import { type Outcome, RaftError, type RaftErrorCode, type Retry } from "@quorate/raft/runtime";
+import {
+  type ErrorSubject,
+  type Outcome,
+  RaftError,
+  type RaftErrorCode,
+  type Retry,
+  StructuredError,
+  type Wording,
+} from "@quorate/raft/runtime";
 import { isPermissionDenied, isTokenMissing } from "./auth/rejections.js";
 import type { CallError } from "./channel.js";
 import { verdictOf } from "./outcomes.js";
@@ -46,14 +54,14 @@ export type Denial =
   /** None of the user's roles allows the request. */
   | "permissionDenied";
 
-export interface ErrorDetail {
+export interface ErrorDetail extends ErrorSubject {
   readonly outcome?: Outcome;
   readonly retry?: Retry;
   readonly cause?: unknown;
 }
 
 /** A failed call to the store. `code` says why it failed, and `outcome` says whether the request was executed. */
-export class StoreError extends Error {
+export class StoreError extends StructuredError {
   override readonly name = "StoreError";
   readonly code: StoreErrorCode;
   /** Only present if `code` is "refused" because of the caller's credentials or permissions. */
@@ -63,10 +71,10 @@ export class StoreError extends Error {
 
   constructor(
     code: StoreErrorCode | Denial,
-    message: string,
-    { outcome = "not-executed", retry = "never", cause }: ErrorDetail = {},
+    message: string | Wording,
+    { outcome = "not-executed", retry = "never", ...detail }: ErrorDetail = {},
   ) {
-    super(message, cause === undefined ? undefined : { cause });
+    super(message, detail);
     const isDenial = code === "unauthenticated" || code === "permissionDenied";
     this.code = isDenial ? "refused" : code;
     if (isDenial) this.denial = code;
@@ -93,16 +101,21 @@ export function messageOf(error: unknown): string {
 /** Converts the errors of opening a member or checking its options. */
 export function fromRaftError(error: unknown): unknown {
   if (!(error instanceof RaftError)) return error;
-  const { code, message, outcome, retry } = error;
+  const { code, outcome, retry, reason, option, value } = error;
   const known = code === "dataDirectory" || code === "address" || code === "invalidArgument" || code === "removed";
-  return new StoreError(known ? code : "failed", message, { outcome, retry, cause: error });
+  return new StoreError(known ? code : "failed", (name) => error.messageWith(name), {
+    outcome,
+    retry,
+    reason,
+    option,
+    value,
+    cause: error,
+  });
 }
 
-export const HOW_TO_LOG_IN = "pass auth: { user, password } to connect";
-
 /** Returns the remedy for an error of authentication or authorization, to be appended to its message, or "" for other errors. */
-export function authAdvice(error: CallError): string {
-  if (isTokenMissing(error)) return `; the cluster requires authentication: ${HOW_TO_LOG_IN}`;
+export function authAdvice(error: CallError, howToLogIn = "pass auth: { user, password } to connect"): string {
+  if (isTokenMissing(error)) return `; the cluster requires authentication: ${howToLogIn}`;
   return isPermissionDenied(error) ? "; grant the user a role that allows this request (see quorate role --help)" : "";
 }
 

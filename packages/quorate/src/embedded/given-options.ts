@@ -4,15 +4,27 @@
  */
 import { inspect } from "node:util";
 import { checkOptionNames } from "@quorate/raft/runtime";
-import { fromRaftError, invalid } from "../client/index.js";
-import { checkGatewayOptions, foreignOption, type GatewayOptions, SERVER_OPTION_NAMES } from "../server/index.js";
+import { fromRaftError, StoreError } from "../client/index.js";
+import { foreignOption, SERVER_OPTIONS, STRICT_OPTION_NAMES, warningIfInvalid } from "../server/index.js";
 import type { StoreOptions } from "./options.js";
 
 const SWITCHES = ["shared", "thread", "waitUntilReady", "metrics"];
-const DISCOVERY = ["discover", "expect", "bootstrap", "voters", "minVoters", "zone", "replaceAfterMs", "insecure"];
+const DISCOVERY = ["discover", "expect", "bootstrap", "voters", "minVoters", "replaceAfterMs", "insecure"];
+const LENIENT = Object.keys(SERVER_OPTIONS).filter((name) => !STRICT_OPTION_NAMES.includes(name));
 /** The options that earlier releases ignored. */
-const NEWER = [...SWITCHES, ...DISCOVERY, "singleNode", "logger", "drainTimeoutMs", "secret", "gateway", "console", "auth"];
-const OLDER = [...SERVER_OPTION_NAMES.filter((name) => !NEWER.includes(name)), "codec", "signal"];
+const NEWER = [
+  ...LENIENT,
+  ...SWITCHES,
+  ...DISCOVERY,
+  "singleNode",
+  "logger",
+  "drainTimeoutMs",
+  "secret",
+  "gateway",
+  "console",
+  "auth",
+];
+const OLDER = [...STRICT_OPTION_NAMES.filter((name) => !NEWER.includes(name)), "codec", "signal"];
 const NEEDED = '{ directory: "data" }';
 
 export interface GivenOptions {
@@ -44,19 +56,14 @@ function wrongSwitch(name: string, value: unknown): string | null {
   if (!SWITCHES.includes(name) || typeof (value ?? false) === "boolean") return null;
   const problem = `${name} is ${inspect(value, { depth: -1 })}: it must be true or false`;
   // Such a value comes from an environment variable and is meant for us, unless it switches the application's own metrics.
-  if (name !== "metrics" && (value === "true" || value === "false")) throw invalid(problem);
+  if (name !== "metrics" && (value === "true" || value === "false"))
+    throw new StoreError("invalidArgument", problem, { reason: "invalidValue", option: name, value });
   return `${problem}, so it is ignored`;
 }
 
 /** An application may well have a gateway of its own, such as for payments. */
 function wrongGateway(name: string, value: unknown): string | null {
-  try {
-    if (name === "gateway") checkGatewayOptions(value as GatewayOptions);
-    return null;
-  } catch {
-    // The value is not shown, because it may contain the application's credentials.
-    return "gateway is ignored: it must be true, false, or an object with the arrays allowedOrigins and allowedHosts";
-  }
+  return name === "gateway" && value !== undefined ? warningIfInvalid(name, value) : null;
 }
 
 function misspelling(name: string, value: unknown, given: object): string | null {

@@ -1,7 +1,15 @@
 /** Runs a member in the current thread, and serves it to other threads and processes through local sockets. */
 
 import type { Log } from "../client/index.js";
-import { availableMemory, GrpcServer, IN_PROCESS, planMemory, SERVER_STOPPED, TOO_MANY_REQUESTS } from "../server/index.js";
+import {
+  availableMemory,
+  GrpcServer,
+  grpcLimitsOf,
+  IN_PROCESS,
+  planMemory,
+  SERVER_STOPPED,
+  TOO_MANY_REQUESTS,
+} from "../server/index.js";
 import { controlRoutes } from "./control/service.js";
 import { type LocalListener, listenLocally, prepareSocketFolder } from "./local-socket.js";
 import { untilServing } from "./member.js";
@@ -30,15 +38,13 @@ export async function startHost(options: MemberOptions, log: Log): Promise<Host>
   const { directory } = options;
   const server = await openMember(options, log);
   const control = new GrpcServer({ routes: controlRoutes(server) });
-  const { maxUnfinishedBytes, maxUnreadBytes } = planMemory(
-    Math.min(options.memoryBytes ?? Number.POSITIVE_INFINITY, availableMemory()),
-  );
   const grpc = new GrpcServer({
     routes: server.routes,
     caller: IN_PROCESS,
     stopError: SERVER_STOPPED,
     overloadError: TOO_MANY_REQUESTS,
-    limits: { maxUnfinishedBytes, maxUnreadBytes },
+    // The limit on streams is meant for remote clients. A process sends all of its calls over one connection.
+    limits: grpcLimitsOf({ maxRequestBytes: options.maxRequestBytes }, planMemory(availableMemory(options.memoryBytes))),
   });
   const listeners: Promise<LocalListener>[] = [];
   let closing: Promise<void> | null = null;

@@ -1,11 +1,11 @@
 /** Opens the server of an embedded store in the current thread, and explains failures in terms of the options of `openStore`. */
-import type { Founder, ReplicaExtras } from "@quorate/raft";
-import { clusterIdOf, hexadecimal } from "@quorate/raft/runtime";
-import { fromRaftError, invalid, type Log, StoreError } from "../client/index.js";
+import type { ReplicaExtras } from "@quorate/raft";
+import { clusterIdOf, hexadecimal, parseCluster } from "@quorate/raft/runtime";
+import { fromRaftError, type Log, StoreError } from "../client/index.js";
 import { checkServerOptions, openServer, type QuorateServer, type ServerOptions } from "../server/index.js";
 import { logEvents } from "./log-events.js";
 import { withoutPeers } from "./no-peers.js";
-import type { MemberOptions } from "./options.js";
+import { hasClientPort, type MemberOptions } from "./options.js";
 
 /** The default name of the only member. */
 const FIRST_NAME = "a";
@@ -14,14 +14,12 @@ const NO_ADDRESS = "127.0.0.1:1";
 /** Short timeouts, because a single member can elect itself immediately after a restart. */
 const SINGLE_MEMBER_TIMEOUTS = { electionTimeoutMs: 100, heartbeatIntervalMs: 50 };
 
-/** How the Raft library reports a locked directory. */
-const LOCKED = "another process uses this data directory: stop it first, or choose another directory";
 const HOW_TO_SHARE =
   "To use it from several processes, as with node:cluster or PM2, pass shared: true to openStore in all of them";
 
 export async function openMember(options: MemberOptions, log: Log): Promise<QuorateServer> {
   try {
-    const clientPort = options.listenClient !== undefined;
+    const clientPort = hasClientPort(options);
     const extras = { clientPort, metrics: options.metrics ?? clientPort, warn: log.warn, discoveryLog: discoveryLogOf(log) };
     const isAlone = options.cluster === undefined && options.discover === undefined;
     const server = await openServer(serverOptionsOf(options), isAlone ? { ...extras, wrapPorts: withoutPeers } : extras);
@@ -46,17 +44,13 @@ export function checkMemberOptions(options: MemberOptions): void {
   }
 }
 
-export function isLockedError(error: unknown): boolean {
-  return error instanceof StoreError && error.message.includes(LOCKED);
-}
-
 function serverOptionsOf(options: MemberOptions): ServerOptions {
   const { metrics: _metrics, ...given } = options;
   // The server reports a `cluster` that is set together with `discover`.
   if (given.discover !== undefined) return given as ServerOptions;
   const { cluster, name = FIRST_NAME, ...rest } = given;
   if (cluster === undefined) return { ...SINGLE_MEMBER_TIMEOUTS, ...rest, name, cluster: [{ name, address: NO_ADDRESS }] };
-  return { ...rest, name, cluster: typeof cluster === "string" ? parseCluster(cluster) : cluster };
+  return { ...rest, name, cluster };
 }
 
 function discoveryLogOf({ logger, warn }: Log): NonNullable<ReplicaExtras["log"]> {
@@ -66,56 +60,33 @@ function discoveryLogOf({ logger, warn }: Log): NonNullable<ReplicaExtras["log"]
   };
 }
 
-function explained(error: unknown, options: MemberOptions): unknown {
-  return explainClusterMismatch(inOwnOptionNames(fromRaftError(error), options), options);
-}
-
-/** Translates the Raft library's option names in an error to those of `openStore`. */
-function inOwnOptionNames(error: unknown, options: MemberOptions): unknown {
+function explained(thrown: unknown, options: MemberOptions): unknown {
+  const error = fromRaftError(thrown);
   if (!(error instanceof StoreError)) return error;
-  const message = error.message
-    .replace(/^id is\b/, "name is")
-    .replace(/^address is\b/, "peerAddress is")
-    .replace("joins later needs address,", "joins later needs join: true and peerAddress,")
-    .replaceAll(/\blistenAddress\b/g, "listenPeer")
-    .replace(/^tls\b/, "peerTls")
-    .replace(LOCKED, `${LOCKED}. ${HOW_TO_SHARE}`)
-    // Byte limits that the caller did not set are derived from memoryBytes.
-    .replace(/^(\w+Bytes) is .*/, (text, option: string) =>
-      option in options ? text : `memoryBytes is ${options.memoryBytes}: give at least 134217728 (128 MiB)`,
-    );
-  if (message === error.message) return error;
-  return new StoreError(error.code, message, { outcome: error.outcome, retry: error.retry, cause: error.cause });
+  if (error.reason === "directoryLocked")
+    return new StoreError(error.code, `${error.message}. ${HOW_TO_SHARE}`, { reason: error.reason, cause: error.cause });
+  return error.reason === "otherCluster" ? explainClusterMismatch(error, options) : error;
 }
 
 /**
  * Explains a data directory that belongs to another cluster. Usually the member was first started without `cluster` and now has
  * that option, or the reverse.
  */
-function explainClusterMismatch(error: unknown, options: MemberOptions): unknown {
-  if (!(error instanceof StoreError) || !error.message.includes("belongs to cluster")) return error;
+function explainClusterMismatch(error: StoreError, options: MemberOptions): StoreError {
   const { name = FIRST_NAME, clusterToken = "", directory, cluster } = options;
-  const refuse = (message: string): StoreError => new StoreError("dataDirectory", `${directory} ${message}`, { cause: error });
+  const refuse = (message: string): StoreError =>
+    new StoreError("dataDirectory", `${directory} ${message}`, { reason: error.reason, value: error.value, cause: error });
   if (options.discover !== undefined) return error;
   if (cluster === undefined)
     return refuse(
       `does not belong to a single-member cluster of "${name}": pass openStore the same name and cluster, or discover, as on its first start`,
     );
-  if (!error.message.includes(hexadecimal(clusterIdOf([name], clusterToken)))) return error;
+  if (error.value !== hexadecimal(clusterIdOf([name], clusterToken))) return error;
   const founders = typeof cluster === "string" ? parseCluster(cluster) : cluster;
   const address = founders.find((founder) => founder.name === name)?.address ?? "10.0.0.1:2380";
   return refuse(
     `was created as a single-member cluster of "${name}". To add members, pass cluster: "${name}=${address}" in every process; in the new ones, also pass join: true, name and peerAddress, and then add them with store.node.membership.add`,
   );
-}
-
-function parseCluster(given: string): readonly Founder[] {
-  return given.split(",").map((part) => {
-    const [, name, address] = /^\s*([^=]+)=(.+?)\s*$/.exec(part) ?? [];
-    if (name === undefined || address === undefined)
-      throw invalid(`cluster contains "${part}": write each member as name=host:port, separated by commas`);
-    return { name, address };
-  });
 }
 
 /** A data directory from a multi-member cluster cannot be opened without the `cluster` option. */

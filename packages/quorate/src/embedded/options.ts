@@ -19,7 +19,7 @@ export interface StoreOptions<Value = string> extends Partial<Omit<ServerOptions
    */
   readonly singleNode?: boolean | undefined;
   /** The host:port on which to serve other clients, such as etcdctl. Default: no client port. */
-  readonly listenClient?: string;
+  readonly listenClient?: string | undefined;
   /** How values are encoded. Default: `text`. */
   readonly codec?: Codec<Value> | undefined;
   /** Cancels the wait for the cluster to become ready. */
@@ -57,9 +57,13 @@ export type MemberOptions = Omit<
   "codec" | "signal" | "shared" | "thread" | "waitUntilReady" | "logger" | "singleNode" | "drainTimeoutMs"
 >;
 
+export function hasClientPort({ listenClient, clientListeners }: MemberOptions): boolean {
+  return (listenClient ?? clientListeners) !== undefined;
+}
+
 /** Rejects combinations of options that contradict each other. */
 export function checkStoreOptions(options: StoreOptions<unknown>): void {
-  if (options.console && options.listenClient === undefined)
+  if (options.console && !hasClientPort(options))
     throw invalid(
       'console is set, but listenClient is not: the console needs a client port, such as listenClient: "127.0.0.1:2379"',
     );

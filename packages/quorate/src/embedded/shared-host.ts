@@ -3,7 +3,6 @@ import { setTimeout } from "node:timers/promises";
 import { type Log, StoreError } from "../client/index.js";
 import type { Host, Launcher } from "./host.js";
 import { prepareSocketFolder } from "./local-socket.js";
-import { isLockedError } from "./open-member.js";
 import { type Ownership, tryToOwn, untilOwnerIsGone } from "./ownership.js";
 
 /** The kernel releases the locks and ports of a killed process one by one, so a takeover can find some of them still taken. */
@@ -118,7 +117,7 @@ async function tryToStart({ directory, launcher }: SharedHostOptions): Promise<T
 }
 
 function isBusy(error: unknown): error is StoreError {
-  return isLockedError(error) || (error instanceof StoreError && error.code === "address");
+  return error instanceof StoreError && (error.reason === "directoryLocked" || error.code === "address");
 }
 
 async function waitWhile(condition: () => boolean, limitMs: number): Promise<void> {

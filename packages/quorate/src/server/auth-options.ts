@@ -1,5 +1,7 @@
 /** The options that determine how a member issues tokens and hashes passwords. */
 
+export const MAX_TOKEN_TTL_MS = 100 * 365 * 24 * 3_600_000;
+
 /** Settings for authentication. They do not enable it: that is a change to the cluster, made with `quorate auth enable`. */
 export interface AuthOptions {
   /** How long a simple token stays valid without being used, or a JWT after it was issued. Default 300,000. */

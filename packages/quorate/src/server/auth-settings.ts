@@ -1,12 +1,11 @@
-/** Validates the `auth` options and reads their key files, before anything is opened. */
+/** Reads and validates the key files of the `auth` options, before anything is opened. */
 import { createPrivateKey, createPublicKey, createSecretKey, type KeyObject } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { inspect } from "node:util";
-import { checkOptionNames, invalid } from "@quorate/raft/runtime";
+import { invalid } from "@quorate/raft/runtime";
 import { type AuthSettings, DEFAULT_AUTH_SETTINGS, type JwtKeys } from "../api/index.js";
 import type { AuthOptions, JwtOptions } from "./auth-options.js";
 
-export const MAX_TOKEN_TTL_MS = 100 * 365 * 24 * 3_600_000;
 const MIN_RSA_BITS = 2048;
 
 /** The key that each algorithm needs, as `describeKey` names it. */
@@ -21,24 +20,12 @@ const KEY_TYPES: ReadonlyMap<string, string> = new Map([
 
 export function authSettingsOf(options: AuthOptions | undefined): AuthSettings {
   if (options === undefined) return DEFAULT_AUTH_SETTINGS;
-  checkOptionNames("auth", options, ["tokenTtlMs", "bcryptCost", "jwt", "certificateUsers"], "{ tokenTtlMs: 300000 }");
   const defaults = DEFAULT_AUTH_SETTINGS;
   const { tokenTtlMs = defaults.tokenTtlMs, bcryptCost = defaults.bcryptCost, certificateUsers = true, jwt } = options;
-  checkInteger("auth.tokenTtlMs", tokenTtlMs, 1, MAX_TOKEN_TTL_MS);
-  checkInteger("auth.bcryptCost", bcryptCost, 4, 31);
-  if (typeof certificateUsers !== "boolean")
-    throw invalid(`auth.certificateUsers is ${inspect(certificateUsers)}: it must be true or false`);
   return { tokenTtlMs, bcryptCost, certificateUsers, jwt: jwt === undefined ? null : jwtKeysOf(jwt) };
 }
 
-function checkInteger(field: string, value: number, min: number, max: number): void {
-  if (!(Number.isInteger(value) && value >= min && value <= max))
-    throw invalid(`${field} is ${inspect(value)}: it must be an integer from ${min} to ${max}`);
-}
-
 function jwtKeysOf(options: JwtOptions): JwtKeys {
-  const example = '{ algorithm: "ES256", privateKeyFile: "jwt.key" }';
-  checkOptionNames("auth.jwt", options, ["algorithm", "privateKeyFile", "publicKeyFile"], example);
   const { algorithm, privateKeyFile, publicKeyFile } = options;
   const needed = KEY_TYPES.get(algorithm);
   if (needed === undefined)

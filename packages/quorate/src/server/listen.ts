@@ -2,23 +2,12 @@
 import { lstatSync, rmSync } from "node:fs";
 import type { RequestListener } from "node:http";
 import { connect } from "node:net";
-import { RaftError } from "@quorate/raft";
+import { formatAddress, RaftError, type Wording } from "@quorate/raft/runtime";
 import type { HttpRoute } from "../transport/http/route.js";
 import { httpRouter } from "../transport/http/router.js";
 import type { AddressOptions, ClientPort } from "../transport/port/client-port.js";
-import type { ListenAddress } from "./options.js";
-import type { Accepts, Guard } from "./tls/guard.js";
-
-/** One of several addresses on which a server listens for clients. */
-export interface Listener {
-  /** A TCP address, or the path of a Unix socket. */
-  readonly address: ListenAddress | string;
-  readonly accepts: Accepts;
-  /** "monitoring" is the health checks and the metrics. */
-  readonly serves: "everything" | "grpc" | "http" | "monitoring";
-  /** The option that names this address, for error messages. */
-  readonly option: string;
-}
+import type { Listener } from "./listener.js";
+import type { Guard } from "./tls/guard.js";
 
 const MONITORING_PATH = /^\/(metrics|health|livez|readyz)(\/|$)/;
 
@@ -38,12 +27,14 @@ export async function listen(
     const code = (error as NodeJS.ErrnoException).code ?? "";
     const other = typeof address === "string" ? "a path in a writable directory" : "a port above 1023";
     const reasons: Readonly<Record<string, string>> = {
-      EADDRINUSE: `the address is already in use; stop the other process, or choose another address with ${option}`,
-      EADDRNOTAVAIL: `this machine has no such address; choose a local address with ${option}`,
-      EACCES: `permission denied; choose ${other} with ${option}`,
+      EADDRINUSE: "the address is already in use; stop the other process, or choose another address",
+      EADDRNOTAVAIL: "this machine has no such address; choose a local address",
+      EACCES: `permission denied; choose ${other}`,
     };
-    const reason = reasons[code] ?? (error as Error).message;
-    throw new RaftError("address", `cannot listen for clients on ${written(address)}: ${reason}`, {
+    const reason: Wording = (name) => (code in reasons ? `${reasons[code]} with ${name(option)}` : (error as Error).message);
+    throw new RaftError("address", (name) => `cannot listen for clients on ${written(address)}: ${reason(name)}`, {
+      option,
+      value: written(address),
       outcome: "not-executed",
       retry: "never",
       cause: error,
@@ -59,7 +50,7 @@ export async function listenOnAll(
   routes: readonly HttpRoute[],
 ): Promise<string> {
   const only = (kept: readonly HttpRoute[]): RequestListener => httpRouter(kept, () => null);
-  const services: Readonly<Record<Listener["serves"], AddressOptions>> = {
+  const services: Readonly<Record<NonNullable<Listener["serves"]>, AddressOptions>> = {
     everything: {},
     grpc: { http: only([]) },
     http: { servesGrpc: false },
@@ -67,8 +58,13 @@ export async function listenOnAll(
   };
   const bound: string[] = [];
   try {
-    for (const { address, accepts, serves, option } of listeners)
-      bound.push(await listen(port, address, option, { ...services[serves], guard: guard.forAddress(accepts) }));
+    for (const { address, accepts, serves = "everything", option = "clientListeners" } of listeners)
+      bound.push(
+        await listen(port, address, option, {
+          ...services[serves],
+          guard: accepts === undefined ? guard : guard.forAddress(accepts),
+        }),
+      );
   } catch (error) {
     guard.stop();
     await port.stop(0);
@@ -78,8 +74,7 @@ export async function listenOnAll(
 }
 
 function written(address: Listener["address"]): string {
-  if (typeof address === "string") return address;
-  return `${address.host.includes(":") ? `[${address.host}]` : address.host}:${address.port}`;
+  return typeof address === "string" ? address : formatAddress(address);
 }
 
 /** A killed server leaves its socket behind. A socket that still accepts connections, or any other file, is kept. */

@@ -3,7 +3,7 @@
  * Assembles a server: a Raft node with the key-value store as its state machine, the services, and the client port. The client
  * port is bound first, so a server whose port is taken fails without writing anything to disk.
  */
-import type { Alarm, OpenExtras, RaftNode, RaftNodeOptions, ReplicaExtras } from "@quorate/raft";
+import type { Alarm, OpenExtras, RaftNode, ReplicaExtras } from "@quorate/raft";
 import {
   type AutoCompaction,
   Backend,
@@ -22,8 +22,6 @@ import { ClientPort } from "../transport/port/client-port.js";
 import { ConnectionLimit, chooseConnectionLimit, descriptorLimit } from "../transport/port/connection-limit.js";
 import { authSettingsOf } from "./auth-settings.js";
 import type { ProcessControl } from "./console/options.js";
-import { behaviorOf, type EtcdExtras, grpcLimitsOf, maxMessageBytesOf, PEER_AUTO_TLS_KEY } from "./etcd-extras.js";
-import { withoutForeignOptions } from "./foreign-options.js";
 import { Gateway } from "./gateway/gateway.js";
 import { withHostCheck } from "./gateway/guard.js";
 import { httpRoutes } from "./http/routes.js";
@@ -36,8 +34,12 @@ import { collectEarly, collectLate } from "./memory/garbage.js";
 import { availableMemory, type MemoryPlan, planMemory } from "./memory/plan.js";
 import { loadMetrics } from "./metrics/load.js";
 import type { ServerMetrics } from "./metrics/server-metrics.js";
-import { nodeOptions } from "./node-options.js";
-import { checkServerOptions, clientUrlOf, type ServerOptions, withoutPeerSchemes } from "./options.js";
+import { checkServerOptions, clientUrlsOf } from "./options/check.js";
+import { withoutForeignOptions } from "./options/foreign.js";
+import { behaviorOf, grpcLimitsOf } from "./options/limits.js";
+import { blameMemory, nodeOptions } from "./options/node-options.js";
+import { withoutPeerSchemes } from "./options/peer-addresses.js";
+import type { ServerOptions } from "./options/table.js";
 import { resetRootPasswordIfAsked } from "./password-reset.js";
 import { guardOf } from "./tls/guard.js";
 import { clientHostOf } from "./tls/options.js";
@@ -83,7 +85,7 @@ const DEFAULT_ELECTION_MS = 1000;
 
 const DEFAULT_COMPACTION: AutoCompaction = { mode: "periodic", periodMs: 3_600_000 };
 
-export interface ServerExtras extends OpenExtras, EtcdExtras {
+export interface ServerExtras extends OpenExtras {
   /** If false, /metrics is not served, and the server starts faster. */
   readonly metrics?: boolean;
   /** If false, no client port is opened, and only in-process callers can reach the services. */
@@ -103,7 +105,7 @@ export async function openServer(given: ServerOptions, extras: ServerExtras = {}
   const options = withoutForeignOptions(given, warn);
   const listenClient = checkServerOptions(options);
   const hasClientPort = extras.clientPort !== false;
-  const memoryLimitBytes = Math.min(options.memoryBytes ?? Number.POSITIVE_INFINITY, availableMemory());
+  const memoryLimitBytes = availableMemory(options.memoryBytes);
   const memory = planMemory(memoryLimitBytes);
   checkFits(options.directory, memory.maxDataBytes);
   let backend: Backend | null = null;
@@ -128,11 +130,7 @@ export async function openServer(given: ServerOptions, extras: ServerExtras = {}
     stopError: SERVER_STOPPED,
     overloadError: TOO_MANY_REQUESTS,
     isLeader: () => leaders.isLeader,
-    limits: {
-      maxUnfinishedBytes: memory.maxUnfinishedBytes,
-      maxUnreadBytes: memory.maxUnreadBytes,
-      ...grpcLimitsOf(extras),
-    },
+    limits: grpcLimitsOf(options, memory),
   });
   const metrics = extras.metrics === false ? null : await openMetrics(() => backend, leaders, grpc.methods, watches, connections);
   const obstacle = (): string | null => (member === null ? "the member is starting" : member.obstacle());
@@ -152,7 +150,7 @@ export async function openServer(given: ServerOptions, extras: ServerExtras = {}
       })
     : null;
   pipeline.register(webConsole?.routes ?? []);
-  const hasOneAddress = hasClientPort && extras.listeners === undefined;
+  const hasOneAddress = hasClientPort && options.clientListeners === undefined;
   const guard = guardOf(options.clientTls, routes, warn, hasOneAddress ? clientHostOf(options, listenClient) : {});
   let setReady = (): void => undefined;
   const ready = new Promise<void>((resolve) => {
@@ -173,13 +171,8 @@ export async function openServer(given: ServerOptions, extras: ServerExtras = {}
   });
   const clientAddress = hasOneAddress
     ? await listen(port, listenClient)
-    : await listenOnAll(port, extras.listeners ?? [], guard, pipeline.httpRoutes);
-  const maxEntryBytes = maxMessageBytesOf(extras);
-  const common = {
-    ...nodeOptions(withoutPeerSchemes(options), memory, { observer: watches.hub, onAuthState: authority.observe }),
-    ...(extras.peerAutoTls === true && { secret: PEER_AUTO_TLS_KEY }),
-    ...(maxEntryBytes !== null && { maxEntryBytes }),
-  };
+    : await listenOnAll(port, options.clientListeners ?? [], guard, pipeline.httpRoutes);
+  const common = nodeOptions(withoutPeerSchemes(options), memory, { observer: watches.hub, onAuthState: authority.observe });
   const wrapPorts: OpenExtras["wrapPorts"] = (ports) => {
     const wrapped = extras.wrapPorts?.(ports) ?? ports;
     const metered = metrics?.meter(wrapped) ?? wrapped;
@@ -188,12 +181,12 @@ export async function openServer(given: ServerOptions, extras: ServerExtras = {}
   const log = extras.discoveryLog ?? ((level, message) => void (level !== "info" && warn(message)));
   try {
     member = await (discover === undefined
-      ? openStaticMember({ ...common, id: options.name } as RaftNodeOptions<KvMachine>, { ...extras, wrapPorts })
+      ? openStaticMember(common, { ...extras, wrapPorts })
       : openDiscoveredMember({ ...common, discover }, { wrapPorts, log }));
   } catch (error) {
     guard.stop();
     await port.stop(0);
-    throw error;
+    throw blameMemory(error, options, memory);
   }
   const opened = member;
   if (discover !== undefined) metrics?.watchAlarms(opened.alarms);
@@ -207,8 +200,8 @@ export async function openServer(given: ServerOptions, extras: ServerExtras = {}
       node,
       authority,
       spaceOptions(options, memory, warn),
-      extras.peerAutoTls === true ? {} : options.peerTls,
-      behaviorOf(extras),
+      options.peerAutoTls === true ? {} : options.peerTls,
+      behaviorOf(options),
     );
     backend.space.start();
     backend.features.start();
@@ -216,10 +209,10 @@ export async function openServer(given: ServerOptions, extras: ServerExtras = {}
     leaders.begin(node.status());
     void untilReplayed(node).then(setReady);
     nodeFailed = follow(backend, leaders);
-    const clientUrls = extras.clientUrls ?? (hasClientPort ? [clientUrlOf(options, clientAddress, opened.peerAddress())] : []);
+    const clientUrls = hasClientPort ? clientUrlsOf(options, clientAddress, opened.peerAddress()) : [];
     webConsole?.start(clientUrls);
     void resetRootPasswordIfAsked(node, options.directory, warn, publishing.signal);
-    published = publish(backend, extras.publishedName ?? node.status().id, clientUrls, publishing.signal);
+    published = publish(backend, options.publishedName ?? node.status().id, clientUrls, publishing.signal);
   });
   if (discover === undefined) await started;
 

@@ -1,6 +1,7 @@
 /// <reference lib="esnext.disposable" preserve="true" />
 /** A cluster for tests: real servers with real ports and files, each in a thread of this process. */
 import { join } from "node:path";
+import type { Founder } from "@quorate/raft";
 import { type Codec, connect, type Store } from "../client/index.js";
 import type { ServerOptions } from "../server/index.js";
 import { Control } from "./control.js";
@@ -93,7 +94,10 @@ class Cluster implements TestCluster {
   readonly #stores: AsyncDisposable[] = [];
   #closing: Promise<void> | null = null;
 
-  constructor(servers: readonly (ServerOptions & { readonly listenClient: string })[], directory: TemporaryDirectory) {
+  constructor(
+    servers: readonly (ServerOptions & { readonly listenClient: string; readonly cluster: readonly Founder[] })[],
+    directory: TemporaryDirectory,
+  ) {
     const memory = Control.memoryFor(servers.length);
     const control = new Control(memory, servers.length);
     const members = servers[0]?.cluster ?? [];

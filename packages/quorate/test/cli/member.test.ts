@@ -122,11 +122,11 @@ describe("quorate member, with real nodes", () => {
     await membership.add({ address: addressB }, { waitFor: "committed" });
     const late = run([endpoint], { kind: "add", members: [{ address: "127.0.0.1:1" }], learner: true }, 2000);
     await expect(late.code).rejects.toThrow(
-      "timed out after 2000 ms: another change of the members is not finished: wait for it (quorate member wait) or take it back (quorate member cancel)",
+      "timed out after 2000 ms: another membership change is in progress: wait for it (quorate member wait) or cancel it (quorate member cancel)",
     );
     const patient = run([endpoint], { kind: "remove", names: ["127.0.0.1:2"] });
     await until(
-      () => patient.lines.some((line) => line.startsWith("not yet: another change")),
+      () => patient.lines.some((line) => line.startsWith("not yet: another membership change")),
       () => "the first refusal",
     );
     const cancelling = run([endpoint], { kind: "cancel" });
@@ -299,7 +299,7 @@ describe("quorate member, with nodes that fail during a change", () => {
       },
       (_body, response) => {
         isAsked = true;
-        const error = { code: "changePending", message: "b is not ready", outcome: "not-executed", retry: "now" };
+        const error = { code: "notReady", message: "b is not ready", outcome: "not-executed", retry: "now" };
         response.end(`${JSON.stringify({ error })}\n`);
       },
     );

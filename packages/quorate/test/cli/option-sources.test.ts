@@ -7,7 +7,7 @@ import { afterAll, describe, expect, it } from "vitest";
 import { run } from "../../src/cli/program.js";
 import { type Environment, withoutOptions } from "../../src/cli/sources/environment.js";
 import { OptionSources } from "../../src/cli/sources/option-sources.js";
-import { checkServerOptions } from "../../src/server/options.js";
+import { checkServerOptions } from "../../src/server/index.js";
 import { NO_ACTIONS } from "./no-actions.js";
 
 const folder = mkdtempSync(join(tmpdir(), "quorate-sources-"));
@@ -104,6 +104,7 @@ describe("serve", () => {
     ["colour: red", "the keys are the options in quorate serve --help"],
     ["config: other.yaml", 'unknown key "config"'],
     ["join: true\njoin: false", "line 2 repeats a key"],
+    ["peer-listen: h:1\nlisten-peer: h:2", /peer-listen in .*line 1 and listen-peer in .*line 2 are both set/],
     ["join: maybe", 'line 1 is "maybe": it must be true or false'],
     ["election-ms: soon", /--election-ms is "soon".*\(--election-ms is set by election-ms in .*, line 1\)/],
     ["client-listen: [::1]:2379", "put quotes around"],
@@ -189,7 +190,7 @@ describe("the secret", () => {
     [[], { QUORATE_SECRET_FILE: "" }, "does not exist"],
     [[], { QUORATE_SECRET: SECRET, QUORATE_SECRET_FILE: "x" }, "QUORATE_SECRET and QUORATE_SECRET_FILE are both set"],
     [["--secret-file", file(Buffer.alloc(64, 0x80))], {}, "is not a text file"],
-    [["--peer-cert-file", "a.crt"], { QUORATE_SECRET: SECRET }, "secret and peer certificates are both set"],
+    [["--peer-cert-file", "a.crt"], { QUORATE_SECRET: SECRET }, "secret and --peer-cert-file are both set"],
   ])("is rejected without being shown: %#", async (words, variables, message) => {
     const { code, text } = await quorate(["serve", ...words], { ...BASE, ...variables });
     expect(text).toMatch(message);

@@ -135,7 +135,7 @@ describe("quorate serve", () => {
 
   it.each([
     ["--heartbeat-ms", "900", 2, /^quorate: --heartbeat-ms is 900: it must be at most half of --election-ms \(1000\)[^\n]*\n$/],
-    ["--segment-bytes", "7", 2, /^quorate: --segment-bytes is 7: it must be a whole number from 65536 to [^\n]*\n$/],
+    ["--segment-bytes", "7", 2, /^quorate: --segment-bytes is "7": it must be a whole number from 65536 to [^\n]*\n$/],
     ["--name", "b", 2, /^quorate: --name is "b", which is not in --cluster \(a\)[^\n]*\n$/],
   ])("%s %s: a one-line error, and nothing is written to disk", async (option, value, code, sentence) => {
     const { words } = await alone({ [option]: value });

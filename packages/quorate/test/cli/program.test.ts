@@ -1,4 +1,5 @@
 /** What the command line understands, and the one sentence for each thing it does not. */
+import { DiskError, invalidValue, RaftError, type Wording } from "@quorate/raft/runtime";
 import { describe, expect, it } from "vitest";
 import type { DevPlan } from "../../src/cli/dev-plan.js";
 import { CommandFailure } from "../../src/cli/failure.js";
@@ -453,8 +454,8 @@ describe("invalid input gives a one-line error and exit code 2, and runs nothing
       '--advertise-client is "h:2379": write it as a URL with a port and no path, like http://10.0.0.1:2379',
     ],
     [[...SERVE, "--data", ""], "--data is empty: specify this node's data directory"],
-    [[...SERVE, "--heartbeat-ms", "fast"], '--heartbeat-ms is "fast": it must be a whole number of at least 0'],
-    [[...SERVE, "--segment-bytes", "1e6"], '--segment-bytes is "1e6": it must be a whole number of at least 0'],
+    [[...SERVE, "--heartbeat-ms", "fast"], '--heartbeat-ms is "fast": it must be a whole number from 5 to 60000'],
+    [[...SERVE, "--segment-bytes", "1e6"], '--segment-bytes is "1e6": it must be a whole number from 65536 to 1073741824'],
     [["dev", "--nodes", "0"], '--nodes is "0": it must be a whole number from 1 to 5'],
     [["dev", "--nodes", "6"], '--nodes is "6": it must be a whole number from 1 to 5'],
     [["dev", "--base-client-port", "65500"], '--base-client-port is "65500": it must be a whole number from 1 to 65495'],
@@ -546,54 +547,51 @@ describe("invalid input gives a one-line error and exit code 2, and runs nothing
 });
 
 describe("errors from commands", () => {
-  class Below extends Error {
-    readonly code: string;
-    readonly outcome = "not-executed";
-    constructor(code: string, message: string) {
-      super(message);
-      this.code = code;
-    }
-  }
+  const below = (code: "dataDirectory" | "address", message: string | Wording, cause?: Error): Error =>
+    new RaftError(code, message, { outcome: "not-executed", retry: "never", cause });
+  const fromDisk = (...parts: ConstructorParameters<typeof DiskError>): Error =>
+    below("dataDirectory", new DiskError(...parts).message, new DiskError(...parts));
   const system = (fields: Readonly<Record<string, unknown>>): Error =>
     Object.assign(new Error("raw text"), { syscall: "x" }, fields);
 
   it.each([
     [
       "an out-of-range option is reported under its flag name",
-      new Below(
-        "invalidArgument",
-        "heartbeatIntervalMs is 900: it must be at most half of electionTimeoutMs (1000), or one late heartbeat starts an election",
+      invalidValue(
+        "heartbeatIntervalMs",
+        900,
+        (name) => `it must be at most half of ${name("electionTimeoutMs")} (1000), or one late heartbeat starts an election`,
       ),
       2,
       "--heartbeat-ms is 900: it must be at most half of --election-ms (1000), or one late heartbeat starts an election",
     ],
     [
       "a data directory that can't be used",
-      new Below("dataDirectory", "the directory /x belongs to node b:\n start it as b"),
+      below("dataDirectory", "the directory /x belongs to node b:\n start it as b"),
       1,
       "the directory /x belongs to node b: start it as b",
     ],
     [
       "a field in a remedy is reported under its flag name",
-      new Below("address", "clients can't be served at h:1: choose another address with listenClient"),
+      below("address", (name) => `clients can't be served at h:1: choose another address with ${name("listenClient")}`),
       1,
       "clients can't be served at h:1: choose another address with --client-listen",
     ],
     [
-      "ordinary words that are also field names are unchanged",
-      new Below("dataDirectory", "lock /x: another process uses this data directory: stop it; a cluster: and an id is kept"),
+      "a path that resembles an option stays as it is",
+      below("dataDirectory", "/data/clusterToken belongs to node b"),
       1,
-      "lock /x: another process uses this data directory: stop it; a cluster: and an id is kept",
+      "/data/clusterToken belongs to node b",
     ],
     [
       "a disk error is reported without system call names and error codes",
-      new Below("dataDirectory", "lock /x y/a: EEXIST another process uses this data directory: stop it first"),
+      fromDisk("EEXIST", "lock", "/x y/a", "another process uses this data directory: stop it first"),
       1,
       "/x y/a: another process uses this data directory: stop it first",
     ],
     [
       "a path that does not exist",
-      new Below("dataDirectory", "list /x: ENOENT there is no such file or directory"),
+      fromDisk("ENOENT", "list", "/x", "there is no such file or directory"),
       1,
       "/x: there is no such file or directory: check the path",
     ],

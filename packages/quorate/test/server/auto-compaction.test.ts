@@ -1,7 +1,7 @@
 /** When history is compacted without being asked: as etcd does it. */
 import { describe, expect, test } from "vitest";
 import { type AutoCompaction, scheduleOf } from "../../src/api/space/auto-compaction.js";
-import { spaceSettings } from "../../src/cli/space-options.js";
+import { compactionSettings } from "../../src/cli/compaction-options.js";
 
 const MINUTE = 60_000;
 
@@ -31,7 +31,7 @@ describe("automatic compaction", () => {
 
   test("is configured with etcd's option values", () => {
     const compaction = (mode: string | undefined, retention: string | undefined): unknown =>
-      spaceSettings({
+      compactionSettings({
         ...(mode !== undefined && { autoCompactionMode: mode }),
         ...(retention !== undefined && { autoCompactionRetention: retention }),
       }).autoCompaction;

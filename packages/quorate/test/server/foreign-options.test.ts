@@ -1,6 +1,5 @@
 /** Earlier releases ignored `auth` and `gateway`, so a program that passes its whole configuration may have its own. */
 import { expect, onTestFinished, test } from "vitest";
-import { authSettings } from "../../src/cli/auth-options.js";
 import { readOptions } from "../../src/embedded/given-options.js";
 import { openSingle } from "./single.js";
 
@@ -25,5 +24,4 @@ test("openServer warns about the application's keys, but rejects wrong settings 
   expect(warnings.join()).toMatch(/auth is ignored.*gateway is ignored/);
   expect(warnings.join()).not.toContain("hunter2");
   await expect(openSingle(true, { auth: { certificateUsers: "no" as never } })).rejects.toThrow("auth.certificateUsers is");
-  expect(() => authSettings({ jwtAlgorithm: "ES256" })).toThrow("--jwt-algorithm is given without a key");
 });

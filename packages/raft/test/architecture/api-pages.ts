@@ -55,10 +55,23 @@ export const ENTRY_POINTS: readonly EntryPoint[] = ["packages/raft", "packages/q
 
 const modules = new Map<string, Module>();
 
+/** An interface that extends `ValuesOf<typeof TABLE>` is shown with one optional property for each row of that option table. */
+function withRowsAsProperties(text: string): string {
+  return text.replace(/ extends ValuesOf<typeof (\w+)> \{(.*?)\n\}/s, (_, table: string, own: string) => {
+    const rows = new RegExp(`const ${table}: \\{(.*?)\\n\\};`, "s").exec(text)?.[1] ?? "";
+    const properties = rows.replaceAll(
+      /(\s*\/\*\*.*?\*\/\s*)(\w+): Option<(.*?)>;/gs,
+      (_row, comment: string, name: string, type: string) =>
+        own.includes(`readonly ${name}:`) ? "" : `${comment}readonly ${name}?: ${type};`,
+    );
+    return ` {${own}${properties}\n}`;
+  });
+}
+
 function moduleAt(file: string): Module {
   const known = modules.get(file);
   if (known !== undefined) return known;
-  const text = readText(file);
+  const text = withRowsAsProperties(readText(file));
   const module: Module = { own: new Map(), exported: new Set(), elsewhere: new Map(), whole: [] };
   modules.set(file, module);
   let before = 0;

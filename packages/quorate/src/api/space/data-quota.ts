@@ -164,8 +164,8 @@ export class DataQuota {
     if (revision <= Math.max(before.compacted, schedule.expired(before.revision), 1)) return;
     this.#warn(
       `compacted history up to revision ${revision} of ${before.revision}, earlier than the configured retention, because the ` +
-        `data takes ${before.size} bytes of the ${this.quotaBytes}-byte quota: raise --quota-bytes (quotaBytes in a program) ` +
-        "to keep more history",
+        `data takes ${before.size} bytes of the ${this.quotaBytes}-byte quota: to keep more history, raise --quota-bytes ` +
+        "(quotaBytes in a program, --quota-backend-bytes for quorate etcd)",
     );
   }
 

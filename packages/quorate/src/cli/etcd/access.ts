@@ -1,8 +1,7 @@
 /** etcd's flags for authentication and for the JSON gateway. */
-import type { AuthOptions } from "../../server/auth-options.js";
-import { MAX_TOKEN_TTL_MS } from "../../server/auth-settings.js";
+import { type AuthOptions, MAX_TOKEN_TTL_MS } from "../../server/auth-options.js";
 import { type GatewayOptions, HOST_FORMAT, isHostPattern, isOriginPattern, ORIGIN_FORMAT } from "../../server/gateway/options.js";
-import { parseDuration } from "../duration.js";
+import { parseDuration } from "../../server/options/duration.js";
 import type { GivenFlags } from "./given.js";
 
 const JWT_FORM = "write it as simple, or as jwt,sign-method=RS256,priv-key=FILE,pub-key=FILE,ttl=10m";

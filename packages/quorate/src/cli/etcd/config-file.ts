@@ -53,6 +53,7 @@ const SECTIONS: ReadonlyMap<string, ReadonlyMap<string, string | null>> = new Ma
 
 export async function readConfigFile(path: string): Promise<GivenFlags> {
   const given = new GivenFlags();
+  given.isFromFile = true;
   const set = (flag: Flag, value: unknown, key: string): void => {
     const origin = `${key} in ${path}`;
     const items: readonly unknown[] = Array.isArray(value) ? value : [value];

@@ -1,5 +1,5 @@
 /** The values that the user gave to etcd's flags, parsed as Go's flag package does. */
-import { parseDuration } from "../duration.js";
+import { parseDuration } from "../../server/options/duration.js";
 import { CommandFailure } from "../failure.js";
 import { shown } from "../values.js";
 import type { Flag } from "./flags.js";
@@ -22,6 +22,8 @@ export class GivenFlags {
   readonly #entries = new Map<string, Entry>();
   /** Printed once the log is set up. */
   readonly warnings: string[] = [];
+  /** The values come from a config file, which replaces all flags and variables. */
+  isFromFile = false;
 
   /** A later value replaces an earlier one. Throws with `exitCode` if the text does not have the flag's type. */
   set(flag: Flag, text: string, origin: string, exitCode = 1): void {

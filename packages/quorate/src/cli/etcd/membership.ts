@@ -57,12 +57,12 @@ function derivedId(given: GivenFlags, members: readonly Member[]): string {
 }
 
 /** Like etcd, fails if no member responds. Knowing the ID does not make this node a member: a leader must have added it. */
-async function askPeers(peers: readonly Member[], { options: { peerTls }, extras }: EtcdSettings): Promise<string> {
+async function askPeers(peers: readonly Member[], { options: { peerTls, peerAutoTls } }: EtcdSettings): Promise<string> {
   if (peers.length === 0)
     throw misconfigured(
       "--initial-cluster-state is existing, but --initial-cluster lists no other member: use the value that etcdctl member add printed",
     );
-  const security = extras.peerAutoTls === true ? { secret: PEER_AUTO_TLS_KEY } : peerTls === undefined ? {} : { tls: peerTls };
+  const security = peerAutoTls === true ? { secret: PEER_AUTO_TLS_KEY } : peerTls === undefined ? {} : { tls: peerTls };
   const results = await Promise.allSettled(peers.map(({ address }) => askClusterId(address, security)));
   const [id, other] = new Set(results.flatMap((result) => (result.status === "fulfilled" ? [result.value] : [])));
   if (id !== undefined && other === undefined) return id;

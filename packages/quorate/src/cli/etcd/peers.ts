@@ -1,7 +1,8 @@
 /** Turns etcd's peer URLs and --initial-cluster into the names and addresses that a Raft node uses. */
 import { createHash } from "node:crypto";
 import { networkInterfaces } from "node:os";
-import { isEveryHost, type Member, shown } from "../values.js";
+import { isEveryAddress } from "@quorate/raft/runtime";
+import { type Member, shown } from "../values.js";
 import { type GivenFlags, misconfigured } from "./given.js";
 import { type EtcdUrl, hostOf, parseUrl, portOf, urlsOf } from "./urls.js";
 
@@ -27,7 +28,7 @@ export function shortened(name: string, maxBytes = MAX_NODE_NAME_BYTES): string 
 
 /** etcd's examples advertise 0.0.0.0, which reaches the local machine when it is dialed. */
 function dialable(url: EtcdUrl): string {
-  return isEveryHost(hostOf(url)) ? `localhost:${portOf(url)}` : url.address;
+  return isEveryAddress(url.address) ? `localhost:${portOf(url)}` : url.address;
 }
 
 function tcpOnly(origin: string, url: EtcdUrl): EtcdUrl {
@@ -52,7 +53,7 @@ export function peerFlags(given: GivenFlags): PeerFlags {
   return {
     listen,
     advertised: advertised === undefined ? null : dialable(advertised),
-    fallback: isEveryHost(hostOf(listen)) ? `${machineAddress()}:${portOf(listen)}` : listen.address,
+    fallback: isEveryAddress(listen.address) ? `${machineAddress()}:${portOf(listen)}` : listen.address,
   };
 }
 

@@ -1,8 +1,8 @@
 /** Runs a member for `quorate etcd`: prepares its data directory, and then hands over to `serve`. */
 import { execFile } from "node:child_process";
-import { Refusal } from "@quorate/raft";
-import { allowV8Flags, type Listener, openServer, type QuorateServer } from "../../server/index.js";
-import { describeFailure, type ExitCode, withoutCodes } from "../failure.js";
+import { allowV8Flags, openServer, type QuorateServer } from "../../server/index.js";
+import { describeFailure, type ExitCode, isExpected, messageOf } from "../failure.js";
+import { flagOf } from "../flags.js";
 import { type OpenServer, serve } from "../serve.js";
 import type { Environment } from "../sources/environment.js";
 import { dualStackAddress, dualStackListeners } from "./dual-stack.js";
@@ -14,6 +14,7 @@ import { findMembership, recordMembership } from "./membership.js";
 import { ensureSelfSigned } from "./self-signed.js";
 import { type EtcdSettings, etcdSettings } from "./settings.js";
 import { usesAutoTls } from "./tls.js";
+import type { EtcdListener } from "./urls.js";
 
 export interface EtcdHost extends LogStreams {
   /** Resolves with the reason when the member must stop. */
@@ -23,21 +24,17 @@ export interface EtcdHost extends LogStreams {
 /** The exit code of `serve` for a removed member. etcd exits with 0, so that a supervisor does not restart it. */
 const REMOVED = 3;
 
-/** The messages of the server name the flags of `serve`. */
+/** The options for which etcd has another flag than `serve`. */
 const ETCD_FLAGS: ReadonlyMap<string, string> = new Map([
-  ["--data", "--data-dir"],
-  ["--cluster", "--initial-cluster"],
-  ["--cluster-token", "--initial-cluster-token"],
-  ["--peer-address", "--initial-advertise-peer-urls"],
-  ["--peer-listen", "--listen-peer-urls"],
-  ["--heartbeat-ms", "--heartbeat-interval"],
-  ["--election-ms", "--election-timeout"],
-  ["--quota-bytes", "--quota-backend-bytes"],
+  ["directory", "data-dir"],
+  ["cluster", "initial-cluster"],
+  ["clusterToken", "initial-cluster-token"],
+  ["peerAddress", "initial-advertise-peer-urls"],
+  ["listenPeer", "listen-peer-urls"],
+  ["heartbeatIntervalMs", "heartbeat-interval"],
+  ["electionTimeoutMs", "election-timeout"],
+  ["quotaBytes", "quota-backend-bytes"],
 ]);
-
-function inEtcdWords(message: string): string {
-  return message.replaceAll(/--[a-z][a-z-]*/g, (flag) => ETCD_FLAGS.get(flag) ?? flag);
-}
 
 export async function runEtcd(given: GivenFlags, environment: Environment, host: EtcdHost): Promise<ExitCode> {
   const log = new EtcdLog(given, host);
@@ -47,11 +44,13 @@ export async function runEtcd(given: GivenFlags, environment: Environment, host:
     await prepareDirectory(given, settings, log);
     return await runMember(given, settings, log, { ...host, environment });
   } catch (error) {
-    // The offline tools report a locked or unreadable directory with plain errors.
-    const isExpected = error instanceof Refusal || (error instanceof Error && ["DiskError", "Error"].includes(error.name));
-    const failure = describeFailure(error) ?? (isExpected ? { message: withoutCodes(error.message), exitCode: 1 } : null);
+    const name = (option: string): string => {
+      const flag = ETCD_FLAGS.get(option);
+      return flag === undefined ? flagOf(option) : given.origin(flag);
+    };
+    const failure = describeFailure(error, name) ?? (isExpected(error) ? { message: messageOf(error, name), exitCode: 1 } : null);
     if (failure === null) throw error;
-    log.write(failure.exitCode === REMOVED ? "warn" : "fatal", inEtcdWords(failure.message));
+    log.write(failure.exitCode === REMOVED ? "warn" : "fatal", failure.message);
     return failure.exitCode === REMOVED ? 0 : 1;
   }
 }
@@ -63,7 +62,7 @@ async function prepareDirectory(given: GivenFlags, settings: EtcdSettings, log: 
   const forced = settings.forcesNewCluster ? await forceNewCluster(settings) : null;
   if (forced !== null) log.write("warn", forced);
   if (clientTls === undefined || !usesAutoTls(given)) return;
-  const hosts = settings.extras.listeners.map(({ address }) => (typeof address === "string" ? "localhost" : address.host));
+  const hosts = settings.options.clientListeners.map(({ address }) => (typeof address === "string" ? "localhost" : address.host));
   ensureSelfSigned(clientTls, hosts, given.clamped("self-signed-cert-validity", 1, 1000) ?? 1);
 }
 
@@ -75,15 +74,14 @@ async function runMember(
 ): Promise<ExitCode> {
   const membership = await findMembership(given, settings);
   const { clusterId, listedAddress: _listed, ...members } = membership;
-  const { listeners, clientUrls } = settings.extras;
-  const options = { ...settings.options, ...members, listenPeer: dualStackAddress(settings.peer.listen.address) };
+  const options = { ...settings.options, ...members };
+  const listeners = options.clientListeners;
   const open: OpenServer = async (_settings, extras) => {
-    const server = await openServer(options, {
-      ...extras,
-      ...settings.extras,
-      listeners: dualStackListeners(listeners),
-      clusterId,
-    });
+    const dualStack = {
+      listenPeer: dualStackAddress(settings.peer.listen.address),
+      clientListeners: dualStackListeners(listeners),
+    };
+    const server = await openServer({ ...options, ...dualStack }, { ...extras, clusterId });
     try {
       recordMembership(settings, membership);
     } catch (error) {
@@ -94,18 +92,8 @@ async function runMember(
     return server;
   };
   allowV8Flags();
-  // `serve` uses its settings only to describe the member in the log.
-  const { directory, peerTls } = options;
-  const described = {
-    ...members,
-    directory,
-    listenClient: "",
-    advertiseClient: clientUrls.join(", "),
-    listenPeer: settings.peer.listen.address,
-    ...(peerTls !== undefined && { peerTls }),
-  };
-  return await serve(described, open, {
-    log: ({ level, text }) => log.event({ level, text: inEtcdWords(text) }),
+  return await serve(options, open, {
+    log: ({ level, text }) => log.event({ level, text }),
     print: () => {},
     report: () => {},
     wantsReports: false,
@@ -116,7 +104,7 @@ async function runMember(
 /** Scripts wait for etcd's words in the log, and systemd for a notification. */
 async function announce(
   server: QuorateServer,
-  listeners: readonly Listener[],
+  listeners: readonly EtcdListener[],
   log: EtcdLog,
   environment: Environment,
 ): Promise<void> {

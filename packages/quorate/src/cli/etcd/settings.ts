@@ -1,18 +1,16 @@
 /** Turns etcd's flags into the server's options. It reads certificates and revocation lists, but changes nothing. */
 import { HIGHEST_MAX_TXN_OPS } from "../../protocol/kv/checks.js";
-import { availableMemory, type EtcdExtras, type Listener, planMemory, type ServerOptions } from "../../server/index.js";
-import { parseDuration } from "../duration.js";
-import { type SpaceSettings, spaceSettings } from "../space-options.js";
+import { availableMemory, largestRequestBytes, planMemory, type ServerOptions } from "../../server/index.js";
+import { parseDuration } from "../../server/options/duration.js";
+import { MAX_INT32, PROGRESS_INTERVAL_MS } from "../../server/options/table.js";
+import { NAME_LIMIT_BYTES } from "../../store/commands.js";
+import { type CompactionSettings, compactionSettings } from "../compaction-options.js";
 import { authOf, gatewayOf } from "./access.js";
 import { type GivenFlags, misconfigured } from "./given.js";
 import { type PeerFlags, peerFlags, shortened } from "./peers.js";
 import { clientTlsOf, peerTlsOf } from "./tls.js";
-import { advertisedClientUrls, listenersOf } from "./urls.js";
+import { advertisedClientUrls, type EtcdListener, listenersOf } from "./urls.js";
 
-/** The limit of the log command that publishes a member's name. */
-const MAX_PUBLISHED_NAME_BYTES = 256;
-const MAX_STREAMS = 2 ** 31 - 1;
-const MAX_REQUEST_BYTES = 32 * 1024 * 1024;
 const MAX_ENTRIES = 1_000_000_000;
 
 export interface EtcdSettings {
@@ -20,8 +18,7 @@ export interface EtcdSettings {
   readonly peer: PeerFlags;
   readonly forcesNewCluster: boolean;
   /** Everything except the membership, which depends on the data directory (membership.ts). */
-  readonly options: Omit<ServerOptions, "name" | "cluster">;
-  readonly extras: EtcdExtras & { readonly listeners: readonly Listener[]; readonly clientUrls: readonly string[] };
+  readonly options: Omit<ServerOptions, "name" | "cluster"> & { readonly clientListeners: readonly EtcdListener[] };
 }
 
 export function etcdSettings(given: GivenFlags): EtcdSettings {
@@ -34,7 +31,7 @@ export function etcdSettings(given: GivenFlags): EtcdSettings {
   const clientTls = clientTlsOf(given, listeners, directory);
   const peerTls = peerTlsOf(given, peer.listen);
   const memory = planMemory(availableMemory());
-  const progressMs = given.clamped("watch-progress-notify-interval", 0, 500 * 3_600_000);
+  const progressMs = given.clamped("watch-progress-notify-interval", 0, PROGRESS_INTERVAL_MS.max);
   const maxStreams = given.number("max-concurrent-streams");
   return {
     name,
@@ -43,27 +40,24 @@ export function etcdSettings(given: GivenFlags): EtcdSettings {
     options: {
       directory,
       listenPeer: peer.listen.address,
-      ...(clientTls !== undefined && { clientTls }),
-      ...(typeof peerTls === "object" && { peerTls }),
+      clientTls,
+      peerTls: peerTls === "auto" ? undefined : peerTls,
       ...timing(given),
-      ...optional("snapshotLogEntries", given.clamped("snapshot-count", 1, MAX_ENTRIES)),
-      ...optional("trailingEntries", given.clamped("snapshot-catchup-entries", 1, MAX_ENTRIES)),
-      ...optional("quotaBytes", quota(given, memory.maxQuotaBytes)),
+      snapshotLogEntries: given.clamped("snapshot-count", 1, MAX_ENTRIES),
+      trailingEntries: given.clamped("snapshot-catchup-entries", 1, MAX_ENTRIES),
+      quotaBytes: quota(given, memory.maxQuotaBytes),
       // As in etcd, a shorter interval is raised to the minimum.
-      ...optional("watchProgressNotifyIntervalMs", progressMs && Math.max(100, Math.round(progressMs))),
+      watchProgressNotifyIntervalMs: progressMs && Math.max(PROGRESS_INTERVAL_MS.min, Math.round(progressMs)),
       ...compaction(given),
       auth: authOf(given),
       gateway: gatewayOf(given),
       snapshotFormat: "etcd",
-    },
-    extras: {
-      listeners,
-      clientUrls: advertisedClientUrls(given),
-      publishedName: shortened(name, MAX_PUBLISHED_NAME_BYTES),
+      clientListeners: listeners,
+      advertiseClientUrls: advertisedClientUrls(given),
+      publishedName: shortened(name, NAME_LIMIT_BYTES),
       peerAutoTls: peerTls === "auto",
-      maxConcurrentStreams: maxStreams && Math.min(maxStreams, MAX_STREAMS),
-      // Requests must fit into the memory that the server sets aside for pending proposals.
-      maxRequestBytes: given.clamped("max-request-bytes", 1, Math.min(MAX_REQUEST_BYTES, Math.floor(memory.maxPendingBytes / 2))),
+      maxConcurrentStreams: maxStreams && Math.min(maxStreams, MAX_INT32),
+      maxRequestBytes: given.clamped("max-request-bytes", 1, largestRequestBytes(memory)),
       maxTxnOps: given.clamped("max-txn-ops", 1, HIGHEST_MAX_TXN_OPS),
       strictReconfiguration: given.isOn("strict-reconfig-check", true),
       healthNeedsLeader: false,
@@ -80,16 +74,12 @@ function checkTreatments(given: GivenFlags): void {
   }
 }
 
-function optional<Field extends string>(field: Field, value: number | undefined): { readonly [Name in Field]?: number } {
-  return (value === undefined ? {} : { [field]: value }) as { readonly [Name in Field]?: number };
-}
-
-function compaction(given: GivenFlags): SpaceSettings {
+function compaction(given: GivenFlags): CompactionSettings {
   const autoCompactionMode = given.text("auto-compaction-mode") ?? "periodic";
   const retention = given.text("auto-compaction-retention") ?? "0";
-  const replaced = (autoCompactionRetention: string, reason: string): SpaceSettings => {
+  const replaced = (autoCompactionRetention: string, reason: string): CompactionSettings => {
     given.warnings.push(`${given.origin("auto-compaction-retention")} is ${retention}, ${reason}`);
-    return spaceSettings({ autoCompactionMode, autoCompactionRetention });
+    return compactionSettings({ autoCompactionMode, autoCompactionRetention });
   };
   const ms = /^\d+$/.test(retention) ? null : parseDuration(retention);
   if (ms !== null && ms >= 0 && autoCompactionMode === "revision") {
@@ -101,7 +91,7 @@ function compaction(given: GivenFlags): SpaceSettings {
   }
   if (ms !== null && ms > 0 && ms < 1000)
     return replaced("1s", "which is less than this member supports: the limit is 1s, and it is used instead");
-  return spaceSettings({ autoCompactionMode, autoCompactionRetention: retention });
+  return compactionSettings({ autoCompactionMode, autoCompactionRetention: retention });
 }
 
 function timing(given: GivenFlags): Pick<ServerOptions, "heartbeatIntervalMs" | "electionTimeoutMs"> {

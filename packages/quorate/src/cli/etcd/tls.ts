@@ -1,10 +1,10 @@
 /** etcd's TLS flags. As in etcd, the scheme of each URL decides whether it uses TLS. */
 import type { PeerTlsOptions } from "@quorate/raft";
-import type { ClientTlsOptions, Listener } from "../../server/index.js";
+import type { ClientTlsOptions } from "../../server/index.js";
 import { type GivenFlags, misconfigured } from "./given.js";
 import { selfSignedFiles } from "./self-signed.js";
 import { CERTIFICATE_CHECKS, certificatePolicy, protocolPolicy } from "./tls-policy.js";
-import type { EtcdUrl } from "./urls.js";
+import type { EtcdListener, EtcdUrl } from "./urls.js";
 
 function firstSet(given: GivenFlags, flags: readonly string[]): string | undefined {
   const flag = flags.find((each) => given.isOn(each) || given.text(each) !== undefined);
@@ -15,7 +15,11 @@ export function usesAutoTls(given: GivenFlags, prefix: "" | "peer-" = ""): boole
   return given.isOn(`${prefix}auto-tls`) && firstSet(given, [`${prefix}cert-file`, `${prefix}key-file`]) === undefined;
 }
 
-export function clientTlsOf(given: GivenFlags, listeners: readonly Listener[], directory: string): ClientTlsOptions | undefined {
+export function clientTlsOf(
+  given: GivenFlags,
+  listeners: readonly EtcdListener[],
+  directory: string,
+): ClientTlsOptions | undefined {
   const protocol = protocolPolicy(given);
   const checks = ["client-cert-auth", ...CERTIFICATE_CHECKS.client];
   const wanted = firstSet(given, [...checks, "trusted-ca-file", "cert-file", "auto-tls"]);

@@ -1,7 +1,11 @@
 /** Parses the URLs in etcd's flags, and turns the client URLs into listeners. */
 import type { Listener } from "../../server/index.js";
-import { shown, splitAddress } from "../values.js";
+import { isAddress } from "../../server/options/types.js";
+import { CLIENT_URL_LIMIT_BYTES, CLIENT_URLS_LIMIT } from "../../store/commands.js";
+import { shown } from "../values.js";
 import { type GivenFlags, misconfigured } from "./given.js";
+
+export type EtcdListener = Required<Listener>;
 
 export interface EtcdUrl {
   readonly text: string;
@@ -15,7 +19,7 @@ export function parseUrl(origin: string, text: string): EtcdUrl {
   const [, unixScheme, path] = /^(unixs?):(?:\/\/)?(.+)$/.exec(text) ?? [];
   if (path !== undefined) return { text, isSecure: unixScheme === "unixs", isUnix: true, address: path };
   const [, scheme, address = ""] = /^(https?):\/\/([^/]*)\/?$/i.exec(text) ?? [];
-  if (scheme === undefined || (splitAddress(address) === null && !/^[^:]+:0$/.test(address)))
+  if (scheme === undefined || (!isAddress(address) && !/^[^:]+:0$/.test(address)))
     throw misconfigured(`${origin} contains ${shown(text)}: write each URL with a port and no path, like http://10.0.0.1:2379`);
   return { text: text.replace(/\/$/, ""), isSecure: scheme.toLowerCase() === "https", isUnix: false, address };
 }
@@ -37,14 +41,14 @@ export function portOf({ address }: EtcdUrl): number {
 const DEFAULT_CLIENT_URL = "http://localhost:2379";
 
 /** An address that is listed with both schemes accepts both TLS and plaintext, as in etcd. */
-export function listenersOf(given: GivenFlags): readonly Listener[] {
+export function listenersOf(given: GivenFlags): readonly EtcdListener[] {
   const hasHttpUrls = given.list("listen-client-http-urls").length > 0;
   const groups = [
     ["listen-client-urls", hasHttpUrls ? "grpc" : "everything", DEFAULT_CLIENT_URL],
     ["listen-client-http-urls", "http", undefined],
     ["listen-metrics-urls", "monitoring", undefined],
   ] as const;
-  const listeners = new Map<string, Listener>();
+  const listeners = new Map<string, EtcdListener>();
   for (const [flag, serves, standard] of groups) {
     const option = given.origin(flag);
     for (const url of urlsOf(given, flag, standard)) {
@@ -67,17 +71,13 @@ export function listenersOf(given: GivenFlags): readonly Listener[] {
   return [...listeners.values()];
 }
 
-/** The limits of the log command that publishes them. */
-const MAX_CLIENT_URLS = 32;
-const MAX_CLIENT_URL_BYTES = 1024;
-
 export function advertisedClientUrls(given: GivenFlags): readonly string[] {
   const flag = "advertise-client-urls";
   // etcd applies this rule to flags and variables, but not to the config file.
-  if (given.text(flag) === undefined && given.has("listen-client-urls") && !given.origin("listen-client-urls").includes(" in "))
+  if (given.text(flag) === undefined && given.has("listen-client-urls") && !given.isFromFile)
     throw misconfigured("--advertise-client-urls is required when --listen-client-urls is set explicitly");
   const urls = urlsOf(given, flag, DEFAULT_CLIENT_URL).map(({ text }) => text);
-  if (urls.length > MAX_CLIENT_URLS || urls.some((url) => Buffer.byteLength(url) > MAX_CLIENT_URL_BYTES))
-    throw given.invalid(flag, `it may list at most ${MAX_CLIENT_URLS} URLs of at most ${MAX_CLIENT_URL_BYTES} bytes each`);
+  if (urls.length > CLIENT_URLS_LIMIT || urls.some((url) => Buffer.byteLength(url) > CLIENT_URL_LIMIT_BYTES))
+    throw given.invalid(flag, `it may list at most ${CLIENT_URLS_LIMIT} URLs of at most ${CLIENT_URL_LIMIT_BYTES} bytes each`);
   return urls.sort();
 }

@@ -3,7 +3,7 @@ import { closeSync, constants as files, openSync } from "node:fs";
 import { constants, hostname } from "node:os";
 import { hasCode } from "../../client/errors.js";
 import { connect, StoreError } from "../../client/index.js";
-import { CommandFailure, type ExitCode } from "../failure.js";
+import { CommandFailure, type ExitCode, messageOf } from "../failure.js";
 import { TERMINATING } from "./guard-messages.js";
 import { GuardedCommand, type Held, LOST, SIGNAL_BASE } from "./guarded-command.js";
 import type { HoldSettings } from "./settings.js";
@@ -46,7 +46,8 @@ export async function hold(settings: HoldSettings, { warn, isTerminal, hasTermin
   } catch (error) {
     if (command.endedBy !== null) return SIGNAL_BASE + constants.signals[command.endedBy];
     if (timeoutMs === 0 && hasCode(error, "timeout")) throw new CommandFailure(`the lock ${name} is held`, NOT_FREE, error);
-    if (error instanceof StoreError) throw new CommandFailure(error.message, error.code === "timeout" ? NOT_FREE : LOST, error);
+    if (error instanceof StoreError)
+      throw new CommandFailure((named) => messageOf(error, named), error.code === "timeout" ? NOT_FREE : LOST, error);
     throw error;
   } finally {
     clearTimeout(waitingTimer);

@@ -27,6 +27,6 @@ export function withFailover({ endpoints, tls, auth }: Connection, timeoutMs: nu
         reasons.push(`${endpoint}: ${reason}`);
       }
     }
-    throw new CommandFailure(`no endpoint is available (check --endpoints): ${reasons.join("; ")}`);
+    throw new CommandFailure((name) => `no endpoint is available (check ${name("--endpoints")}): ${reasons.join("; ")}`);
   };
 }

@@ -2,7 +2,7 @@
 import { Calls } from "../../client/calls.js";
 import { clientCredentials, listLocks, RemoteChannel, StoreError, withLogin } from "../../client/index.js";
 import type { LockStatus } from "../../protocol/index.js";
-import { CommandFailure } from "../failure.js";
+import { CommandFailure, messageOf } from "../failure.js";
 import { alignColumns, printable } from "../table.js";
 import type { LocksSettings } from "./commands.js";
 
@@ -16,7 +16,7 @@ export async function locks({ endpoints, tls, auth, prefix, json }: LocksSetting
     const found = await listLocks(calls, prefix, { timeoutMs: TIMEOUT_MS });
     return `${json ? JSON.stringify({ locks: found }) : locksText(found)}\n`;
   } catch (error) {
-    throw error instanceof StoreError ? new CommandFailure(error.message, 1, error) : error;
+    throw error instanceof StoreError ? new CommandFailure((name) => messageOf(error, name), 1, error) : error;
   } finally {
     await calls.close();
   }

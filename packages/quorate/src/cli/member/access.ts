@@ -2,7 +2,6 @@
 import { text } from "node:stream/consumers";
 import type { TlsCredentials } from "@quorate/raft/tls";
 import { MAX_TOKENS } from "../../client/auth/login-channel.js";
-import { HOW_TO_LOG_IN } from "../../client/errors.js";
 import type { HttpResponse } from "../../client/http-request.js";
 import {
   CallCode,
@@ -16,7 +15,7 @@ import {
   verdictOf,
 } from "../../client/index.js";
 import type { Connection } from "../connection.js";
-import { CommandFailure } from "../failure.js";
+import { CommandFailure, HOW_TO_LOG_IN } from "../failure.js";
 
 export class MemberAccess {
   readonly #credentials: TlsCredentials | null;

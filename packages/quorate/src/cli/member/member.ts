@@ -105,7 +105,7 @@ class ChangeRun {
     if (code === "timeout") throw this.#tooLate();
     if (outcome === "unknown" || code === "removed") this.#asked = true;
     else if (retry === "never" && !TRANSIENT.has(code)) throw this.#failure(refusalSentence(this.#wanted, code, message, view));
-    return this.#pause(inCommandWords(message));
+    return this.#pause(inCommandWords(code, message));
   }
 
   #learn({ endpoint, view }: Found): void {
@@ -180,7 +180,7 @@ class ChangeRun {
 }
 
 function unanswered(why: string): CommandFailure {
-  return new CommandFailure(`no endpoint is available (check --endpoints): ${why}`);
+  return new CommandFailure((name) => `no endpoint is available (check ${name("--endpoints")}): ${why}`);
 }
 
 /** Rephrases the node's generic error for the requested change. */
@@ -196,14 +196,16 @@ function refusalSentence(wanted: WantedMemberChange, code: string, message: stri
     return "no membership change is in progress, so there is nothing to cancel";
   if (code === "nothingToDo" && wanted.kind === "promote") return `${oneOf(wanted.names)} is already a voter`;
   if (code === "nothingToDo" && wanted.kind === "demote") return `${oneOf(wanted.names)} is already a learner`;
-  return inCommandWords(message);
+  return inCommandWords(code, message);
 }
 
 function oneOf(names: readonly string[]): string {
   return names.length === 1 ? (names[0] ?? "") : `one of ${names.join(", ")}`;
 }
 
-/** Replaces the library's method names in an error with the equivalent commands. */
-function inCommandWords(message: string): string {
-  return message.replaceAll(/membership\.(wait|cancel)\b/g, "quorate member $1");
+/** The library's message for a pending change names its methods, and not the commands. */
+function inCommandWords(code: string, message: string): string {
+  return code === "changePending"
+    ? "another membership change is in progress: wait for it (quorate member wait) or cancel it (quorate member cancel)"
+    : message;
 }

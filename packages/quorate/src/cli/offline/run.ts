@@ -14,7 +14,7 @@ import {
   writeBackupFile,
 } from "@quorate/raft";
 import { checkName, hexadecimal, incarnationText } from "@quorate/raft/runtime";
-import { CommandFailure, type ExitCode, withoutCodes } from "../failure.js";
+import { CommandFailure, type ExitCode, isExpected, messageOf } from "../failure.js";
 import type { NewClusterArgs, OfflineCommand } from "./commands.js";
 import { blobsOf, download } from "./download.js";
 import { backupFacts, clusterFacts, type MadeCluster, verifyFacts } from "./facts.js";
@@ -34,26 +34,10 @@ export async function offlineCommand(command: OfflineCommand, host: OfflineHost)
   try {
     return await perform(command, host);
   } catch (error) {
-    const sentence = sentenceOf(error);
-    if (sentence === null) throw error;
+    if (!isExpected(error)) throw error;
     // `inspect` and `verify` use 1 for a torn write, so an unreadable directory must exit with 2.
-    throw new CommandFailure(sentence, isLooking ? 2 : 1, error);
+    throw new CommandFailure((name) => messageOf(error, name), isLooking ? 2 : 1, error);
   }
-}
-
-/** The message for an expected error. Returns null for any other, such as a bug, which must be shown with its stack trace. */
-function sentenceOf(error: unknown): string | null {
-  if (error instanceof Refusal)
-    return error.message
-      .replace(/^clusterToken is/, "--cluster-token is")
-      .replace(/^cluster lists/, "--cluster lists")
-      .replace(/^dropAfter is/, "--drop-after is");
-  // The system's own errors are described in ../failure.ts.
-  if (error instanceof Error && "syscall" in error) return null;
-  // Disk errors, and problems found while reading: another node's files, an unsupported version, or a short read.
-  if (error instanceof Error && (error.name === "DiskError" || error.name === "Error"))
-    return withoutCodes(error.message).replace("make some, it is tried again", "free some space, and run the command again");
-  return null;
 }
 
 async function perform(command: OfflineCommand, host: OfflineHost): Promise<ExitCode> {

@@ -3,19 +3,23 @@
  * Commander's list of options, so a new option of `serve` needs no code here.
  */
 import { type Command, InvalidArgumentError, Option } from "commander";
-import { usage } from "../failure.js";
+import { describeFailure, usage } from "../failure.js";
+import { attributeOf, FLAGS, flagOf } from "../flags.js";
 import { shown } from "../values.js";
 import { type Environment, fromEnvironment } from "./environment.js";
 import { type Given, settingsOf, variableOf } from "./layer.js";
 
+const ALIASES = FLAGS.flatMap(({ name, alias }) => (alias === null ? [] : [[name, alias] as const]));
 /** Two ways to give one setting. A source that sets either overrides both in the sources below it. */
-const SECRET_OPTIONS = ["secret", "secretFile"];
+const RIVALS = [["secret", "secret-file"], ...ALIASES].map((names) => names.map(attributeOf));
 
 export class OptionSources {
   readonly #environment: Environment;
   readonly #warn: (message: string) => void;
   /** The options that did not come from the command line. */
   readonly #applied: Given[] = [];
+  /** The flags for which the user has written the alias. */
+  readonly #spellings = new Map<string, string>();
 
   constructor(environment: Environment, warn: (message: string) => void) {
     this.#environment = environment;
@@ -31,8 +35,11 @@ export class OptionSources {
     });
   }
 
-  /** Adds `--config` and the secret's options to `serve`. Call it after all other options are defined. */
-  attachToServe(serve: Command): void {
+  /**
+   * Adds `--config` and the secret's options to `serve`. Call it after all other options are defined. `required` lists the
+   * flags that some source must set, which Commander would check before the other sources are read.
+   */
+  attachToServe(serve: Command, required: readonly string[] = []): void {
     serve
       .option(
         "--secret-file <file>",
@@ -41,23 +48,25 @@ export class OptionSources {
       // Hidden and rejected as a flag. It exists so that the variable and the config key work like all others.
       .addOption(new Option("--secret <text>").hideHelp())
       .option("--config <file>", "a YAML or JSON file of options, such as client-listen: 10.0.0.1:2379");
-    // Commander would check these before the other sources are read.
-    const required = serve.options.filter((option) => option.mandatory);
-    for (const option of required) option.makeOptionMandatory(false);
     serve.hook("preAction", async () => {
       await this.#fill(serve);
-      const missing = required.find((option) => serve.getOptionValue(option.attributeName()) === undefined);
+      const missing = serve.options.find((option) => required.includes(option.name()) && !isSet(serve, option.attributeName()));
       if (missing !== undefined) serve.error(`error: required option '${missing.flags}' not specified`);
     });
   }
 
-  /** Errors name flags. If the user set those options elsewhere, this adds where. */
-  explain(message: string): string {
-    const mentioned = this.#applied.filter(({ option }) =>
-      option.name().startsWith("secret") ? /(^|--)secret\b/.test(message) : new RegExp(`${option.long}(?![\\w-])`).test(message),
-    );
-    const notes = mentioned.map(({ option, origin }) => `${option.hidden ? option.name() : option.long} is set by ${origin}`);
-    return notes.length === 0 ? message : `${message} (${notes.join("; ")})`;
+  /** Words an error with the flags as the user has spelled them. If the user set them elsewhere, this adds where. */
+  describe(error: unknown): ReturnType<typeof describeFailure> {
+    const mentioned = new Set<string>();
+    const failure = describeFailure(error, (option) => {
+      const flag = this.#spellings.get(flagOf(option)) ?? flagOf(option);
+      for (const each of option === "secret" ? ["--secret", "--secret-file"] : [flag]) mentioned.add(each);
+      return flag;
+    });
+    const notes = this.#applied
+      .filter(({ option }) => mentioned.has(option.long ?? ""))
+      .map(({ option, origin }) => `${option.name() === "secret" ? "secret" : option.long} is set by ${origin}`);
+    return failure === null || notes.length === 0 ? failure : { ...failure, message: `${failure.message} (${notes.join("; ")})` };
   }
 
   async #fill(serve: Command): Promise<void> {
@@ -65,18 +74,37 @@ export class OptionSources {
       throw usage(
         `--secret is not accepted, because other users can read a command line: use --secret-file or ${variableOf("secret")}`,
       );
+    for (const names of ALIASES)
+      if (names.every((name) => isSet(serve, attributeOf(name))))
+        throw usage(`--${names[0]} and --${names[1]} are two names for one option: remove one of them`);
     const settings = settingsOf(serve);
-    this.#apply(serve, fromEnvironment(settings, this.#environment, this.#warn));
+    this.#apply(serve, this.#withoutRepeats(fromEnvironment(settings, this.#environment, this.#warn)));
     const { config } = serve.opts<{ readonly config?: string }>();
     if (config !== undefined) {
       const { fromConfigFile } = await import("./config-file.js");
       this.#apply(serve, await fromConfigFile(settings, config));
+    }
+    for (const [name, alias] of ALIASES.filter(([, each]) => isSet(serve, attributeOf(each)))) {
+      serve.setOptionValueWithSource(attributeOf(name), serve.getOptionValue(attributeOf(alias)), "config");
+      this.#spellings.set(`--${name}`, `--${alias}`);
     }
     const { secretFile } = serve.opts<{ readonly secretFile?: string }>();
     if (secretFile !== undefined) {
       const { readSecretFile } = await import("./text-file.js");
       serve.setOptionValue("secret", await readSecretFile(secretFile));
     }
+    if (!isSet(serve, "secret") && secretFile === undefined) this.#spellings.set("secret", variableOf("secret"));
+  }
+
+  /** Earlier releases ignored the variable of an alias, so setting both variables is only a warning. */
+  #withoutRepeats(layer: readonly Given[]): readonly Given[] {
+    return layer.filter(({ option, origin }) => {
+      const [name] = ALIASES.find(([, alias]) => alias === option.name()) ?? [];
+      const first = layer.find((other) => other.option.name() === name);
+      if (first !== undefined)
+        this.#warn(`${origin} is ignored, because ${first.origin} sets the same option: remove one of them`);
+      return first === undefined;
+    });
   }
 
   /** Applies one source. Options that an earlier source has set keep their values. */
@@ -93,7 +121,7 @@ export class OptionSources {
 
 function rivalsOf(option: Option): readonly string[] {
   const name = option.attributeName();
-  return SECRET_OPTIONS.includes(name) ? SECRET_OPTIONS : [name];
+  return RIVALS.find((names) => names.includes(name)) ?? [name];
 }
 
 function isSet(command: Command, name: string): boolean {

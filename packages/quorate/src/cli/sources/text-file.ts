@@ -1,8 +1,8 @@
 /** Reads the small text files that options refer to. */
 import { createReadStream } from "node:fs";
 import { buffer } from "node:stream/consumers";
+import { invalidOption } from "@quorate/raft/runtime";
 import { textOf } from "@quorate/raft/tls";
-import { usage } from "../failure.js";
 import { shown } from "../values.js";
 
 const MAX_FILE_BYTES = 1024 * 1024;
@@ -16,9 +16,14 @@ const REASONS: Readonly<Record<string, string>> = {
 /** Accepts UTF-8 and UTF-16 with a byte order mark, and any line endings. The path may also be a pipe. */
 export async function readTextFile(flag: string, path: string): Promise<string> {
   const bytes = await buffer(createReadStream(path, { end: MAX_FILE_BYTES })).catch((error: NodeJS.ErrnoException) => {
-    throw usage(`${flag} is ${shown(path)}, which ${REASONS[error.code ?? ""] ?? `cannot be read: ${error.message}`}`);
+    throw invalidOption(
+      flag,
+      path,
+      `is ${shown(path)}, which ${REASONS[error.code ?? ""] ?? `cannot be read: ${error.message}`}`,
+    );
   });
-  if (bytes.length > MAX_FILE_BYTES) throw usage(`${flag} is ${shown(path)}, which is larger than 1 MiB: check the path`);
+  if (bytes.length > MAX_FILE_BYTES)
+    throw invalidOption(flag, path, `is ${shown(path)}, which is larger than 1 MiB: check the path`);
   return textOf(bytes).replaceAll(/\r\n?/g, "\n");
 }
 
@@ -27,6 +32,6 @@ export async function readSecretFile(path: string): Promise<string> {
   const text = await readTextFile("--secret-file", path);
   // Decoding replaces invalid bytes, which would discard much of a binary key.
   if (/[\0\uFFFD]/.test(text))
-    throw usage(`--secret-file is ${shown(path)}, which is not a text file: write it with openssl rand -hex 32`);
+    throw invalidOption("--secret-file", path, `is ${shown(path)}, which is not a text file: write it with openssl rand -hex 32`);
   return text.replaceAll(/^\s*#.*$/gm, "");
 }

@@ -3,10 +3,11 @@
 import { NO_TLS, tlsErrorText, UNTRUSTED } from "@quorate/raft/tls";
 
 const CLOSED = "the connection was closed without a response";
+const RESET = "the connection was reset";
 
 const BREAKS: Readonly<Record<string, string>> = {
   ECONNREFUSED: "connection refused; is the node running?",
-  ECONNRESET: "the connection was reset",
+  ECONNRESET: RESET,
   ENOTFOUND: "the host name could not be resolved",
   EHOSTUNREACH: "no route to the host",
   ENETUNREACH: "no route to the host",
@@ -31,5 +32,5 @@ export function describeConnectionError(error: Error | null): string {
 
 /** Adds a hint about the most likely cause of a dropped connection: a node closes client connections to its peer port. */
 export function withPortHint(why: string): string {
-  return /^the connection was (closed|reset)/.test(why) ? `${why}; check that this is the client port, not the peer port` : why;
+  return why === CLOSED || why === RESET ? `${why}; check that this is the client port, not the peer port` : why;
 }

@@ -6,7 +6,7 @@
  * only gain fields.
  */
 import { type NodeStatus, RaftError, type RaftErrorCode } from "@quorate/raft";
-import type { Outcome, Retry } from "@quorate/raft/runtime";
+import type { ErrorSubject, Outcome, Retry } from "@quorate/raft/runtime";
 import { StoreError, type StoreErrorCode } from "../../client/index.js";
 import type { Readiness } from "../../server/index.js";
 
@@ -52,7 +52,7 @@ export function decodeJson(bytes: Uint8Array): unknown {
   return JSON.parse(Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString());
 }
 
-export interface ErrorData {
+export interface ErrorData extends ErrorSubject {
   readonly name: "RaftError" | "StoreError";
   readonly code: string;
   readonly message: string;
@@ -63,8 +63,20 @@ export interface ErrorData {
 
 export function errorToData(error: unknown): ErrorData {
   if (error instanceof RaftError || error instanceof StoreError) {
-    const { name, code, message, outcome, retry } = error;
-    return { name, code, message, outcome, retry, leader: error instanceof RaftError ? error.leader : null };
+    const { name, code, message, outcome, retry, reason, option } = error;
+    // Other values may not survive the encoding.
+    const value = ["string", "number", "boolean"].includes(typeof error.value) ? error.value : undefined;
+    return {
+      name,
+      code,
+      message,
+      outcome,
+      retry,
+      reason,
+      option,
+      value,
+      leader: error instanceof RaftError ? error.leader : null,
+    };
   }
   return errorToData(new StoreError("failed", error instanceof Error ? error.message : String(error), { outcome: "unknown" }));
 }

@@ -10,7 +10,7 @@ import type { Routes } from "../../transport/grpc/router.js";
 import { GrpcCode, GrpcError } from "../../transport/grpc/status.js";
 import { type HttpRequest, type HttpResponse, jsonResponse } from "../../transport/http/route.js";
 import { pageRoutes } from "../http/pages.js";
-import type { ServerOptions } from "../options.js";
+import type { ServerOptions } from "../options/table.js";
 import * as actions from "./actions.js";
 import { NOT_STARTED, observeCluster } from "./cluster.js";
 import { checkActionsEnabled, checkHost, checkSameOrigin } from "./guard.js";
@@ -58,7 +58,14 @@ const recent = z.object({ seconds: z.int().min(0).max(HISTORY_SECONDS) });
 
 export function openConsole(options: ServerOptions, host: ConsoleHost): WebConsole {
   const { actions: enabled = false, hosts = [] } = typeof options.console === "object" ? options.console : {};
-  const allowedHosts = [...hosts, ...hostsOf([options.advertiseClient, `http://${options.listenClient ?? "localhost"}`])];
+  const allowedHosts = [
+    ...hosts,
+    ...hostsOf([
+      options.advertiseClient,
+      ...(options.advertiseClientUrls ?? []),
+      `http://${options.listenClient ?? "localhost"}`,
+    ]),
+  ];
   const recorder = new Recorder(host);
   const client = new ReportClient(options);
   const peers = new Peers(client);

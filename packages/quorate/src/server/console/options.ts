@@ -1,6 +1,4 @@
 /** The console's options. This file is loaded even if the console is disabled, so it imports none of the rest. */
-import { inspect } from "node:util";
-import { checkOptionNames, invalid } from "@quorate/raft/runtime";
 import type { DevProcess, ProcessAction } from "./wire.js";
 
 /** Options of the web console. */
@@ -23,15 +21,4 @@ export interface ProcessControl {
 
 export function isHostName(text: unknown): boolean {
   return typeof text === "string" && /^[\w-]+(\.[\w-]+)*\.?$/.test(text);
-}
-
-export function checkConsoleOptions(options: boolean | ConsoleOptions | undefined): void {
-  if (options === undefined || typeof options === "boolean") return;
-  if (typeof options !== "object" || options === null || Array.isArray(options))
-    throw invalid(`console is ${inspect(options)}: it must be true, false, or an object such as { actions: true }`);
-  checkOptionNames("console", options, ["actions", "hosts"], "{ actions: true }");
-  const { actions = false, hosts = [] } = options;
-  if (typeof actions !== "boolean") throw invalid(`console.actions is ${inspect(actions)}: it must be true or false`);
-  if (!Array.isArray(hosts) || !hosts.every(isHostName))
-    throw invalid(`console.hosts is ${inspect(hosts)}: list host names without a scheme or port, such as ["quorate.internal"]`);
 }

@@ -4,7 +4,7 @@ import { Agent, type IncomingMessage, request } from "node:http";
 import { Agent as SecureAgent, request as secureRequest } from "node:https";
 import { createSecureContext, rootCertificates } from "node:tls";
 import { z } from "zod";
-import type { ServerOptions } from "../options.js";
+import type { ServerOptions } from "../options/table.js";
 import { HISTORY_SECONDS } from "./samples.js";
 import type { MemberReport } from "./wire.js";
 

@@ -1,6 +1,4 @@
 /** The options of the JSON gateway. */
-import { inspect } from "node:util";
-import { checkOptionNames, invalid } from "@quorate/raft/runtime";
 
 /** Options of the JSON gateway. */
 export interface GatewayOptions {
@@ -25,17 +23,4 @@ export function isOriginPattern(text: unknown): boolean {
 
 export function isHostPattern(text: unknown): boolean {
   return typeof text === "string" && /^(\*|[\w-]+(\.[\w-]+)*\.?|\[[\da-f:.]+\]|[\da-f]*:[\da-f]*:[\da-f:.]*)$/i.test(text);
-}
-
-export function checkGatewayOptions(options: boolean | GatewayOptions | undefined): void {
-  if (options === undefined || typeof options === "boolean") return;
-  const example = '{ allowedOrigins: ["https://admin.example.com"] }';
-  if (typeof options !== "object" || options === null || Array.isArray(options))
-    throw invalid(`gateway is ${inspect(options)}: it must be true, false, or an object such as ${example}`);
-  checkOptionNames("gateway", options, ["allowedOrigins", "allowedHosts"], example);
-  const { allowedOrigins = [], allowedHosts = [] } = options;
-  if (!Array.isArray(allowedOrigins) || !allowedOrigins.every(isOriginPattern))
-    throw invalid(`gateway.allowedOrigins is ${inspect(allowedOrigins)}: it must be an array, and each item ${ORIGIN_FORMAT}`);
-  if (!Array.isArray(allowedHosts) || !allowedHosts.every(isHostPattern))
-    throw invalid(`gateway.allowedHosts is ${inspect(allowedHosts)}: it must be an array, and each item ${HOST_FORMAT}`);
 }

@@ -49,11 +49,11 @@ export interface MemoryPlan {
   readonly maxSessions: number;
 }
 
-/** The smallest limit of this process, its cgroup (a container or a systemd slice) and the machine. */
-export function availableMemory(): number {
+/** The smallest limit of this process, its cgroup (a container or a systemd slice) and the machine, and `limit`. */
+export function availableMemory(limit?: number): number {
   // Without a limit, this is 0 or an impossibly large number.
   const container = process.constrainedMemory() || Number.POSITIVE_INFINITY;
-  return Math.min(totalmem(), container, cgroupMemoryLimit(), dataLimit());
+  return Math.min(limit ?? Number.POSITIVE_INFINITY, totalmem(), container, cgroupMemoryLimit(), dataLimit());
 }
 
 /** RLIMIT_DATA, as `ulimit -d` and systemd's LimitDATA set it. */

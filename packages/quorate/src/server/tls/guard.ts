@@ -3,18 +3,14 @@
  * settings.
  */
 import type { Socket } from "node:net";
-import { invalid } from "@quorate/raft/runtime";
+import { invalidOption } from "@quorate/raft/runtime";
 import { NO_CERTIFICATE, TLS_FIRST_BYTE, TlsAcceptor, type TlsCredentials, WarningLimiter } from "@quorate/raft/tls";
 import type { Routes } from "../../transport/grpc/router.js";
 import { GrpcCode, GrpcError } from "../../transport/grpc/status.js";
 import type { PortGuard, Protocol, ProtocolServers } from "../../transport/port/client-port.js";
+import type { Accepts } from "../listener.js";
 import { type ClientTlsOptions, readCredentials } from "./options.js";
 import { refusalOf } from "./refusal.js";
-
-export interface Accepts {
-  readonly tls: boolean;
-  readonly plaintext: boolean;
-}
 
 export interface Guard extends PortGuard {
   /** The guard for one of several addresses, which accepts TLS, plaintext or both. */
@@ -66,7 +62,13 @@ type Say = (socket: Socket, what: string) => void;
 function withoutTls(say: Say): Guard {
   return {
     forAddress({ tls }) {
-      if (tls) throw invalid("clientTls.certFile is missing: an https:// or unixs:// address needs a certificate");
+      if (tls)
+        throw invalidOption(
+          "clientTls.certFile",
+          undefined,
+          "is missing: an address that accepts TLS needs a certificate",
+          "missingOption",
+        );
       return this;
     },
     accept: (socket, speak) => speak(socket, null),

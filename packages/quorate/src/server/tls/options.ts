@@ -1,8 +1,15 @@
 /** The TLS options of a server. Options and files are checked before anything is opened. */
 import type { TlsPolicy } from "@quorate/raft";
-import { checkOptionNames, checkSecret, invalid } from "@quorate/raft/runtime";
+import {
+  checkSecret,
+  conflictingOptions,
+  formatAddress,
+  type HostAndPort,
+  invalidOption,
+  isEveryAddress,
+} from "@quorate/raft/runtime";
 import { TlsCredentials } from "@quorate/raft/tls";
-import type { ListenAddress, ServerOptions } from "../options.js";
+import type { ServerOptions } from "../options/table.js";
 
 /** TLS between a server and its clients. */
 export interface ClientTlsOptions {
@@ -24,38 +31,42 @@ export interface ClientTlsOptions {
   readonly policy?: TlsPolicy;
 }
 
-const NAMES = ["certFile", "keyFile", "trustedCaFile", "optional", "policy"];
-const NEEDED = '{ certFile: "a.crt", keyFile: "a.key" }';
-
 export function schemeOf({ clientTls }: Pick<ServerOptions, "clientTls">): "https://" | "http://" {
   return clientTls === undefined ? "http://" : "https://";
 }
 
 /** The host at which clients reach this server, without the brackets of IPv6. */
-export function clientHostOf({ advertiseClient }: ServerOptions, listening: ListenAddress): { readonly host?: string } {
-  if (advertiseClient === undefined) return ["0.0.0.0", "::"].includes(listening.host) ? {} : { host: listening.host };
+export function clientHostOf(options: ServerOptions, listening: HostAndPort): { readonly host?: string } {
+  const { advertiseClient = options.advertiseClientUrls?.[0] } = options;
+  if (advertiseClient === undefined) return isEveryAddress(formatAddress(listening)) ? {} : { host: listening.host };
   return URL.canParse(advertiseClient) ? { host: new URL(advertiseClient).hostname.replace(/^\[|\]$/g, "") } : {};
 }
 
 /** Reads the client and peer TLS files early, so that errors use the server's option names and occur before a port is opened. */
-export function checkTlsOptions({ clientTls, peerTls, secret, advertiseClient }: ServerOptions): void {
+export function checkTlsOptions({ clientTls, peerTls, secret, peerAutoTls, advertiseClient }: ServerOptions): void {
+  if (peerAutoTls === true && (secret ?? peerTls) !== undefined)
+    throw conflictingOptions(
+      secret === undefined ? "peerTls" : "secret",
+      "peerAutoTls",
+      (name) => `remove ${name("peerAutoTls")}, which authenticates nobody`,
+    );
   if (secret !== undefined) checkSecret(secret, peerTls === undefined ? null : "peerTls");
   if (clientTls !== undefined) {
     readCredentials(clientTls);
     if (clientTls.optional !== true && advertiseClient?.startsWith("http://") === true)
-      throw invalid(
-        `advertiseClient is "${advertiseClient}", and clients without TLS are refused there: write https:// in place of http://`,
+      throw invalidOption(
+        "advertiseClient",
+        advertiseClient,
+        `is "${advertiseClient}", and clients without TLS are refused there: write https:// in place of http://`,
       );
   }
   if (peerTls === undefined) return;
-  checkOptionNames("peerTls", peerTls, NAMES, '{ certFile: "a.crt", keyFile: "a.key", trustedCaFile: "ca.crt" }');
   const needed = ["certFile", "keyFile", "trustedCaFile"] as const;
   new TlsCredentials(peerTls, { field: "peerTls", needed, isMember: true });
 }
 
 /** `host`: where clients reach this server, if known. */
 export function readCredentials(clientTls: ClientTlsOptions, host?: string): TlsCredentials {
-  checkOptionNames("clientTls", clientTls, NAMES, NEEDED);
   const needed = ["certFile", "keyFile"] as const;
   return new TlsCredentials(clientTls, { field: "clientTls", needed, ...(host !== undefined && { host }) });
 }

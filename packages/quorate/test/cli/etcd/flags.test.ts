@@ -35,10 +35,11 @@ describe("the command line", () => {
       snapshotFormat: "etcd",
       auth: { certificateUsers: false },
       gateway: { allowedOrigins: [], allowedHosts: [] },
-    });
-    expect(settings.extras).toMatchObject({
-      listeners: [{ address: { host: "localhost", port: 2379 }, serves: "everything" }],
-      clientUrls: ["http://localhost:2379"],
+      clientListeners: [expect.objectContaining({ address: { host: "localhost", port: 2379 }, serves: "everything" })],
+      publishedName: "default",
+      peerAutoTls: false,
+      healthNeedsLeader: false,
+      advertiseClientUrls: ["http://localhost:2379"],
       strictReconfiguration: true,
     });
     expect(initialCluster(settings.given, "default", settings.peer).members).toEqual([
@@ -240,7 +241,7 @@ peer-transport-security:
     ["with a BOM and CRLF", `\uFEFF${YAML.replaceAll("\n", "\r\n")}`],
     ["in UTF-16", Buffer.from(`\uFEFF${YAML}`, "utf16le")],
   ])("is read %s", async (_, content) => {
-    const { options, extras } = await settingsOf(configFile(content));
+    const { options } = await settingsOf(configFile(content));
     const files = { certFile: "c", keyFile: "k", trustedCaFile: "ca" };
     expect(options).toMatchObject({
       directory: "007.etcd",
@@ -250,7 +251,7 @@ peer-transport-security:
       peerTls: { ...files, policy: { judge: expect.any(Function) } },
       auth: { certificateUsers: true },
     });
-    expect(extras.listeners).toMatchObject([{ accepts: { tls: true, plaintext: true } }]);
+    expect(options.clientListeners).toMatchObject([{ accepts: { tls: true, plaintext: true } }]);
   });
 
   it("replaces the flags and variables, and says so", async () => {

@@ -5,21 +5,21 @@ import { connect } from "../../../src/index.js";
 import { Health, HealthCheckResponse_ServingStatus as ServingStatus } from "../../../src/protocol/gen/health_pb.js";
 import { KV } from "../../../src/protocol/gen/kv_pb.js";
 import { encode } from "../../../src/protocol/rpc.js";
-import { type EtcdExtras, openServer } from "../../../src/server/index.js";
+import { openServer, type ServerOptions } from "../../../src/server/index.js";
 import { encodeCommand, FeatureVersion } from "../../../src/store/index.js";
 import { call, get, put } from "./members.js";
 
 const MEBIBYTE = 1024 * 1024;
 
 /** Opens one member for each item, the first of which leads. */
-async function openCluster(...extras: readonly EtcdExtras[]) {
+async function openCluster(...members: readonly Partial<ServerOptions>[]) {
   const processes = new Processes();
-  const cluster = (await freePorts(extras.length)).map((port, number) => ({ name: `m${number}`, address: `127.0.0.1:${port}` }));
+  const cluster = (await freePorts(members.length)).map((port, number) => ({ name: `m${number}`, address: `127.0.0.1:${port}` }));
   const servers = await Promise.all(
     cluster.map(({ name }, number) =>
       openServer(
-        { name, cluster, directory: processes.folder(), listenClient: "127.0.0.1:0" },
-        { ...extras[number], metrics: false, warn: () => {} },
+        { ...members[number], name, cluster, directory: processes.folder(), listenClient: "127.0.0.1:0" },
+        { metrics: false, warn: () => {} },
       ),
     ),
   );

@@ -28,8 +28,8 @@ afterEach(() => processes.endAll());
 async function open(values: Parameters<typeof flags>[0], peerScheme = "http") {
   const address = `127.0.0.1:${peerPort}`;
   const common = { "data-dir": folder, "advertise-client-urls": "http://a:1", "listen-peer-urls": `${peerScheme}://${address}` };
-  const { options, extras } = await settingsOf(flags({ ...common, ...values }));
-  const server = await openServer({ ...options, name: "a", cluster: [{ name: "a", address }] }, { ...extras, warn: () => {} });
+  const { options } = await settingsOf(flags({ ...common, ...values }));
+  const server = await openServer({ ...options, name: "a", cluster: [{ name: "a", address }] }, { warn: () => {} });
   onTestFinished(() => server.close());
   await server.ready;
   return server;
@@ -92,9 +92,9 @@ describe("listeners", () => {
 
   it("accepts IPv6 on 0.0.0.0, unless an IPv6 address has the same port", async () => {
     const urls = "http://0.0.0.0:1,http://0.0.0.0:2,http://[::1]:2,http://127.0.0.1:3";
-    const { extras } = await settingsOf(flags({ "listen-client-urls": urls, "advertise-client-urls": "http://a:1" }));
+    const { options } = await settingsOf(flags({ "listen-client-urls": urls, "advertise-client-urls": "http://a:1" }));
     const hosts = ["::", "0.0.0.0", "::1", "127.0.0.1"];
-    expect(dualStackListeners(extras.listeners)).toMatchObject(hosts.map((host) => ({ address: { host } })));
+    expect(dualStackListeners(options.clientListeners)).toMatchObject(hosts.map((host) => ({ address: { host } })));
     expect(["0.0.0.0:1", "10.0.0.0:1"].map(dualStackAddress)).toEqual(["[::]:1", "10.0.0.0:1"]);
   });
 
@@ -110,8 +110,8 @@ describe("listeners", () => {
 
   it("does not let a Unix socket that is named like an https address open that address to plaintext", async () => {
     const urls = { "listen-client-urls": "unix://localhost:2379,https://localhost:2379", "advertise-client-urls": "http://a:1" };
-    const { extras } = await settingsOf(flags({ ...urls, "auto-tls": true }));
-    expect(extras.listeners).toMatchObject([
+    const { options } = await settingsOf(flags({ ...urls, "auto-tls": true }));
+    expect(options.clientListeners).toMatchObject([
       { address: "localhost:2379", accepts: { tls: false, plaintext: true } },
       { address: { host: "localhost", port: 2379 }, accepts: { tls: true, plaintext: false } },
     ]);

@@ -190,8 +190,6 @@ test("bad settings are reported with their value", () => {
     authSettingsOf({ jwt: { algorithm: "ES256", privateKeyFile: file("saved.key", saved), publicKeyFile } }).jwt,
   ).not.toBeNull();
   for (const [options, message] of [
-    [{ bcryptCost: 3 }, "auth.bcryptCost is 3"],
-    [{ tokenTtlMs: 0 }, "auth.tokenTtlMs is 0"],
     [{ jwt: { algorithm: "none" } }, "the JWT algorithm is 'none'"],
     [{ jwt: { algorithm: "ES256" } }, "needs a private key file, a public key file, or both"],
     [{ jwt: { algorithm: "RS256", privateKeyFile } }, "is of type ec prime256v1, but RS256 needs rsa"],

@@ -1,9 +1,7 @@
 /** Who may use the console, and what a read-only console refuses. */
-import { describe, expect, test } from "vitest";
+import { expect, test } from "vitest";
 import { withCheck } from "../../../src/api/index.js";
-import { consoleSettings } from "../../../src/cli/console-options.js";
 import { openStore } from "../../../src/embedded/index.js";
-import { checkConsoleOptions } from "../../../src/server/console/options.js";
 import type { CallContext, QuorateServer } from "../../../src/server/index.js";
 import { GrpcCode, GrpcError } from "../../../src/transport/grpc/status.js";
 import { base64, openWithStore, post, send } from "./calls.js";
@@ -115,28 +113,6 @@ test("malformed requests get an explanation", async () => {
   expect(await post(port, "process", { action: "kill", name: "a" })).toMatchObject(refusal("quorate dev"));
 });
 
-describe("options", () => {
-  test.each([
-    ["yes", "console is 'yes'"],
-    [{ action: true }, "action"],
-    [{ actions: 1 }, "console.actions is 1"],
-    [{ hosts: "a.example" }, "console.hosts is 'a.example'"],
-    [{ hosts: ["https://a.example"] }, "without a scheme or port"],
-  ])("console: %j is rejected", (options, message) => {
-    expect(() => checkConsoleOptions(options as never)).toThrow(message);
-  });
-
-  test("openStore needs a client port for the console", async () => {
-    await expect(openStore({ directory: "never-created", console: true })).rejects.toThrow("listenClient");
-  });
-
-  test("the flags configure the console", () => {
-    expect(consoleSettings({})).toEqual({});
-    expect(consoleSettings({ console: true, consoleHosts: "a.example, b" })).toEqual({
-      console: { actions: false, hosts: ["a.example", "b"] },
-    });
-    expect(consoleSettings({ consoleActions: true })).toEqual({ console: { actions: true, hosts: [] } });
-    expect(() => consoleSettings({ consoleHosts: "a" })).toThrow("add --console");
-    expect(() => consoleSettings({ console: true, consoleHosts: "a:80" })).toThrow("without a scheme or port");
-  });
+test("openStore needs a client port for the console", async () => {
+  await expect(openStore({ directory: "never-created", console: true })).rejects.toThrow("listenClient");
 });

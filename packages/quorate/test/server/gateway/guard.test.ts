@@ -4,9 +4,8 @@ import { request } from "node:https";
 import { CertificateFolder, hasOpenssl } from "@quorate/test-support";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
 import { type Interceptor, withCheck } from "../../../src/api/index.js";
-import { gatewaySettings } from "../../../src/cli/gateway-options.js";
 import { readOptions } from "../../../src/embedded/given-options.js";
-import { type CallContext, checkGatewayOptions, GrpcCode, GrpcError, type ServerOptions } from "../../../src/server/index.js";
+import { type CallContext, GrpcCode, GrpcError, type ServerOptions } from "../../../src/server/index.js";
 import { openSingle, type Single } from "../single.js";
 import { base64, post } from "./client.js";
 
@@ -155,17 +154,7 @@ test.skipIf(!hasOpenssl)("with TLS, any host name is accepted, and a certificate
   expect([status, seen.at(-1)?.caller.certificateName]).toEqual([200, null]);
 });
 
-test("options are validated", () => {
-  expect(gatewaySettings({})).toEqual({});
-  expect(gatewaySettings({ disableGateway: true })).toEqual({ gateway: false });
-  expect(gatewaySettings({ gatewayOrigins: `${PAGE}, *`, gatewayHosts: "a,::1" })).toEqual({
-    gateway: { allowedOrigins: [PAGE, "*"], allowedHosts: ["a", "::1"] },
-  });
-  expect(() => gatewaySettings({ gatewayOrigins: `${PAGE}/app` })).toThrow("--gateway-origins contains");
-  expect(() => gatewaySettings({ gatewayHosts: "a:2379" })).toThrow("--gateway-hosts contains");
-  expect(() => gatewaySettings({ disableGateway: true, gatewayHosts: "a" })).toThrow("remove one of them");
-  expect(() => checkGatewayOptions({ allowedOrigins: ["null"] })).toThrow("gateway.allowedOrigins is");
-  expect(() => checkGatewayOptions({ allowedHosts: ["*.internal"] })).toThrow("gateway.allowedHosts is");
+test("an application's own gateway key is ignored", () => {
   // Earlier releases ignored this key in an application's configuration.
   expect(readOptions({ directory: "data", gateway: "https://payments.example.com" as never })).toEqual({
     options: { directory: "data" },

@@ -1,0 +1,90 @@
+/** Validates the server's options: each one by its row, and then their combinations. The Raft node validates those that it gets. */
+import { type ReplicaOptions, validateReplicaOptions } from "@quorate/raft";
+import {
+  checkAddress,
+  checkName,
+  checkOptionNames,
+  conflictingOptions,
+  type HostAndPort,
+  invalidOption,
+  invalidValue,
+  isEveryAddress,
+  parseAddress,
+} from "@quorate/raft/runtime";
+import { authSettingsOf } from "../auth-settings.js";
+import { availableMemory, planMemory } from "../memory/plan.js";
+import { checkTlsOptions, schemeOf } from "../tls/options.js";
+import { largestRequestBytes } from "./limits.js";
+import { nodeOptions } from "./node-options.js";
+import { withoutPeerSchemes } from "./peer-addresses.js";
+import { DEFAULT_LISTEN_CLIENT, ROWS, type ServerOptions } from "./table.js";
+import { checkFields } from "./types.js";
+
+/** The options for which a key with a similar name is an error. */
+export const STRICT_OPTION_NAMES = Object.keys(ROWS).filter((name) => ROWS[name]?.lenient !== true);
+const NEEDED = '{ name: "a", cluster: "a=127.0.0.1:2380", directory: "data/a" }';
+
+/** Validates the options before anything is created, and returns the address to listen on for clients. */
+export function checkServerOptions(options: ServerOptions): HostAndPort {
+  checkOptionNames("openServer", options, STRICT_OPTION_NAMES, NEEDED);
+  if (options.discover === undefined) checkName("name", options.name as string);
+  if (typeof options.directory !== "string")
+    throw invalidOption(
+      "directory",
+      undefined,
+      'is missing: set it to the data directory of this node, such as "data/a"',
+      "missingOption",
+    );
+  checkFields(ROWS, options);
+  checkTlsOptions(options);
+  authSettingsOf(options.auth);
+  const maxRequestBytes = largestRequestBytes(planMemory(availableMemory(options.memoryBytes)));
+  if ((options.maxRequestBytes ?? 0) > maxRequestBytes)
+    throw invalidValue("maxRequestBytes", options.maxRequestBytes, `this member's memory allows at most ${maxRequestBytes}`);
+  const bare = withoutPeerSchemes(options);
+  for (const option of ["peerAddress", "listenPeer"] as const) if (bare[option] !== undefined) checkAddress(option, bare[option]);
+  if (options.discover !== undefined) checkDiscovery(bare);
+  return checkClientAddress(options);
+}
+
+/** Reports invalid discovery options before a directory is created, even if the member only starts later or in another process. */
+function checkDiscovery(options: ServerOptions): void {
+  // The key of `peerAutoTls` must not count as a secret here, because it authenticates nobody.
+  const node = nodeOptions({ ...options, peerAutoTls: false }, planMemory(availableMemory()), {});
+  validateReplicaOptions(node as unknown as ReplicaOptions);
+}
+
+function checkClientAddress(options: ServerOptions): HostAndPort {
+  const { listenClient = DEFAULT_LISTEN_CLIENT, advertiseClient, advertiseClientUrls, clientListeners } = options;
+  const address = typeof listenClient === "string" ? parseAddress(listenClient, 0) : null;
+  if (address === null) throw invalidValue("listenClient", listenClient, `write it as host:port, like ${DEFAULT_LISTEN_CLIENT}`);
+  if (advertiseClient !== undefined && advertiseClientUrls !== undefined)
+    throw conflictingOptions("advertiseClient", "advertiseClientUrls", "remove one of them");
+  if (options.listenClient !== undefined && clientListeners !== undefined)
+    throw conflictingOptions("listenClient", "clientListeners", "remove one of them");
+  if ((advertiseClient ?? advertiseClientUrls) !== undefined) return address;
+  const remedy = `to the URL at which clients reach this node, such as ${schemeOf(options)}10.0.0.1:2379`;
+  if (clientListeners !== undefined)
+    throw invalidOption(
+      "advertiseClient",
+      undefined,
+      (name) => `is missing: with ${name("clientListeners")}, set it ${remedy}`,
+      "missingOption",
+    );
+  // Other spellings of the wildcard address were accepted by earlier releases.
+  if (options.discover === undefined && ["0.0.0.0", "::"].includes(address.host))
+    throw invalidOption(
+      "listenClient",
+      listenClient,
+      (name) => `is "${listenClient}", which is a wildcard address: set ${name("advertiseClient")} ${remedy}`,
+    );
+  return address;
+}
+
+/** The client URLs that the member advertises. `peerAddress` supplies the host if the client port listens on all addresses. */
+export function clientUrlsOf(options: ServerOptions, clientAddress: string, peerAddress: string): readonly string[] {
+  const hostOf = (address: string): string => address.slice(0, address.lastIndexOf(":"));
+  const host = hostOf(isEveryAddress(clientAddress) ? peerAddress : clientAddress);
+  const own = `${schemeOf(options)}${host}${clientAddress.slice(clientAddress.lastIndexOf(":"))}`;
+  return options.advertiseClientUrls ?? [options.advertiseClient ?? own];
+}

@@ -1,0 +1,58 @@
+/** Derives the options of the Raft node from the server's options and its memory plan. */
+import type { RaftNodeOptions } from "@quorate/raft";
+import { invalidValue, RaftError } from "@quorate/raft/runtime";
+import { KvMachine, type KvMachineOptions } from "../../store/index.js";
+import { type MemoryPlan, SESSION_LIMITS } from "../memory/plan.js";
+import { maxMessageBytesOf } from "./limits.js";
+import { ROWS, type ServerOptions } from "./table.js";
+
+/**
+ * The pre-shared key for `peerAutoTls`. It is public, so it proves nothing about a peer, exactly like a self-signed certificate
+ * that nobody verifies. The traffic keys come from an ephemeral key exchange, so a passive observer still cannot read anything.
+ */
+export const PEER_AUTO_TLS_KEY = "quorate peer auto TLS: a public key that authenticates nobody";
+
+/** The library reports any options that are missing. Options that only the library has are passed on too. */
+export function nodeOptions(
+  options: ServerOptions,
+  memory: MemoryPlan,
+  observers: Pick<KvMachineOptions, "observer" | "onAuthState">,
+): RaftNodeOptions<KvMachine> {
+  const passed = Object.entries(options).filter(([name]) => !Object.hasOwn(ROWS, name) || ROWS[name]?.target !== undefined);
+  const {
+    snapshotLogBytes = memory.snapshotLogBytes,
+    segmentBytes = memory.segmentBytes,
+    listenPeer,
+    peerAddress,
+    peerTls,
+  } = options;
+  const maxEntryBytes = maxMessageBytesOf(options);
+  const all = {
+    // Writes wait for a snapshot when the log reaches `maxLogBytes`, so a snapshot must start before that, even if the state is
+    // larger than the log.
+    maxSnapshotLogBytes: Math.floor(memory.maxLogBytes / 2),
+    maxTrailingBytes: memory.maxTrailingBytes,
+    maxPendingBytes: memory.maxPendingBytes,
+    maxSessions: memory.maxSessions,
+    ...SESSION_LIMITS,
+    ...Object.fromEntries(passed),
+    snapshotLogBytes,
+    segmentBytes,
+    stateMachine: () => new KvMachine({ maxMemoryBytes: memory.maxDataBytes, ...observers }),
+    ...(maxEntryBytes !== null && { maxEntryBytes }),
+    ...(options.peerAutoTls === true && { secret: PEER_AUTO_TLS_KEY }),
+    // The library prefers its original names, but a server has always preferred its own.
+    ...(options.discover === undefined && { id: undefined }),
+    ...(listenPeer !== undefined && { listenAddress: undefined }),
+    ...(peerAddress !== undefined && { address: undefined }),
+    ...(peerTls !== undefined && { tls: undefined }),
+  };
+  return all as unknown as RaftNodeOptions<KvMachine>;
+}
+
+/** A limit that the caller did not set comes from the memory plan, so the node can only reject it if the budget is too small. */
+export function blameMemory(error: unknown, options: ServerOptions, memory: MemoryPlan): unknown {
+  const option = error instanceof RaftError ? (error.option ?? "") : "";
+  const isPlanned = (option in memory || option === "maxSnapshotLogBytes") && Reflect.get(options, option) === undefined;
+  return isPlanned ? invalidValue("memoryBytes", options.memoryBytes, "give at least 134217728 (128 MiB)") : error;
+}
