@@ -3,41 +3,28 @@
  * For the four commands that clients send, the body is the etcdserverpb request exactly as received, so it is never re-encoded
  * on its way into the log.
  *
- *     0x11 put                   etcdserverpb.PutRequest
- *     0x12 deleteRange           etcdserverpb.DeleteRangeRequest
- *     0x13 txn                   etcdserverpb.TxnRequest
- *     0x14 compact               etcdserverpb.CompactionRequest
- *     0x15 attributes            etcdserverpb.Member with ID, name and clientURLs: a cluster record (cluster/compat.ts)
- *     0x16 leaseGrant            this and the next three: leases/commands.ts
- *     0x17 leaseRevoke
- *     0x18 leaseRenew
- *     0x19 leaseExpire
- *     0x1a raiseFeatureVersion   cluster/feature-version.ts
- *     0x1b startRevision         cluster/start-revision.ts
- *     0x1c onBehalfOf            a user, followed by another command: auth/identity.ts
- *     0x1d auth                  a change to users or roles, or a login: auth/records.ts
- *
  * Numbers are never reused. A member that does not know a command returns an error and changes nothing, so its state would
- * diverge. Every new command must therefore be gated by a feature version (docs/internals/feature-versions.md).
+ * diverge. Every new command must therefore be gated by a feature version (docs/internals/feature-versions.md). Each
+ * command has a row in command-table.ts.
  */
 
 import { decodeUtf8, encodeUtf8Lossy } from "@quorate/raft/core";
 import { ProtobufError, WireReader, WireWriter } from "../protocol/wire-format.js";
 
 export const CommandKind = {
-  put: 0x11,
-  deleteRange: 0x12,
-  txn: 0x13,
-  compact: 0x14,
-  attributes: 0x15,
-  leaseGrant: 0x16,
+  put: 0x11, // etcdserverpb.PutRequest
+  deleteRange: 0x12, // etcdserverpb.DeleteRangeRequest
+  txn: 0x13, // etcdserverpb.TxnRequest
+  compact: 0x14, // etcdserverpb.CompactionRequest
+  attributes: 0x15, // etcdserverpb.Member with ID, name and clientURLs: a cluster record (cluster/compat.ts)
+  leaseGrant: 0x16, // this and the next three: leases/commands.ts
   leaseRevoke: 0x17,
   leaseRenew: 0x18,
   leaseExpire: 0x19,
-  raiseFeatureVersion: 0x1a,
-  startRevision: 0x1b,
-  onBehalfOf: 0x1c,
-  auth: 0x1d,
+  raiseFeatureVersion: 0x1a, // cluster/feature-version.ts
+  startRevision: 0x1b, // cluster/start-revision.ts
+  onBehalfOf: 0x1c, // a user, followed by another command: auth/identity.ts
+  auth: 0x1d, // a change to users or roles, or a login: auth/records.ts
 } as const;
 export type CommandKind = keyof typeof CommandKind;
 

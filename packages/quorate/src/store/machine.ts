@@ -34,9 +34,10 @@ import { decodeAuthRecord } from "./auth/records.js";
 import { isEmptyAuthData, loadAuthData } from "./auth/snapshot.js";
 import type { AuthState } from "./auth/state.js";
 import type { Alarm } from "./cluster/alarms.js";
-import { type Announcement, decodeRaisedVersion, FeatureVersion, requiredVersion } from "./cluster/feature-version.js";
+import { type Announcement, decodeRaisedVersion, FeatureVersion } from "./cluster/feature-version.js";
 import { decodeStartRevision } from "./cluster/start-revision.js";
 import { ClusterState } from "./cluster/state.js";
+import { requiredVersion } from "./command-table.js";
 import { CommandKind, decodeAttributes, type MemberAttributes } from "./commands.js";
 import { applyingLeaseExpire, applyingLeaseRevoke, applyLeaseGrant, applyLeaseRenew } from "./leases/commands.js";
 import type { LeaseTable } from "./leases/table.js";
@@ -54,14 +55,6 @@ import type { HistoryObserver } from "./watch/history.js";
 
 /** The highest revision that a bump may reach. It leaves half of the safe integers for later writes. */
 export const MAX_BUMPED_REVISION = 2 ** 52;
-
-/** Commands that can touch many keys, and are therefore applied in steps. */
-const LONG_COMMANDS: ReadonlySet<number | undefined> = new Set([
-  CommandKind.txn,
-  CommandKind.deleteRange,
-  CommandKind.leaseRevoke,
-  CommandKind.leaseExpire,
-]);
 
 /** A batch yields after this many bytes of long commands, which is at most a few milliseconds of work. */
 const STEP_TXN_BYTES = 1 << 18;
@@ -235,15 +228,24 @@ export class KvMachine implements StateMachine {
       } else if (requiredVersion(data) > this.cluster.raisedVersion) {
         // Every member rejects it, including older builds, to which the command really is unknown.
         results.push(unknownCommand(data));
-      } else if (!LONG_COMMANDS.has(data[0])) {
-        results.push(this.applyCommand(data, index));
       } else {
-        if (bytes > STEP_TXN_BYTES) {
-          yield;
-          bytes = 0;
+        try {
+          const result = this.applyCommand(data, index);
+          if (result instanceof Uint8Array) {
+            results.push(result);
+          } else {
+            if (bytes > STEP_TXN_BYTES) {
+              yield;
+              bytes = 0;
+            }
+            bytes += data.length;
+            results.push(yield* result);
+          }
+        } catch (error) {
+          // Everything is decoded before anything is changed.
+          if (!(error instanceof ProtobufError)) throw error;
+          results.push(encodeFault(malformed(error.message)));
         }
-        bytes += data.length;
-        results.push(yield* this.applyingCommand(data));
       }
       revisions.push(this.store.currentRevision);
     }
@@ -367,57 +369,43 @@ export class KvMachine implements StateMachine {
     }
   }
 
-  /** Applies one of the `LONG_COMMANDS`. */
-  private *applyingCommand(command: Uint8Array): Steps<Uint8Array> {
-    try {
-      switch (command[0]) {
-        case CommandKind.txn:
-          return yield* this.applyingTxn(command);
-        case CommandKind.deleteRange:
-          return yield* this.applyingDeleteRange(command);
-        case CommandKind.leaseRevoke:
-          return yield* applyingLeaseRevoke(this.store, command);
-        default:
-          return yield* applyingLeaseExpire(this.store, command);
+  /** A long command, which can touch many keys, returns its steps instead of a result, and has not started yet. */
+  private applyCommand(command: Uint8Array, index: number): Uint8Array | Steps<Uint8Array> {
+    const kind = command[0] as (typeof CommandKind)[CommandKind] | undefined;
+    switch (kind) {
+      case CommandKind.put:
+        return this.applyPut(decodePutRequest(command, 1));
+      case CommandKind.txn:
+        return this.applyingTxn(command);
+      case CommandKind.deleteRange:
+        return this.applyingDeleteRange(command);
+      case CommandKind.compact:
+        return this.applyCompact(command);
+      case CommandKind.attributes:
+        this.cluster.put(decodeAttributes(command, 1));
+        return this.done();
+      case CommandKind.raiseFeatureVersion:
+        this.cluster.raise(decodeRaisedVersion(command), index);
+        return this.done();
+      case CommandKind.startRevision:
+        this.startAt(decodeStartRevision(command));
+        return this.done();
+      case CommandKind.leaseGrant:
+        return applyLeaseGrant(this.store, command, index);
+      case CommandKind.leaseRenew:
+        return applyLeaseRenew(this.store, command, index);
+      case CommandKind.leaseRevoke:
+        return applyingLeaseRevoke(this.store, command);
+      case CommandKind.leaseExpire:
+        return applyingLeaseExpire(this.store, command);
+      case CommandKind.auth: {
+        const fault = applyAuthChange(this.cluster.auth, decodeAuthRecord(command, 1));
+        return fault === null ? this.done() : encodeFault(fault);
       }
-    } catch (error) {
-      // Everything is decoded before anything is changed.
-      if (error instanceof ProtobufError) return encodeFault(malformed(error.message));
-      throw error;
-    }
-  }
-
-  private applyCommand(command: Uint8Array, index: number): Uint8Array {
-    try {
-      switch (command[0]) {
-        case CommandKind.put:
-          return this.applyPut(decodePutRequest(command, 1));
-        case CommandKind.compact:
-          return this.applyCompact(command);
-        case CommandKind.attributes:
-          this.cluster.put(decodeAttributes(command, 1));
-          return this.done();
-        case CommandKind.raiseFeatureVersion:
-          this.cluster.raise(decodeRaisedVersion(command), index);
-          return this.done();
-        case CommandKind.startRevision:
-          this.startAt(decodeStartRevision(command));
-          return this.done();
-        case CommandKind.leaseGrant:
-          return applyLeaseGrant(this.store, command, index);
-        case CommandKind.leaseRenew:
-          return applyLeaseRenew(this.store, command, index);
-        case CommandKind.auth: {
-          const fault = applyAuthChange(this.cluster.auth, decodeAuthRecord(command, 1));
-          return fault === null ? this.done() : encodeFault(fault);
-        }
-        default:
-          return unknownCommand(command);
-      }
-    } catch (error) {
-      // Everything is decoded before anything is changed.
-      if (error instanceof ProtobufError) return encodeFault(malformed(error.message));
-      throw error;
+      default:
+        // A command without a handler is a compile error here. Admission has removed any valid `onBehalfOf` header.
+        kind satisfies typeof CommandKind.onBehalfOf | undefined;
+        return unknownCommand(command);
     }
   }
 

@@ -1,6 +1,6 @@
 /** The cluster's feature version in the state machine: what raises it, what it gates, and what an older build does. */
 import { expect, it, onTestFinished } from "vitest";
-import { REQUIRED_BY_FIRST_BYTE } from "../../src/store/cluster/feature-version.js";
+import { REQUIRED_BY_FIRST_BYTE } from "../../src/store/command-table.js";
 import {
   announcementCommand,
   CommandKind,

@@ -1,10 +1,10 @@
 /** The permission check for a command, at its position in the log. */
 import { malformed, type StoreFault } from "../../protocol/faults.js";
 import type { PutRequest } from "../../protocol/kv/messages.js";
-import { decodeDeleteRangeRequest, decodePutRequest, decodeTxnRequest } from "../../protocol/kv/request-codec.js";
+import { decodePutRequest } from "../../protocol/kv/request-codec.js";
 import { ProtobufError } from "../../protocol/wire-format.js";
+import { checkAccess } from "../command-table.js";
 import { CommandKind } from "../commands.js";
-import { decodeLeaseIds } from "../leases/commands.js";
 import { Access, type Verdict } from "./access.js";
 import { ANONYMOUS, decodeOnBehalfOf } from "./identity.js";
 import type { AuthState } from "./state.js";
@@ -28,24 +28,5 @@ export function admitCommand(auth: AuthState, data: Uint8Array): Uint8Array | Pu
 }
 
 function check(access: Access, command: Uint8Array | PutRequest): Verdict {
-  if (!(command instanceof Uint8Array)) return access.put(command);
-  switch (command[0]) {
-    case CommandKind.deleteRange:
-      return access.deleteRange(decodeDeleteRangeRequest(command, 1));
-    case CommandKind.txn:
-      return access.txn(decodeTxnRequest(command, 1));
-    case CommandKind.leaseGrant:
-      return access.authenticated();
-    case CommandKind.leaseRevoke:
-      return access.leaseKeys("write", decodeLeaseIds(command, 1).at(-1) ?? 0n);
-    // Members propose these themselves. Renewals of many users share one command, and are checked when they arrive.
-    case CommandKind.attributes:
-    case CommandKind.leaseRenew:
-    case CommandKind.leaseExpire:
-    case CommandKind.raiseFeatureVersion:
-    case CommandKind.startRevision:
-      return null;
-    default:
-      return access.root();
-  }
+  return command instanceof Uint8Array ? checkAccess(access, command) : access.put(command);
 }

@@ -4,7 +4,7 @@
  * until then. See docs/internals/feature-versions.md.
  */
 import { WireReader, WireWriter } from "../../protocol/wire-format.js";
-import { CommandKind, encodeCommand } from "../commands.js";
+import { encodeCommand } from "../commands.js";
 
 /** Each version includes the earlier ones. A snapshot's format number is the version that is needed to read it. */
 export const FeatureVersion = {
@@ -20,34 +20,6 @@ export const FeatureVersion = {
 
 /** The highest version that this build supports. */
 export const SUPPORTED_FEATURE_VERSION: number = Math.max(...Object.values(FeatureVersion));
-
-/** The cluster version from which each command takes effect. */
-const REQUIRED_VERSIONS: Readonly<Record<CommandKind, number>> = {
-  put: FeatureVersion.base,
-  deleteRange: FeatureVersion.base,
-  txn: FeatureVersion.base,
-  compact: FeatureVersion.base,
-  attributes: FeatureVersion.base,
-  // Builds of version 2 apply lease commands unconditionally, so every later build must too. Only their proposal is gated.
-  leaseGrant: FeatureVersion.base,
-  leaseRevoke: FeatureVersion.base,
-  leaseRenew: FeatureVersion.base,
-  leaseExpire: FeatureVersion.base,
-  raiseFeatureVersion: FeatureVersion.base,
-  startRevision: FeatureVersion.explicit,
-  onBehalfOf: FeatureVersion.auth,
-  auth: FeatureVersion.auth,
-};
-
-/** The same table for the apply loop, indexed by a command's first byte. Exported for tests. */
-export const REQUIRED_BY_FIRST_BYTE = new Uint8Array(256);
-for (const [kind, version] of Object.entries(REQUIRED_VERSIONS))
-  REQUIRED_BY_FIRST_BYTE[CommandKind[kind as CommandKind]] = version;
-
-/** The cluster version below which this command must be treated as unknown. 0 for a command that is unknown anyway. */
-export function requiredVersion(command: Uint8Array): number {
-  return REQUIRED_BY_FIRST_BYTE[command[0] ?? 0] ?? 0;
-}
 
 /** A member's statement of the highest feature version that it supports. */
 export interface Announcement {
