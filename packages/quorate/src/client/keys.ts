@@ -1,5 +1,5 @@
 /** Converts keys between strings and bytes, and key selectors to ranges. */
-import { compareBytes, isOpenEnd } from "../protocol/keys.js";
+import { compareBytes, endOfPrefix, isOpenEnd } from "../protocol/keys.js";
 import { invalid } from "./errors.js";
 
 /**
@@ -41,13 +41,6 @@ export function rangeOf(keys: Keys): KeyRange {
   if (prefix === "") return { key: ZERO, rangeEnd: ZERO };
   const key = keyBytes(prefix);
   return { key, rangeEnd: endOfPrefix(key) };
-}
-
-/** The first key after all keys with this prefix. UTF-8 never contains 0xff, so its last byte can always be incremented. */
-export function endOfPrefix(prefix: Uint8Array): Uint8Array {
-  const end = Uint8Array.from(prefix);
-  end[end.length - 1] = (end.at(-1) ?? 0) + 1;
-  return end;
 }
 
 /** The next possible key. */

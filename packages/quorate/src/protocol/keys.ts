@@ -42,3 +42,10 @@ export function compareBytes(a: Uint8Array, b: Uint8Array): number {
 export function isOpenEnd(rangeEnd: Uint8Array): boolean {
   return rangeEnd.length === 1 && rangeEnd[0] === 0;
 }
+
+/** The `rangeEnd` that selects all keys with this prefix. It is the open end if no key comes after all of them. */
+export function endOfPrefix(prefix: Uint8Array): Uint8Array {
+  const last = prefix.findLastIndex((byte) => byte < 0xff);
+  if (last === -1) return Uint8Array.of(0);
+  return Uint8Array.from(prefix.subarray(0, last + 1), (byte, at) => (at === last ? byte + 1 : byte));
+}

@@ -6,7 +6,9 @@
  *
  * Source: etcd's server/etcdserver/server.go and api/v3rpc, for the checks and their error messages.
  */
+
 import { type MemberStatus, type NodeStatus, RaftError } from "@quorate/raft";
+import { parseAddress } from "@quorate/raft/runtime";
 import type {
   MemberAddRequest,
   MemberPromoteRequest,
@@ -163,9 +165,8 @@ function memberOf(node: NodeStatus, id: bigint): MemberStatus {
  */
 function addressOf({ backend, warn }: Call, peerUrls: readonly string[]): string {
   const [text = "", ...more] = peerUrls;
-  const address = /^https?:\/\/((?:\[[0-9a-fA-F:.]+\]|[^:[\]\s/?#@]+):\d{1,5})$/.exec(text)?.[1];
-  const port = Number(address?.slice(address.lastIndexOf(":") + 1));
-  if (address === undefined || more.length > 0 || port < 1 || port > 65_535) throw badUrls();
+  const address = /^https?:\/\/([^/?#@]+)$/.exec(text)?.[1] ?? "";
+  if (more.length > 0 || parseAddress(address) === null) throw badUrls();
   const mismatch = schemeMismatch(text, backend.peerTls, PEER_TLS_FLAGS);
   if (mismatch === null) return address;
   // Without TLS, https:// would promise encryption that does not happen. With TLS, http:// is harmless, and scripts that were

@@ -4,7 +4,7 @@ import { networkInterfaces } from "node:os";
 import { isEveryAddress } from "@quorate/raft/runtime";
 import { type Member, shown } from "../values.js";
 import { type GivenFlags, misconfigured } from "./given.js";
-import { type EtcdUrl, hostOf, parseUrl, portOf, urlsOf } from "./urls.js";
+import { type EtcdUrl, parseUrl, tcpAddressOf, urlsOf } from "./urls.js";
 
 const DEFAULT_PEER_URL = "http://localhost:2380";
 const MAX_NODE_NAME_BYTES = 64;
@@ -28,7 +28,7 @@ export function shortened(name: string, maxBytes = MAX_NODE_NAME_BYTES): string 
 
 /** etcd's examples advertise 0.0.0.0, which reaches the local machine when it is dialed. */
 function dialable(url: EtcdUrl): string {
-  return isEveryAddress(url.address) ? `localhost:${portOf(url)}` : url.address;
+  return isEveryAddress(url.address) ? `localhost:${tcpAddressOf(url).port}` : url.address;
 }
 
 function tcpOnly(origin: string, url: EtcdUrl): EtcdUrl {
@@ -47,13 +47,13 @@ export function peerFlags(given: GivenFlags): PeerFlags {
   const listening = urls("listen-peer-urls", DEFAULT_PEER_URL);
   const best =
     listening.find((url) => url.address === advertised?.address) ??
-    listening.find((url) => !/^(localhost|127\.[\d.]+|\[::1\])$/.test(hostOf(url)));
+    listening.find((url) => !/^(localhost|127\.[\d.]+|::1)$/.test(tcpAddressOf(url).host));
   const listen = choose("listen-peer-urls", listening, best) ?? parseUrl("", DEFAULT_PEER_URL);
   if (advertised !== undefined) checkScheme(given.origin("initial-advertise-peer-urls"), advertised, listen);
   return {
     listen,
     advertised: advertised === undefined ? null : dialable(advertised),
-    fallback: isEveryAddress(listen.address) ? `${machineAddress()}:${portOf(listen)}` : listen.address,
+    fallback: isEveryAddress(listen.address) ? `${machineAddress()}:${tcpAddressOf(listen).port}` : listen.address,
   };
 }
 

@@ -1,4 +1,5 @@
 /** Parses the URLs in etcd's flags, and turns the client URLs into listeners. */
+import { type HostAndPort, parseAddress } from "@quorate/raft/runtime";
 import type { Listener } from "../../server/index.js";
 import { isAddress } from "../../server/options/types.js";
 import { CLIENT_URL_LIMIT_BYTES, CLIENT_URLS_LIMIT } from "../../store/commands.js";
@@ -19,7 +20,7 @@ export function parseUrl(origin: string, text: string): EtcdUrl {
   const [, unixScheme, path] = /^(unixs?):(?:\/\/)?(.+)$/.exec(text) ?? [];
   if (path !== undefined) return { text, isSecure: unixScheme === "unixs", isUnix: true, address: path };
   const [, scheme, address = ""] = /^(https?):\/\/([^/]*)\/?$/i.exec(text) ?? [];
-  if (scheme === undefined || (!isAddress(address) && !/^[^:]+:0$/.test(address)))
+  if (scheme === undefined || !isAddress(address, 0))
     throw misconfigured(`${origin} contains ${shown(text)}: write each URL with a port and no path, like http://10.0.0.1:2379`);
   return { text: text.replace(/\/$/, ""), isSecure: scheme.toLowerCase() === "https", isUnix: false, address };
 }
@@ -29,13 +30,9 @@ export function urlsOf(given: GivenFlags, flag: string, standard?: string): read
   return (texts.length === 0 && standard !== undefined ? [standard] : texts).map((text) => parseUrl(given.origin(flag), text));
 }
 
-/** IPv6 hosts keep their brackets. */
-export function hostOf({ address }: EtcdUrl): string {
-  return address.slice(0, address.lastIndexOf(":"));
-}
-
-export function portOf({ address }: EtcdUrl): number {
-  return Number(address.slice(address.lastIndexOf(":") + 1));
+/** For a URL that is not a Unix socket. */
+export function tcpAddressOf({ address }: EtcdUrl): HostAndPort {
+  return parseAddress(address, 0) as HostAndPort;
 }
 
 const DEFAULT_CLIENT_URL = "http://localhost:2379";
@@ -58,7 +55,7 @@ export function listenersOf(given: GivenFlags): readonly EtcdListener[] {
       if (same !== undefined && same.option !== option)
         throw misconfigured(`${same.option} and ${option} both contain ${url.address}: give them different ports`);
       listeners.set(key, {
-        address: url.isUnix ? url.address : { host: hostOf(url).replace(/^\[|\]$/g, ""), port: portOf(url) },
+        address: url.isUnix ? url.address : tcpAddressOf(url),
         accepts: {
           tls: url.isSecure || same?.accepts.tls === true,
           plaintext: !url.isSecure || same?.accepts.plaintext === true,

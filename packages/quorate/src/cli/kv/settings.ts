@@ -1,4 +1,5 @@
 /** Parses the options of `quorate get`, `put`, `del`, `txn`, `compact` and `alarm`. */
+
 import {
   type CompactionRequest,
   type DeleteRangeRequest,
@@ -7,6 +8,7 @@ import {
   SortOrder,
   SortTarget,
 } from "../../protocol/index.js";
+import { endOfPrefix } from "../../protocol/keys.js";
 import type { Connection } from "../connection.js";
 import { usage } from "../failure.js";
 import { parseWhole, shown } from "../values.js";
@@ -82,18 +84,9 @@ export function rangeOf(
   const everything = begin.length === 0 && given.length > 0;
   if (begin.length === 0 && !everything) throw usage("the key is empty: specify a key, or add --prefix to select all keys");
   const first = everything ? ZERO : begin;
-  if (args.fromKey === true || (everything && args.prefix === true)) return { key: first, rangeEnd: ZERO };
+  if (args.fromKey === true) return { key: first, rangeEnd: ZERO };
   if (args.prefix === true) return { key: first, rangeEnd: endOfPrefix(begin) };
   return { key: first, rangeEnd: end === undefined ? NOTHING : keyBytes(end) };
-}
-
-/** The first key after all keys with this prefix. */
-function endOfPrefix(prefix: Uint8Array): Uint8Array {
-  const last = prefix.findLastIndex((byte) => byte < 0xff);
-  if (last < 0) return ZERO;
-  const end = Uint8Array.from(prefix.subarray(0, last + 1));
-  end[last] = (end[last] ?? 0) + 1;
-  return end;
 }
 
 /** Looks up an option's value by name, ignoring case. */

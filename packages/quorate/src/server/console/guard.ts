@@ -1,21 +1,13 @@
 /** Keeps other web sites from using the console through the operator's browser. */
-import { isIP } from "node:net";
 import { type CallContext, metadataValue } from "../../transport/context.js";
 import { GrpcCode, GrpcError } from "../../transport/grpc/status.js";
+import { isAllowedHost, quotedHeader } from "../http/host-check.js";
 
-const MAX_QUOTED = 100;
-
-/**
- * Prevents DNS rebinding, in which a site points its own name at this server and so becomes the console's origin. The browser
- * then sends that name as the Host. An IP address or localhost cannot be rebound.
- */
 export function checkHost({ metadata }: CallContext, allowed: readonly string[]): void {
   const header = metadataValue(metadata, "host") ?? "";
-  const [, bracketed, plain] = /^(?:\[([\da-f:.]+)\]|([\w.-]+))(?::\d{1,5})?$/i.exec(header) ?? [];
-  const host = canonical(bracketed ?? plain ?? "");
-  if (isIP(host) !== 0 || host === "localhost" || (host !== "" && allowed.some((name) => canonical(name) === host))) return;
+  if (isAllowedHost(header, allowed)) return;
   throw denied(
-    `the console is not served under the host name ${JSON.stringify(header.slice(0, MAX_QUOTED))}: use an IP address, or allow the name with --console-hosts (console.hosts in a program)`,
+    `the console is not served under the host name ${quotedHeader(header)}: use an IP address, or allow the name with --console-hosts (console.hosts in a program)`,
   );
 }
 
@@ -39,10 +31,6 @@ export function checkActionsEnabled(enabled: boolean): void {
     throw denied(
       "the console is read-only: restart this member with --console-actions (console: { actions: true } in a program)",
     );
-}
-
-function canonical(host: string): string {
-  return host.toLowerCase().replace(/\.$/, "");
 }
 
 function denied(message: string): GrpcError {

@@ -4,6 +4,7 @@
  */
 import { hostname, networkInterfaces } from "node:os";
 import { setTimeout } from "node:timers/promises";
+import { parseAddress } from "@quorate/raft/runtime";
 import { PeerProbe } from "../metrics/peer-probe.js";
 import type { ReportClient } from "./report-client.js";
 import { HISTORY_SECONDS, SampleHistory } from "./samples.js";
@@ -120,6 +121,6 @@ const LOCAL_HOST = /^(\w+:\/\/)?(localhost|127(\.\d+){3}|0\.0\.0\.0|\[::1?\])(:|
 /** A member on another machine that advertises a loopback URL. Any local program could listen there and collect tokens. */
 export function leadsElsewhere(clientUrl: string, peerAddress: string): boolean {
   if (!LOCAL_HOST.test(clientUrl) || LOCAL_HOST.test(peerAddress)) return false;
-  const host = peerAddress.slice(0, peerAddress.lastIndexOf(":")).replace(/^\[|\]$/g, "");
+  const host = parseAddress(peerAddress)?.host;
   return host !== hostname() && !Object.values(networkInterfaces()).some((each) => each?.some(({ address }) => address === host));
 }

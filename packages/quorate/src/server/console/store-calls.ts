@@ -1,4 +1,5 @@
 /** The console's calls to the KV service. They pass through the pipeline as the caller of the page's request. */
+
 import { setImmediate } from "node:timers/promises";
 import type { InnerCall } from "../../api/pipeline/inner-call.js";
 import { KV } from "../../protocol/gen/kv_pb.js";
@@ -16,6 +17,7 @@ import {
   type TxnResponse,
   txnRequest,
 } from "../../protocol/index.js";
+import { endOfPrefix } from "../../protocol/keys.js";
 import type { Reply } from "../../transport/grpc/frame.js";
 import type { ByteRange, Readable } from "./readable.js";
 
@@ -56,8 +58,5 @@ export function joined(reply: Reply): Uint8Array {
 
 /** The range of all keys that start with `prefix`. */
 export function prefixRange(prefix: Uint8Array): ByteRange {
-  const key = prefix.length === 0 ? Uint8Array.of(0) : prefix;
-  const last = prefix.findLastIndex((byte) => byte < 0xff);
-  if (last === -1) return { key, rangeEnd: Uint8Array.of(0) };
-  return { key, rangeEnd: Uint8Array.from(prefix.subarray(0, last + 1), (byte, at) => (at === last ? byte + 1 : byte)) };
+  return { key: prefix.length === 0 ? Uint8Array.of(0) : prefix, rangeEnd: endOfPrefix(prefix) };
 }

@@ -7,12 +7,10 @@
  * name. A WebSocket handshake is a GET, which no gateway route accepts.
  */
 import type { RequestListener } from "node:http";
-import { isIP } from "node:net";
 import { type Metadata, metadataValue } from "../../transport/context.js";
 import { GrpcCode, GrpcError } from "../../transport/grpc/status.js";
+import { isAllowedHost, quotedHeader } from "../http/host-check.js";
 import type { GatewayOptions } from "./options.js";
-
-const MAX_QUOTED = 100;
 
 /** The CORS headers of a response, or the reason to reject the request. */
 export type OriginCheck = (headers: Metadata) => Readonly<Record<string, string>> | GrpcError;
@@ -27,7 +25,7 @@ export function originCheck({ allowedOrigins = [] }: GatewayOptions): OriginChec
     if (origin !== undefined && allowed.has(origin)) return { "access-control-allow-origin": origin, vary: "origin" };
     return new GrpcError(
       GrpcCode.PERMISSION_DENIED,
-      `web pages of the origin ${quoted(origin ?? "null")} may not call this server: allow it with --gateway-origins (--cors with quorate etcd, gateway.allowedOrigins in a program)`,
+      `web pages of the origin ${quotedHeader(origin ?? "null")} may not call this server: allow it with --gateway-origins (--cors with quorate etcd, gateway.allowedOrigins in a program)`,
     );
   };
 }
@@ -45,24 +43,13 @@ function canonicalOrigin(origin: string): string {
 export function withHostCheck(serve: RequestListener, options: boolean | GatewayOptions | undefined): RequestListener {
   const names = typeof options === "object" ? (options.allowedHosts ?? []) : [];
   if (names.length === 0 || names.includes("*")) return serve;
-  const allowed = new Set(["localhost", ...names].map(canonicalHost));
   return (request, response) => {
     const header = request.headers.host ?? "";
-    const [, bracketed, plain] = /^(?:\[([\da-f:.]+)\]|([\w.-]+))(?::\d{1,5})?$/i.exec(header) ?? [];
-    const host = canonicalHost(bracketed ?? plain ?? "");
-    if ("encrypted" in request.socket || isIP(host) !== 0 || allowed.has(host)) return serve(request, response);
+    if ("encrypted" in request.socket || isAllowedHost(header, names)) return serve(request, response);
     request.resume();
     response.writeHead(421, { "content-type": "text/plain; charset=utf-8", "x-content-type-options": "nosniff" });
     response.end(
-      `this server does not accept the host name ${quoted(header)}: allow it with --gateway-hosts (--host-whitelist with quorate etcd, gateway.allowedHosts in a program)\n`,
+      `this server does not accept the host name ${quotedHeader(header)}: allow it with --gateway-hosts (--host-whitelist with quorate etcd, gateway.allowedHosts in a program)\n`,
     );
   };
-}
-
-function canonicalHost(host: string): string {
-  return host.toLowerCase().replace(/\.$/, "");
-}
-
-function quoted(text: string): string {
-  return JSON.stringify(text.slice(0, MAX_QUOTED));
 }

@@ -3,6 +3,7 @@
  * waits for the member to close its side. It uses no peer protocol message, so it works between all versions.
  */
 import { connect } from "node:net";
+import { parseAddress } from "@quorate/raft/runtime";
 
 const TIMEOUT_MS = 5000;
 
@@ -16,11 +17,10 @@ export class PeerProbe {
 
   /** `address`: host:port. One probe per member at a time. */
   probe(name: string, address: string): void {
-    if (this.#underway.has(name)) return;
+    const target = parseAddress(address);
+    if (target === null || this.#underway.has(name)) return;
     this.#underway.add(name);
-    const colon = address.lastIndexOf(":");
-    const host = address.slice(0, colon).replace(/^\[|\]$/g, "");
-    const socket = connect({ host, port: Number(address.slice(colon + 1)), noDelay: true, timeout: TIMEOUT_MS });
+    const socket = connect({ ...target, noDelay: true, timeout: TIMEOUT_MS });
     let askedAt = 0;
     socket.once("connect", () => {
       askedAt = performance.now();

@@ -5,6 +5,7 @@ import {
   checkName,
   checkOptionNames,
   conflictingOptions,
+  formatAddress,
   type HostAndPort,
   invalidOption,
   invalidValue,
@@ -83,8 +84,9 @@ function checkClientAddress(options: ServerOptions): HostAndPort {
 
 /** The client URLs that the member advertises. `peerAddress` supplies the host if the client port listens on all addresses. */
 export function clientUrlsOf(options: ServerOptions, clientAddress: string, peerAddress: string): readonly string[] {
-  const hostOf = (address: string): string => address.slice(0, address.lastIndexOf(":"));
-  const host = hostOf(isEveryAddress(clientAddress) ? peerAddress : clientAddress);
-  const own = `${schemeOf(options)}${host}${clientAddress.slice(clientAddress.lastIndexOf(":"))}`;
+  // A member that listens on a Unix socket first always has an advertised URL.
+  const { host = "", port = 0 } = parseAddress(clientAddress) ?? {};
+  const ownHost = isEveryAddress(clientAddress) ? (parseAddress(peerAddress)?.host ?? "") : host;
+  const own = `${schemeOf(options)}${formatAddress({ host: ownHost, port })}`;
   return options.advertiseClientUrls ?? [options.advertiseClient ?? own];
 }

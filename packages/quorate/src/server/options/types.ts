@@ -128,8 +128,8 @@ export function list<Item = string>(
 }
 
 /** Whether the text is host:port. A slash, comma or equals sign in the host is a mistake in a URL or a list. */
-export function isAddress(given: string): boolean {
-  return parseAddress(given) !== null && !/[/,=]/.test(given);
+export function isAddress(given: string, minPort?: 0): boolean {
+  return parseAddress(given, minPort) !== null && !/[/,=]/.test(given);
 }
 
 export function checkAddress(option: string, given: string): string {

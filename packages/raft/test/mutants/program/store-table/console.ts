@@ -5,13 +5,15 @@ import { bugsIn } from "./bugs-in.js";
 const GUARDS = "server/console/guards.test.ts";
 
 export const CONSOLE: readonly StoreMutant[] = [
-  ...bugsIn("server/console/guard.ts", GUARDS, [
+  ...bugsIn("server/http/host-check.ts", GUARDS, [
     {
       id: "WC01",
       title: "a host name only has to start with localhost",
       find: 'host === "localhost"',
       replace: 'host.startsWith("localhost")',
     },
+  ]),
+  ...bugsIn("server/console/guard.ts", GUARDS, [
     {
       id: "WC02",
       title: "a foreign Origin is accepted unless Sec-Fetch-Site confirms it",
