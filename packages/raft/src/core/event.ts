@@ -8,6 +8,18 @@ import type { LeaseRefusal } from "./reads/lease.js";
 import type { Progress } from "./replication/progress.js";
 import type { Index, LogPosition, MemberId, Role, Term } from "./types.js";
 
+/** The reasons in `roleChanged` events that the simulator counts. */
+export const STEP_DOWN = {
+  peerAhead: "a peer is in a higher term",
+  voteRequested: "asked for a vote in a higher term",
+  entryRequested: "asked for an entry in a higher term",
+  higherTerm: "a higher term was heard",
+  preVoteLost: "a quorum would not vote for it",
+  notVoter: "it is no voter any more",
+  noSpace: "no space for the log",
+  diskStalled: "the disk has not finished a write for an election timeout",
+} as const;
+
 /** Why a message was ignored. All of these are normal in a network that delays, duplicates and reorders messages. */
 export type IgnoreReason =
   | "staleTerm"

@@ -2,12 +2,14 @@
  * Dispatches incoming messages. The term is checked first (Raft Figure 2, "Rules for Servers"), and then a table selects the
  * handler by role and message type.
  */
+
 import { isFirstArrival } from "./arrivals.js";
 import { handleEntryStatusRequest, handleEntryStatusResponse } from "./damaged-log/repair.js";
 import { handleRequestPreVoteResponse, handleRequestVoteResponse, handleTimeoutNow } from "./election/campaign.js";
 import { becomeFollower } from "./election/role.js";
 import { handleTransferRequest, handleTransferResponse } from "./election/transfer.js";
 import { handleRequestPreVote, handleRequestVote, ignoresRequestVote, leaderStickiness } from "./election/vote.js";
+import { STEP_DOWN } from "./event.js";
 import { handleChangeRequest } from "./membership/membership.js";
 import type { ChangeRequest, Message, MessageType, ProposeRequest, TransferRequest } from "./message.js";
 import { send } from "./outbox.js";
@@ -132,14 +134,14 @@ function takeHigherTerm(state: RaftState, from: MemberId, message: Message): boo
   // A pre-vote is about an election that has not begun.
   if (FOR_CLIENTS.includes(type) || type === "ReadIndexResponse" || type === "RequestPreVote") return true;
   if (type === "RequestPreVoteResponse") {
-    if (!message.voteGranted) becomeFollower(state, term, null, "a peer is in a higher term");
+    if (!message.voteGranted) becomeFollower(state, term, null, STEP_DOWN.peerAhead);
   } else if (type === "RequestVote") {
     if (ignoresRequestVote(state, from, message)) return false;
-    becomeFollower(state, term, null, "asked for a vote in a higher term");
+    becomeFollower(state, term, null, STEP_DOWN.voteRequested);
   } else if (type === "EntryStatusRequest") {
     // Adopting the term makes a report of lacking the entry conclusive, but must not disrupt a live leader.
-    if (leaderStickiness(state, from) === null) becomeFollower(state, term, null, "asked for an entry in a higher term");
-  } else becomeFollower(state, term, null, "a higher term was heard");
+    if (leaderStickiness(state, from) === null) becomeFollower(state, term, null, STEP_DOWN.entryRequested);
+  } else becomeFollower(state, term, null, STEP_DOWN.higherTerm);
   return true;
 }
 

@@ -363,8 +363,8 @@ export class Clients<Machine extends StateMachine, State> {
       refused: (error) => {
         this.#refused(number, error?.message ?? "several times");
         coverage.note(error?.code === "overloaded" ? "overloaded" : "writeRefused");
-        if (error?.message.includes("maxApplyLag") === true) coverage.note("overloadedByLag");
-        if (error?.message.includes("was replaced") === true) coverage.note("writeReplaced");
+        if (error?.reason === "applyLag") coverage.note("overloadedByLag");
+        if (error?.reason === "entryReplaced") coverage.note("writeReplaced");
         repeatLater();
       },
       unknown: () => {

@@ -13,6 +13,7 @@ import type { RaftStart } from "../core/start.js";
 import type { MemberId, Micros } from "../core/types.js";
 import { checkNodeOptions } from "../runtime/api/options.js";
 import { type NodeEvent, NodeHost, type RaftNodeOptions, type StateMachine, type Transport } from "../runtime/index.js";
+import { STORAGE_WARNINGS } from "../runtime/process/data-directory.js";
 import { decodePayload } from "../runtime/wire/payload.js";
 import type { ApplyOrderChecker, CheckedMachine, Slices } from "./apply-order-checker.js";
 import type { Surroundings } from "./controlled-globals.js";
@@ -399,8 +400,8 @@ export class Cluster<Machine extends StateMachine> {
 
   #warned(member: Member<Machine>, warning: string): void {
     const { coverage } = this.#options;
-    if (warning.includes("put aside")) coverage.note("snapshotPutAside");
-    if (!warning.includes("never finished")) return;
+    if (warning.endsWith(STORAGE_WARNINGS.snapshotPutAside)) coverage.note("snapshotPutAside");
+    if (warning !== STORAGE_WARNINGS.tornWrite) return;
     coverage.note("tornTail");
     if (this.replacing.has(member.name)) coverage.note("tornTailAfterConflict");
   }

@@ -1,9 +1,10 @@
 /** Recognises rare situations from events and messages, and counts them (the list is in coverage.ts). */
+import { STEP_DOWN } from "../core/event.js";
 import type { Raft } from "../core/raft.js";
 import type { Index, MemberId } from "../core/types.js";
 import type { NodeEvent, StateMachine } from "../runtime/index.js";
 import type { Cluster, Observer } from "./cluster.js";
-import type { Coverage } from "./coverage.js";
+import type { Coverage, Situation } from "./coverage.js";
 
 interface NodeMemory {
   /** The number of consecutive rejections from each follower. */
@@ -34,6 +35,16 @@ export interface SituationsOptions<Machine extends StateMachine> {
   readonly leadersNow: () => number;
 }
 
+const LEADER_STEP_DOWNS = new Map<string, Situation>([
+  [STEP_DOWN.peerAhead, "leaderDeposed"],
+  [STEP_DOWN.voteRequested, "leaderDeposed"],
+  [STEP_DOWN.entryRequested, "leaderDeposed"],
+  [STEP_DOWN.higherTerm, "leaderDeposed"],
+  [STEP_DOWN.noSpace, "noSpaceLeader"],
+  [STEP_DOWN.diskStalled, "slowDiskLeader"],
+  [STEP_DOWN.notVoter, "leaderLeft"],
+]);
+
 export function watchSituations<Machine extends StateMachine>(options: SituationsOptions<Machine>): Observer {
   const { coverage } = options;
   const memories = new Map<string, NodeMemory>();
@@ -61,13 +72,11 @@ export function watchSituations<Machine extends StateMachine>(options: Situation
       if (options.leadersNow() > 1) coverage.note("twoLeaders");
     }
     if (event.previous === "candidate" && event.role === "follower") coverage.note("electionLost");
-    if (event.previous === "preCandidate" && event.role === "follower" && event.reason.includes("would not vote"))
+    if (event.previous === "preCandidate" && event.role === "follower" && event.reason === STEP_DOWN.preVoteLost)
       coverage.note("preVoteLost");
     if (event.previous !== "leader") return;
-    if (event.reason.includes("higher term") || event.reason.includes("asked for a vote")) coverage.note("leaderDeposed");
-    if (event.reason.includes("no space")) coverage.note("noSpaceLeader");
-    if (event.reason.includes("the disk has not")) coverage.note("slowDiskLeader");
-    if (event.reason.includes("no voter any more")) coverage.note("leaderLeft");
+    const situation = LEADER_STEP_DOWNS.get(event.reason);
+    if (situation !== undefined) coverage.note(situation);
   }
 
   /** Events about handovers, lost leaders and leases. */

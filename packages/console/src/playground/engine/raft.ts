@@ -5,6 +5,7 @@ export type { WantedChange } from "../../../../raft/src/runtime/group/membership
 export { submitChange, submitProposal, submitRead, submitTransfer } from "../../../../raft/src/runtime/group/requests.js";
 export type { CommittedEntry, NodeEvent, RaftError, StateMachine } from "../../../../raft/src/runtime/index.js";
 export { memberName } from "../../../../raft/src/runtime/index.js";
+export { STORAGE_WARNINGS } from "../../../../raft/src/runtime/process/data-directory.js";
 export { ApplyOrderChecker } from "../../../../raft/src/sim/apply-order-checker.js";
 export { ruleObserver, traceCheck } from "../../../../raft/src/sim/checks.js";
 export { Cluster, firstAddress, nameAt } from "../../../../raft/src/sim/cluster.js";

@@ -2,6 +2,7 @@
  * A simulated cluster that advances on demand. The nodes are the production runtime and core on the simulator's virtual ports,
  * and the simulator's invariant checks and reference model watch every step.
  */
+
 import type { ExplainedEvent, Explanation, Mark } from "../model/frame.js";
 import { ELECTION_MICROS, NAMES } from "../model/limits.js";
 import type { Setup } from "../model/link.js";
@@ -21,6 +22,7 @@ import {
   RaftRules,
   ruleObserver,
   Scheduler,
+  STORAGE_WARNINGS,
   traceCheck,
 } from "./raft.js";
 import { Register } from "./register.js";
@@ -170,7 +172,7 @@ export class Sandbox {
       opened: (name) => {
         const warning = this.node(name)
           .instance?.host.status()
-          .warnings.find((each) => each.includes("never finished"));
+          .warnings.find((each) => each === STORAGE_WARNINGS.tornWrite);
         if (warning !== undefined)
           this.record(name, {
             title: `‹${name}› discarded a torn write`,

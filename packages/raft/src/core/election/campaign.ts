@@ -8,6 +8,7 @@
  */
 
 import { onRepairTimeout } from "../damaged-log/repair.js";
+import { STEP_DOWN } from "../event.js";
 import { invariant } from "../invariants.js";
 import { isVoter, replicationTargets, voteOutcome } from "../membership/quorum.js";
 import type { RequestPreVoteResponse, RequestVoteResponse, TimeoutNow } from "../message.js";
@@ -119,7 +120,7 @@ function countVotes(state: RaftState): void {
   if (outcome === "won" && isElection) becomeLeader(state);
   else if (outcome === "won") startElection(state, "a quorum would vote for it", false);
   else if (outcome === "lost")
-    becomeFollower(state, state.currentTerm, null, isElection ? "a quorum refused" : "a quorum would not vote for it");
+    becomeFollower(state, state.currentTerm, null, isElection ? "a quorum refused" : STEP_DOWN.preVoteLost);
 }
 
 /**

@@ -8,6 +8,7 @@
 
 import { becomeFollower } from "../election/role.js";
 import { isTransferring, transferLeadership } from "../election/transfer.js";
+import { STEP_DOWN } from "../event.js";
 import type { ChangeRequest } from "../message.js";
 import { send } from "../outbox.js";
 import { confirmReads } from "../reads/read-index.js";
@@ -141,7 +142,7 @@ function giveWay(state: RaftState): void {
     transferLeadership(state, null);
   }
   if (leadership.transfer !== null && !leadership.transfer.told) return;
-  becomeFollower(state, state.currentTerm, null, "it is no voter any more");
+  becomeFollower(state, state.currentTerm, null, STEP_DOWN.notVoter);
 }
 
 /**

@@ -16,7 +16,11 @@ export type ErrorReason =
   /** Another process uses the data directory. */
   | "directoryLocked"
   /** The data directory belongs to another cluster, whose ID is in `value`. */
-  | "otherCluster";
+  | "otherCluster"
+  /** Too many commands are still waiting to be committed or applied. */
+  | "applyLag"
+  /** A new leader has overwritten the command's entry before it was committed. */
+  | "entryReplaced";
 
 /** What an error is about. */
 export interface ErrorSubject {

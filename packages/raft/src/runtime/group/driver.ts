@@ -7,6 +7,7 @@
  * shares one write, one sync and one packet.
  */
 
+import { STEP_DOWN } from "../../core/event.js";
 import type { ChangeResponse, Message, ProposeRequest } from "../../core/message.js";
 import type { Envelope, Output } from "../../core/output.js";
 import type { Raft } from "../../core/raft.js";
@@ -244,7 +245,7 @@ export class Driver<Machine extends StateMachine> implements GroupLogHandler {
     const message = `the log can't be written and waits for space: ${error.message}`;
     if (this.#outOfSpace === null) this.#parts.publish({ type: "warning", message });
     this.#outOfSpace = message;
-    this.tell((raft, now) => raft.stepDown(now, "no space for the log", true));
+    this.tell((raft, now) => raft.stepDown(now, STEP_DOWN.noSpace, true));
   }
 
   onPinning(): void {
@@ -506,7 +507,7 @@ export class Driver<Machine extends StateMachine> implements GroupLogHandler {
     const stalledSince = this.#log?.oldestUnfinishedSince ?? null;
     if (stalledSince !== null && now - stalledSince >= this.#parts.electionMicros) {
       // A disk this slow must not lead, although its network is alive (etcd #15247).
-      this.#giveWay("the disk has not finished a write for an election timeout");
+      this.#giveWay(STEP_DOWN.diskStalled);
     }
     this.#raft.advance(now);
     this.#turn();

@@ -144,6 +144,9 @@ export class ProposalDispatcher {
         notExecuted(
           "overloaded",
           "the leader has reached its limit of uncommitted (maxPendingBytes) or unapplied commands (maxApplyLag): try again shortly",
+          null,
+          undefined,
+          "applyLag",
         ),
       );
     } else {

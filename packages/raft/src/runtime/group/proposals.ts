@@ -3,9 +3,11 @@
  * that entry has the proposal's term, its result is the proposal's result. If it has another term, the proposal was not committed
  * and never will be. If no entry is applied there before the deadline, the outcome is unknown.
  */
+
 import type { Index, MemberId, Micros, Term } from "../../core/types.js";
 import { type LeaderHint, RaftError } from "../api/errors.js";
 import type { ProposeResult } from "../api/node.js";
+import type { ErrorReason } from "../api/structured-error.js";
 import { PayloadRoom } from "../log/record.js";
 import { Lanes } from "./lanes.js";
 import { expiryOf, type Proposal, ProposalList } from "./proposal.js";
@@ -42,9 +44,10 @@ export function notExecuted(
   message: string,
   leader: LeaderHint | null = null,
   cause?: unknown,
+  reason?: ErrorReason,
 ): RaftError {
   const retry = code === "removed" ? "elsewhere" : FINAL.has(code) ? (leader === null ? "never" : "elsewhere") : "now";
-  return new RaftError(code, message, { outcome: "not-executed", retry, leader, cause });
+  return new RaftError(code, message, { outcome: "not-executed", retry, leader, cause, reason });
 }
 
 export function unknownOutcome(
@@ -62,7 +65,8 @@ export function unknownOutcome(
 }
 
 function replaced(): RaftError {
-  return notExecuted("notLeader", "the leader was replaced before it could commit this command; it was not executed");
+  const message = "the leader was replaced before it could commit this command; it was not executed";
+  return notExecuted("notLeader", message, null, undefined, "entryReplaced");
 }
 
 export class Proposals {

@@ -321,11 +321,10 @@ export function refuseSize({ options }: Group, command: Uint8Array): RaftError |
 
 function refuseMore({ options, proposals, running }: Group, command: Uint8Array, caller: string): RaftError | null {
   const lag = running === null ? 0 : running.raft.commitIndex - running.raft.lastApplied;
-  if (lag > options.maxApplyLag)
-    return notExecuted(
-      "overloaded",
-      `the state machine is ${lag} entries behind what is committed (maxApplyLag): try again shortly`,
-    );
+  if (lag > options.maxApplyLag) {
+    const message = `the state machine is ${lag} entries behind what is committed (maxApplyLag): try again shortly`;
+    return notExecuted("overloaded", message, null, undefined, "applyLag");
+  }
   if (proposals.count >= options.maxPendingProposals)
     return notExecuted("overloaded", `${proposals.count} commands wait already (maxPendingProposals): try again shortly`);
   if (proposals.count > 0 && proposals.bytes + command.length > options.maxPendingBytes)

@@ -44,6 +44,14 @@ export interface DirectoryOptions extends Omit<Ports, "transport"> {
 /** The options for opening a node's storage. */
 export interface StorageOptions extends DirectoryOptions, Omit<StoredGroup, "number"> {}
 
+/** How the warnings about a directory end, by which the simulator recognizes them. */
+export const STORAGE_WARNINGS = {
+  snapshotPutAside: "it was put aside and an older state is used",
+  segmentLeftBehind: "it was left behind",
+  logLost: "part of the log is lost: this member neither votes nor leads until the others have repaired it",
+  tornWrite: "the last write to the log was never finished and was discarded; it had not been acknowledged",
+} as const;
+
 /** The recovered state of a group that does not appear in the log. */
 const NOTHING: RecoveredGroup = { ...EMPTY_BOUNDS, entries: [] };
 
@@ -227,11 +235,10 @@ function* openLocked(
   };
 
   const warningsOf = (group: number, { damaged }: FoundGroup): readonly string[] => {
-    const warnings = damaged.map((what) => `${what}; it was put aside and an older state is used`);
-    for (const what of damage) warnings.push(`${what}; it was left behind`);
-    if (recovered.get(group)?.recovering !== undefined)
-      warnings.push("part of the log is lost: this member neither votes nor leads until the others have repaired it");
-    if (torn) warnings.push("the last write to the log was never finished and was discarded; it had not been acknowledged");
+    const warnings = damaged.map((what) => `${what}; ${STORAGE_WARNINGS.snapshotPutAside}`);
+    for (const what of damage) warnings.push(`${what}; ${STORAGE_WARNINGS.segmentLeftBehind}`);
+    if (recovered.get(group)?.recovering !== undefined) warnings.push(STORAGE_WARNINGS.logLost);
+    if (torn) warnings.push(STORAGE_WARNINGS.tornWrite);
     return warnings;
   };
 

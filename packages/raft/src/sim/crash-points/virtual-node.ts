@@ -4,6 +4,7 @@ import { submitProposal } from "../../runtime/group/requests.js";
 import type { NodeEvent, RaftNodeOptions } from "../../runtime/index.js";
 import { checkNodeOptions, NodeHost } from "../../runtime/index.js";
 import type { Disk, Transport } from "../../runtime/ports.js";
+import { STORAGE_WARNINGS } from "../../runtime/process/data-directory.js";
 import type { SeededRandom } from "../random.js";
 import type { Scheduler } from "../scheduler.js";
 import { VirtualClock } from "../virtual-clock.js";
@@ -78,7 +79,8 @@ export function openNode(place: NodeSetup): VirtualNode {
   if (node.opened === null) throw new Error("it does not open within 20 s");
   if (node.opened.error !== null) throw node.opened.error;
   // A node must never mistake the effects of a crash for corruption.
-  const damage = node.host.status().warnings.filter((warning) => /left behind|is lost/.test(warning));
+  const { segmentLeftBehind, logLost } = STORAGE_WARNINGS;
+  const damage = node.host.status().warnings.filter((warning) => warning.endsWith(segmentLeftBehind) || warning === logLost);
   if (damage.length > 0) throw new Error(`damage is found where nothing but a crash was: ${damage.join("; ")}`);
   return node;
 }
