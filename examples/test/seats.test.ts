@@ -37,7 +37,8 @@ class Service {
   async stop(name: string, signal: NodeJS.Signals): Promise<void> {
     const child = this.#children.get(name) as Child;
     child.kill(signal);
-    expect(await child.ended, child.errors).toEqual(signal === "SIGKILL" ? { code: null, signal } : { code: 0, signal: null });
+    const { code } = await child.ended;
+    if (code !== (signal === "SIGKILL" ? null : 0)) throw new Error(`${name} exited with ${code}: ${child.errors}`);
   }
 
   url(name: string, path: string): string {

@@ -1,7 +1,7 @@
 /** A three-member cluster of Quorate or etcd processes that can be restarted one member at a time. */
-import { join } from "node:path";
-import { type Child, etcdArguments, freePorts, type Processes, pause, present, until } from "@quorate/test-support";
+import { type Processes, pause, present, until } from "@quorate/test-support";
 import { connect, StoreError } from "quorate";
+import { Cluster as EtcdCluster } from "../migration/cluster.js";
 import { Servers } from "../proof/servers.js";
 import type { Restart } from "./faults.js";
 
@@ -83,27 +83,11 @@ async function quorateMembers(processes: Processes): Promise<Member[]> {
 }
 
 async function etcdMembers(processes: Processes, program: string): Promise<Member[]> {
-  const ports = await freePorts(6);
-  const folder = processes.folder();
-  const members = ["a", "b", "c"].map((name, index) => ({
-    name,
-    endpoint: `127.0.0.1:${ports[index]}`,
-    peer: `http://127.0.0.1:${ports[3 + index]}`,
+  const cluster = await EtcdCluster.plan(processes, 3);
+  return cluster.members.map((member) => ({
+    endpoint: new URL(member.clientUrl).host,
+    start: () => cluster.launch([program], member),
+    stop: (signal) => cluster.kill(member, signal),
+    isRunning: () => cluster.children.get(member)?.running === true,
   }));
-  const peerUrls = Object.fromEntries(members.map(({ name, peer }) => [name, peer]));
-  return members.map(({ name, endpoint }) => {
-    const flags = etcdArguments({ name, directory: join(folder, name), clientUrl: `http://${endpoint}`, peerUrls });
-    let child: Child | undefined;
-    return {
-      endpoint,
-      start() {
-        child = processes.start(name, program, flags);
-      },
-      async stop(signal) {
-        child?.kill(signal);
-        await child?.ended;
-      },
-      isRunning: () => child?.running === true,
-    };
-  });
 }

@@ -148,9 +148,9 @@ export class Cluster {
     return present(leader, "a leader");
   }
 
-  async kill(member: Member): Promise<void> {
+  async kill(member: Member, signal: NodeJS.Signals = "SIGKILL"): Promise<void> {
     const child = this.children.get(member);
-    child?.kill("SIGKILL");
+    child?.kill(signal);
     await child?.ended;
   }
 

@@ -36,6 +36,14 @@ export class Servers {
     return new Servers(processes, await freePorts(2 * NAMES.length), options);
   }
 
+  /** Starts all servers, and waits until they know their leader. */
+  static async start(processes: Processes, options: ServersOptions = {}): Promise<Servers> {
+    const servers = await Servers.make(processes, options);
+    servers.startAll();
+    await servers.settled(NAMES);
+    return servers;
+  }
+
   endpoint(name: Name): string {
     return `127.0.0.1:${this.#ports[NAMES.indexOf(name)]}`;
   }
@@ -126,6 +134,28 @@ export class Servers {
       () => `a leader; ${this.#complaints()}`,
     );
     return leader ?? "a";
+  }
+
+  /** Waits until these servers agree on a leader. */
+  async settled(names: readonly Name[]): Promise<void> {
+    await until(
+      () => this.leader() !== null && names.every((name) => this.isRunning(name) && this.report(name)?.leader === this.leader()),
+      () => `${names.join(", ")} to know their leader; ${this.#complaints()}`,
+    );
+  }
+
+  /** Sends SIGKILL to the leader, and waits for the others to elect a new one. */
+  async killLeader(): Promise<{ readonly killed: Name; readonly rest: readonly Name[] }> {
+    const killed = await this.waitForLeader();
+    await this.kill(killed);
+    const rest = NAMES.filter((name) => name !== killed);
+    await this.settled(rest);
+    return { killed, rest };
+  }
+
+  async restart(name: Name): Promise<void> {
+    this.start(name);
+    await this.settled(NAMES);
   }
 
   /** A server that ended although nobody killed it is a failure of its own. */

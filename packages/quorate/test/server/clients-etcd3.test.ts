@@ -1,14 +1,17 @@
 /** The npm client `etcd3` against every member of a real cluster, before and after its leader is killed with -9. */
 
-import { until } from "@quorate/test-support";
+import { Processes, until } from "@quorate/test-support";
 import type { Etcd3 } from "etcd3";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { connect } from "../proof/etcd.js";
-import { ClientCluster } from "./clients.js";
+import { Servers } from "../proof/servers.js";
 
-const cluster = new ClientCluster();
-beforeAll(() => cluster.start());
-afterAll(() => cluster.end());
+const running = new Processes();
+let servers: Servers;
+beforeAll(async () => {
+  servers = await Servers.start(running);
+});
+afterAll(() => running.endAll());
 
 async function withClient(endpoints: readonly string[], use: (etcd: Etcd3) => Promise<void>): Promise<void> {
   const etcd = connect(endpoints, 20_000);
@@ -65,19 +68,18 @@ async function everything(etcd: Etcd3, prefix: string): Promise<void> {
 }
 
 test("put, get, delete, range and transactions work at every endpoint, before and after the leader is killed", async () => {
-  const { servers } = cluster;
   for (const name of servers.names) await withClient([servers.endpoint(name)], (etcd) => everything(etcd, `before/${name}`));
   await withClient(servers.endpoints, async (etcd) => {
     await etcd.put("kept").value("through all of it");
   });
-  const { killed, rest } = await cluster.killLeader();
+  const { killed, rest } = await servers.killLeader();
   for (const name of rest) {
     await withClient([servers.endpoint(name)], async (etcd) => {
       expect(await etcd.get("kept").string()).toBe("through all of it");
       await everything(etcd, `after/${name}`);
     });
   }
-  await cluster.restart(killed);
+  await servers.restart(killed);
   await withClient([servers.endpoint(killed)], async (etcd) => {
     expect(await etcd.get("kept").string()).toBe("through all of it");
     await everything(etcd, `back/${killed}`);
@@ -85,7 +87,6 @@ test("put, get, delete, range and transactions work at every endpoint, before an
 });
 
 test("a watcher sees every put once and in order, also when the leader is killed", async () => {
-  const { servers } = cluster;
   const seen: string[] = [];
   await withClient(servers.endpoints, async (etcd) => {
     const watcher = await etcd.watch().prefix("watched/").withPreviousKV().create();
@@ -93,9 +94,9 @@ test("a watcher sees every put once and in order, also when the leader is killed
     const put = (value: number): Promise<unknown> =>
       insisting(() => withClient(servers.endpoints, async (writer) => void (await writer.put("watched/key").value(value))));
     for (let value = 1; value <= 5; value += 1) await put(value);
-    const { killed } = await cluster.killLeader();
+    const { killed } = await servers.killLeader();
     for (let value = 6; value <= 10; value += 1) await put(value);
-    await cluster.restart(killed);
+    await servers.restart(killed);
     await until(
       () => seen.some((each) => each.startsWith("10 ")),
       () => `the last put; seen: ${seen.join()}`,

@@ -6,7 +6,7 @@ import { spawnSync } from "node:child_process";
 import { basename } from "node:path";
 import { type Child, Processes, until } from "@quorate/test-support";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { ClientCluster } from "./clients.js";
+import { Servers } from "../proof/servers.js";
 
 const ENVIRONMENT = { ETCDCTL_API: "3" };
 const FORMATS = ["simple", "fields", "json"] as const;
@@ -25,19 +25,22 @@ const shown = (format: Format, text: string): string =>
   format === "json" ? Buffer.from(text.slice(0, text.length - (text.length % 3))).toString("base64") : text;
 
 describe.skipIf(programs.length === 0)("etcdctl keeps what it holds when the leader is killed", () => {
-  const cluster = new ClientCluster();
+  const running = new Processes();
+  let servers: Servers;
   const processes = new Processes();
-  beforeAll(() => cluster.start());
+  beforeAll(async () => {
+    servers = await Servers.start(running);
+  });
   afterAll(async () => {
     await processes.endAll();
-    await cluster.end();
+    await running.endAll();
   });
 
   test.each(programs.map((program) => [basename(program), program] as const))(
     "%s",
     async (name, program) => {
       // It gives a lease up whose first renewal takes longer than this.
-      const before = [`--endpoints=${cluster.servers.endpoints.join(",")}`, "--dial-timeout=60s", "--command-timeout=60s"];
+      const before = [`--endpoints=${servers.endpoints.join(",")}`, "--dial-timeout=60s", "--command-timeout=60s"];
       const etcdctl = (...words: string[]): string => {
         const ran = spawnSync(program, [...before, ...words], { encoding: "utf8", env: { ...process.env, ...ENVIRONMENT } });
         expect([ran.status, ran.status === 0 ? "" : ran.stderr]).toEqual([0, ""]);
@@ -76,7 +79,7 @@ describe.skipIf(programs.length === 0)("etcdctl keeps what it holds when the lea
         }),
       );
 
-      const { killed } = await cluster.killLeader();
+      const { killed } = await servers.killLeader();
       for (const { renewals } of all) renewals.lines.length = 0;
       for (const { format, lockName, watch, renewals, lock, leader, nextLock, nextLeader } of all) {
         etcdctl("put", `${name}/${format}/a`, "after");
@@ -93,7 +96,7 @@ describe.skipIf(programs.length === 0)("etcdctl keeps what it holds when the lea
           0, 0, 0, 0,
         ]);
       }
-      await cluster.restart(killed);
+      await servers.restart(killed);
     },
     LIMIT_MS,
   );

@@ -4,15 +4,19 @@
  */
 import { spawnSync } from "node:child_process";
 import { basename } from "node:path";
+import { Processes } from "@quorate/test-support";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { ClientCluster } from "./clients.js";
+import { Servers } from "../proof/servers.js";
 
 const programs = (process.env["ETCDCTL_PROGRAMS"] ?? "").split(",").filter((program) => program !== "");
 
 describe.skipIf(programs.length === 0)("newer versions of etcdctl", () => {
-  const cluster = new ClientCluster();
-  beforeAll(() => cluster.start());
-  afterAll(() => cluster.end());
+  const running = new Processes();
+  let servers: Servers;
+  beforeAll(async () => {
+    servers = await Servers.start(running);
+  });
+  afterAll(() => running.endAll());
 
   interface Status {
     readonly Endpoint: string;
@@ -20,7 +24,7 @@ describe.skipIf(programs.length === 0)("newer versions of etcdctl", () => {
   }
 
   describe.each(programs.map((program) => [basename(program), program] as const))("%s", (name, program) => {
-    function etcdctl(words: readonly string[], input = "", endpoints = cluster.servers.endpoints): string {
+    function etcdctl(words: readonly string[], input = "", endpoints = servers.endpoints): string {
       const ran = spawnSync(program, [`--endpoints=${endpoints.join(",")}`, ...words], { input, encoding: "utf8" });
       if (ran.status !== 0) throw new Error(`${name} ${words.join(" ")} ended with ${ran.status}: ${ran.stderr}${ran.stdout}`);
       return ran.stdout;
@@ -38,14 +42,14 @@ describe.skipIf(programs.length === 0)("newer versions of etcdctl", () => {
       expect(table).toMatch(/RAFT APPLIED INDEX/);
       expect(table).not.toMatch(/NaN/);
       const states = JSON.parse(etcdctl(["endpoint", "status", "-w", "json"])) as readonly Status[];
-      expect(states.map((each) => each.Endpoint)).toEqual(cluster.servers.endpoints);
+      expect(states.map((each) => each.Endpoint)).toEqual(servers.endpoints);
       expect(states.every((each) => each.Status.dbSize > 0)).toBe(true);
       expect(states.filter((each) => each.Status.leader === each.Status.header.member_id)).toHaveLength(1);
       expect(etcdctl(["member", "list"]).match(/, started, [abc], /g)).toHaveLength(3);
     });
 
     test("writes, reads, compares and deletes, at each member", () => {
-      for (const endpoint of cluster.servers.endpoints) {
+      for (const endpoint of servers.endpoints) {
         const run = (words: readonly string[], input = ""): string => etcdctl(words, input, [endpoint]);
         expect(run(["put", `${name}/a`, "one"])).toBe("OK\n");
         expect(run(["get", `${name}/a`])).toBe(`${name}/a\none\n`);
@@ -66,7 +70,7 @@ describe.skipIf(programs.length === 0)("newer versions of etcdctl", () => {
       expect(etcdctl(["lease", "revoke", id])).toMatch(/revoked/);
       expect(etcdctl(["get", `${name}/leased`])).toBe("");
       // A linearizable read: each has all that was written.
-      for (const endpoint of cluster.servers.endpoints) etcdctl(["get", "a"], "", [endpoint]);
+      for (const endpoint of servers.endpoints) etcdctl(["get", "a"], "", [endpoint]);
       const hashes = JSON.parse(etcdctl(["endpoint", "hashkv", "-w", "json"])) as readonly {
         readonly HashKV: { readonly hash: number };
       }[];
@@ -75,7 +79,6 @@ describe.skipIf(programs.length === 0)("newer versions of etcdctl", () => {
     });
 
     test("compacts, defragments and moves the leader", async () => {
-      const { servers } = cluster;
       const [{ Status: status } = { Status: { leader: 0 } }] = JSON.parse(
         etcdctl(["endpoint", "status", "-w", "json"]),
       ) as readonly Status[];
@@ -89,7 +92,7 @@ describe.skipIf(programs.length === 0)("newer versions of etcdctl", () => {
         .split("\n")
         .find((each) => each.includes(`, started, ${next}, `));
       expect(etcdctl(["move-leader", line?.split(",")[0] ?? ""])).toMatch(/^Leadership transferred/);
-      await cluster.settled(servers.names);
+      await servers.settled(servers.names);
     });
   });
 });

@@ -7,15 +7,18 @@ import { checkBackup } from "@quorate/raft";
 import { freePorts, Processes, until } from "@quorate/test-support";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { startMember } from "../proof/member-process.js";
-import { ClientCluster } from "./clients.js";
+import { Servers } from "../proof/servers.js";
 
 const missing = spawnSync("etcdctl", ["version"], { env: { ...process.env, ETCDCTL_API: "3" } }).status !== 0;
 if (missing) console.log("skipped: etcdctl is not installed (Debian: etcd-client)");
 
 describe.skipIf(missing)("etcdctl", () => {
-  const cluster = new ClientCluster();
-  beforeAll(() => cluster.start());
-  afterAll(() => cluster.end());
+  const running = new Processes();
+  let servers: Servers;
+  beforeAll(async () => {
+    servers = await Servers.start(running);
+  });
+  afterAll(() => running.endAll());
 
   /** Standard output; throws what it complained of when it failed. */
   function etcdctl(endpoints: readonly string[], words: readonly string[], input = ""): string {
@@ -29,7 +32,7 @@ describe.skipIf(missing)("etcdctl", () => {
   }
 
   test("snapshot save writes a complete Quorate backup", async () => {
-    const { endpoints } = cluster.servers;
+    const { endpoints } = servers;
     etcdctl(endpoints, ["put", "saved", "yes"]);
     const folder = mkdtempSync(join(tmpdir(), "quorate-save-"));
     try {
@@ -83,7 +86,6 @@ describe.skipIf(missing)("etcdctl", () => {
   }
 
   test("put, get, del, txn, compact, endpoint status and member list work at every endpoint", () => {
-    const { servers } = cluster;
     for (const name of servers.names) everything(servers.endpoint(name), `before/${name}`);
     // This version writes it to standard error.
     const health = spawnSync("etcdctl", [`--endpoints=${servers.endpoints.join(",")}`, "endpoint", "health"], {
@@ -96,7 +98,6 @@ describe.skipIf(missing)("etcdctl", () => {
   });
 
   test("lease grants, lists, keeps alive and revokes at every endpoint, in every format", () => {
-    const { servers } = cluster;
     for (const name of servers.names) {
       const run = (...words: string[]): string => etcdctl([servers.endpoint(name)], words);
       const [, id = ""] = /^lease ([0-9a-f]{1,16}) granted with TTL\(100s\)\n$/.exec(run("lease", "grant", "100")) ?? [];
@@ -121,14 +122,13 @@ describe.skipIf(missing)("etcdctl", () => {
 
   test("endpoint hashkv gives the same hash at every member", () => {
     // A linearizable read: each has all that was written.
-    for (const endpoint of cluster.servers.endpoints) etcdctl([endpoint], ["get", "a"]);
-    const lines = etcdctl(cluster.servers.endpoints, ["endpoint", "hashkv"]).trim().split("\n");
+    for (const endpoint of servers.endpoints) etcdctl([endpoint], ["get", "a"]);
+    const lines = etcdctl(servers.endpoints, ["endpoint", "hashkv"]).trim().split("\n");
     expect(new Set(lines.map((line) => line.split(", ")[1])).size).toBe(1);
     expect(lines).toHaveLength(3);
   });
 
   test("move-leader transfers leadership, and a stopping leader transfers it before it exits", async () => {
-    const { servers } = cluster;
     const old = await servers.waitForLeader();
     const next = servers.names.find((name) => name !== old) ?? "a";
     const ids = new Map(
@@ -144,27 +144,26 @@ describe.skipIf(missing)("etcdctl", () => {
       () => servers.leader() === next,
       () => `${next} to say that it leads`,
     );
-    await cluster.settled(servers.names);
+    await servers.settled(servers.names);
     expect(() => etcdctl(servers.endpoints, ["move-leader", "1234"])).toThrow(/etcdserver: bad leader transferee/);
 
     const rest = servers.names.filter((name) => name !== next);
     const term = servers.report(next)?.term ?? 0;
     expect(await servers.stop(next)).toBe(0);
-    await cluster.settled(rest);
+    await servers.settled(rest);
     // One term further: there was no election in which the votes were split, and none that began with a timeout.
     expect(servers.report(servers.leader() ?? "a")?.term).toBe(term + 1);
-    await cluster.restart(next);
+    await servers.restart(next);
   });
 
   test("commands work at the survivors after the leader is killed, and at the old leader after its restart", async () => {
-    const { servers } = cluster;
     etcdctl([servers.endpoint("a")], ["put", "kept", "through all of it"]);
-    const { killed, rest } = await cluster.killLeader();
+    const { killed, rest } = await servers.killLeader();
     for (const name of rest) {
       expect(etcdctl([servers.endpoint(name)], ["get", "kept", "--print-value-only"])).toBe("through all of it\n");
       everything(servers.endpoint(name), `after/${name}`);
     }
-    await cluster.restart(killed);
+    await servers.restart(killed);
     expect(etcdctl([servers.endpoint(killed)], ["get", "kept", "--print-value-only"])).toBe("through all of it\n");
     everything(servers.endpoint(killed), `back/${killed}`);
   });
@@ -186,7 +185,6 @@ describe.skipIf(missing)("etcdctl", () => {
   }
 
   test("members are added, listed, updated, promoted and removed as etcd's manual describes", async () => {
-    const { servers } = cluster;
     const { endpoints } = servers;
     const run = (...words: string[]): string => etcdctl(endpoints, ["member", ...words]);
     const find = (name: string): Listed | undefined => members(endpoints).find((member) => member.name === name);

@@ -6,10 +6,10 @@
 import { spawnSync } from "node:child_process";
 import { readFileSync } from "node:fs";
 import { basename } from "node:path";
-import { type Certificate, CertificateFolder, hasOpenssl } from "@quorate/test-support";
+import { type Certificate, CertificateFolder, hasOpenssl, Processes } from "@quorate/test-support";
 import { Etcd3 } from "etcd3";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { ClientCluster } from "./clients.js";
+import { Servers } from "../proof/servers.js";
 
 const installed = spawnSync("etcdctl", ["version"], { env: { ...process.env, ETCDCTL_API: "3" } }).status === 0;
 const programs = (process.env["ETCDCTL_PROGRAMS"] ?? "").split(",").filter((program) => program !== "");
@@ -23,7 +23,8 @@ describe.skipIf(!hasOpenssl)("over TLS", () => {
   const folder = new CertificateFolder();
   let client: Certificate;
   let stranger: Certificate;
-  let cluster: ClientCluster;
+  const running = new Processes();
+  let servers: Servers;
   beforeAll(async () => {
     const [members, clients] = [folder.authority("members"), folder.authority("clients")];
     const member = members.issue("member");
@@ -31,17 +32,16 @@ describe.skipIf(!hasOpenssl)("over TLS", () => {
     stranger = members.issue("stranger");
     const own = ["--cert-file", member.certFile, "--key-file", member.keyFile, "--trusted-ca-file", clients.certFile];
     const peers = ["--peer-cert-file", member.certFile, "--peer-key-file", member.keyFile];
-    cluster = new ClientCluster({ words: [...own, ...peers, "--peer-trusted-ca-file", members.certFile] });
+    servers = await Servers.start(running, { words: [...own, ...peers, "--peer-trusted-ca-file", members.certFile] });
     client = { ...client, trustedCaFile: members.certFile };
-    await cluster.start();
   });
   afterAll(async () => {
-    await cluster.end();
+    await running.endAll();
     folder.remove();
   });
 
   function etcdctl(program: string, shown: Certificate | null, words: readonly string[]): ReturnType<typeof spawnSync> {
-    const endpoints = cluster.servers.endpoints.map((endpoint) => `https://${endpoint}`).join(",");
+    const endpoints = servers.endpoints.map((endpoint) => `https://${endpoint}`).join(",");
     const own = shown === null ? [] : [`--cert=${shown.certFile}`, `--key=${shown.keyFile}`];
     return spawnSync(program, [`--endpoints=${endpoints}`, `--cacert=${client.trustedCaFile}`, ...own, ...words], {
       encoding: "utf8",
@@ -66,7 +66,7 @@ describe.skipIf(!hasOpenssl)("over TLS", () => {
   );
 
   test.skipIf(goClient === undefined)("Go's client writes, watches, and finds every member", () => {
-    const endpoints = cluster.servers.endpoints.map((endpoint) => `https://${endpoint}`).join(",");
+    const endpoints = servers.endpoints.map((endpoint) => `https://${endpoint}`).join(",");
     const use = (certFile: string, keyFile: string): ReturnType<typeof spawnSync> =>
       spawnSync(goClient ?? "", [endpoints, client.trustedCaFile, certFile, keyFile, "go"], { encoding: "utf8" });
     expect(use(client.certFile, client.keyFile)).toMatchObject({ status: 0, stdout: "watched one\nasked 3\nread one\n" });
@@ -79,7 +79,7 @@ describe.skipIf(!hasOpenssl)("over TLS", () => {
 
   test("etcd3 writes and watches, also after the leader was killed", async () => {
     const etcd = new Etcd3({
-      hosts: cluster.servers.endpoints.map((endpoint) => `https://${endpoint}`),
+      hosts: servers.endpoints.map((endpoint) => `https://${endpoint}`),
       credentials: {
         rootCertificate: readFileSync(client.trustedCaFile),
         certChain: readFileSync(client.certFile),
@@ -94,7 +94,7 @@ describe.skipIf(!hasOpenssl)("over TLS", () => {
       await etcd.put("watched").value("one");
       expect(await seen).toBe("one");
       await watcher.cancel();
-      const { killed } = await cluster.killLeader();
+      const { killed } = await servers.killLeader();
       await expect
         .poll(
           async () =>
@@ -108,7 +108,7 @@ describe.skipIf(!hasOpenssl)("over TLS", () => {
           { timeout: 60_000 },
         )
         .toBe(true);
-      await cluster.restart(killed);
+      await servers.restart(killed);
       expect(await etcd.get("after").string()).toBe("two");
     } finally {
       etcd.close();

@@ -9,7 +9,7 @@ const names = new Set([...page.matchAll(/^- \*\*(.+?)\.\*\*/gm)].map(([, name = 
 /** Lines are joined, because a name may be broken by the end of one. */
 function named(text: string): string[] {
   const joined = text.replaceAll(/\n\s*(\*|\/\/) /g, " ");
-  return [...joined.matchAll(/[(;] ?rule: ([a-z][^()`;]*)[);]/g)].map(([, name = ""]) => name);
+  return [...joined.matchAll(/[(;] ?rule: (?!string\b)([a-z][^()`;]*)[);]/g)].map(([, name = ""]) => name);
 }
 
 test("every rule that a comment cites is documented", () => {

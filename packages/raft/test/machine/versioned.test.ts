@@ -36,7 +36,7 @@ const decodeNumber = (result: Uint8Array | undefined): number => counter.prepare
 
 describe("commands", () => {
   test("a member that replays the log has the leader's state, and runs no command", async () => {
-    const draw = vi.fn((state: Map<string, Date>) => void state.set(randomUUID(), new Date()));
+    const draw = vi.fn<(state: Map<string, Date>) => void>((state) => void state.set(randomUUID(), new Date()));
     const lottery = defineMachine({ version: 1, initial: new Map<string, Date>(), commands: { draw } });
     const leader = new LocalLeader(lottery);
     await leader.client.draw();
@@ -93,7 +93,7 @@ describe("commands", () => {
 
   test("a stack overflow, too many changes, an unknown command and foreign bytes each fail alone", async () => {
     const leader = new LocalLeader(counter);
-    await expect(leader.client.append(new Array(200_000).fill(0))).rejects.toThrow(
+    await expect(leader.client.append(Array.from({ length: 200_000 }, () => 0))).rejects.toThrow(
       /changed nothing: RangeError: Maximum call stack/,
     );
     await expect(leader.client.fill(10_000)).rejects.toThrow(/changed nothing: .* more than maxEntryBytes \(65536\): split/);
@@ -173,7 +173,7 @@ describe("queries", () => {
   });
 
   test.each<[string, (state: State) => unknown]>([
-    ["sorts an array", (state) => state.list.sort()],
+    ["sorts an array", (state) => state.list.sort((a, b) => a - b)],
     ["sets a property", (state) => Object.assign(state.map.get("a") as object, { n: 2 })],
     ["clears a map", (state) => state.map.clear()],
     ["adds to a set", (state) => state.set.add(2)],
@@ -316,10 +316,11 @@ describe("timers and events", () => {
 describe("migrations", () => {
   type Prices = { prices: Map<string, { amount: number }>; history?: string[] };
   const prices = (size: number) => new Map(Array.from({ length: size }, (_, index) => [`item ${index}`, { amount: index }]));
+  const initialOf = (size: number): Prices => ({ prices: prices(size) });
   const shop = (version: number, size: number, migrations: Record<number, (state: Prices) => void> = {}) =>
     defineMachine({
       version,
-      initial: { prices: prices(size) } as Prices,
+      initial: initialOf(size),
       migrations,
       commands: {
         note: (state, text: string) => (state.history as string[]).push(text),

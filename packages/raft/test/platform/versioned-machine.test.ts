@@ -7,6 +7,7 @@ import { describe, expect, onTestFinished, test, vi } from "vitest";
 import {
   type DefinedMachine,
   defineMachine,
+  type EventContext,
   openRaftNode,
   type RaftNode,
   type RaftNodeOptions,
@@ -78,7 +79,7 @@ function counter(options: { version?: number; holdAtVersion?: number } = {}, onR
 describe("commands", () => {
   test("commands from every member run once, on the leader, and a restart runs none", async () => {
     const { deploy, deployAll } = await startCluster(3);
-    const onRun = vi.fn();
+    const onRun = vi.fn<() => void>();
     const machine = counter({ version: 1 }, onRun);
     const nodes = await deployAll(machine);
     const results = await Promise.all(
@@ -91,7 +92,7 @@ describe("commands", () => {
 
   test("a retry in a session gets the first result without running, and an expired session affects no other command", async () => {
     const { deployAll } = await startCluster(3);
-    const onRun = vi.fn();
+    const onRun = vi.fn<() => void>();
     const machine = counter({ version: 1 }, onRun);
     const [a, b] = await deployAll(machine);
     const { id } = await b.openSession({ keepAlive: false, ...PATIENT });
@@ -313,8 +314,8 @@ describe("timers and events", () => {
   test("concurrency is limited, and close waits for the running handlers and records their success", async () => {
     const [node] = await (await startCluster(1)).deployAll(post);
     await Promise.all(["a", "b", "c", "d", "e"].map((to) => post.client(node, PATIENT).send(to)));
-    const letter = vi.fn(
-      (_: unknown, { signal }: { signal: AbortSignal }) => new Promise((done) => signal.addEventListener("abort", done)),
+    const letter = vi.fn<(payload: unknown, context: EventContext) => unknown>(
+      (_, { signal }) => new Promise((done) => signal.addEventListener("abort", done)),
     );
     const handling = post.handle(node, { letter }, { concurrency: 2 });
     await eventually(() => letter.mock.calls.length).toBe(2);

@@ -81,5 +81,10 @@ test("cyclic and large values are truncated", () => {
   cycle.push(cycle);
   expect(valueText(cycle)).toBe(`${"[".repeat(80)}…`);
   expect(copyState(cycle, 100)?.value).toEqual([undefined]);
-  expect(copyState(new Array(100).fill(0), 100)).toBeNull();
+  expect(
+    copyState(
+      Array.from({ length: 100 }, () => 0),
+      100,
+    ),
+  ).toBeNull();
 });

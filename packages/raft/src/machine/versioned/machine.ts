@@ -60,7 +60,8 @@ export class VersionedMachine<State extends object> extends Machine<State> imple
     if (effects !== null) return this.#follows(effects) ? this.#applyEffects(effects) : encodeRefusal("notLeader", STALE_BASE);
     if (isPartEntry(data)) {
       const part = decodePart(data);
-      return this.#follows(part) ? void this.#applyPart(part, index) : undefined;
+      if (this.#follows(part)) this.#applyPart(part, index);
+      return undefined;
     }
     // An unversioned member can be elected, and append commands, before it reaches the entry that stops it.
     if (this.header.version > 0)

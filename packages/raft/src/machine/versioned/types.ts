@@ -1,5 +1,6 @@
 /// <reference lib="esnext.disposable" preserve="true" />
 /** The public types that only versioned machines use. */
+import type { AbortSignalLike } from "../../runtime/api/node.js";
 import type { CommandArguments, MachineCommands } from "../definition.js";
 
 /** The options of `defineMachine` that require `version`. */
@@ -83,6 +84,9 @@ export type CheckedCommand<Command> = Command extends (state: never, ...args: in
         : "a command must be synchronous"
   : unknown;
 
+/** `AbortSignal`, written so that the library's types also compile without those of Node.js or the DOM. */
+type PlatformAbortSignal = typeof globalThis extends { AbortSignal: { prototype: infer Signal } } ? Signal : AbortSignalLike;
+
 /** The second argument of an event handler. */
 export interface EventContext {
   /** Identifies the event. It is the same in every attempt and on every member, so use it as an idempotency key. */
@@ -90,7 +94,7 @@ export interface EventContext {
   /** Counts this leader's attempts, from 1. */
   readonly attempt: number;
   /** Aborted when the attempt times out, this member stops leading, or the handling is closed. */
-  readonly signal: AbortSignal;
+  readonly signal: PlatformAbortSignal;
 }
 
 /** A handler for each event. An event is handled once its handler has returned, or its promise has resolved. */
