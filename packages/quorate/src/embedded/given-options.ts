@@ -10,20 +10,10 @@ import type { StoreOptions } from "./options.js";
 
 const SWITCHES = ["shared", "thread", "waitUntilReady", "metrics"];
 const DISCOVERY = ["discover", "expect", "bootstrap", "voters", "minVoters", "replaceAfterMs", "insecure"];
+const FEATURES = ["singleNode", "logger", "drainTimeoutMs", "secret", "gateway", "console", "auth"];
 const LENIENT = Object.keys(SERVER_OPTIONS).filter((name) => !STRICT_OPTION_NAMES.includes(name));
 /** The options that earlier releases ignored. */
-const NEWER = [
-  ...LENIENT,
-  ...SWITCHES,
-  ...DISCOVERY,
-  "singleNode",
-  "logger",
-  "drainTimeoutMs",
-  "secret",
-  "gateway",
-  "console",
-  "auth",
-];
+const NEWER = [...SWITCHES, ...DISCOVERY, ...FEATURES, ...LENIENT];
 const OLDER = [...STRICT_OPTION_NAMES.filter((name) => !NEWER.includes(name)), "codec", "signal"];
 const NEEDED = '{ directory: "data" }';
 

@@ -47,7 +47,7 @@ export function checkMemberOptions(options: MemberOptions): void {
 function serverOptionsOf(options: MemberOptions): ServerOptions {
   const { metrics: _metrics, ...given } = options;
   // The server reports a `cluster` that is set together with `discover`.
-  if (given.discover !== undefined) return given as ServerOptions;
+  if (given.discover !== undefined) return given;
   const { cluster, name = FIRST_NAME, ...rest } = given;
   if (cluster === undefined) return { ...SINGLE_MEMBER_TIMEOUTS, ...rest, name, cluster: [{ name, address: NO_ADDRESS }] };
   return { ...rest, name, cluster };

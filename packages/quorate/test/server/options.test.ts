@@ -58,7 +58,7 @@ test("a server takes cluster as a string, and serves clients on several listener
   ];
   await using server = await openServer(await optionsOf({ clientListeners, advertiseClientUrls: [`http://127.0.0.1:${first}`] }));
   await server.ready;
-  await using store = await connect({ endpoints: [server.clientAddress] });
+  await using store = connect({ endpoints: [server.clientAddress] });
   await store.put("key", "value");
   expect((await fetch(`http://127.0.0.1:${second}/health`)).status).toBe(200);
   expect((await fetch(`http://127.0.0.1:${second}/version`)).status).toBe(404);

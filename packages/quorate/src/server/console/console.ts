@@ -58,14 +58,8 @@ const recent = z.object({ seconds: z.int().min(0).max(HISTORY_SECONDS) });
 
 export function openConsole(options: ServerOptions, host: ConsoleHost): WebConsole {
   const { actions: enabled = false, hosts = [] } = typeof options.console === "object" ? options.console : {};
-  const allowedHosts = [
-    ...hosts,
-    ...hostsOf([
-      options.advertiseClient,
-      ...(options.advertiseClientUrls ?? []),
-      `http://${options.listenClient ?? "localhost"}`,
-    ]),
-  ];
+  const { advertiseClient, advertiseClientUrls = [advertiseClient], listenClient = "localhost" } = options;
+  const allowedHosts = [...hosts, ...hostsOf([...advertiseClientUrls, `http://${listenClient}`])];
   const recorder = new Recorder(host);
   const client = new ReportClient(options);
   const peers = new Peers(client);
