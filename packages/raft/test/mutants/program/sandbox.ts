@@ -21,7 +21,14 @@ import { PACKAGE, ROOT, STORE_PACKAGE } from "./house.js";
 import type { Edit } from "./mutant.js";
 
 /** What the tests and the compiler need besides the package itself. */
-const ALSO = ["package.json", "tsconfig.base.json", "tsconfig.node.json", "vitest.config.ts", "scripts/count-reporter.ts"];
+const ALSO = [
+  "package.json",
+  "tsconfig.base.json",
+  "tsconfig.node.json",
+  "vitest.config.ts",
+  "scripts/count-reporter.ts",
+  "docs/guides/monitoring.md",
+];
 const TEST_SUPPORT = "packages/test-support";
 /** Of this repository, linked into node_modules by npm. */
 const OWN = new Set(["@quorate", "quorate", ".cache", ".vite", ".bin"]);
