@@ -41,7 +41,7 @@ export class Rollout<Machine extends StateMachine> {
 
   /** Selects the definition for the node's next start. Returns false if the node need not, or may not yet, run it. */
   select(member: Member<Machine>, deployed: number): boolean {
-    if (member.deployed === deployed || deployed >= this.#options.codes.length || !this.#mayRun(deployed)) return false;
+    if (member.deployed === deployed || deployed >= this.#options.codes.length || !this.#mayRun(member, deployed)) return false;
     const verb = deployed > member.deployed ? "upgraded" : "rolled back";
     this.#options.report(`${member.name} is ${verb} to ${deployed === 0 ? "stateMachine" : `deploys[${deployed - 1}]`}`);
     member.deployed = deployed;
@@ -61,10 +61,11 @@ export class Rollout<Machine extends StateMachine> {
   }
 
   /** Until a conversion has completed, every member runs every command, so the commands must not change. */
-  #mayRun(deployed: number): boolean {
+  #mayRun(member: Member<Machine>, deployed: number): boolean {
     if (this.#converter < 0 || deployed <= this.#converter) return true;
     this.#isConverted ||= this.#haveVersion(1) && this.#members.length > 0;
-    return this.#isConverted;
+    // A node that has not learned of its removal may still have the unversioned log.
+    return this.#isConverted && (member.configuration === null || this.#members.includes(member));
   }
 
   /** An unversioned definition stops its node at the first versioned entry. Upgrades the node if that may have happened. */
@@ -94,9 +95,10 @@ export class Rollout<Machine extends StateMachine> {
     const { cluster, codes } = this.#options;
     const isSettled = (): boolean => agree(cluster, cluster.inService, true);
     for (const [deployed, { allowed }] of codes.entries()) {
-      if (!this.#mayRun(deployed)) return;
+      if (!cluster.members.some((member) => this.#mayRun(member, deployed))) return;
       for (const member of cluster.members) {
-        if (Math.min(member.deployed, member.instance?.deployed ?? deployed) >= deployed) continue;
+        if (Math.min(member.deployed, member.instance?.deployed ?? deployed) >= deployed || !this.#mayRun(member, deployed))
+          continue;
         this.#restart(member, Math.max(member.deployed, deployed));
         waitFor(() => `equal states after ${member.name} was upgraded`, isSettled);
       }
@@ -133,7 +135,7 @@ export class Rollout<Machine extends StateMachine> {
   }
 
   #haveVersion(version: number): boolean {
-    return this.#members.every((member) => (executorOn(member)?.status().stateVersion ?? 0) >= version);
+    return this.#members.every(({ instance }) => (instance?.host.status().machine?.stateVersion ?? 0) >= version);
   }
 }
 

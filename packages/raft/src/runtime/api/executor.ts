@@ -28,7 +28,10 @@ export interface CodeVersion {
 export interface MachineStatus {
   /** The `version` of this member's definition. */
   readonly version: number;
-  /** The version of the state. It is 0 until the initial state has been logged, or an unversioned state has been converted. */
+  /**
+   * The version of the state. It is 0 until the initial state has been logged, or until an unversioned state has been converted and
+   * this member has dropped the log before the conversion.
+   */
   readonly stateVersion: number;
   /** The number of timers that have not fired. */
   readonly timers: number;

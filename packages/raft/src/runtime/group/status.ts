@@ -4,6 +4,7 @@ import { isPlaceholder } from "../../core/membership/configuration.js";
 import { isJoint, isLearner, isVoter } from "../../core/membership/quorum.js";
 import type { Raft } from "../../core/raft.js";
 import type { MemberId, Micros } from "../../core/types.js";
+import type { Executor, MachineStatus } from "../api/executor.js";
 import type { ConfigurationStatus, NodeStatus, PeerStatus } from "../api/node.js";
 import { unreachableIn } from "../api/reachable-address.js";
 import { hexadecimal } from "../cluster-id.js";
@@ -47,7 +48,7 @@ export function statusOf(group: Group): NodeStatus {
     pendingProposals: group.proposals.count,
     pendingReads: group.reads.count,
     sessions: { open: sessions.size, ...counts },
-    ...(executor !== null && { machine: { ...executor.status(), waitingFor: leader?.waitingFor() ?? [] } }),
+    ...(executor !== null && { machine: machineStatusOf(group, executor) }),
     voters,
     learners,
     peers: peersOf(group, raft),
@@ -140,4 +141,14 @@ function configurationStatusOf(raft: Raft | null): ConfigurationStatus {
     staged:
       staged === null ? null : { promote: names(staged.promote), remove: names(staged.remove), demote: names(staged.demote) },
   };
+}
+
+/**
+ * Operators deploy changed commands once a conversion is reported. Until this member has dropped the log before the conversion, a
+ * restart would replay that log with the changed commands, so the conversion is not reported yet.
+ */
+function machineStatusOf({ running }: Group, executor: Executor): MachineStatus {
+  const status = { ...executor.status(), waitingFor: running?.execution?.leader?.waitingFor() ?? [] };
+  const mayReplay = running !== null && running.raft.logStart.index < (running.host.machine.logBarrier ?? 0);
+  return mayReplay ? { ...status, stateVersion: 0 } : status;
 }

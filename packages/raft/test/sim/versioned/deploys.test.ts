@@ -10,10 +10,12 @@ import {
   type Plan,
   registers,
   runPlan,
+  type SimulatedNode,
   simulate,
   type Workload,
   World,
 } from "../../../src/sim/index.js";
+import { unversioned, version1 } from "./box-office.js";
 
 const CALM = { nodes: 3, standby: 0, kinds: [], stormMicros: 300_000 };
 
@@ -121,6 +123,24 @@ test("a changed rule makes an unversioned machine diverge, but not a versioned o
   };
   expect(complaintOf(undefined)).toMatch(/WRONG: .*(differently|another answer)/);
   expect(complaintOf(1)).toMatch(/^nothing is wrong/);
+});
+
+test("a member reports a conversion only when a restart can no longer replay the unversioned commands", () => {
+  const reported: number[] = [];
+  const poll = (node: SimulatedNode<unknown>): void => {
+    const { machine, firstLogIndex } = node.status();
+    if (machine?.stateVersion === 1) reported.push(firstLogIndex);
+    else node.clock.setTimer(node.clock.now() + 500, () => poll(node));
+  };
+  const drawn = drawPlan(1, CALM);
+  const plan = { ...drawn, options: { ...drawn.options, snapshotLogEntries: 10_000, snapshotLogBytes: 1_000_000 } };
+  const operation = () => version1.operation("ticket");
+  new World({
+    plan,
+    workload: { name: "converted", stateMachine: unversioned, deploys: [version1], operation, program: poll },
+  }).run();
+  expect(reported.length).toBeGreaterThanOrEqual(3);
+  expect(reported).not.toContain(1);
 });
 
 test("a migration that fails is reported with its reason", () => {
