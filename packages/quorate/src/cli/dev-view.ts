@@ -151,7 +151,7 @@ export function stateWords(node: NodeView): string {
   const { processState, report, name } = node;
   switch (processState.phase) {
     case "dead":
-      if (processState.how === REMOVED) return `gone: ${processState.reason ?? "it is not a member any more"}`;
+      if (processState.how === REMOVED) return `gone: ${processState.reason ?? "it is no longer a member"}`;
       return `dead (${processState.how})${processState.reason === null ? "" : `: ${processState.reason}`}; "restart ${name}" starts it again`;
     case "paused":
       return `paused (SIGSTOP); "cont ${name}" continues it`;
@@ -160,11 +160,11 @@ export function stateWords(node: NodeView): string {
       return processState.phase;
     case "running":
       if (report === null) return "starting";
-      if (report.state === "removed") return `removed: ${report.failure ?? "it is not a member any more"}`;
+      if (report.state === "removed") return `removed: ${report.failure ?? "it is no longer a member"}`;
       if (report.state === "failed") return `failed: ${report.failure ?? "no reason given"}`;
       if (node.silentMs >= SILENT_AFTER_MS) return "silent: no reports; frozen or overloaded";
-      if (report.state === "founding") return `founding: ${report.connectedPeers} of ${report.peers} peers connected`;
-      if (report.state === "joining") return "joining: waits until a leader adds it";
+      if (report.state === "founding") return `bootstrapping: ${report.connectedPeers} of ${report.peers} peers connected`;
+      if (report.state === "joining") return "joining: waiting for a leader to add it";
       if (report.leader === null && report.role !== "leader") return "running, without a leader";
       return report.state;
   }

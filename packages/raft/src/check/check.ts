@@ -152,10 +152,10 @@ function groupOperations<State>(operations: readonly Operation[], model: Model<S
 }
 
 function wrongTimes({ call, return: end }: Operation): string | null {
-  if (!Number.isFinite(call)) return `call is ${call}: give a finite time`;
+  if (!Number.isFinite(call)) return `call is ${call}: it must be a finite time`;
   if (end === null) return null;
-  if (!Number.isFinite(end)) return `return is ${end}: give a finite time, or null for an unknown outcome`;
-  return end < call ? "return is before call: both times must come from one clock that does not go back" : null;
+  if (!Number.isFinite(end)) return `return is ${end}: it must be a finite time, or null for an unknown outcome`;
+  return end < call ? "return is before call: both times must come from the same monotonic clock" : null;
 }
 
 /** The running group that uses the most memory. One always exists, because the caller is itself running. */
@@ -182,10 +182,10 @@ function conclude<State>(
 function readOptions(options: CheckOptions): Required<CheckOptions> {
   const { maxSteps = DEFAULT_MAX_STEPS, maxMemoBytes = DEFAULT_MAX_MEMO_BYTES, expired = () => false } = options;
   if (!Number.isSafeInteger(maxSteps) || maxSteps < 1) {
-    throw new RangeError(`maxSteps is ${maxSteps}: give an integer of at least 1`);
+    throw new RangeError(`maxSteps is ${maxSteps}: it must be an integer of at least 1`);
   }
   if (!Number.isSafeInteger(maxMemoBytes) || maxMemoBytes < SMALLEST_MEMO_BYTES) {
-    throw new RangeError(`maxMemoBytes is ${maxMemoBytes}: give an integer of at least ${SMALLEST_MEMO_BYTES}`);
+    throw new RangeError(`maxMemoBytes is ${maxMemoBytes}: it must be an integer of at least ${SMALLEST_MEMO_BYTES}`);
   }
   return { maxSteps, maxMemoBytes, expired };
 }

@@ -30,11 +30,11 @@ export function explain<State>(result: CheckResult<State>): string {
 function explainPrefix<State>({ operations, stateText, stuck, open }: LegalPrefix<State>): string {
   const hidden = Math.max(0, operations.length - SHOWN);
   return [
-    `legal as far as ${operations.length} operations:`,
-    ...(hidden === 0 ? [] : [`  ... ${hidden} before`]),
+    `the longest linearizable prefix has ${operations.length} operations:`,
+    ...(hidden === 0 ? [] : [`  ... ${hidden} earlier`]),
     ...operations.slice(hidden).map((operation) => `  ${describeOperation(operation)}`),
     `  the state is now ${stateText}, and one of these must come next, but none can:`,
     ...stuck.map((operation) => `  x ${describeOperation(operation)}`),
-    ...(open.length === 0 ? [] : [`  nor do ${open.length} with an unknown outcome help`]),
+    ...(open.length === 0 ? [] : [`  none of the ${open.length} operations with an unknown outcome helps`]),
   ].join("\n");
 }

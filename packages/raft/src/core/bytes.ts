@@ -99,7 +99,7 @@ export class ByteWriter {
   /** Writes a two-byte length followed by UTF-8. Throws a RangeError if the text is too long or is not valid Unicode. */
   text(text: string): void {
     const bytes = encodeUtf8(text);
-    if (bytes === null || bytes.length > 0xffff) throw new RangeError(`a text of ${text.length} characters can't be written`);
+    if (bytes === null || bytes.length > 0xffff) throw new RangeError(`a string of ${text.length} characters cannot be encoded`);
     this.u16(bytes.length);
     this.raw(bytes);
   }
@@ -137,7 +137,7 @@ export class ByteReader {
   #take(length: number): number {
     const at = this.#at;
     if (length > this.#end - at)
-      throw new DecodeError(`ends early: ${length} bytes are wanted at ${at}, ${this.#end - at} are there`);
+      throw new DecodeError(`is truncated: expected ${length} bytes at offset ${at}, but found ${this.#end - at}`);
     this.#at = at + length;
     return at;
   }
@@ -158,7 +158,7 @@ export class ByteReader {
   u64(): number {
     const at = this.#take(8);
     const high = get32(this.#bytes, at + 4);
-    if (high > 0x1fffff) throw new DecodeError(`holds a number at ${at} that is above 2^53`);
+    if (high > 0x1fffff) throw new DecodeError(`contains a number above 2^53 at offset ${at}`);
     const low = get32(this.#bytes, at);
     // V8 treats the sum as a double even when it is small, and would box it in every entry.
     return high === 0 ? low : high * HIGH + low;
@@ -172,7 +172,7 @@ export class ByteReader {
   /** 0 or 1. */
   flag(): boolean {
     const value = this.u8();
-    if (value > 1) throw new DecodeError(`holds ${value} where yes or no is wanted`);
+    if (value > 1) throw new DecodeError(`contains ${value} where a boolean was expected`);
     return value === 1;
   }
 
@@ -192,21 +192,21 @@ export class ByteReader {
 
   text(maxBytes: number): string {
     const length = this.u16();
-    if (length > maxBytes) throw new DecodeError(`holds a text of ${length} bytes where at most ${maxBytes} are allowed`);
+    if (length > maxBytes) throw new DecodeError(`contains a string of ${length} bytes, but the limit is ${maxBytes}`);
     const text = decodeUtf8(this.raw(length));
-    if (text === null) throw new DecodeError("holds a text that is not UTF-8");
+    if (text === null) throw new DecodeError("contains a string that is not valid UTF-8");
     return text;
   }
 
   /** Reads a count of items that each take at least `leastBytes`. Throws if that many cannot fit in the remaining input. */
   count(leastBytes: number, most: number): number {
     const count = this.u32();
-    if (count > most || count * leastBytes > this.remaining) throw new DecodeError(`announces ${count} items, more than fit`);
+    if (count > most || count * leastBytes > this.remaining) throw new DecodeError(`declares ${count} items, more than its length allows`);
     return count;
   }
 
   end(): void {
-    if (this.remaining !== 0) throw new DecodeError(`has ${this.remaining} bytes too many`);
+    if (this.remaining !== 0) throw new DecodeError(`has ${this.remaining} trailing bytes`);
   }
 }
 

@@ -210,7 +210,7 @@ export class Raft {
    */
   dismiss(now: Micros): void {
     this.#enter(now, (state) => {
-      if (state.role !== "follower") becomeFollower(state, state.currentTerm, null, "it is no member any more");
+      if (state.role !== "follower") becomeFollower(state, state.currentTerm, null, "it is no longer a member");
       state.dismissed = true;
     });
   }
@@ -493,5 +493,5 @@ const NO_PROGRESS: ReadonlyMap<MemberId, Progress> = new Map();
 
 function checkChange(change: MembershipChange): void {
   if (!isPossibleChange(change))
-    throw new RangeError("a member has an id of at most 81 bytes of UTF-8, a name of at most 64 and an address of at most 256");
+    throw new RangeError("a member's id must be at most 81 bytes of UTF-8, its name at most 64, and its address at most 256");
 }

@@ -292,7 +292,7 @@ export function possibleConfigurations({ configurations, commitIndex }: RaftStat
 
 export function latestConfiguration(state: RaftState): ConfigurationAt {
   const newest = state.configurations.at(-1);
-  if (newest === undefined) throw new Error("the stack of configurations is never empty");
+  if (newest === undefined) throw new Error("the configuration stack is never empty");
   return newest;
 }
 

@@ -49,7 +49,7 @@ function sourceOf(discover: Discover): () => PromiseLike<readonly string[]> | re
   if (typeof discover === "string" && discover.startsWith("dns:")) return dnsSource(discover);
   const listed: unknown = typeof discover === "string" ? discover.split(",").map((address) => address.trim()) : discover;
   if (!Array.isArray(listed) || listed.length === 0 || (listed.length === 1 && parseAddress(String(listed[0])) === null))
-    throw invalidValue("discover", discover, `give ${FORMS}`);
+    throw invalidValue("discover", discover, `use ${FORMS}`);
   const addresses = checkAddresses(listed, "discover");
   if (typeof discover === "string" && addresses.length === 1 && isIP(parseAddress(discover)?.host ?? "") === 0)
     throw invalidOption(
@@ -75,7 +75,7 @@ function checkAddresses(addresses: unknown, what: string): readonly string[] {
 function dnsSource(target: string): () => Promise<readonly string[]> {
   const { server = "", name, port } = DNS_TARGET.exec(target)?.groups ?? {};
   if (name === undefined || (port !== undefined && parseAddress(`${name}:${port}`) === null))
-    throw invalidValue("discover", target, `give ${FORMS}`);
+    throw invalidValue("discover", target, `use ${FORMS}`);
   if (port === undefined && !name.startsWith("_"))
     throw invalidOption(
       "discover",

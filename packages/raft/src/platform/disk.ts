@@ -15,12 +15,12 @@ import { flushDirectory, retryWhileInUse } from "./windows.js";
 
 const WORDS: Readonly<Record<Exclude<DiskErrorCode, "OTHER">, string>> = {
   ENOENT: "there is no such file or directory",
-  EEXIST: "it is there already",
+  EEXIST: "it already exists",
   ENOSPC: "no space is left on the disk; make some, it is tried again",
-  EIO: "the disk reports an error",
-  EACCES: "permission denied; give this user the right to write there, or choose another directory",
+  EIO: "the disk reported an I/O error",
+  EACCES: "permission denied; give this user write access, or choose another directory",
   EROFS: "the file system is read-only; mount it writable, or choose another directory",
-  ENOTDIR: "a part of the path is a file; choose another directory",
+  ENOTDIR: "a component of the path is not a directory; choose another directory",
 };
 
 /** Up to this size, a write to the page cache takes less time than a trip through the thread pool. */
@@ -186,7 +186,7 @@ export function createDisk(directory: string): Disk {
     lock(callback) {
       makeDurably(location, (error) => {
         if (error?.code === "ENOENT")
-          return callback(new DiskError("ENOENT", "mkdir", location, "no folder can be made there; choose another directory"));
+          return callback(new DiskError("ENOENT", "mkdir", location, "a directory cannot be created there; choose another directory"));
         if (error !== null) return callback(diskError(error, "mkdir", location));
         lockDirectory(location).then(
           (taken) => {

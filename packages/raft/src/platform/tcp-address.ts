@@ -35,14 +35,14 @@ export function isRefusal(error: Error): boolean {
 export function connectionErrorText(error: Error): string {
   const [code] = codes(error);
   const words: Readonly<Record<string, string>> = {
-    ECONNREFUSED: "nobody listens there",
+    ECONNREFUSED: "connection refused",
     ECONNRESET: "the connection was reset",
     EPIPE: "the connection was closed",
-    ETIMEDOUT: "no answer",
-    EHOSTUNREACH: "the host can't be reached",
-    ENETUNREACH: "the network can't be reached",
-    ENOTFOUND: "the host's name is unknown",
-    EAI_AGAIN: "the host's name can't be looked up now",
+    ETIMEDOUT: "no response",
+    EHOSTUNREACH: "the host is unreachable",
+    ENETUNREACH: "the network is unreachable",
+    ENOTFOUND: "the host name was not found",
+    EAI_AGAIN: "the host name lookup failed temporarily",
   };
   const text = code === undefined ? undefined : words[code];
   return text === undefined ? error.message || String(code) : `${text} (${code})`;
@@ -53,15 +53,15 @@ export function listenErrorText(error: Error, listen: HostAndPort): string {
   const place = formatAddress(listen);
   switch (codes(error)[0]) {
     case "EADDRINUSE":
-      return `the address ${place} is in use: another process listens there; stop it, or give this node another address to listen on`;
+      return `the address ${place} is in use by another process: stop that process, or choose another address to listen on`;
     case "EADDRNOTAVAIL":
-      return `the address ${place} can't be listened on: this machine has no such address; use a local address, or 0.0.0.0 for all interfaces`;
+      return `cannot listen on ${place}: this machine has no such address; use a local address, or 0.0.0.0 for all interfaces`;
     case "EACCES":
-      return `the address ${place} can't be listened on: permission denied; ports below 1024 are privileged, so choose a higher one`;
+      return `cannot listen on ${place}: permission denied; ports below 1024 are privileged, so choose a higher one`;
     case "ENOTFOUND":
     case "EAI_AGAIN":
-      return `the address ${place} can't be listened on: the name ${listen.host} can't be resolved; use an IP address, or fix name resolution`;
+      return `cannot listen on ${place}: the name ${listen.host} cannot be resolved; use an IP address, or fix name resolution`;
     default:
-      return `the address ${place} can't be listened on: ${error.message}; choose another address to listen on`;
+      return `cannot listen on ${place}: ${error.message}; choose another address to listen on`;
   }
 }

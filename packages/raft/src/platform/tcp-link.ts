@@ -80,7 +80,7 @@ export class TcpLink {
     };
     socket.on("connect", () => {
       if (!isCurrent()) return;
-      allow(handshakeTimeoutMs, "shake hands");
+      allow(handshakeTimeoutMs, "complete the handshake");
       const { tls } = this.#context;
       if (tls === null || this.#goesPlain) this.#begin(socket);
       else this.#secure(socket, target.host, tls);
@@ -92,10 +92,10 @@ export class TcpLink {
       if (isCurrent()) this.#end("it closed the connection");
     });
     // The kernel retransmits a SYN after 1, 3, 7 … seconds. Starting a new attempt reconnects sooner after a partition heals.
-    if (isIP(target.host) !== 0) return allow(connectTimeoutMs, "answer");
-    allow(handshakeTimeoutMs, "have its name resolved");
+    if (isIP(target.host) !== 0) return allow(connectTimeoutMs, "respond");
+    allow(handshakeTimeoutMs, "resolve in DNS");
     socket.once("lookup", () => {
-      if (isCurrent()) allow(connectTimeoutMs, "answer");
+      if (isCurrent()) allow(connectTimeoutMs, "respond");
     });
   }
 
@@ -154,16 +154,16 @@ export class TcpLink {
     if (copy === null) return decodeAnswer(envelope);
     // Any other node at this address could be a copy itself, and must not be able to stop the original.
     if (copy.by === this.#peer.name) this.#context.handler.foundToBeCopy?.(copy.reason);
-    throw new DecodeError(`it refused this node and says: ${copy.reason}`);
+    throw new DecodeError(`it rejected this node: ${copy.reason}`);
   }
 
   /** Reads the handshake response. Returns an error message, or null if there is no error. */
   #heard(reader: HandshakeReader, chunk: Uint8Array): string | null {
     this.#context.noteRead();
-    if (this.#state === "open") return "it sent something on a connection that only carries messages to it";
+    if (this.#state === "open") return "it sent unexpected data on a one-way connection";
     const answer = decoding(() => {
       const envelope = reader.push(chunk);
-      if (envelope?.isFollowed === true) throw new DecodeError("it sent more than an answer");
+      if (envelope?.isFollowed === true) throw new DecodeError("it sent unexpected data after its handshake response");
       return envelope === null ? null : this.#helloIn(envelope, reader);
     });
     if (!answer.ok) return answer.reason;
@@ -171,7 +171,7 @@ export class TcpLink {
     if (hello === null) return null;
     const { name, address } = this.#peer;
     if (hello.name !== name && name !== address) {
-      if (this.#context.handler.probed === undefined) return `it calls itself ${hello.name}: check the addresses of both`;
+      if (this.#context.handler.probed === undefined) return `it identifies itself as ${hello.name}: check the addresses of both nodes`;
       // With discovery, new replicas routinely reuse the addresses of old ones.
       this.#end(`its address now belongs to ${hello.name}`);
       return null;
@@ -193,7 +193,7 @@ export class TcpLink {
     this.#openedAt = performance.now();
     if (hello.version >= RECEIPTS_SINCE_VERSION)
       this.#receipts = new ReceiptWatch(this.#context.settings.receiptTimeoutMs, (silence) =>
-        this.#end(`it has confirmed nothing for ${Math.round(silence)} ms of what it was sent`),
+        this.#end(`it has not acknowledged any data for ${Math.round(silence)} ms`),
       );
     this.#context.handler.opened(this.#peer.name, this.#channel, hello);
   }
@@ -210,7 +210,7 @@ export class TcpLink {
     if (payload.length === 0 || payload.length > settings.maxFrameBytes) {
       this.#context.warn(
         `size ${this.#peer.name}`,
-        `a message of ${payload.length} bytes for ${this.#peer.name} was dropped: 1 to ${settings.maxFrameBytes} bytes (maxFrameBytes) are possible`,
+        `a message of ${payload.length} bytes for ${this.#peer.name} was dropped: the size must be 1 to ${settings.maxFrameBytes} bytes (maxFrameBytes)`,
       );
       return false;
     }
@@ -259,7 +259,7 @@ export class TcpLink {
   /** Closes the connection and warns the operator. */
   #fault(reason: string): void {
     const { name, address } = this.#peer;
-    this.#context.warn(`peer ${name} ${reason}`, `the connection to ${name} at ${address} was given up: ${reason}`);
+    this.#context.warn(`peer ${name} ${reason}`, `the connection to ${name} at ${address} was dropped: ${reason}`);
     this.#end(reason);
   }
 

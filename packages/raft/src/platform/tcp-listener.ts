@@ -170,7 +170,7 @@ export class TcpListener {
     this.#pending.add(connection);
     const { handshakeTimeoutMs } = this.#context.settings;
     connection.timer = setTimeout(
-      () => this.#turnAway(connection, `it did not shake hands within ${handshakeTimeoutMs} ms`),
+      () => this.#turnAway(connection, `it did not complete the handshake within ${handshakeTimeoutMs} ms`),
       handshakeTimeoutMs,
     );
     if (this.#context.tls === null) this.#hear(connection, socket, null);
@@ -223,7 +223,7 @@ export class TcpListener {
     if (objection === null && this.#context.handler.acceptsPeers?.() === false) return this.#drop(connection);
     const opening = decoding(() => decodeOpening(envelope));
     if (!opening.ok) return this.#refuse(connection, opening.reason);
-    if (envelope.isFollowed) return this.#turnAway(connection, "it went on before its handshake was answered");
+    if (envelope.isFollowed) return this.#turnAway(connection, "it sent data before the handshake was complete");
     const { hello, channel } = opening.value;
     const { handler, settings } = this.#context;
     const repeat = objection === null ? encodeRepeat(hello) : null;
@@ -291,7 +291,7 @@ export class TcpListener {
     if (earlier !== undefined) {
       // A caller that has repeated its opening is alive. If its boot counter is lower, the other process runs on a copy.
       const isStale = hello.processId === undefined && earlier.incarnation === hello.incarnation && earlier.boot > hello.boot;
-      return isStale ? `${hello.name} has restarted since: boot ${earlier.boot} is connected, this is ${hello.boot}` : null;
+      return isStale ? `${hello.name} has since restarted: boot ${earlier.boot} is already connected, and this connection is from boot ${hello.boot}` : null;
     }
     const { maxAccepted } = this.#context.settings;
     if (this.#greeted.size < maxAccepted) return null;
@@ -299,7 +299,7 @@ export class TcpListener {
     const other = this.#context.isPeer(hello.name)
       ? [...this.#greeted.values()].find((each) => each.greeted !== null && !this.#context.isPeer(each.greeted.hello.name))
       : undefined;
-    if (other === undefined) return `this node has ${maxAccepted} connections from peers, and accepts no more`;
+    if (other === undefined) return `this node has reached its limit of ${maxAccepted} peer connections`;
     this.#drop(other);
     return null;
   }
@@ -363,7 +363,7 @@ export class TcpListener {
 const USES_DISCOVERY = "it uses discovery, and this node has a static list of members: start all replicas with discover";
 
 const SPEAKS_TLS =
-  "it speaks TLS, and this node does not: give all members certificates, or the same secret, or neither (docs/guides/security.md)";
+  "it uses TLS, but this node does not: give all members certificates, or the same secret, or neither (docs/guides/security.md)";
 
 /** Rewrites a reason that starts with "it" or "its" to refer to "the caller". */
 function toCaller(objection: string): string {

@@ -83,7 +83,7 @@ export class ReceiptWatch {
     for (; this.#unread.length >= RECEIPT_BYTES; this.#unread = this.#unread.subarray(RECEIPT_BYTES)) {
       const confirmed = Number(this.#unread.readBigUInt64LE());
       if (confirmed <= this.#confirmed || confirmed > this.#written)
-        return `it confirms ${confirmed} bytes after ${this.#confirmed}, and was sent ${this.#written}`;
+        return `it acknowledged ${confirmed} bytes, but had already acknowledged ${this.#confirmed} of the ${this.#written} bytes sent`;
       this.#confirmed = confirmed;
       this.#restart();
     }

@@ -220,7 +220,7 @@ export class TcpTransport implements Transport {
     peer.unansweredFlushes += 1;
     const silence = now - peer.unansweredSince;
     if (peer.unansweredFlushes <= SILENT_FLUSHES || silence < silenceTimeoutMs) return;
-    const reason = `${peer.address.name} has said nothing for ${Math.round(silence)} ms while it was sent messages`;
+    const reason = `${peer.address.name} has not responded to messages for ${Math.round(silence)} ms`;
     peer.unansweredFlushes = 0;
     peer.main.reset(reason);
     peer.bulk.reset(reason);

@@ -59,7 +59,7 @@ export function certificatePolicy(given: GivenFlags, side: "client" | "peer"): T
     judge(chain) {
       const certificates = chain.map((der) => new X509Certificate(der));
       const [own] = certificates;
-      if (own === undefined) return "it showed no certificate";
+      if (own === undefined) return "it presented no certificate";
       if (names.length > 0 && !names.includes(commonNameOf(own))) return "its certificate's common name is not allowed";
       if (hosts.length > 0 && !hosts.some((host) => covers(own, host))) return "its certificate is not for an allowed host";
       return revoked?.objectionTo(certificates.map(({ serialNumber }) => serialNumber)) ?? null;

@@ -29,7 +29,7 @@ function logOf({ lastLogIndex }: MembersView, { matchIndex, connected, started }
   const link = connected ? "" : ", not connected";
   if (matchIndex === null) return `-${link}`;
   // A new leader assumes a match index of 0 for each member until that member responds, so 0 does not imply an empty log.
-  return matchIndex === 0 ? `no answer yet${link}` : `${grouped(matchIndex)} of ${grouped(lastLogIndex)}${link}`;
+  return matchIndex === 0 ? `no response yet${link}` : `${grouped(matchIndex)} of ${grouped(lastLogIndex)}${link}`;
 }
 
 function remarks({ leader, configuration, answeredBy, state, recovering, members }: MembersView): string[] {
@@ -40,12 +40,12 @@ function remarks({ leader, configuration, answeredBy, state, recovering, members
     ...(recovering == null ? [] : [`${answeredBy} is recovering: ${recovering}`]),
     ...(leader === null && members.length > 0 ? ["no leader is known: nothing can be changed until there is one"] : []),
     ...(leader !== null && leader.name !== answeredBy
-      ? [`answered by ${answeredBy}; only the leader knows how far the logs are`]
+      ? [`reported by ${answeredBy}; only the leader knows the replication progress`]
       : []),
     ...members
       .filter(({ started }) => !started && !under && leader !== null)
-      .map(({ name }) => `${name} was never started: quorate member remove ${name} takes it off the list`),
-    ...(under ? ["a change is under way: quorate member wait waits for it, quorate member cancel takes it back"] : []),
+      .map(({ name }) => `${name} was never started: remove it with quorate member remove ${name}`),
+    ...(under ? ["a change is in progress: wait for it with quorate member wait, or cancel it with quorate member cancel"] : []),
   ];
 }
 

@@ -88,7 +88,7 @@ async function verifyHash(file: FileHandle, path: string, size: number, progress
 
 export function refuseExisting(path: string): void {
   if (lstatSync(path, { throwIfNoEntry: false }) !== undefined)
-    throw new CommandFailure(`${path} exists: an export never replaces a file; choose another name`);
+    throw new CommandFailure(`${path} already exists: an export never overwrites a file; choose another name`);
   if (!existsSync(dirname(path))) throw new CommandFailure(`the directory ${dirname(path)} does not exist: create it first`);
 }
 

@@ -31,8 +31,8 @@ export function verifyLines(found: ScannedDirectory): readonly string[] {
   const holds = `${entries.length} entries, the last ${last.index} of term ${last.term}; known to be committed up to ${Math.max(hardState.commitIndex, snapshots.find(({ metadata }) => metadata !== null)?.lastIncludedIndex ?? 0)}`;
   const verdicts: Readonly<Record<Finding["degree"], string>> = {
     note: "whole",
-    torn: "whole but for a write that was never finished; a node starts here and leaves it out",
-    doubtful: "its last write can't be read, and may have been promised: see docs/guides/disaster.md",
+    torn: "intact, except for a torn last write, which the node discards at startup",
+    doubtful: "its last write cannot be read, and may have been acknowledged: see docs/guides/disaster.md",
     damage: "damaged: see docs/guides/disaster.md",
   };
   return [...lines, `${location}: ${verdicts[worstOf(findings)]} (${holds})`];
@@ -47,9 +47,9 @@ export function inspectLines(found: ScannedDirectory, range: EntryRange, isCusto
     lines.push(`cluster          ${hexadecimal(owner.clusterId)}`);
     lines.push(`name             ${owner.name}`);
     lines.push(`incarnation      ${incarnationText(owner.incarnation)}`);
-    lines.push(`starts           ${identity?.boot ?? "not known: the identity can't be read"}`);
+    lines.push(`starts           ${identity?.boot ?? "unknown: the identity file cannot be read"}`);
   }
-  for (const { name, incarnation } of founders) lines.push(`founder          ${name} ${incarnationText(incarnation)}`);
+  for (const { name, incarnation } of founders) lines.push(`initial member   ${name} ${incarnationText(incarnation)}`);
   lines.push(
     `term             ${hardState.currentTerm}${hardState.votedFor === null ? ", no vote" : `, voted for ${hardState.votedFor}`}`,
   );
@@ -65,14 +65,14 @@ export function inspectLines(found: ScannedDirectory, range: EntryRange, isCusto
     );
   for (const { path, bytes, batches, entries: held, stale } of segments)
     lines.push(
-      `segment          ${path}: ${bytes} bytes, ${batches} batches, ${held === null ? "no entries" : `${held.count} entries from ${held.first} to ${held.last}`}${stale ? ", not used any more" : ""}`,
+      `segment          ${path}: ${bytes} bytes, ${batches} batches, ${held === null ? "no entries" : `${held.count} entries from ${held.first} to ${held.last}`}${stale ? ", obsolete" : ""}`,
     );
   if (found.blocked !== null) lines.push(`start forbidden  ${found.blocked}`);
   for (const finding of found.findings) lines.push(findingLine(finding));
   lines.push("", `${"index".padStart(10)} ${"term".padStart(6)} ${"bytes".padStart(8)}  type`);
   const listed = entries.filter(({ index }) => index >= range.from && index <= range.to);
   for (const entry of listed) {
-    const words = entry.type === null ? "its content can't be read" : entryText(entry, isCustom);
+    const words = entry.type === null ? "its content cannot be read" : entryText(entry, isCustom);
     const type = entry.type ?? "LOST";
     lines.push(
       `${String(entry.index).padStart(10)} ${String(entry.term).padStart(6)} ${String(entry.bytes).padStart(8)}  ${words === "" ? type : `${type.padEnd(13)} ${words}`}`,

@@ -27,7 +27,7 @@ export function* readEdnForms(text: string): Generator<EdnForm> {
     return;
   }
   yield* reader.formsUntil(reader.open());
-  if (reader.peek() !== "") throw reader.error("there is more after the end of the vector: give one vector, or one form a line");
+  if (reader.peek() !== "") throw reader.error("unexpected input after the end of the vector: use a single vector, or one form per line");
 }
 
 /** The first form in a part of a line. The rest is ignored. */
@@ -84,7 +84,7 @@ class EdnReader {
         this.#at += 2;
         discarded += 1;
       } else if (discarded === 0) return next;
-      else if (next === "") throw this.error("#_ discards the form after it, and there is none");
+      else if (next === "") throw this.error("#_ must be followed by a form to discard");
       else {
         this.form();
         discarded -= 1;
@@ -104,7 +104,7 @@ class EdnReader {
     for (;;) {
       const next = this.peek();
       if (next === "" && opened === null) return;
-      if (next === "") throw this.error(`the ${opened?.opener} of this line is never closed`, opened?.line);
+      if (next === "") throw this.error(`the ${opened?.opener} on this line is never closed`, opened?.line);
       if (next === opened?.closer) {
         this.#at += 1;
         return;
@@ -117,7 +117,7 @@ class EdnReader {
   /** The form that begins here. Must follow `peek`. */
   form(): unknown {
     this.#depth += 1;
-    if (this.#depth > DEEPEST) throw this.error(`nested more than ${DEEPEST} deep`);
+    if (this.#depth > DEEPEST) throw this.error(`nested more than ${DEEPEST} levels deep`);
     const value = this.#form();
     this.#depth -= 1;
     return value;
@@ -130,7 +130,7 @@ class EdnReader {
     if (next === "{") return this.#map();
     if (next === "#") return this.#dispatch();
     if (next === "\\") return this.#character();
-    if (next === ")" || next === "]" || next === "}") throw this.error(`${next} closes nothing`);
+    if (next === ")" || next === "]" || next === "}") throw this.error(`unmatched ${next}`);
     return this.#atom(this.#token());
   }
 
@@ -159,7 +159,7 @@ class EdnReader {
     const name = this.#token();
     if (after === "#") {
       const value = NUMBERS.get(name);
-      if (value === undefined) throw this.error(`##${name} is no number`);
+      if (value === undefined) throw this.error(`##${name} is not a number`);
       return value;
     }
     if (name === "" || name === ":") throw this.error("# must be followed by a tag, a set or _");
@@ -172,7 +172,7 @@ class EdnReader {
     let value = "";
     for (this.#at += 1; ; this.#at += 1) {
       const next = this.#text[this.#at];
-      if (next === undefined) throw this.error("the string that begins in this line is never closed", begin);
+      if (next === undefined) throw this.error("the string that begins on this line is never closed", begin);
       if (next === '"') break;
       if (next === "\n") this.#line += 1;
       value += next === "\\" ? this.#escape() : next;
@@ -192,7 +192,7 @@ class EdnReader {
       return String.fromCharCode(Number.parseInt(digits, 16));
     }
     const value = ESCAPES[kind];
-    if (value === undefined) throw this.error(`\\${kind} means nothing in a string`);
+    if (value === undefined) throw this.error(`\\${kind} is not a valid escape sequence`);
     return value;
   }
 
@@ -205,7 +205,7 @@ class EdnReader {
     const code = /^u([0-9a-fA-F]{4})$/.exec(name)?.[1];
     if (code !== undefined) return String.fromCharCode(Number.parseInt(code, 16));
     const value = CHARACTERS[name] ?? (name === "" ? first : name);
-    if (value.length !== 1) throw this.error(`\\${name} is no character`);
+    if (value.length !== 1) throw this.error(`\\${name} is not a valid character`);
     return value;
   }
 
@@ -227,7 +227,7 @@ class EdnReader {
     if (/^[+-]?\d+\/\d+$/.test(token) || /^[+-]?\d+(\.\d*)?([eE][+-]?\d+)?M$/.test(token)) return token;
     if (/^[+-]?\d+(\.\d*)?([eE][+-]?\d+)?$/.test(token)) return Number(token);
     if (/^[+-]?0[xX][0-9a-fA-F]+$/.test(token)) return Number.parseInt(token, 16);
-    throw this.error(`${token} is no number`);
+    throw this.error(`${token} is not a number`);
   }
 
   #token(): string {

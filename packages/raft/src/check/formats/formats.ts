@@ -71,10 +71,10 @@ function preambleOf(text: string): Preamble | null {
 
 function parseAs(format: HistoryFormat | null, text: string, options: HistoryFormatOptions): Operation[] {
   if (format === null) {
-    throw new HistoryError(`this looks like none of the formats ${HISTORY_FORMATS.join(", ")}: name the one that it is`);
+    throw new HistoryError(`the history matches none of the formats ${HISTORY_FORMATS.join(", ")}: specify its format`);
   }
   if (format === "jsonl") {
-    if (options.keyed === true) throw new HistoryError("values of jsonl are not keyed: there, a key has a field of its own");
+    if (options.keyed === true) throw new HistoryError("jsonl does not support keyed values: put the key in its own field");
     return parseJsonLines(text, options);
   }
   return format === "edn" ? parseJepsenEdn(text, options) : parseJepsenLog(text, options);

@@ -42,7 +42,7 @@ export function parseJepsenEdn(text: string, options: JepsenOptions = {}): Opera
     const fields = asMap(value, line);
     const index = fields["index"];
     if (typeof index === "number") {
-      if (index < lastIndex) throw new HistoryError(`:index is ${index} after ${lastIndex}: events must stand in order`, line);
+      if (index < lastIndex) throw new HistoryError(`:index is ${index} after ${lastIndex}: events must be in order`, line);
       lastIndex = index;
     }
     const event = eventOf(fields, line, place);
@@ -68,7 +68,7 @@ function logEvent(content: string, line: number): HistoryEvent | null {
   const [, client = "", type = "", f = "", rest = ""] = LOG_EVENT.exec(content) ?? [];
   if (type === "") {
     if (!/\s:(invoke|ok|fail|info)(\s|$)/.test(content)) return null;
-    throw new HistoryError("an event must be: process, :type, :function, value", line);
+    throw new HistoryError("an event must have the form: process, :type, :function, value", line);
   }
   if (client.startsWith(":")) return null;
   if (!/^\d+$/.test(client)) throw new HistoryError(`the process is ${client}: it must be a number`, line);
@@ -85,7 +85,7 @@ function eventOf(fields: Readonly<Record<string, unknown>>, line: number, place:
   const { process: client, type, f, value = null, key } = fields;
   if (typeof client === "string") return null;
   if (!Number.isSafeInteger(client) || (client as number) < 0) {
-    const remedy = "it must be a number of at least 0, or a name for what is no client";
+    const remedy = "it must be a number of at least 0, or a name for a process that is not a client";
     throw new HistoryError(`:process is ${quoted(client)}: ${remedy}`, line);
   }
   if (typeof type !== "string" || !TYPES.includes(type))

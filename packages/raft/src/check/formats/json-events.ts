@@ -77,18 +77,18 @@ function* spreadEvents(text: string): Generator<EventText> {
         yield { content: text.slice(begin.at, end), line: begin.line, place };
       } else if (depth < outer) {
         checkBetween(index, true);
-        if (text.slice(index + 1).trim() !== "") throw new HistoryError("there is more after the end of the array", line);
+        if (text.slice(index + 1).trim() !== "") throw new HistoryError("unexpected input after the end of the array", line);
         return;
       }
     }
   }
-  if (depth > 0) throw new HistoryError(`not JSON: what begins in line ${begin.line} is never closed`, begin.line);
+  if (depth > 0) throw new HistoryError(`not JSON: the value that begins on line ${begin.line} is never closed`, begin.line);
   checkBetween(text.length, true);
 }
 
 function misplaced(found: string, expected: string): string {
   if (found === "") return "not JSON: a comma is missing between two events";
-  if (expected === "" && found === ",") return "not JSON: a comma stands where no event follows";
+  if (expected === "" && found === ",") return "not JSON: a comma is not followed by an event";
   const shown = found.slice(0, 40);
-  return isJson(found) ? `${shown} is no event: it must be a JSON object` : `not JSON: ${shown}`;
+  return isJson(found) ? `${shown} is not an event: it must be a JSON object` : `not JSON: ${shown}`;
 }

@@ -37,7 +37,7 @@ function* readEvents(text: string): Generator<HistoryEvent> {
     if (event === null) continue;
     timed ??= event.time !== undefined;
     if (timed !== (event.time !== undefined)) {
-      throw new HistoryError("time must stand in every line or in none", event.line);
+      throw new HistoryError("time must be present on every line or on none", event.line);
     }
     yield { ...event, time: event.time ?? place };
   }
@@ -54,7 +54,7 @@ export function printJsonLines(operations: readonly Operation[]): string {
       const next = own[at + 1];
       const { f, key, input, output, call, return: returned } = operation;
       if (next !== undefined && returned !== null && returned > next.call) {
-        throw new HistoryError(`process ${client} has two operations at once, at ${next.call}: give each a process of its own`);
+        throw new HistoryError(`process ${client} has two concurrent operations at ${next.call}: use a separate process for each`);
       }
       const event = (type: EventType, value: unknown, time: number): void => {
         const fields = { process: client, type, f, ...(key === null ? {} : { key }), value: value ?? null, time };
@@ -116,7 +116,7 @@ function readObject(content: string, line: number): Partial<Record<keyof Event, 
     throw new HistoryError(`not JSON: ${error instanceof Error ? error.message : String(error)}`, line);
   }
   if (typeof parsed !== "object" || parsed === null || Array.isArray(parsed)) {
-    throw new HistoryError(`${quoted(parsed)} is no event: it must be a JSON object`, line);
+    throw new HistoryError(`${quoted(parsed)} is not an event: it must be a JSON object`, line);
   }
   return parsed;
 }

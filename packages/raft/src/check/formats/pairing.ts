@@ -71,10 +71,10 @@ export function pairEvents(events: Iterable<HistoryEvent>, options: PairingOptio
 function begin(event: HistoryEvent, previous: Invocation | undefined, place: number): Invocation {
   const { line, f, key = null, value: input, time: call } = event;
   if (previous !== undefined) {
-    const remedy = "end that one first (info, if its outcome is unknown), or use another process";
-    throw new HistoryError(`process ${event.process} still has the operation of line ${previous.line}: ${remedy}`, line);
+    const remedy = "complete that operation first (with info, if its outcome is unknown), or use another process";
+    throw new HistoryError(`process ${event.process} still has an operation in progress from line ${previous.line}: ${remedy}`, line);
   }
-  if (f === undefined) throw new HistoryError("f is missing: say what was asked for", line);
+  if (f === undefined) throw new HistoryError("f is missing: set it to the name of the operation", line);
   return { line, f, key, input, call, place };
 }
 
@@ -85,7 +85,7 @@ function end(
 ): Operation & { readonly place: number } {
   const { line, type, f, key, value, time } = event;
   if (invocation === undefined) {
-    throw new HistoryError(`${type} for process ${event.process}, which has no operation: its invoke is missing`, line);
+    throw new HistoryError(`${type} for process ${event.process}, which has no operation in progress: its invoke is missing`, line);
   }
   if (f !== undefined && f !== invocation.f) {
     throw new HistoryError(`f is ${JSON.stringify(f)}, but ${JSON.stringify(invocation.f)} in line ${invocation.line}`, line);
@@ -94,7 +94,7 @@ function end(
     const before = JSON.stringify(invocation.key);
     throw new HistoryError(`key is ${JSON.stringify(key)}, but ${before} in line ${invocation.line}`, line);
   }
-  if (time < invocation.call) throw new HistoryError(`time is before that of line ${invocation.line}, where this began`, line);
+  if (time < invocation.call) throw new HistoryError(`time is earlier than that of the invocation on line ${invocation.line}`, line);
   const { f: asked, key: object, input, call, place } = invocation;
   const refusal = type === "fail" && asked === "cas" && options.failedCas === "refused";
   const known = type === "ok" || refusal;
@@ -116,10 +116,10 @@ export const DEEPEST = 200;
 /** Explains why a value cannot be compared by content, and how to fix it. Returns null if it can be. */
 export function wrongValue(value: unknown, depth = 0): string | null {
   if (typeof value === "number" && Number.isInteger(value) && !Number.isSafeInteger(value)) {
-    return `holds ${value}, an integer too large to be told from its neighbours: write it as a text`;
+    return `contains ${value}, an integer too large to represent exactly: write it as a string`;
   }
   if (typeof value !== "object" || value === null) return null;
-  if (depth >= DEEPEST) return `is nested more than ${DEEPEST} deep`;
+  if (depth >= DEEPEST) return `is nested more than ${DEEPEST} levels deep`;
   for (const part of Object.values(value)) {
     const wrong = wrongValue(part, depth + 1);
     if (wrong !== null) return wrong;

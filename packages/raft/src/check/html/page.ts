@@ -35,7 +35,7 @@ export function explainHtml<State>(result: CheckResult<State>, options: PageOpti
     `<p class="facts">${factsText(result)}</p>`,
     result.verdict === "not" ? failureSection(result.failure) : "",
     result.verdict === "unknown" ? unknownSection(result) : "",
-    result.verdict === "linearizable" ? "<p>There is a legal order of all operations that respects time.</p>" : "",
+    result.verdict === "linearizable" ? "<p>There is a legal order of all operations that is consistent with real time.</p>" : "",
     groupsSection(result.groups),
     "</main></body></html>",
     "",
@@ -60,8 +60,7 @@ function countOf(count: number, what: string): string {
 function unknownSection<State>(result: CheckResult<State> & { readonly verdict: "unknown" }): string {
   const undecided = result.groups.filter(({ verdict }) => verdict === "undecided").length;
   return (
-    `<p>The budget of ${result.reason} ran out with ${countOf(undecided, "group")} undecided. ` +
-    "That says nothing about the history, neither good nor bad: give more, or record shorter histories over more keys.</p>"
+    `<p>The budget of ${result.reason} ran out with ${countOf(undecided, "group")} undecided. The history may or may not ` + "be linearizable: raise the budget, or record shorter histories over more keys.</p>"
   );
 }
 
@@ -71,10 +70,9 @@ function failureSection<State>({ key, operations, prefixes }: Failure<State>): s
   const reached = longest?.operations.length ?? 0;
   const open = operations.filter((operation) => operation.return === null).length;
   const openText = open === 0 ? "" : ` (the outcome of ${open} of them is unknown)`;
-  const several = prefixes.length > 1 ? ` There are several such orders; here are ${prefixes.length}.` : "";
+  const several = prefixes.length > 1 ? ` There are several such prefixes; ${prefixes.length} are shown.` : "";
   return [
-    `<p>No order of the ${countOf(operations.length, "operation")}${subject}${openText} respects time and explains every answer. ` +
-      `The longest ones that begin legally have ${countOf(reached, "operation")}; of those that must come next, none can.${several}</p>`,
+    `<p>No order of the ${countOf(operations.length, "operation")}${subject}${openText} is consistent with real time and ` + `explains every response. The longest linearizable prefix has ${countOf(reached, "operation")}, and none of the ` + `operations that must come next is legal.${several}</p>`,
     ...prefixes.map((_, at) => `<input class="tab" type="radio" name="tab" id="tab${at}"${at === 0 ? " checked" : ""}>`),
     prefixes.length > 1 ? `<div class="tabs">${prefixes.map((prefix, at) => tabLabel(prefix, at)).join("")}</div>` : "",
     `<div class="views">${prefixes.map((prefix, at) => viewOf(operations, prefix, at)).join("\n")}</div>`,
@@ -122,12 +120,12 @@ function orderTable<State>({ operations, trail, stateText, stuck, open }: LegalP
   const folded = rows.slice(0, Math.max(0, rows.length - LISTED));
   const state = `<code>${escapeHtml(stateText)}</code>`;
   return [
-    folded.length === 0 ? "" : `<details><summary>${countOf(folded.length, "operation")} before</summary>`,
+    folded.length === 0 ? "" : `<details><summary>${countOf(folded.length, "operation")} earlier</summary>`,
     folded.length === 0 ? "" : `<table>${HEAD}<tbody>${folded.join("\n")}</tbody></table></details>`,
     `<table>${HEAD}<tbody>${rows.slice(folded.length).join("\n")}`,
     rule(`The state is ${state}. One of these must come next, and none can:`),
     ...someRows("stuck", stuck),
-    open.length === 0 ? "" : rule("Nor do these help, which may have happened at any time or never:"),
+    open.length === 0 ? "" : rule("These operations have an unknown outcome, and none of them helps:"),
     ...someRows("unused", open),
     "</tbody></table>",
   ].join("\n");

@@ -31,7 +31,7 @@ export function modelByName(name: string, options: ModelOptions = {}): Model<unk
   if (make !== undefined) return make(options);
   const model = OTHERS.get(name);
   if (model === undefined)
-    throw new HistoryError(`there is no model ${JSON.stringify(name)}; there are ${MODEL_NAMES.join(", ")}`);
-  if (options.initial !== undefined) throw new HistoryError(`a ${name} always begins empty: it takes no initial value`);
+    throw new HistoryError(`there is no model ${JSON.stringify(name)}; the models are ${MODEL_NAMES.join(", ")}`);
+  if (options.initial !== undefined) throw new HistoryError(`a ${name} always starts empty: it takes no initial value`);
   return model;
 }

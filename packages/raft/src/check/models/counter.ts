@@ -21,7 +21,7 @@ const FUNCTIONS = ["add", "increment", "read"];
 /** A counter with a custom initial value. */
 export function counterModel(options: ModelOptions = {}): Model<CounterState> {
   const { initial = 0 } = options;
-  if (!isCount(initial)) throw new HistoryError(`a counter begins with an integer, not with ${JSON.stringify(initial)}`);
+  if (!isCount(initial)) throw new HistoryError(`the initial value of a counter must be an integer, not ${JSON.stringify(initial)}`);
   return {
     name: "counter",
     init: () => ({ count: initial }),
@@ -59,7 +59,7 @@ function validate({ f, input, output, return: end }: Operation): string | null {
   if (f === "add") return isCount(input) ? null : "the input of an add must be an integer";
   if (end === null || isCount(output)) return null;
   if (f === "read") return "the output of a read must be an integer";
-  return output === null ? null : "the output of an increment must be an integer, or null if it was not told";
+  return output === null ? null : "the output of an increment must be an integer, or null if it is unknown";
 }
 
 function isCount(value: unknown): value is number {

@@ -85,11 +85,11 @@ function alike(operation: Operation): string {
 
 function validate({ f, input, output, return: end }: Operation): string | null {
   if (!FUNCTIONS.includes(f)) return unknownFunction(f, "key-value", FUNCTIONS);
-  if (f === "put" && input === undefined) return "the input of a put is missing: give the value that is written";
-  if (f === "append" && typeof input !== "string") return "the input of an append must be a text";
+  if (f === "put" && input === undefined) return "the input of a put is missing: set it to the value written";
+  if (f === "append" && typeof input !== "string") return "the input of an append must be a string";
   if (f === "cas") return wrongSwap(input);
   if (f === "get" && end !== null && output === undefined) {
-    return "the output of a get is missing: give the value that was found, null for none";
+    return "the output of a get is missing: set it to the value read, or null if there was none";
   }
   return null;
 }

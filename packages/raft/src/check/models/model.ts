@@ -58,8 +58,8 @@ export interface ModelOptions {
 
 export function unknownFunction(f: string, model: string, known: readonly string[]): string {
   if (f === "txn")
-    return `f is "txn", which the model ${model} does not know: transactions on registers are of the model multi-register`;
-  return `f is ${JSON.stringify(f)}; the model ${model} knows ${known.join(", ")}`;
+    return `f is "txn", which the model ${model} does not support: use the model multi-register for transactions on registers`;
+  return `f is ${JSON.stringify(f)}; the model ${model} supports ${known.join(", ")}`;
 }
 
 /** An operation as the search sees it. */

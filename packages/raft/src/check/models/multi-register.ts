@@ -38,7 +38,7 @@ export function multiRegisterModel({ initial = null }: ModelOptions = {}): Model
     init: () => new Map(),
     step: (state, operation) => step(state, operation, begun),
     identity: textOf,
-    describe: (state) => (state.size === 0 && initial !== null ? `as it began, ${canonicalText(initial)}` : textOf(state)),
+    describe: (state) => (state.size === 0 && initial !== null ? `the initial state, ${canonicalText(initial)}` : textOf(state)),
     validate,
     simplify: (operations) =>
       simplifyByObservation(operations, {
@@ -121,7 +121,7 @@ function wrongParts(what: string, value: unknown): string | null {
     const f: unknown = part[0];
     return !(READS.includes(f as string) || (WRITES.includes(f as string) && part.length === 3));
   });
-  return bad === undefined ? null : `${form}, but it holds ${JSON.stringify(bad)}`;
+  return bad === undefined ? null : `${form}, but it contains ${JSON.stringify(bad)}`;
 }
 
 /** The output must equal the input except for the values that were read. */

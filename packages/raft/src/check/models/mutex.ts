@@ -51,7 +51,7 @@ function refused({ output, return: end }: Operation): boolean {
 function validate({ f, input }: Operation): string | null {
   if (!FUNCTIONS.includes(f)) return unknownFunction(f, "mutex", FUNCTIONS);
   if (input === null || input === undefined || typeof input === "string" || typeof input === "number") return null;
-  return `the input of ${f === "acquire" ? "an acquire" : "a release"} must name the owner by a text or a number, or be null`;
+  return `the input of ${f === "acquire" ? "an acquire" : "a release"} must be a string or a number that identifies the owner, or null`;
 }
 
 /**

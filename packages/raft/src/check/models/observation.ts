@@ -28,7 +28,7 @@ export interface Footprint {
 }
 
 /** Stands for any value that nobody observed. */
-export const UNSEEN: unique symbol = Symbol("a value that nobody saw");
+export const UNSEEN: unique symbol = Symbol("an unobserved value");
 
 export interface ObservationRules {
   /** Whether this may be the initial value, which no operation wrote. */

@@ -72,10 +72,10 @@ function step(state: RegisterState, operation: Operation): RegisterState | null 
 
 function validate({ f, input, output, return: end }: Operation, name: string, functions: readonly string[]): string | null {
   if (!functions.includes(f)) return unknownFunction(f, name, functions);
-  if (f === "write" && input === undefined) return "the input of a write is missing: give the value that is written";
+  if (f === "write" && input === undefined) return "the input of a write is missing: set it to the value written";
   if (f === "cas") return wrongSwap(input);
   if (f === "read" && end !== null && output === undefined) {
-    return "the output of a read is missing: give the value that was read, null for none";
+    return "the output of a read is missing: set it to the value read, or null if there was none";
   }
   return null;
 }

@@ -111,7 +111,7 @@ function validate({ f, input, output, return: end }: Operation): string | null {
   if (f === "read") {
     return end === null || Array.isArray(output) ? null : "the output of a read must be the list of all elements";
   }
-  if (input === undefined || input === null) return `the input of ${f} is missing: give the element`;
+  if (input === undefined || input === null) return `the input of ${f} is missing: set it to the element`;
   if (f === "contains" && end !== null && typeof output !== "boolean") return "the output of contains must be true or false";
   return null;
 }

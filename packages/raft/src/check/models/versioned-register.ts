@@ -72,13 +72,13 @@ function written(before: VersionedState, value: string, revision: number | null)
 function validate({ f, input, output, return: end }: Operation): string | null {
   if (f === "read") {
     if (end === null || output === null || isVersioned(output)) return null;
-    return "the output of a read must be { value: string, revision: integer of at least 1 }, or null where nothing was found";
+    return "the output of a read must be { value: string, revision: integer of at least 1 }, or null if nothing was found";
   }
   if (f !== "write" && f !== "cas") return unknownFunction(f, "versioned-register", ["read", "write", "cas"]);
   if (f === "write" && typeof input !== "string") return "the input of a write must be a string";
   if (f === "cas" && !isSwap(input)) return "the input of a cas must be { expected: revision or 0, value: string }";
   if (end !== null && output !== null && !isRevision(output)) {
-    return `the output of a ${f} must be its revision, an integer of at least 1, or null if it was not told`;
+    return `the output of a ${f} must be its revision, an integer of at least 1, or null if it is unknown`;
   }
   return null;
 }

@@ -93,7 +93,7 @@ export function onRepairTimeout(state: RaftState, repair: Repair): void {
   const lost = firstLost(repair);
   // Start a new term, in which the peers' reports of lacking the entry are conclusive.
   if (lost !== null && state.currentTerm <= repair.promisedTerm && isAbsent(state, repair, lost, 0))
-    becomeFollower(state, state.currentTerm + 1, null, "a lost entry may be discarded in a new term");
+    becomeFollower(state, state.currentTerm + 1, null, "a new term is needed to discard a lost entry");
   if (lost !== null) emit(state, { type: "recoveryWaits", ...positionOf(lost), answers: answersOf(repair) });
   askEverybody(state, repair);
 }

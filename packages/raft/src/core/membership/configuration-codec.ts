@@ -80,7 +80,7 @@ export function decodeConfiguration(bytes: Uint8Array): Configuration | null {
 }
 
 function read(reader: ByteReader): Configuration {
-  if (reader.u8() !== VERSION) throw new DecodeError("is of an unknown version");
+  if (reader.u8() !== VERSION) throw new DecodeError("has an unknown version");
   const leases = reader.flag();
   const count = reader.u8();
   if (count > MAX_MEMBERS) throw new DecodeError(`has ${count} members`);
@@ -94,7 +94,7 @@ function read(reader: ByteReader): Configuration {
     const part = reader.u8();
     const before = members.at(-1);
     if (id === "" || name === "" || !PARTS.has(part) || names.has(name) || (before !== undefined && before.id >= id)) {
-      throw new DecodeError(`lists member ${place} wrongly`);
+      throw new DecodeError(`has an invalid member at position ${place}`);
     }
     names.add(name);
     members.push({ id, name, address });
@@ -107,6 +107,6 @@ function read(reader: ByteReader): Configuration {
   const [promote, remove, demote] = [having(TO_PROMOTE), having(TO_REMOVE), having(TO_DEMOTE)];
   if (voters.length === 0) throw new DecodeError("has no voter");
   const isStaged = promote.length + remove.length + demote.length > 0;
-  if (isStaged && (promote.length === 0 || votersOutgoing.length > 0)) throw new DecodeError("stages no possible change");
+  if (isStaged && (promote.length === 0 || votersOutgoing.length > 0)) throw new DecodeError("has an invalid staged change");
   return { voters, votersOutgoing, learners, members, leases, staged: isStaged ? { promote, remove, demote } : null };
 }

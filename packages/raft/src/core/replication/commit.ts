@@ -32,7 +32,7 @@ export function followCommit(state: RaftState, leaderCommit: Index, lastVerified
 }
 
 function setCommitIndex(state: RaftState, commitIndex: Index): void {
-  invariant(commitIndex > state.commitIndex, "commitIndex never falls", `${state.commitIndex} to ${commitIndex}`);
+  invariant(commitIndex > state.commitIndex, "commitIndex never decreases", `${state.commitIndex} to ${commitIndex}`);
   invariant(commitIndex <= state.log.lastIndex, "commit <= last", `${commitIndex} > ${state.log.lastIndex}`);
   state.commitIndex = commitIndex;
   state.mustReplicate = true;

@@ -12,7 +12,7 @@ import { newTargets } from "./progress.js";
 
 /** Appends in the current term; they are persisted and sent with the next `take`. Returns the first one's index. */
 export function appendAsLeader(state: RaftState, type: EntryType, payloads: readonly Uint8Array[]): Index {
-  invariant(state.role === "leader" && state.leadership !== null, "only a leader appends its own", state.role);
+  invariant(state.role === "leader" && state.leadership !== null, "only a leader appends new entries", state.role);
   const first = state.log.lastIndex + 1;
   const term = state.currentTerm;
   const entries = payloads.map((data, place): Entry => ({ index: first + place, term, type, data, checksum: undefined }));

@@ -69,7 +69,7 @@ export function handleInstallSnapshot(state: RaftState, from: MemberId, message:
     invariant(
       known === null || known === lastIncludedTerm,
       "leader completeness",
-      () => `a snapshot has term ${lastIncludedTerm} at committed index ${lastIncludedIndex}, this log ${known}`,
+      () => `a snapshot has term ${lastIncludedTerm} at committed index ${lastIncludedIndex}, but this log has term ${known}`,
     );
     answerPiece(state, from, message, "installed", 0, state.log.ticketOf(lastIncludedIndex));
     return;
@@ -212,7 +212,7 @@ export function snapshotInstalled(state: RaftState, metadata: SnapshotMetadata):
   const received = receiving !== null && isReceiving(receiving, lastIncludedIndex, lastIncludedTerm) ? receiving : null;
   if (received?.finishing === true) state.receiving = null;
   if (lastIncludedIndex <= state.commitIndex || state.role === "leader") return false;
-  invariant(lastIncludedTerm <= state.currentTerm, "no entry is from the future", `${lastIncludedTerm} > ${state.currentTerm}`);
+  invariant(lastIncludedTerm <= state.currentTerm, "no entry has a term above currentTerm", `${lastIncludedTerm} > ${state.currentTerm}`);
 
   const position = { index: lastIncludedIndex, term: lastIncludedTerm };
   const keepSuffix = log.matches(lastIncludedIndex, lastIncludedTerm);

@@ -25,40 +25,40 @@ export function describeEvent(event: NodeEvent): EventLine | null {
     case "leaderChanged":
       return info(
         event.leader === null
-          ? `knows no leader in term ${event.term}`
+          ? `has no leader in term ${event.term}`
           : `leader is ${memberName(event.leader)}, term ${event.term}`,
       );
     case "founded":
-      return info(`the cluster is founded: ${event.voters.join(", ")}`);
+      return info(`the cluster is bootstrapped: ${event.voters.join(", ")}`);
     case "snapshotTaken":
       return info(`took a snapshot up to index ${event.lastIncludedIndex} (${event.bytes} bytes)`);
     case "snapshotRestored":
       return info(`restored a snapshot up to index ${event.lastIncludedIndex}`);
     case "snapshotSending":
-      return info(`sends ${memberName(event.peer)} a snapshot up to index ${event.lastIncludedIndex}`);
+      return info(`is sending ${memberName(event.peer)} a snapshot up to index ${event.lastIncludedIndex}`);
     case "peerConnected":
       return info(`connected to ${event.name}`);
     case "peerDisconnected":
       return info(`lost the connection to ${event.name}: ${event.reason}`);
     case "quorumLost":
-      return warning(`no longer hears from a majority: steps down in term ${event.term}`);
+      return warning(`lost contact with a majority: stepping down in term ${event.term}`);
     case "durableRegressed":
       return warning(
-        `${memberName(event.peer)} came back with an older copy of its disk (its log ends at ${event.durableIndex}, and it had confirmed other entries up to ${event.matchIndex}): it is sent the rest`,
+        `${memberName(event.peer)} restarted with an older copy of its disk (its log ends at ${event.durableIndex}, but ` + `it had acknowledged entries up to ${event.matchIndex}): sending the missing entries`,
       );
     case "diskWentBack":
       return warning(
-        `this data directory is an older copy: entries up to ${event.acknowledged} were confirmed from it, and its log ends at ${event.lastIndex}. It does not vote until it has caught up. Do not put back old copies: remove such a member and add it again`,
+        `this data directory is an older copy: this member acknowledged entries up to ${event.acknowledged}, but its log ` + `ends at ${event.lastIndex}. It will not vote until it has caught up. Do not restore old copies of a data ` + "directory: remove the member and add it again instead",
       );
     case "followerRecovering":
       return warning(
-        `${memberName(event.peer)} has lost part of its log (its log ends at ${event.durableIndex}, and it had confirmed other entries up to ${event.matchIndex}): it is being repaired`,
+        `${memberName(event.peer)} has lost part of its log (its log ends at ${event.durableIndex}, but it had acknowledged entries up to ${event.matchIndex}): repairing it`,
       );
     case "recovered":
       return info(`its log is complete again, up to index ${event.lastIndex}`);
     case "appliedDiffers":
       return warning(
-        `${event.name} has applied something else than this node, from index ${event.first} to ${event.last}: one of the two is wrong; compare their data before you trust either`,
+        `${event.name} applied different entries than this node from index ${event.first} to ${event.last}: one of the two is wrong; compare their data before you trust either`,
       );
     case "diverged":
       return warning(describeDivergence(event));
@@ -74,7 +74,7 @@ export function describeEvent(event: NodeEvent): EventLine | null {
     case "warning":
       return warning(event.message);
     case "invariantViolated":
-      return { level: "error", text: `an invariant is broken: ${event.invariant}: ${event.detail}` };
+      return { level: "error", text: `invariant violated: ${event.invariant}: ${event.detail}` };
     case "removed":
       return { level: "error", text: `removed: ${event.reason}` };
     case "failed":

@@ -49,7 +49,7 @@ export class RepeatedWarnings<Line extends EventLine = EventLine> {
     const held = this.#held.get(kind);
     if (held === undefined || held.line === null) return this.#forget(kind);
     const { line, count } = held;
-    this.#tell(count === 1 ? line : { ...line, text: `${line.text} (${count} such warnings since the last)` });
+    this.#tell(count === 1 ? line : { ...line, text: `${line.text} (${count} similar warnings since the last report)` });
     held.line = null;
     held.count = 0;
   }

@@ -36,7 +36,7 @@ export interface Accepted {
 }
 
 /** The objection to a caller without a certificate, if one is required. */
-export const NO_CERTIFICATE = "it showed no certificate";
+export const NO_CERTIFICATE = "it presented no certificate";
 
 /** Negotiates TLS on connections that were accepted elsewhere. */
 export class TlsAcceptor {
@@ -85,7 +85,7 @@ export class TlsAcceptor {
     if (inner.authorized) return this.#judge(certificate) ?? this.#credentials.objectionTo(certificate);
     // A string, although the types say Error.
     const code = String(inner.authorizationError);
-    return tlsErrorText(Object.assign(new Error(code), { code })) ?? `its certificate is not accepted (${code})`;
+    return tlsErrorText(Object.assign(new Error(code), { code })) ?? `its certificate was rejected (${code})`;
   }
 }
 

@@ -169,7 +169,7 @@ export class TlsCredentials {
       EACCES: "permission denied; change its owner or mode",
       EISDIR: "it is a directory",
     };
-    return this.#errorOf({ option, clause: `which can't be read: ${reasons[code] ?? message}` });
+    return this.#errorOf({ option, clause: `which cannot be read: ${reasons[code] ?? message}` });
   }
 
   #tell(message: string | null): string | null {

@@ -19,14 +19,14 @@ const WORDS: Readonly<Record<string, string>> = {
   // Also reported if there was no certificate at all.
   UNABLE_TO_GET_ISSUER_CERT: "it presented no certificate signed by a trusted CA",
   INVALID_PURPOSE:
-    "its certificate is not for this use: its extendedKeyUsage must include serverAuth for servers and clientAuth for clients",
+    "its certificate has the wrong key usage: its extendedKeyUsage must include serverAuth for servers and clientAuth for clients",
   // Errors detected by the remote side and reported in TLS alerts.
   ERR_SSL_TLSV13_ALERT_CERTIFICATE_REQUIRED: "it requires a client certificate: provide one signed by a CA that it trusts",
   ERR_SSL_TLSV1_ALERT_UNKNOWN_CA: REFUSED,
   ERR_SSL_SSLV3_ALERT_BAD_CERTIFICATE: REFUSED,
   ERR_SSL_SSLV3_ALERT_CERTIFICATE_UNKNOWN: REFUSED,
   ERR_SSL_SSLV3_ALERT_UNSUPPORTED_CERTIFICATE: REFUSED,
-  ERR_SSL_SSLV3_ALERT_CERTIFICATE_EXPIRED: "it says that this side's certificate has expired: replace it",
+  ERR_SSL_SSLV3_ALERT_CERTIFICATE_EXPIRED: "it reports that this side's certificate has expired: replace the certificate",
   ERR_SSL_SSLV3_ALERT_HANDSHAKE_FAILURE: "it aborted the TLS handshake without giving a cause: check its log",
   ERR_SSL_TLSV1_ALERT_PROTOCOL_VERSION: "it does not support TLS 1.2 or newer",
   ERR_SSL_UNSUPPORTED_PROTOCOL: "it does not support TLS 1.2 or newer",
@@ -68,5 +68,5 @@ export function otherNames(host: string, certificate: X509Certificate): string |
   const name =
     isIP(host) === 0 ? certificate.checkHost(host, { subject: "never", partialWildcards: false }) : certificate.checkIP(host);
   if (name !== undefined) return null;
-  return `is for ${certificate.subjectAltName ?? "no name at all"}, and not for ${host}: issue one whose subjectAltName includes ${host}`;
+  return `is valid for ${certificate.subjectAltName ?? "no name at all"}, not for ${host}: issue one whose subjectAltName includes ${host}`;
 }

@@ -59,9 +59,9 @@ export function checkTlsFiles(field: string, files: TlsFiles, needed: readonly F
 }
 
 const WANTED: Readonly<Record<FileOption, string>> = {
-  certFile: "name the PEM file with this node's certificate",
-  keyFile: "name the PEM file with the certificate's private key",
-  trustedCaFile: "name the PEM file with the certificate of the CA that signs all members' certificates",
+  certFile: "set it to the PEM file with this node's certificate",
+  keyFile: "set it to the PEM file with the certificate's private key",
+  trustedCaFile: "set it to the PEM file with the certificate of the CA that signs all members' certificates",
 };
 
 /** `clause` completes the sentence "the file is …, ". */
@@ -115,7 +115,7 @@ export function materialOf(field: string, files: RestrictedTlsFiles, texts: TlsT
   try {
     createSecureContext(options);
   } catch (error) {
-    throw wrong("certFile", `which can't be used: ${(error as Error).message}`);
+    throw wrong("certFile", `which cannot be used: ${(error as Error).message}`);
   }
   return { options, chain, authorities: authorities ?? [] };
 }
@@ -152,8 +152,8 @@ export function objectionToMember({ keyUsage, subjectAltName }: X509Certificate)
   // A certificate without the extended key usage extension is valid for every purpose.
   const uses = (keyUsage ?? []) as readonly string[];
   if (uses.length > 0 && !(uses.includes(SERVER_USE) && uses.includes(CLIENT_USE)))
-    return "is not for servers and clients both, and members dial each other: issue one with extendedKeyUsage = serverAuth, clientAuth";
+    return "is not valid for both server and client authentication, which peers need: issue one with extendedKeyUsage = serverAuth, clientAuth";
   if (!/(^|, )(DNS|IP Address):/.test(subjectAltName ?? ""))
-    return "names no host, and members dial each other: issue one whose subjectAltName includes the member's address";
+    return "names no host, so peers cannot verify it: issue one whose subjectAltName includes the member's address";
   return null;
 }

@@ -32,7 +32,7 @@ export function certificatesIn(text: string): readonly X509Certificate[] {
   try {
     return found.map(({ body }) => new X509Certificate(clean("CERTIFICATE", body)));
   } catch {
-    throw new Error("holds a damaged certificate: write the file again");
+    throw new Error("contains a damaged certificate: regenerate the file");
   }
 }
 
@@ -43,18 +43,18 @@ export function privateKeyIn(text: string): KeyObject {
   if (found === undefined) throw new Error(lacking("private key", text, blocks, "openssl pkey -inform der"));
   const { label, body } = found;
   if (label.startsWith("ENCRYPTED") || body.includes("ENCRYPTED"))
-    throw new Error("needs a passphrase: give the key without one, as openssl pkey -in FILE -out OTHER writes it");
+    throw new Error("needs a passphrase: provide an unencrypted key, which you can create with openssl pkey -in FILE -out OTHER");
   try {
     return createPrivateKey(clean(label, body));
   } catch {
-    throw new Error(`holds a damaged private key, or one of a kind that TLS does not have (${label}): write the file again`);
+    throw new Error(`contains a damaged private key, or a key type that TLS does not support (${label}): regenerate the file`);
   }
 }
 
 function blocksIn(text: string): readonly Block[] {
   const blocks = [...text.matchAll(BLOCK)].map(([, label = "", body = ""]) => ({ label, body }));
   if (text.replaceAll(BLOCK, "").includes("-----BEGIN "))
-    throw new Error('ends in the middle of a block: the line that begins with "-----END" is missing, so copy the file again');
+    throw new Error("is truncated: the \"-----END\" line is missing, so copy the file again");
   return blocks;
 }
 
@@ -65,8 +65,8 @@ function clean(label: string, body: string): string {
 }
 
 function lacking(what: string, text: string, blocks: readonly Block[], converter: string): string {
-  if (text.trim() === "") return `is empty: it must hold a ${what}`;
-  if (BINARY.test(text)) return `holds binary data: convert it to PEM with ${converter}`;
+  if (text.trim() === "") return `is empty: it must contain a ${what}`;
+  if (BINARY.test(text)) return `contains binary data: convert it to PEM with ${converter}`;
   const others = [...new Set(blocks.map(({ label }) => label))].join(", ");
-  return `holds no ${what} in PEM${others === "" ? "" : `, but ${others}`}: name another file, or convert this one with openssl`;
+  return `contains no ${what} in PEM format${others === "" ? "" : `, only ${others}`}: choose another file, or convert this one with openssl`;
 }

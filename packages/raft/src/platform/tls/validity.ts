@@ -35,7 +35,7 @@ export function faultsOf({ chain }: TlsMaterial, host: string | undefined): read
   const ended = chain.find((each) => now >= Date.parse(each.validTo));
   if (ended !== undefined) add("ended", `expired on ${dateOf(ended.validTo)}: ${REPLACE}`);
   const names = host === undefined ? null : otherNames(host, own);
-  if (names !== null) add("name", `${names}, where others reach this node`);
+  if (names !== null) add("name", `${names}, which peers use to reach this node`);
   return faults;
 }
 

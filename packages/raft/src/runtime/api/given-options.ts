@@ -68,7 +68,7 @@ export function checkOptionNames(call: string, given: unknown, known: readonly s
     const meant = missing.filter((option) => isNear(name, option));
     if (meant.length !== 1) continue;
     const detail = meant[0] === "secret" || meant[0] === "auth" ? "" : ` (it is ${shown(value)})`;
-    const message = `${call} has no option ${name}${detail}: did you mean ${meant[0]}? If not, leave it out`;
+    const message = `${call} has no option ${name}${detail}: did you mean ${meant[0]}? If not, remove it`;
     throw invalid(message, { reason: "unknownOption", option: name });
   }
 }

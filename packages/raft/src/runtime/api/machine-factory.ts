@@ -9,7 +9,7 @@ import type { StateMachine } from "./state-machine.js";
 
 const METHODS = ["apply", "snapshot", "restore"] as const;
 
-const WHY = "the node makes a new one at each start and for each snapshot that it receives";
+const WHY = "the node creates a new instance at each start and for each snapshot that it receives";
 
 export function checkFactory(given: unknown): void {
   if (typeof given === "function") {
@@ -17,7 +17,7 @@ export function checkFactory(given: unknown): void {
     return;
   }
   const name = typeof given === "object" && given !== null ? classOf(given) : null;
-  const remedy = `write () => new ${name ?? "Counter"}(), a function that makes an empty state machine, because ${WHY}`;
+  const remedy = `write () => new ${name ?? "Counter"}(), a function that creates an empty state machine, because ${WHY}`;
   throw invalid(`stateMachine is ${given === undefined ? "missing" : shown(given)}: ${remedy}`);
 }
 
@@ -40,7 +40,7 @@ export function makeMachine<Machine>(make: () => Machine): Machine {
     throw invalid(`the function stateMachine returned ${shown(machine)}: it must return the state machine`);
   if ("then" in machine)
     throw invalid(
-      "the function stateMachine returned a promise: it must return the state machine itself; await what it needs before the node is opened",
+      "the function stateMachine returned a promise: it must return the state machine itself; finish any asynchronous setup before opening the node",
     );
   const missing = METHODS.filter((name) => typeof (machine as { readonly [Name in typeof name]?: unknown })[name] !== "function");
   if (missing.length > 0)

@@ -16,7 +16,7 @@ export function isEveryAddress(address: string): boolean {
 export function unreachable(field: string, address: string, part = ""): RaftError | null {
   if (!isEveryAddress(address)) return null;
   return invalidOption(field, address, (name) =>
-    `${part} is "${address}", which is every address of this machine: use an address that peers can reach, such as 10.0.0.1:2380; ${name("listenAddress")} may still be ${address}`.trimStart(),
+    `${part} is "${address}", which is a wildcard address: use an address that peers can reach, such as 10.0.0.1:2380; ${name("listenAddress")} may still be ${address}`.trimStart(),
   );
 }
 

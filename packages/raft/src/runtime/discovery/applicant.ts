@@ -94,7 +94,7 @@ export class Applicant {
       return `discovery shows ${clusterIds.size} separate clusters (${listOf(working)}): stop the replicas of all but one, and empty their directories`;
     const advice = members.some(({ details }) => details?.needsRecovery === true) ? `. ${RECOVERY_ADVICE}` : "";
     if (members.length > 0) return `waiting for the cluster of ${listOf(members)} to elect a leader${advice}`;
-    return `waiting for ${listOf([witness])}, which belongs to a cluster but no longer responds. To give up that cluster and its data, restart all replicas`;
+    return `waiting for ${listOf([witness])}, which belongs to a cluster but no longer responds. To abandon that cluster and its data, restart all replicas`;
   }
 
   #considerBootstrap(): string {

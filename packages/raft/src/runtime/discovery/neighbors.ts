@@ -212,12 +212,12 @@ function resultOf(error: Error | null, response: ProbeResponse | null, own: Repo
   if (response === null) return { failure: "its response is malformed", kind: "other" };
   const { settings, details } = response.from;
   if (settings === own.settings) return response.from;
-  if (details === undefined) return { failure: "it has another cluster token or other lease settings", kind: "other" };
+  if (details === undefined) return { failure: "it has a different cluster token or different lease settings", kind: "other" };
   // With the same token, the replica is a misconfigured one of this cluster, and may hold its data.
   if (details.token === own.details?.token)
     return {
-      failure: "it has other lease settings (leases, or the election timeout if leases are enabled)",
+      failure: "it has different lease settings (leases, or the election timeout if leases are enabled)",
       kind: "other",
     };
-  return { failure: "it has another cluster token", kind: "foreign" };
+  return { failure: "it has a different cluster token", kind: "foreign" };
 }

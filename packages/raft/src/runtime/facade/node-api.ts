@@ -58,7 +58,7 @@ export function createNodeApi<Machine extends StateMachine>(node: Group<Machine>
     { timeoutMs, signal, caller = "", onlyInTerm = 0, session }: ProposeOptions = NO_OPTIONS,
   ): Promise<ProposeResult> {
     if (session !== undefined) {
-      if (onlyInTerm !== 0) return Promise.reject(invalid("onlyInTerm cannot be combined with session: leave one of them out"));
+      if (onlyInTerm !== 0) return Promise.reject(invalid("onlyInTerm cannot be combined with session: remove one of them"));
       return promised(signal, (settle) => relayCommand(node, session, command, timeoutMs, caller, settle));
     }
     if (signal !== undefined)
@@ -81,7 +81,7 @@ export function createNodeApi<Machine extends StateMachine>(node: Group<Machine>
     { consistency = "linearizable", timeoutMs, signal }: ReadOptions = {},
   ): Promise<T> {
     if (typeof query !== "function")
-      return Promise.reject(invalid(`the query is ${shown(query)}: give a function, like (machine) => machine.value`));
+      return Promise.reject(invalid(`the query is ${shown(query)}: pass a function, such as (machine) => machine.value`));
     return promised(signal, (settle) =>
       submitQuery(node, consistency, timeoutMs, caught(query), (error, answer) => {
         if (answer === null) settle(error, null);
@@ -106,7 +106,7 @@ export function createNodeApi<Machine extends StateMachine>(node: Group<Machine>
     const asked = { expectedIndex, timeoutMs, onProgress, untilCommitted: waitFor === "committed" };
     return promised(signal, (settle) => {
       const abandon = submitChange(node, wanted, asked, settle);
-      return () => abandon?.(unknownOutcome("aborted", "the signal was aborted; the change goes on"));
+      return () => abandon?.(unknownOutcome("aborted", "the signal was aborted; the change is still in progress"));
     });
   }
 

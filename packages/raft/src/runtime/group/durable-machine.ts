@@ -87,12 +87,12 @@ export function readCheckpoint(owner: CheckpointOwner, records: Iterable<KeptRec
       if (value === null) continue;
       if (key === CHECKPOINT) metadata = readMetadata(owner, new ByteReader(value), table);
       else if (key.startsWith(SESSION)) sessions.set(Number(key.slice(SESSION.length)), value);
-      else throw new DecodeError(`holds a record "${key}", which no node has given it`);
+      else throw new DecodeError(`contains an unexpected record "${key}", which no node wrote`);
     }
     // Insert sessions in the order in which they were opened, so that the table matches one that was never stored.
     for (const id of [...sessions.keys()].sort((a, b) => a - b))
       readSession(new ByteReader(sessions.get(id) ?? new Uint8Array(0)), table);
-    if (metadata === null && sessions.size > 0) throw new DecodeError("holds sessions and no checkpoint");
+    if (metadata === null && sessions.size > 0) throw new DecodeError("contains sessions but no checkpoint");
   });
   if (!decoded.ok) throw new Error(`the state machine's own storage ${decoded.reason}`);
   if (metadata === null) return null;
@@ -102,11 +102,11 @@ export function readCheckpoint(owner: CheckpointOwner, records: Iterable<KeptRec
 
 function readMetadata(owner: CheckpointOwner, reader: ByteReader, table: SessionTable): SnapshotMetadata {
   const version = reader.u8();
-  if (version !== VERSION) throw new DecodeError(`has a checkpoint of version ${version}, this node reads version ${VERSION}`);
+  if (version !== VERSION) throw new DecodeError(`has a checkpoint of version ${version}, but this node supports version ${VERSION}`);
   const clusterId = hexadecimal(reader.raw(16));
   if (clusterId !== hexadecimal(owner.clusterId)) throw new DecodeError(`belongs to another cluster (${clusterId})`);
   if (reader.big64() !== owner.incarnation)
-    throw new DecodeError("belongs to another data directory: each node has its own, and they are kept and removed together");
+    throw new DecodeError("belongs to another data directory: each node needs its own storage, which must be kept or deleted together with its data directory");
   const position = { lastIncludedIndex: reader.u64(), lastIncludedTerm: reader.u64(), configurationIndex: reader.u64() };
   const encoded = reader.blob();
   const configuration = encoded.length === 0 ? NO_CONFIGURATION : decodeConfiguration(encoded);

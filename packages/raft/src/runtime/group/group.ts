@@ -330,7 +330,7 @@ export class Group<Machine extends StateMachine = StateMachine> {
   #renumber(): void {
     this.storage?.skipForgottenBoots((error, boot) => {
       if (error === null) this.#started?.driver.renumberFrom(firstRequestOf(boot));
-      else this.warning(`the start of this node could not be counted again: ${error.message}`);
+      else this.warning(`this node's start counter could not be updated: ${error.message}`);
     });
   }
 
@@ -393,7 +393,7 @@ export class Group<Machine extends StateMachine = StateMachine> {
   }
 
   stepDown(): void {
-    this.#started?.driver.tell((raft, now) => raft.role === "leader" && raft.stepDown(now, "this node was told to step down"));
+    this.#started?.driver.tell((raft, now) => raft.role === "leader" && raft.stepDown(now, "this node was asked to step down"));
   }
 
   /** Callbacks to run once the directory and the address are released. Null unless the node is shutting down. */
@@ -456,7 +456,7 @@ export class Group<Machine extends StateMachine = StateMachine> {
 /** The error for stored data whose parts are individually valid, but inconsistent with each other. */
 function asContradiction(thrown: unknown, location: string): Error {
   if (!(thrown instanceof InvariantViolation)) return asError(thrown);
-  return new RaftError("dataDirectory", `${location} contradicts itself (${thrown.message}). ${REMEDY}`, {
+  return new RaftError("dataDirectory", `${location} is inconsistent (${thrown.message}). ${REMEDY}`, {
     outcome: "not-executed",
     retry: "never",
     cause: thrown,

@@ -76,7 +76,7 @@ export class LeaderSearch {
     const names = configuration.members.filter(({ id }) => !isReached(id)).map(({ name }) => name);
     const tried = peers.dialled.filter(({ name }) => name !== options.id && peers.connectedAs(name) === null);
     this.#group.warning(
-      `no leader is known, and ${names.join(", ")} can't be reached. Tried: ${tried.map(({ address }) => address).join(", ")}. Are they up? If they have moved, restart this node with the new address of one of them in its list of initial members: the address of any member will do, under the name of any initial member`,
+      `no leader is known, and ${names.join(", ")} cannot be reached. Tried: ${tried.map(({ address }) => address).join(", ")}. Check that they are running. If they have moved, put the new address of any member in this node's list of initial members, under the name of any initial member, and restart this node`,
     );
   }
 }

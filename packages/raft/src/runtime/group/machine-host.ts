@@ -121,7 +121,7 @@ export class MachineHost<Machine extends StateMachine> {
     if (this.#machine.applyInSteps !== undefined && durable.beginTransaction !== undefined && !this.isRestoring) {
       const commit = guard("durable.beginTransaction", () => durable.beginTransaction?.());
       return this.#begin(this.#sort(entries), applied, () =>
-        guard("the end of durable.beginTransaction", () => commit?.(records())),
+        guard("the commit function of durable.beginTransaction", () => commit?.(records())),
       );
     }
     // Results are reported only after the transaction has committed.
@@ -241,5 +241,5 @@ function inTransaction(durable: DurableStorage, body: () => readonly KeptRecord[
     }),
   );
   if (ran !== 1)
-    throw new StateMachineFailure(`the state machine ran the body of a transaction ${ran} times: it must run it once`);
+    throw new StateMachineFailure(`the state machine ran the body of a transaction ${ran} times: it must run exactly once`);
 }

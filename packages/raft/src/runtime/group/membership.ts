@@ -211,7 +211,7 @@ export class MembershipWork {
         pending,
         new RaftError(
           "resultUnavailable",
-          `index ${index} came to this node inside a snapshot: whether this change was made can't be told here; look at the members before you ask again`,
+          `this node received index ${index} in a snapshot, so the outcome of this change is unknown; check the members before you retry`,
           { outcome: "unknown", retry: "now" },
         ),
       );
@@ -259,7 +259,7 @@ export class MembershipWork {
         this.#cantJoin(
           name,
           found,
-          `${realName}, which answers at ${address}, is a member already; ${name} can't be taken in there`,
+          `${realName}, which responds at ${address}, is already a member; ${name} cannot be added at that address`,
         );
         continue;
       }
@@ -275,7 +275,7 @@ export class MembershipWork {
       this.#cantJoin(
         name,
         found,
-        `${realName} at ${address} can't join: its directory holds the log of an earlier membership; delete it, and start the node again`,
+        `${realName} at ${address} cannot join: its directory holds the log of a former member; delete the directory, and restart the node`,
       );
     }
   }
@@ -414,27 +414,27 @@ function isDone({ voters, learners, members, leases }: Configuration, wanted: Wa
   }
 }
 
-const LEADER_LOST = "the leader was lost while it had this change; look at the members before you ask again";
+const LEADER_LOST = "the leader was lost while this change was in flight; check the members before you retry";
 const NOT_COMMITTED = "the leader was replaced before it could commit this change; it was not made";
 
 const WHY: Readonly<Record<MembershipRefusal, string>> = {
-  notLeader: "no leader could be asked",
-  termNotCommitted: "the leader has committed nothing in its term yet: ask again in a moment",
+  notLeader: "no leader could be reached",
+  termNotCommitted: "the leader has not yet committed an entry in its term: try again shortly",
   changePending:
-    "another change of the members is not finished: wait for it (membership.wait) or take it back (membership.cancel)",
+    "another membership change is in progress: wait for it (membership.wait) or cancel it (membership.cancel)",
   transferring: "a leadership transfer is in progress: try again shortly",
-  configurationMoved: "the members have changed since the configuration that was expected: look at them and ask again",
+  configurationMoved: "the membership has changed since the expected configuration: check the members and try again",
   unknownMember: "no member has that name",
-  alreadyMember: "a member has that name or id already; one that lost its data is removed first and then added",
-  formerMember: "that member has left, and its data directory can't be used again: start it with an empty one, and add that",
+  alreadyMember: "a member with that name or ID already exists; if it lost its data, remove it first and then add it again",
+  formerMember: "that member was removed, and its data directory cannot be reused: start it with an empty directory, and add it again",
   addressTaken:
-    "another member is reached at that address; if the new one takes its place, remove it before, or replace it in one change",
+    "another member already has that address; to replace that member, remove it first, or do both in one change",
   votersNotReady:
-    "not enough of the new voters are reachable and caught up: start them or wait for them, or first remove those that are gone for good",
+    "not enough of the new voters are reachable and caught up: start them or wait for them, or first remove the voters that are permanently lost",
   memberTwice: "a member is named twice in one change",
   noVoterLeft: "the change would leave no voter",
-  tooManyMembers: "a cluster has at most 64 members",
-  nothingToDo: "that is how it is already",
+  tooManyMembers: "a cluster can have at most 64 members",
+  nothingToDo: "the change would have no effect",
 };
 
 const TRANSIENT: ReadonlySet<MembershipRefusal> = new Set([

@@ -155,7 +155,7 @@ export class ProposalDispatcher {
       const isLargest = ({ command }: Proposal): boolean => command.length === largest;
       proposals.refuse(
         batch.filter(isLargest),
-        notExecuted("tooLarge", "the leader refuses a command of this size (maxEntryBytes)"),
+        notExecuted("tooLarge", "the command exceeds the leader's size limit (maxEntryBytes)"),
       );
       proposals.putBack(batch.filter((proposal) => !isLargest(proposal)));
       schedule();

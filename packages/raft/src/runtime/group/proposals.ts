@@ -146,7 +146,7 @@ export class Proposals {
     for (const proposal of this.#bound) {
       if (proposal.state !== "waiting" || proposal.onlyInTerm === ledTerm) continue;
       this.#waiting.remove(proposal);
-      const why = `this node does not lead term ${proposal.onlyInTerm} any more; the command was not executed`;
+      const why = `this node is no longer the leader of term ${proposal.onlyInTerm}; the command was not executed`;
       this.#settle(proposal, notExecuted("notLeader", why), null);
     }
   }
@@ -252,7 +252,7 @@ export class Proposals {
         proposal,
         new RaftError(
           "resultUnavailable",
-          `index ${proposal.index} came to this node inside a snapshot: whether this command was executed can't be told here`,
+          `this node received index ${proposal.index} in a snapshot, so it is unknown whether this command was executed`,
           { outcome: "unknown", retry: "now" },
         ),
         null,
@@ -288,7 +288,7 @@ export class Proposals {
       for (const proposal of forwarded.proposals)
         this.#settle(
           proposal,
-          unknownOutcome("leadershipLost", "the leader was lost while it had this command; it may still be executed"),
+          unknownOutcome("leadershipLost", "the leader was lost while this command was in flight; it may still be executed"),
           null,
         );
     }
@@ -300,11 +300,11 @@ export class Proposals {
 
   /** Settles a proposal whose caller has given up. A command that has not left this node will not be executed. */
   abandon(proposal: Proposal, code: "timeout" | "aborted"): void {
-    const why = code === "timeout" ? "timeoutMs went by" : "the signal was aborted";
+    const why = code === "timeout" ? "timeoutMs elapsed" : "the signal was aborted";
     const hint = code === "timeout" ? `. ${this.#obstacle() ?? WHO_IS_UP}` : "";
     const error =
       proposal.state === "waiting"
-        ? notExecuted(code, `${why} before a leader took the command; it was not executed${hint}`)
+        ? notExecuted(code, `${why} before a leader accepted the command; it was not executed${hint}`)
         : unknownOutcome(code, `${why}; the command may still be executed${hint}`);
     if (proposal.state === "waiting") this.#waiting.remove(proposal);
     // Forget it now. A follower that is receiving a snapshot may apply nothing for an hour.
@@ -346,7 +346,7 @@ export class Proposals {
         proposal,
         proposal.state === "waiting"
           ? notExecuted(code, `${reason}; the command was not executed`, null, cause)
-          : unknownOutcome(code, `${reason}; the command may still be executed by the others`, null, cause),
+          : unknownOutcome(code, `${reason}; the command may still be executed by the other members`, null, cause),
         null,
       );
     }

@@ -78,10 +78,10 @@ export class StateLoader<Machine extends StateMachine> implements StoredGroup {
     const first = founding ?? hostProcess.foundedBy(found.incarnation, found.founders);
     const known = newestConfiguration(found.recovered, found.snapshot?.configuration ?? first);
     if (known === null || known.voters.length === 0)
-      return { why: "nothing that is left says who the other members are", remedy: REMEDY };
+      return { why: "the remaining data does not identify the other members", remedy: REMEDY };
     if (known.members.some(({ id }) => id !== own)) return null;
     return {
-      why: "there is no other member who could hold what is lost",
+      why: "there is no other member to repair it from",
       remedy: this.number === GROUP ? REMEDY_ALONE : REMEDY_GROUP,
     };
   }
@@ -117,7 +117,7 @@ export class StateLoader<Machine extends StateMachine> implements StoredGroup {
     try {
       durable?.close();
     } catch (error) {
-      warn(`the state machine did not close: ${asError(error).message}`);
+      warn(`the state machine failed to close: ${asError(error).message}`);
     }
   }
 }

@@ -77,15 +77,15 @@ function millisecondsBetween(from: Micros | null, to: Micros | null): number | n
 export function recoveringIn({ recovering, configuration, id }: Raft): string | null {
   if (recovering === null) return null;
   const { lost, answers } = recovering;
-  if (lost === null) return "part of the log is lost, and which entries is not known: waits for a leader to repair it";
+  if (lost === null) return "an unknown range of the log is lost: waiting for a leader to repair it";
   const said = configuration.members
     .filter((member) => member.id !== id)
     .map((member) => {
       const status = answers.find((answer) => answer.member === member.id)?.status;
       if (status === "dontHave") return `${member.name} does not have it`;
-      return status === "haveFaulty" ? `${member.name} can't give it` : `${member.name} has not answered`;
+      return status === "haveFaulty" ? `${member.name} cannot supply it` : `${member.name} has not responded`;
     });
-  return `entry ${lost.index} of term ${lost.term} is lost here; ${said.join(", ")}: waits for somebody who has it, for a leader, or for so many that do not have it that it can't be committed`;
+  return `entry ${lost.index} of term ${lost.term} is lost on this node; ${said.join(", ")}: waiting for an intact copy, for a ` + "leader, or for enough responses to prove that it was never committed";
 }
 
 function membersOf(raft: Raft | null): Pick<NodeStatus, "voters" | "learners" | "members"> {

@@ -107,7 +107,7 @@ export class Transfers {
   }
 
   expire(now: Micros): void {
-    this.#giveUp((pending) => pending.expiresAt <= now, "timeout", "timeoutMs went by");
+    this.#giveUp((pending) => pending.expiresAt <= now, "timeout", "timeoutMs elapsed");
   }
 
   /** The caller gave up. */
@@ -116,7 +116,7 @@ export class Transfers {
   }
 
   #giveUp(which: (pending: Pending) => boolean, code: "timeout" | "aborted", why: string): void {
-    for (const { settle } of this.#take(which)) settle(unknownOutcome(code, `${why}; leadership may still move`), null);
+    for (const { settle } of this.#take(which)) settle(unknownOutcome(code, `${why}; the leadership transfer may still complete`), null);
   }
 
   settleAll(code: "closed" | "failed" | "removed", reason: string, cause?: unknown): void {

@@ -57,7 +57,7 @@ function wrongResults(results: unknown, count: number): string | null {
     if (result instanceof Uint8Array || result === undefined || result === null) continue;
     const remedy = results.filter(isPromise).includes(result)
       ? NO_PROMISES
-      : "a result is a Uint8Array, or undefined for an empty one";
+      : "a result must be a Uint8Array, or undefined for an empty result";
     return `${named(result)} as the result of command ${place + 1} of ${count}: ${remedy}`;
   }
   return null;
@@ -66,18 +66,18 @@ function wrongResults(results: unknown, count: number): string | null {
 /** Validates a snapshot chunk. */
 export function checkPiece(piece: unknown): Uint8Array {
   if (piece instanceof Uint8Array) return piece;
-  throw new StateMachineFailure(`snapshot gave ${named(piece)} as a piece: each piece is a Uint8Array`);
+  throw new StateMachineFailure(`snapshot yielded ${named(piece)} as a chunk: each chunk must be a Uint8Array`);
 }
 
 export function checkIterable<T>(what: string, value: Iterable<T>): Iterable<T> {
   if (typeof value === "object" && value !== null && Symbol.iterator in value) return value;
   throw new StateMachineFailure(
-    `${what} returned ${named(value)}: it must return an array or another iterable, as a generator makes it`,
+    `${what} returned ${named(value)}: it must return an array or another iterable, such as a generator`,
   );
 }
 
 const NO_PROMISES =
-  "the node does not wait for promises, because all members must apply the same commands in the same order. Do what takes time before you propose, or after the result is there";
+  "the node does not await promises, because all members must apply the same commands in the same order. Do asynchronous " + "work before you propose, or after you receive the result";
 
 function whereabouts(entries: readonly Entry[], commands: readonly CommittedEntry[]): string {
   const [first] = commands;
@@ -87,7 +87,7 @@ function whereabouts(entries: readonly Entry[], commands: readonly CommittedEntr
     first === last
       ? `It happened at index ${first?.index}, ${type} of ${first?.data.length} ${first?.data.length === 1 ? "byte" : "bytes"}`
       : `It happened in one of the ${commands.length} commands from index ${first?.index} to ${last?.index}`;
-  return `${place}. Every member fails there, because each applies the same. Nothing is lost: correct the program, and start it again on each`;
+  return `${place}. Every member fails at this point, because all apply the same log. No data is lost: fix the program, and restart every member`;
 }
 
 /** Describes an error, including the line that threw it. */
@@ -107,7 +107,7 @@ function isPromise(value: unknown): boolean {
 function named(value: unknown): string {
   if (value === undefined) return "nothing (undefined)";
   if (value === null) return "null";
-  if (typeof value === "string") return `the text "${value.slice(0, 40)}"`;
+  if (typeof value === "string") return `the string "${value.slice(0, 40)}"`;
   if (typeof value === "number") return `the number ${value}`;
   if (typeof value !== "object") return `a ${typeof value}`;
   return isPromise(value) ? "a promise" : `an object (${Object.prototype.toString.call(value).slice(8, -1)})`;

@@ -100,7 +100,7 @@ export function readHardState(reader: ByteReader): HardState {
   const high = reader.u32();
   const recovering = high >= RECOVERING;
   const commitIndex = (high % RECOVERING) * 2 ** 32 + low;
-  if (!Number.isSafeInteger(commitIndex)) throw new DecodeError("holds an index above 2^53");
+  if (!Number.isSafeInteger(commitIndex)) throw new DecodeError("contains an index above 2^53");
   const votedFor = reader.text(MAX_VOTED_FOR_BYTES);
   const state = { currentTerm, commitIndex, votedFor: votedFor === "" ? null : votedFor };
   return recovering ? { ...state, recovering } : state;
@@ -249,15 +249,15 @@ export function readBatch(
       bad = { at, end: Math.min(bytes.length, at + RECORD_HEADER_BYTES + length), what };
       return null;
     };
-    if (header === null) return wrong("its header can't be read");
+    if (header === null) return wrong("its header cannot be read");
     if (header.segment !== expected.segment) return wrong(`it belongs to segment ${header.segment}`);
     if (header.sequence !== sequence || header.place !== sequence - expected.sequence)
-      return wrong(`it is record ${header.sequence}, not ${sequence}`);
+      return wrong(`it has sequence number ${header.sequence}, but ${sequence} was expected`);
     if (checksum !== null && header.prevChecksum !== checksum)
-      return wrong("it does not follow the record before it", header.payloadLength);
-    if (!types.includes(header.type)) return wrong(`its type is ${header.type}`);
+      return wrong("it does not chain to the previous record", header.payloadLength);
+    if (!types.includes(header.type)) return wrong(`it has the unexpected type ${header.type}`);
     const payload = readPayload(bytes, at, header, header.type === RecordType.entry ? room : null);
-    if (payload === null) return wrong("its content can't be read", header.payloadLength);
+    if (payload === null) return wrong("its content cannot be read", header.payloadLength);
     sequence += 1;
     checksum = header.checksum;
     at += recordBytes(header.payloadLength);
@@ -271,7 +271,7 @@ export function readBatch(
   const first = next([RecordType.batchStart]);
   if (first === null) return refuse("");
   const start = decoding(() => readStart(first.payload));
-  if (!start.ok) return refuse(`its beginning ${start.reason}`);
+  if (!start.ok) return refuse(`its start record ${start.reason}`);
   const { durableThrough, count, length, hardStates } = start.value;
   const steps: BatchStep[] = [];
   for (let place = 0; place < count; place += 1) {
@@ -283,8 +283,8 @@ export function readBatch(
   const last = next([RecordType.batchEnd]);
   if (last === null) return refuse("");
   const named = decoding(() => checkNames(last.payload, steps));
-  if (!named.ok) return refuse(`its end ${named.reason}`);
-  if (at - position !== length) return refuse(`it is ${at - position} bytes long and says ${length}`);
+  if (!named.ok) return refuse(`its end record ${named.reason}`);
+  if (at - position !== length) return refuse(`it is ${at - position} bytes long, but declares ${length}`);
   return { ok: true, batch: { durableThrough, hardStates, steps, length, nextSequence: sequence, checksum: checksum ?? 0 } };
 }
 
@@ -319,7 +319,7 @@ export function readEnd(payload: Uint8Array): {
   const names: RecordName[] = [];
   for (let place = 0; place < count; place += 1)
     names.push({ type: reader.u8(), group: reader.u32(), index: reader.u64(), term: reader.u64() });
-  if (reader.u8() !== END) throw new DecodeError("has no end");
+  if (reader.u8() !== END) throw new DecodeError("has no end marker");
   reader.end();
   return { hardStates, names };
 }
@@ -341,9 +341,9 @@ function nameOf(step: BatchStep): RecordName {
 
 function checkNames(payload: Uint8Array, steps: readonly BatchStep[]): void {
   const { names } = readEnd(payload);
-  if (names.length !== steps.length) throw new DecodeError("counts other records than there are");
+  if (names.length !== steps.length) throw new DecodeError("has a record count that does not match the batch");
   for (const [place, name] of names.entries()) {
     const step = steps[place];
-    if (step === undefined || !isSameName(nameOf(step), name)) throw new DecodeError("names other records than there are");
+    if (step === undefined || !isSameName(nameOf(step), name)) throw new DecodeError("has a record list that does not match the batch");
   }
 }

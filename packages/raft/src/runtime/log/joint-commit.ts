@@ -67,13 +67,13 @@ function* readCommit(disk: Disk): Task<readonly number[]> {
   const decoded = decoding(() => {
     const reader = new ByteReader(bytes);
     if (reader.u32() !== SEGMENT_MAGIC || reader.u16() !== COMMIT_FORMAT || reader.u32() !== FIELD_BYTES)
-      throw new DecodeError("does not begin like one");
+      throw new DecodeError("has an invalid header");
     if (reader.u32() !== crc32c(bytes, PREFIX_BYTES)) throw new DecodeError("has a wrong checksum");
     const read = { first: reader.u64(), count: reader.u32() };
     reader.end();
     return read;
   });
-  if (!decoded.ok) throw new LogDamage(COMMIT_PATH, `it says which segments were written together, and ${decoded.reason}`);
+  if (!decoded.ok) throw new LogDamage(COMMIT_PATH, `it records which segments were written together, but ${decoded.reason}`);
   const { first, count } = decoded.value;
   return Array.from({ length: count }, (_, place) => first + place);
 }

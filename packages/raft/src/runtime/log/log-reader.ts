@@ -114,7 +114,7 @@ export class LogReader {
     const reading = readBatch(this.#bytes, at, follows, this.#room);
     if (!reading.ok) return this.#judge(path, reading.bad);
     const { batch } = reading;
-    if (batch.nextSequence > this.#end) return contradiction(path, `a batch at byte ${at} reaches into the next segment`);
+    if (batch.nextSequence > this.#end) return contradiction(path, `a batch at byte ${at} extends into the next segment`);
     this.durableThrough = Math.max(this.durableThrough, batch.durableThrough);
     this.#goOn(aligned(at + batch.length, SECTOR_BYTES), batch.nextSequence, batch.checksum);
     return { kind: "batch", at, batch, follows };
@@ -139,14 +139,14 @@ export class LogReader {
     if (isMissing || size < header.size) {
       const what =
         size < header.size
-          ? `it has ${size} bytes and was made with ${header.size}: its end is gone`
-          : `it ends with record ${this.nextSequence - 1}, and the next segment begins with ${this.#end}: what stood between them is gone`;
+          ? `it has ${size} bytes, but was created with ${header.size}: the file was truncated`
+          : `it ends with record ${this.nextSequence - 1}, but the next segment begins with record ${this.#end}: the records in between are missing`;
       const finding: Finding = { degree: "damage", place: path, what };
       const left = { ...NOTHING_LEFT, isComplete: next !== null && !isMissing };
       return { kind: "damaged", at: size, what, finding, left, isFollowed: !this.#isLast };
     }
     if (next !== null && this.checksum !== null && this.checksum !== next.prevChecksum)
-      return contradiction(path, "the next segment does not follow it");
+      return contradiction(path, "the next segment does not chain to it");
     return null;
   }
 
@@ -164,15 +164,15 @@ export class LogReader {
     if (sign === null && looksUnwritten(bytes, bad)) {
       this.#position = bytes.length;
       const why =
-        "the disk never got all of it: the last write was not finished. Nobody was told of it, and a start leaves it out";
+        "this is a torn write: the last write did not reach the disk completely. It was never acknowledged, and is discarded at startup";
       return { kind: "torn", finding: { degree: "torn", place, what: `${bad.what}; ${why}` } };
     }
     const left = this.#salvage();
     const isFollowed = left.extent !== null || this.#skip();
     const why =
       sign === null
-        ? "nothing follows, and nothing shows that the write was cut short: somebody may have been told of it"
-        : `${sign}, so it was synced: this is damage and no write that was cut short`;
+        ? "it is the last write, but shows no sign of being torn, so it may have been acknowledged"
+        : `${sign}, so it was synced: this is corruption, not a torn write`;
     const lost = left.steps.flatMap(({ item }) => (item?.type === "lost" ? [{ index: item.index, term: item.term }] : []));
     const finding: Finding = { degree: sign === null ? "doubtful" : "damage", place, what: `${bad.what}; ${why}`, lost };
     return { kind: "damaged", at, what: bad.what, finding, left, isFollowed };
@@ -181,14 +181,14 @@ export class LogReader {
   /** The evidence that the batch at this position was synced, or null if there is none. */
   #signOfSync(): string | null {
     if (!this.#isLast) return "a later segment follows";
-    if (this.nextSequence <= this.durableThrough) return "a later record says that it was durable";
+    if (this.nextSequence <= this.durableThrough) return "a later record marks it as durable";
     const own = this.#ownExtent();
     for (let at = this.#position; at + RECORD_HEADER_BYTES <= this.#bytes.length; at += 8) {
       const header = this.#headerAt(at);
       // Inside the batch, command data may look like a later record. The only real record that can be misplaced there belongs to
       // the next batch.
       if (header !== null && at < own.end && header.sequence - header.place !== own.nextSequence) continue;
-      if (header !== null && header.sequence - header.place > this.nextSequence) return "records of later batches are whole";
+      if (header !== null && header.sequence - header.place > this.nextSequence) return "later batches have intact records";
     }
     return null;
   }

@@ -107,8 +107,8 @@ function beyondSnapshot(replayed: ReplayedGroup, snapshot: LogPosition | null): 
   const reached = snapshot ?? NO_POSITION;
   if (reached.index >= start.index) return null;
   Object.assign(replayed, { start: reached, first: reached.index + 1, entries: [], last: reached, broken: true });
-  const what = snapshot === null ? "no snapshot is whole" : `the newest snapshot that is whole ends at index ${reached.index}`;
-  return `${what}, but the log begins only after ${start.index}: newer snapshots are damaged or gone`;
+  const what = snapshot === null ? "there is no intact snapshot" : `the newest intact snapshot ends at index ${reached.index}`;
+  return `${what}, but the log starts after index ${start.index}: newer snapshots are damaged or missing`;
 }
 
 function recoveredFrom({ hardState, start, entries, broken }: ReplayedGroup): RecoveredGroup {
@@ -148,7 +148,7 @@ function* readHeaders(
     const { path } = file;
     if (head.wrong.includes("upgrade")) throw new Error(`${path} ${head.wrong}. Nothing was changed`);
     if (file === run.at(-1)) throw new LogDamage(path, `it ${head.wrong}`);
-    missing.push(`${path}: it ${head.wrong}; what it holds is not known`);
+    missing.push(`${path}: it ${head.wrong}; its contents are unknown`);
     segments = [];
   }
   return { segments, missing };

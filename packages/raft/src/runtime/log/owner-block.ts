@@ -50,16 +50,16 @@ export function decodeOwnerBlock(
   kind: string,
 ): { readonly owner: Owner; readonly added: ByteReader } {
   const prefix = new ByteReader(bytes);
-  if (prefix.u32() !== magic) throw new DecodeError(`does not begin like ${kind}`);
+  if (prefix.u32() !== magic) throw new DecodeError(`is not ${kind}`);
   const format = prefix.u16();
   if (format !== FORMAT_VERSION)
     throw new OtherFormat(
-      `has format ${format}, and this version reads up to ${FORMAT_VERSION}: start it with the version that wrote it, or a newer one`,
+      `has format ${format}, but this version supports formats up to ${FORMAT_VERSION}: start it with the version that wrote it, or a newer one`,
     );
   const length = prefix.u32();
   const crc = prefix.u32();
   const fields = prefix.raw(length);
-  if (crc32c(fields) !== crc) throw new DecodeError("has a damaged beginning");
+  if (crc32c(fields) !== crc) throw new DecodeError("has a damaged header");
   const added = new ByteReader(fields);
   return { owner: readOwner(added), added };
 }
@@ -67,9 +67,9 @@ export function decodeOwnerBlock(
 /** Describes the file's owner if it is another node. Otherwise returns null. */
 export function foreignOwner(owner: Owner, is: Owner): string | null {
   if (hexadecimal(is.clusterId) !== hexadecimal(owner.clusterId))
-    return `belongs to cluster ${hexadecimal(is.clusterId)}, this node to ${hexadecimal(owner.clusterId)}`;
-  if (is.name !== owner.name) return `belongs to node ${is.name}, this is ${owner.name}`;
+    return `belongs to cluster ${hexadecimal(is.clusterId)}, but this node belongs to ${hexadecimal(owner.clusterId)}`;
+  if (is.name !== owner.name) return `belongs to node ${is.name}, but this node is ${owner.name}`;
   if (is.incarnation !== owner.incarnation)
-    return `belongs to another life of node ${owner.name}: files of two data directories were mixed`;
+    return `belongs to another incarnation of node ${owner.name}: files from two data directories were mixed`;
   return null;
 }

@@ -24,7 +24,7 @@ export function* readExactly(file: DiskFile, position: number, length: number): 
   const bytes = yield* call<Uint8Array>((done) => file.read(position, length, done));
   if (bytes.length !== length)
     throw new Error(
-      `${file.path}: ${bytes.length} bytes were read at ${position} where ${length} must be; check the disk and start again`,
+      `${file.path}: read ${bytes.length} bytes at offset ${position}, but expected ${length}; check the disk and restart`,
     );
   return bytes;
 }

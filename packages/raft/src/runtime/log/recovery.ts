@@ -24,7 +24,7 @@ export class LogDamage extends Error {
   override readonly name = "LogDamage";
   constructor(where: string, what: string) {
     super(
-      `${where} is damaged: ${what}. A member must not take part when it can't know how it voted or what it promised, so the log is not opened and nothing was changed. ${REMEDY}`,
+      `${where} is damaged: ${what}. A member cannot safely run without knowing its votes and acknowledgments, so the log was not opened and nothing was changed. ${REMEDY}`,
     );
   }
 }
@@ -158,8 +158,8 @@ export class LogReplay {
   /** Applies what was salvaged from an unreadable batch. */
   #takeLeft({ finding: { place }, what, left, isFollowed }: Damaged, path: string, highest: Map<number, Index>): void {
     const { hardStates, steps, isComplete } = left;
-    if (!isFollowed) throw new LogDamage(place, `${what}, and it may have held the newest vote, of which no copy can be read`);
-    this.damage.push(`${place}: ${what}${isComplete ? "" : ", and not all that it held is known"}`);
+    if (!isFollowed) throw new LogDamage(place, `${what}; it may have held the latest vote, and no other copy of the vote is readable`);
+    this.damage.push(`${place}: ${what}${isComplete ? "" : ", and some of its contents are unknown"}`);
     if (!isComplete) this.#lose();
     if (hardStates !== null) this.#take({ hardStates, steps: isComplete ? steps : [] }, path, highest);
   }
@@ -177,9 +177,9 @@ export class LogReplay {
     for (const [group, hardState] of hardStates) {
       const replayed = this.#group(group);
       if (hardState.currentTerm < replayed.hardState.currentTerm)
-        throw new LogDamage(path, `the term goes back from ${replayed.hardState.currentTerm} to ${hardState.currentTerm}`);
+        throw new LogDamage(path, `the term decreases from ${replayed.hardState.currentTerm} to ${hardState.currentTerm}`);
       if (replayed.last.term > hardState.currentTerm)
-        throw new LogDamage(path, `an entry of term ${replayed.last.term} stands in a log of term ${hardState.currentTerm}`);
+        throw new LogDamage(path, `an entry has term ${replayed.last.term}, which is higher than the current term ${hardState.currentTerm}`);
       this.#see(group, hardState);
     }
   }
@@ -210,10 +210,10 @@ export class LogReplay {
     if (this.#unseen.size > 0)
       throw new LogDamage(
         "the log",
-        `${this.damage.join("; ")}; what is lost may have held the newest vote of group ${[...this.#unseen].join(", ")}`,
+        `${this.damage.join("; ")}; the lost records may have held the latest vote of group ${[...this.#unseen].join(", ")}`,
       );
     if (this.#lost && this.#manyGroups)
-      throw new LogDamage("the log", `${this.damage.join("; ")}; a group of which nothing is known may have begun there`);
+      throw new LogDamage("the log", `${this.damage.join("; ")}; the lost records may have created a group that is otherwise unknown`);
     const synced = this.#synced();
     for (const [group, replayed] of this.groups) {
       const missing = finishGroup(replayed);
@@ -252,7 +252,7 @@ function restartLog(group: ReplayedGroup, position: LogPosition, keepSuffix: boo
 function appendEntry(group: ReplayedGroup, entry: LogItem, path: string): void {
   const { index } = entry;
   if (index <= group.start.index || index > group.last.index + 1) {
-    throw new LogDamage(path, `entry ${index} stands where the log goes from ${group.start.index + 1} to ${group.last.index}`);
+    throw new LogDamage(path, `entry ${index} is out of sequence: the log covers ${group.start.index + 1} to ${group.last.index}`);
   }
   if (index < group.first) {
     group.entries = [];
@@ -261,7 +261,7 @@ function appendEntry(group: ReplayedGroup, entry: LogItem, path: string): void {
     group.entries.length = index - group.first;
   }
   const before: Term = termBefore(group, index);
-  if (entry.term < before) throw new LogDamage(path, `entry ${index} has term ${entry.term}, the one before it ${before}`);
+  if (entry.term < before) throw new LogDamage(path, `entry ${index} has term ${entry.term}, but the previous entry has term ${before}`);
   group.entries.push(entry);
   group.last = { index, term: entry.term };
 }
@@ -306,7 +306,7 @@ function finishGroup(replayed: ReplayedGroup): string | null {
     replayed.last = start;
   }
   if (replayed.first !== start.index + 1 || replayed.last.index !== start.index + replayed.entries.length) {
-    const missing = `needs entries from ${start.index + 1} on, and has them only from ${replayed.first} to ${replayed.last.index}`;
+    const missing = `needs the entries from index ${start.index + 1}, but the log has only ${replayed.first} to ${replayed.last.index}`;
     breakLog(replayed);
     return missing;
   }

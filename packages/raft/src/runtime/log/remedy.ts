@@ -1,11 +1,11 @@
 /** What to do about an unusable data directory. Every such error ends with this text. */
 export const REMEDY =
-  "Remove this member from the cluster, keep the directory aside, and add the member again with an empty one. If it is the only member, don't: docs/guides/disaster.md says what can be done";
+  "Remove this member from the cluster, move its directory aside, and add the member again with an empty directory. If it is the only member, follow docs/guides/disaster.md instead";
 
 /** The remedy if the node is known to be the only member. */
 export const REMEDY_ALONE =
-  "Keep the directory: it is all that there is. Restore a backup, or go on with what is left of it (quorate recover; docs/guides/disaster.md)";
+  "Keep the directory: it is the only copy of the data. Restore a backup, or recover the readable data (quorate recover; docs/guides/disaster.md)";
 
 /** The remedy for one of multiple groups, while the others keep running. */
 export const REMEDY_GROUP =
-  "Keep the directory: nobody else has what it holds of this group. Its state can be taken from a backup; once the group is removed, another may have its name";
+  "Keep the directory: it has the only copy of this group's data. You can restore the state from a backup, and reuse the group's name after removing the group";

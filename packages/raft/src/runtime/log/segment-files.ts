@@ -31,7 +31,7 @@ export function* readHead(disk: Disk, { id, path }: SegmentFile): Task<SegmentHe
       decoded = decodeSegmentHeader(yield* readExactly(file, 0, Math.min(size, MAX_HEADER_BYTES)));
     if (!decoded.ok) return { size, segment: null, wrong: decoded.reason };
     const { header, length } = decoded.value;
-    if (header.id !== id) return { size, segment: null, wrong: `says that it is segment ${header.id}` };
+    if (header.id !== id) return { size, segment: null, wrong: `has the header of segment ${header.id}` };
     return { size, segment: { path, header, headerLength: length } };
   });
 }

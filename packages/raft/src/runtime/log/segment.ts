@@ -84,13 +84,13 @@ export function decodeSegmentHeader(
   | { readonly ok: false; readonly reason: string } {
   return decoding(() => {
     const prefix = new ByteReader(bytes);
-    if (prefix.u32() !== SEGMENT_MAGIC) throw new DecodeError("does not begin like a segment of a log");
+    if (prefix.u32() !== SEGMENT_MAGIC) throw new DecodeError("is not a log segment");
     const format = prefix.u16();
     if (format > FORMAT_VERSION)
-      throw new DecodeError(`has format ${format}, this version reads up to ${FORMAT_VERSION}: upgrade this node`);
+      throw new DecodeError(`has format ${format}, but this version supports formats up to ${FORMAT_VERSION}: upgrade this node`);
     const length = prefix.u32();
     const crc = prefix.u32();
-    if (length > MAX_HEADER_BYTES || length > prefix.remaining) throw new DecodeError("has a header that is cut off");
+    if (length > MAX_HEADER_BYTES || length > prefix.remaining) throw new DecodeError("has a truncated header");
     if (crc32c(bytes, PREFIX_BYTES, PREFIX_BYTES + length) !== crc) throw new DecodeError("has a damaged header");
     const reader = new ByteReader(bytes, PREFIX_BYTES, PREFIX_BYTES + length);
     const owner = readOwner(reader);

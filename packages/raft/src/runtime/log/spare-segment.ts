@@ -128,7 +128,7 @@ export class SpareSegment {
         yield* perform((done) => file.write(at, zeros.subarray(0, end - at), done, true));
         yield* perform((done) => file.sync(done));
         yield* perform((done) => this.#pace.rest(() => done(null)));
-        if (this.#isStopped) throw new Error("nobody needs another segment");
+        if (this.#isStopped) throw new Error("the spare segment is no longer needed");
       }
       return { file, size };
     } catch (error) {

@@ -65,7 +65,7 @@ export function* stateInDirectory(
   const upTo = options.uncommitted ? endOf(found) : Math.min(endOf(found), committed);
   const state = stateOf(disk, found, upTo);
   const { owner } = found;
-  if (owner === null) throw new Refusal(`${disk.location} holds no data of a node: there is nothing to back up`);
+  if (owner === null) throw new Refusal(`${disk.location} contains no node data: there is nothing to back up`);
   const leftOut = endOf(found) > state.last.index ? { first: state.last.index + 1, last: endOf(found) } : null;
   return { owner, state, leftOut };
 }
@@ -79,7 +79,7 @@ function checkWhole(found: ScannedDirectory, committed: Index, { uncommitted }: 
   const unreadable = unsureOf(found)?.first ?? firstUnreadable(found);
   if (unreadable === null || !(uncommitted || found.hardState.recovering === true || unreadable <= committed)) return;
   throw new Refusal(
-    `${found.location}: entry ${unreadable} can't be read (quorate log verify says why), and the backup would lack it and all that follows: take it from another member. If there is none, quorate recover goes on with what is left`,
+    `${found.location}: entry ${unreadable} cannot be read (run quorate log verify for details), so the backup would ` + "lack it and all later entries: back up another member. If there is none, use quorate recover to keep the readable " + "data",
   );
 }
 
@@ -91,7 +91,7 @@ export function* writeBackup(
 ): Task<BackupSummary> {
   const part = `${path}.part`;
   if ((yield* ifThere(withFile(target, path, sizeOf))) !== null)
-    throw new Refusal(`${target.location}/${path} exists: a backup never replaces a file; choose another name`);
+    throw new Refusal(`${target.location}/${path} already exists: a backup never overwrites a file; choose another name`);
   try {
     yield* writeSynced(target, part, function* (file) {
       let at = 0;
@@ -115,7 +115,7 @@ export function* readBackup(disk: Disk, path: string, content: BackupContent = {
   const checked = <T>(body: () => T): T => {
     const read = decoding(body);
     if (read.ok) return read.value;
-    throw new Refusal(`${disk.location}/${path} ${read.reason}: it is no whole backup, and nothing was done with it`);
+    throw new Refusal(`${disk.location}/${path} ${read.reason}: it is not an intact backup, and nothing was changed`);
   };
   yield* eachPart(disk, path, function* (bytes) {
     checked(() => reader.push(bytes));
@@ -145,7 +145,7 @@ export function* restoreBackup(
     throw refusalOf(
       "clusterToken",
       cluster.token,
-      `is "${cluster.token}": with it the new cluster would have the id of the old one, and its members could come between; choose another`,
+      `is "${cluster.token}", which would give the new cluster the ID of the old one, so old members could interfere with it: choose another token`,
     );
   const state = yield* rewritten(saved, rewrite);
   const end = yield* lockedFresh(target, () => makeFresh(target, clock, { ...owner, address: cluster.address }, state));

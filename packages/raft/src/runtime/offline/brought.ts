@@ -33,11 +33,11 @@ export function newOwner({ name, token }: NewCluster, random: Random): Owner {
 export function checkSource(found: ScannedDirectory): void {
   if (found.otherGroups.length > 0)
     throw new Refusal(
-      `${found.location} holds ${found.otherGroups.length + 1} groups, and what is made of it would hold the first one only. While its process runs, node.backup() of each group gives a backup of that one`,
+      `${found.location} holds ${found.otherGroups.length + 1} groups, but this command would keep only the first. To back up each group, call its node.backup() while the process is running`,
     );
   if (baseOf(found).index < found.start.index)
     throw new Refusal(
-      `${found.location}: the log goes on after ${found.start.index}, and no whole snapshot reaches so far: its beginning is lost. Use the directory of another member, or a backup`,
+      `${found.location}: the log starts after index ${found.start.index}, but no intact snapshot reaches that index, so ` + "earlier entries are lost. Use the directory of another member, or a backup",
     );
 }
 
@@ -115,7 +115,7 @@ export function stateOf(disk: Disk, found: ScannedDirectory, upTo: Index): Broug
   const wanted = follows || base.index === 0 ? upTo : base.index;
   if (last.index < wanted)
     throw new Refusal(
-      `${found.location}: entry ${last.index + 1} can't be read, of ${wanted} that are wanted: see quorate log verify, and docs/guides/disaster.md for what can be done`,
+      `${found.location}: entry ${last.index + 1} cannot be read, but entries up to ${wanted} are needed: run quorate log verify, and see docs/guides/disaster.md`,
     );
   let term: Term = Math.max(found.hardState.currentTerm, base.term, last.term);
   for (const entry of found.entries) term = Math.max(term, entry.term);

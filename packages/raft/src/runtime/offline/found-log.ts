@@ -62,7 +62,7 @@ export class FoundLog {
 
   state(path: string, hardState: HardState): void {
     if (hardState.currentTerm < this.hardState.currentTerm)
-      this.#contradict(path, `the term goes back from ${this.hardState.currentTerm} to ${hardState.currentTerm}`);
+      this.#contradict(path, `the term decreases from ${this.hardState.currentTerm} to ${hardState.currentTerm}`);
     this.hardState = hardState;
     if (!this.#hasGap) this.#sureUpTo = Math.max(this.#sureUpTo, Math.min(hardState.commitIndex, this.last.index));
   }
@@ -74,7 +74,7 @@ export class FoundLog {
   /** Appends an entry, first truncating the log from its index. */
   append(entry: FoundEntry): void {
     if (entry.index <= this.start.index) {
-      this.#contradict(entry.path, `entry ${entry.index} stands where the log goes on after ${this.start.index}`);
+      this.#contradict(entry.path, `entry ${entry.index} is out of sequence: the log starts after index ${this.start.index}`);
       return;
     }
     this.#cutFrom(entry.index);
@@ -127,19 +127,19 @@ export class FoundLog {
     // The index that the next entry should have.
     let next = this.start.index + 1;
     const missing = (upTo: Index): void => {
-      if (next <= upTo) found(`${entriesText({ first: next, last: upTo })} ${next === upTo ? "is" : "are"} nowhere`);
+      if (next <= upTo) found(`${entriesText({ first: next, last: upTo })} ${next === upTo ? "is" : "are"} missing`);
     };
     for (const { index, term, path } of this.entries) {
       missing(index - 1);
-      if (term < before) found(`entry ${index} has term ${term}, one before it ${before}`, path);
+      if (term < before) found(`entry ${index} has term ${term}, but an earlier entry has term ${before}`, path);
       before = term;
       next = index + 1;
     }
     missing(this.last.index);
     const { unsure } = this;
-    if (unsure !== null) found(`${entriesText(unsure)} may have been replaced by what can't be read`, "the log", "doubtful");
+    if (unsure !== null) found(`${entriesText(unsure)} may have been overwritten by records that cannot be read`, "the log", "doubtful");
     if (before > this.hardState.currentTerm)
-      found(`an entry of term ${before} stands in a log of term ${this.hardState.currentTerm}`);
+      found(`an entry has term ${before}, which is higher than the current term ${this.hardState.currentTerm}`);
     return findings;
   }
 }

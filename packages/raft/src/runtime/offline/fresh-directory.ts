@@ -66,7 +66,7 @@ function* checkFresh(disk: Disk): Task<void> {
     for (const name of yield* listFolder(disk, folder)) names.push(`${folder}/${name}`);
   if (names.length === 0) return;
   throw new Refusal(
-    `${disk.location} is not empty (it holds ${names.slice(0, 3).join(", ")}${names.length > 3 ? ", …" : ""}): nothing is ever written over; name a directory that is empty or missing`,
+    `${disk.location} is not empty (it holds ${names.slice(0, 3).join(", ")}${names.length > 3 ? ", …" : ""}): existing ` + "data is never overwritten; choose a directory that is empty or does not exist",
   );
 }
 
@@ -91,7 +91,7 @@ export function* makeFresh(
   try {
     yield* blockUnfinished(
       disk,
-      `this directory is being made by quorate restore, import or recover, and is not complete; run the same command again, it starts from the beginning`,
+      "quorate restore, import or recover has not finished creating this directory; run the same command again to start over",
     );
     yield* removeLeftovers(disk);
     end = yield* writeState(disk, clock, member, state);

@@ -67,7 +67,7 @@ export function planRecovery(found: ScannedDirectory, request: RecoveryRequest):
   const { owner, location } = found;
   const newest = newestWhole(found.snapshots);
   if (owner === null || (found.last.index === 0 && newest === null))
-    throw new Refusal(`${location} holds no state of a cluster: there is nothing to go on with`);
+    throw new Refusal(`${location} contains no cluster state: there is nothing to recover`);
   const snapshotIndex = newest?.lastIncludedIndex ?? 0;
   checkSource(found);
   const newClusterId = hexadecimal(clusterIdOf([request.name], request.token));
@@ -76,7 +76,7 @@ export function planRecovery(found: ScannedDirectory, request: RecoveryRequest):
     throw refusalOf(
       "clusterToken",
       request.token,
-      `is "${request.token}": with it the new cluster would have the id of the old one, and its members could come back into it; choose another`,
+      `is "${request.token}", which would give the new cluster the ID of the old one, so old members could rejoin it: choose another token`,
     );
   const unreadable = firstUnreadable(found);
   const logEnd = endOf(found);
@@ -85,9 +85,9 @@ export function planRecovery(found: ScannedDirectory, request: RecoveryRequest):
     throw refusalOf(
       "dropAfter",
       upTo,
-      `is ${upTo}: the snapshot holds everything up to ${snapshotIndex} in one piece; no lower index is possible`,
+      `is ${upTo}: the snapshot already covers all entries up to ${snapshotIndex}, so the index cannot be lower than that`,
     );
-  if (upTo > logEnd) throw refusalOf("dropAfter", upTo, `is ${upTo}: the log ends at ${logEnd}; leave it out to keep everything`);
+  if (upTo > logEnd) throw refusalOf("dropAfter", upTo, `is ${upTo}: the log ends at ${logEnd}; omit the option to keep all entries`);
   const knownCommitted = Math.max(snapshotIndex, Math.min(found.hardState.commitIndex, logEnd));
   const readable = unreadable === null ? upTo : Math.min(upTo, unreadable - 1);
   const doubtful = unsureOf(found);
@@ -95,11 +95,11 @@ export function planRecovery(found: ScannedDirectory, request: RecoveryRequest):
   // These entries are usually correct, but the operator must make that decision explicitly.
   if (unsure !== null && request.dropAfter === null)
     throw new Refusal(
-      `${location}: ${entriesText(unsure)} can be read, but may have been replaced by others of which nothing is left: use the directory of another member or a backup; or say --drop-after ${Math.max(snapshotIndex, unsure.first - 1)} to drop them and what follows, or --drop-after ${readable} to keep them`,
+      `${location}: ${entriesText(unsure)} can be read, but may have been overwritten by entries that are lost: use the directory of another member or a backup; or pass --drop-after ${Math.max(snapshotIndex, unsure.first - 1)} to drop them and all later entries, or --drop-after ${readable} to keep them`,
     );
   if (unreadable !== null && (upTo >= unreadable || request.dropAfter === null))
     throw new Refusal(
-      `${location}: entry ${unreadable} can't be read (quorate log verify says why). Entries from it on, ${unreadable <= knownCommitted ? `of which those up to ${knownCommitted} are known to be committed` : "which may be committed"}, are lost here: use the directory of another member or a backup; or, if you accept the loss, say --drop-after ${unreadable - 1}`,
+      `${location}: entry ${unreadable} cannot be read (run quorate log verify for details). This entry and all later ` + "ones, " + `${unreadable <= knownCommitted ? `of which those up to ${knownCommitted} are known to be committed` : "which may be committed"}, ` + "are lost in this directory: use the directory of another member or a backup; or, if you accept the loss, pass " + `--drop-after ${unreadable - 1}`,
     );
   const termAt =
     found.entries.find(({ index }) => index === upTo)?.term ?? (upTo === snapshotIndex ? newest?.lastIncludedTerm : 0) ?? 0;
@@ -169,7 +169,7 @@ export function* recoverDirectory(
         // Record the token here too, in case the operator never sees the command's final output.
         yield* writeBlock(
           disk,
-          `recovered: the cluster of this directory goes on as cluster ${plan.newClusterId}, with the token "${request.token}", in ${target.location}; a node that starts here would be a member of the old one. Remove this file only if you give up the new one`,
+          `recovered: this directory's cluster was recovered as cluster ${plan.newClusterId}, with the token "${request.token}", in ${target.location}; a node started here would belong to the old cluster. Remove this file only if you abandon the new cluster`,
         );
       } catch (error) {
         unmarked = error instanceof Error ? error.message : String(error);

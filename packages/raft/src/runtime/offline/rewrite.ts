@@ -44,7 +44,7 @@ export function* replayed<Machine extends StateMachine>(
   try {
     return { machine, host: yield* replay(state, machine) };
   } catch (error) {
-    if (error instanceof StateMachineFailure) throw new Refusal(`the data can't be replayed: ${error.message}`);
+    if (error instanceof StateMachineFailure) throw new Refusal(`the data cannot be replayed: ${error.message}`);
     throw error;
   }
 }

@@ -75,15 +75,15 @@ export function* scanDirectory(disk: Disk, keeps: (index: Index) => boolean = ()
   for (const group of otherGroups) findings.push({ degree: "note", place: "log", what: `also holds group ${group}` });
   const snapshots = yield* scanSnapshots(disk, owner, findings);
   if (identity === null && segments.length > 0)
-    damaged("identity", "it can't be read, and there is a log: nobody can say how this node voted");
+    damaged("identity", "it cannot be read, although a log exists: this node's votes are unknown");
   if (identity !== null && identity.boot > 0 && segments.length === 0)
-    damaged("log", `the node was started ${identity.boot} times, and its log is gone`);
+    damaged("log", `the node was started ${identity.boot} times, but its log is missing`);
   const { entries, start, last, hardState, unsure } = log;
   const newest = newestWhole(snapshots);
   const reached = newest?.lastIncludedIndex ?? 0;
   if (reached < start.index) {
-    const before = newest === null ? "no snapshot is whole" : `the newest whole snapshot ends at ${reached}`;
-    damaged("snapshots", `the log goes on after ${start.index}, and ${before}: what came before is nowhere`);
+    const before = newest === null ? "there is no intact snapshot" : `the newest intact snapshot ends at ${reached}`;
+    damaged("snapshots", `the log starts after index ${start.index}, but ${before}: earlier entries are missing`);
   }
   // A recovering log has valid checksums, but may lack acknowledged entries (docs/internals/corruption-repair.md).
   const isRecovering = hardState.recovering === true;
@@ -92,7 +92,7 @@ export function* scanDirectory(disk: Disk, keeps: (index: Index) => boolean = ()
     findings.push({
       degree: "damage",
       place: "the log",
-      what: `this member has lost entries that it may have acknowledged${lost.length === 0 ? ", and which is not known" : ""}; it waits to be repaired by the others`,
+      what: `this member has lost entries that it may have acknowledged${lost.length === 0 ? ", in an unknown range" : ""}; it is waiting for the other members to repair it`,
       lost: lost.map(({ index, term }) => ({ index, term })),
     });
   const block = yield* readBlock(disk);
@@ -127,11 +127,11 @@ function* lookAtIdentity(disk: Disk, damaged: Damaged): Task<Identity | null> {
     bytes.length < 2 * BLOCK_BYTES || bytes.some((byte, at) => at < BLOCK_BYTES && byte !== bytes[at + BLOCK_BYTES]);
   try {
     const identity = yield* readIdentity(disk);
-    if (copiesDiffer) damaged("identity", "one of its two copies is damaged; a start uses the other");
+    if (copiesDiffer) damaged("identity", "one of its two copies is damaged; the node uses the other at startup");
     return identity;
   } catch (error) {
     if (!(error instanceof DamagedIdentity)) throw error;
-    damaged("identity", "both its copies are damaged: nobody can say whose directory this is");
+    damaged("identity", "both copies are damaged: the owner of this directory is unknown");
     return null;
   }
 }
@@ -146,9 +146,9 @@ function* scanSnapshots(disk: Disk, owner: Owner | null, findings: Finding[]): T
   for (const name of yield* listFolder(disk, SNAPSHOT_FOLDER)) {
     const place = `${SNAPSHOT_FOLDER}/${name}`;
     if (name.endsWith(".tmp"))
-      findings.push({ degree: "note", place, what: "a snapshot that was never finished; a start removes it" });
+      findings.push({ degree: "note", place, what: "an incomplete snapshot; it is removed at startup" });
     else if (name.endsWith(".damaged"))
-      findings.push({ degree: "note", place, what: "was found damaged at an earlier start, and put aside" });
+      findings.push({ degree: "note", place, what: "was found damaged at an earlier startup, and was put aside" });
     const position = positionIn(name);
     if (position === null) continue;
     const verified = yield* verifyFile(disk, { position, path: place, table: null }, (is) => {
@@ -178,7 +178,7 @@ function configurationsOf(
   for (const { index, type, data, path } of entries) {
     if (type !== "configuration" || data === null || index <= (found[0]?.index ?? 0)) continue;
     const configuration = decodeConfiguration(data);
-    if (configuration === null) damaged(path, `entry ${index} is no possible configuration`);
+    if (configuration === null) damaged(path, `entry ${index} is not a valid configuration`);
     else found.push({ index, configuration });
   }
   return found;

@@ -67,7 +67,7 @@ export function* scanLog(disk: Disk, owner: Owner | null, keeps: (index: Index) 
     let batches = 0;
     let entries: FoundSegment["entries"] = null;
     if (stale) {
-      const what = "a newer run of segments stands without it; its removal was cut short";
+      const what = "an obsolete segment whose removal was interrupted";
       findings.push({ degree: "note", place: path, what });
     } else if (segment === null) {
       gap();
@@ -121,7 +121,7 @@ function* readHeads(
   let is = owner;
   const { segments, others } = yield* readLogFolder(disk);
   for (const place of others) {
-    const what = place.endsWith(".tmp") ? "a segment that was being prepared; a start removes it" : "no file of a log";
+    const what = place.endsWith(".tmp") ? "a partly preallocated segment; it is removed at startup" : "not a log file";
     findings.push({ degree: "note", place, what });
   }
   for (const file of segments) {
@@ -133,7 +133,7 @@ function* readHeads(
       if (wrong !== null) head = { size: head.size, segment: null, wrong };
     }
     if (head.segment === null)
-      findings.push({ degree: "damage", place: file.path, what: `it ${head.wrong}; what it holds is not known` });
+      findings.push({ degree: "damage", place: file.path, what: `it ${head.wrong}; its contents are unknown` });
     headed.push({ ...head, ...file });
   }
   return { headed, owner: is };

@@ -39,7 +39,7 @@ export function writeGroup(writer: ByteWriter, { name, founding }: Omit<GroupRec
 export function readGroup(reader: ByteReader, group: number): GroupRecord {
   const name = reader.text(64);
   const founding = decodeConfiguration(reader.blob());
-  if (founding === null) throw new DecodeError(`has no members of group ${name}`);
+  if (founding === null) throw new DecodeError(`lists no members for group ${name}`);
   return { group, name, founding };
 }
 
@@ -82,7 +82,7 @@ function* readGroupFile(disk: Disk, path: string, group: number): Task<GroupReco
     return record;
   });
   if (decoded.ok && decoded.value !== null) return decoded.value;
-  throw new Error(`${disk.location}/${path} is damaged: this node can't know which group voted here. ${REMEDY}`);
+  throw new Error(`${disk.location}/${path} is damaged: the group that these votes belong to is unknown. ${REMEDY}`);
 }
 
 /** Durable when it returns, with the folders for the groups' snapshots. */

@@ -109,7 +109,7 @@ export class GroupHost<Machine extends StateMachine> {
     const newMachine = (): Machine => this.#options.newMachine(name, number);
     const node = new Group<Machine>(this.#process, { number, name, founding, newMachine });
     node.onEvent = (event) => this.onGroupEvent?.(record, event);
-    node.onFailure = (reason) => this.root.warning(`group "${name}" has stopped here: ${reason}`);
+    node.onFailure = (reason) => this.root.warning(`group "${name}" has stopped on this node: ${reason}`);
     const hosted: HostedGroup<Machine> = { record, node, state: "opening", refusal: null };
     this.#groups.set(number, hosted);
     return hosted;
@@ -122,7 +122,7 @@ export class GroupHost<Machine extends StateMachine> {
       node.open((error) => {
         hosted.refusal = error?.message ?? null;
         if (hosted.state === "opening") hosted.state = "open";
-        if (error !== null) this.root.warning(`group "${record.name}" can't be opened here: ${error.message}`);
+        if (error !== null) this.root.warning(`group "${record.name}" cannot be opened on this node: ${error.message}`);
         for (const { group, settle } of [...this.#waiting]) if (group === record.group) settleOpened(hosted, settle);
         done(null);
       }),
@@ -152,7 +152,7 @@ export class GroupHost<Machine extends StateMachine> {
       if (hosted.state === "opening" || this.#failed.has(group)) continue;
       // Until the list has been applied up to this group's creation, the group's absence means nothing.
       if (group <= list.knownThrough && list.find(name)?.group !== group)
-        return this.#change(`what group "${name}" has left here can't be removed`, [hosted.record], () =>
+        return this.#change(`the files of group "${name}" cannot be removed from this node`, [hosted.record], () =>
           this.#remove(directory, hosted, list.knownThrough),
         );
     }
@@ -161,14 +161,14 @@ export class GroupHost<Machine extends StateMachine> {
     // These groups were created and removed before they could start here.
     for (const { group, settle } of [...this.#waiting])
       if (group <= list.knownThrough && !list.has(group) && !this.#groups.has(group))
-        settle(executed("failed", "the group was made, and removed by somebody since", "never"), null);
+        settle(executed("failed", "the group was created, but has since been removed", "never"), null);
     // After a restart, the list is replayed from an older state, which may include groups that were already removed here.
     if (this.#marks.some((mark) => mark > list.knownThrough)) return;
     const missing = [...list.groups]
       .filter(({ group }) => !this.#groups.has(group) && !this.#failed.has(group))
       .slice(0, MOST_AT_ONCE);
     const what = missing.length === 1 ? `group "${missing[0]?.name}"` : `${missing.length} groups`;
-    if (missing.length > 0) this.#change(`${what} can't be begun here`, missing, () => this.#add(directory, missing));
+    if (missing.length > 0) this.#change(`${what} cannot be started on this node`, missing, () => this.#add(directory, missing));
   }
 
   /** `what` is the warning to emit if the change fails. */
@@ -176,7 +176,7 @@ export class GroupHost<Machine extends StateMachine> {
     this.#changes.run(body, (error) => {
       this.#follow();
       if (error === null || this.#closed) return;
-      this.root.warning(`${what}: ${error.message}; it is tried again`);
+      this.root.warning(`${what}: ${error.message}; retrying`);
       for (const { group } of records) this.#failed.add(group);
       const { clock } = this.#ports;
       this.#retry ??= clock.setTimer(clock.now() + RETRY_MICROS, () => {
@@ -260,7 +260,7 @@ export class GroupHost<Machine extends StateMachine> {
       if (command instanceof RaftError) return settleNow(settle, command);
       return this.#submit(command, leftMs, (error, outcome, group) => {
         if (outcome === "made" || outcome === "exists") return this.#whenOpen(group, expiresAt, settle);
-        settle(error ?? notExecuted("overloaded", `the group "${name}" can't be made: there is no number left for it`), null);
+        settle(error ?? notExecuted("overloaded", `the group "${name}" cannot be created: all group numbers are used up`), null);
       });
     };
     if ((this.root.running?.raft.configuration.voters.length ?? 0) > 0) return propose(timeoutMs);
@@ -283,18 +283,18 @@ export class GroupHost<Machine extends StateMachine> {
     const list = running.host.machine;
     const { maxGroups, node } = this.#options;
     if (list.size >= maxGroups && list.find(name) === null)
-      return notExecuted("overloaded", `there are ${list.size} groups already (maxGroups): remove one, or allow more`);
+      return notExecuted("overloaded", `there are already ${list.size} groups (maxGroups): remove one, or raise the limit`);
     const { members: known, voters } = running.raft.configuration;
     const chosen = known.filter((each) => (members === null ? voters.includes(each.id) : members.includes(each.name)));
     const missing = members?.find((member) => !known.some((each) => each.name === member));
     if (missing !== undefined || chosen.length === 0)
       return refused(
         "unknownMember",
-        `${missing === undefined ? "members is empty" : `${missing} is no member`}: there are ${known.map((each) => each.name).join(", ")}`,
+        `${missing === undefined ? "members is empty" : `${missing} is not a member`}: the members are ${known.map((each) => each.name).join(", ")}`,
       );
     // A placeholder's ID will change when the process connects, so it could never act as a member of the new group.
     const unheard = chosen.find(({ id }) => isPlaceholder(id));
-    if (unheard !== undefined) return refused("unknownMember", `${unheard.name} was not heard yet: start it, and try again`);
+    if (unheard !== undefined) return refused("unknownMember", `${unheard.name} has not connected yet: start it, and try again`);
     const sorted = chosen.toSorted((a, b) => (a.id < b.id ? -1 : 1));
     const voting = { ...NO_CONFIGURATION, voters: sorted.map(({ id }) => id), members: sorted, leases: node.leases };
     return encodeCreate(name, voting);
@@ -335,7 +335,7 @@ export class GroupHost<Machine extends StateMachine> {
     };
     const timer = clock.setTimer(expiresAt, () =>
       waiter.settle(
-        executed("timeout", "the group was made, and this process could not begin it yet; see its warnings", "now"),
+        executed("timeout", "the group was created, but this process has not been able to start it yet; see its warnings", "now"),
         null,
       ),
     );
@@ -362,7 +362,7 @@ export class GroupHost<Machine extends StateMachine> {
 function settleOpened<Machine extends StateMachine>(hosted: HostedGroup<Machine>, settle: SettleGroup<Machine>): void {
   const { refusal, record } = hosted;
   if (refusal === null) settle(null, hosted);
-  else settle(executed("failed", `the group "${record.name}" is there, and can't be opened here: ${refusal}`, "elsewhere"), null);
+  else settle(executed("failed", `the group "${record.name}" exists, but cannot be opened on this node: ${refusal}`, "elsewhere"), null);
 }
 
 function refused(code: "invalidArgument" | "unknownMember", message: string): RaftError {

@@ -86,12 +86,12 @@ export class GroupList implements StateMachine {
       this.#byName.delete(name);
       return removed === undefined ? answer("unknown", 0) : answer("removed", removed.group);
     }
-    if (kind !== CREATE) throw new DecodeError("is of an unknown kind");
+    if (kind !== CREATE) throw new DecodeError("has an unknown type");
     const made = readGroup(reader, index);
     reader.end();
     const known = this.#byName.get(made.name);
     if (known !== undefined) return answer("exists", known.group);
-    if (made.founding.voters.length === 0 || made.name === "") throw new DecodeError("names no members");
+    if (made.founding.voters.length === 0 || made.name === "") throw new DecodeError("lists no members");
     if (index > MAX_GROUP) return answer("tooMany", 0);
     this.#byName.set(made.name, made);
     return answer("made", index);

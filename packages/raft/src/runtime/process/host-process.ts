@@ -207,7 +207,7 @@ export class HostProcess implements TransportHandler {
     const { id, discovered } = this.options;
     if (discovered !== undefined)
       throw new Error(
-        `${location} was imported as one of several members, which have not met yet: start all of them once with the member list of the import, and then switch to discovery`,
+        `${location} was imported as one of several members, which have not bootstrapped yet: start all of them once ` + "with the member list of the import, and then switch to discovery",
       );
     this.#founding = new Founding(state.snapshot.configuration.members, { name: id, incarnation }, founders, true);
     this.#imported = { state, isStoring: false };
@@ -347,7 +347,7 @@ export class HostProcess implements TransportHandler {
     if (hexadecimal(clusterId) !== hexadecimal(this.clusterId))
       return `${name} belongs to another cluster (${hexadecimal(clusterId)}, this is ${hexadecimal(this.clusterId)}): the initial members, the cluster token or the use of leases differ; compare them on both nodes, and with leases also the election timeout`;
     if (name === this.options.id)
-      return `a peer calls itself ${name}, which is this node's name: check that each node has its own name and address`;
+      return `a peer identifies itself as ${name}, which is this node's name: check that each node has its own name and address`;
     if (this.peers.hasRestarted(hello)) this.#tellCores((raft, now) => raft.peerRestarted(now, memberOf(hello)));
     return null;
   }
@@ -387,7 +387,7 @@ export class HostProcess implements TransportHandler {
 
   received(hello: PeerHello, _channel: Channel, payload: Uint8Array): void {
     const decoded = decodePayload(payload);
-    if (!decoded.ok) return this.warning(`${hello.name} sent a message that can't be read (${decoded.reason}); it is ignored`);
+    if (!decoded.ok) return this.warning(`${hello.name} sent a message that cannot be decoded (${decoded.reason}); it was ignored`);
     this.#watch?.heard(memberOf(hello));
     if (decoded.kind === "alive") return;
     this.peers.heard(hello);

@@ -52,7 +52,7 @@ function encodeCopy({ boot, founders, joined, ...owner }: Identity): Uint8Array 
 }
 
 function decodeCopy(bytes: Uint8Array): Identity {
-  const { owner, added } = decodeOwnerBlock(bytes, MAGIC, "an identity");
+  const { owner, added } = decodeOwnerBlock(bytes, MAGIC, "an identity file");
   const boot = added.u64();
   const records = founderRecords.read(added);
   added.end();

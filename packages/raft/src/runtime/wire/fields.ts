@@ -25,7 +25,7 @@ export function notEmpty(maxBytes: number): Field<string> {
     write: (writer, value) => writer.text(value),
     read(reader) {
       const value = reader.text(maxBytes);
-      if (value === "") throw new DecodeError("holds an empty text");
+      if (value === "") throw new DecodeError("contains an empty string");
       return value;
     },
   };
@@ -45,7 +45,7 @@ export function listOf<T>(item: Field<T>, most: number, what: string): Field<rea
     },
     read(reader) {
       const count = reader.u8();
-      if (count > most) throw new DecodeError(`lists ${count} ${what}, at most ${most} are possible`);
+      if (count > most) throw new DecodeError(`lists ${count} ${what}, but the limit is ${most}`);
       return Array.from({ length: count }, () => item.read(reader));
     },
   };
@@ -62,7 +62,7 @@ export function oneOf<const T>(values: readonly T[]): Field<T> {
     write: (writer, value) => writer.u8(values.indexOf(value)),
     read(reader) {
       const place = reader.u8();
-      if (place >= values.length) throw new DecodeError(`holds ${place} where at most ${values.length - 1} is known`);
+      if (place >= values.length) throw new DecodeError(`contains the enum value ${place}, but the highest known value is ${values.length - 1}`);
       return values[place] as T;
     },
   };

@@ -93,9 +93,9 @@ export class FrameDecoder {
   /** `arrived` is the number of bytes available after the header. */
   #begin(arrived: number): void {
     const length = this.#headerView.getUint32(0, true);
-    if (length === 0) this.failure = "a frame announces no bytes at all; a payload has at least one";
+    if (length === 0) this.failure = "a frame declares a length of 0 bytes, but a payload cannot be empty";
     else if (length > this.#maxFrameBytes)
-      this.failure = `a frame announces ${length} bytes, at most ${this.#maxFrameBytes} are allowed`;
+      this.failure = `a frame declares ${length} bytes, but the limit is ${this.#maxFrameBytes}`;
     else this.#payload = new Uint8Array(Math.min(length, Math.max(FIRST_BYTES, ROOM_FACTOR * arrived)));
   }
 
@@ -113,7 +113,7 @@ export class FrameDecoder {
     const checksum = (payload.length < SHARED_BYTES ? null : checksumOfReceived(payload)) ?? crc32c(payload);
     const expected = this.#headerView.getUint32(4, true);
     if (checksum === expected) return true;
-    this.failure = `a frame of ${payload.length} bytes is damaged: its checksum is ${hex(checksum)}, its header says ${hex(expected)}`;
+    this.failure = `a frame of ${payload.length} bytes is damaged: its checksum is ${hex(checksum)}, but its header says ${hex(expected)}`;
     return false;
   }
 }

@@ -67,7 +67,7 @@ export const founders: Field<Hello["founders"]> = {
   read(reader) {
     const records = founderRecords.read(reader);
     if (records.some((record, place) => place > 0 && record.name <= (records[place - 1]?.name ?? "")))
-      throw new DecodeError("lists founders out of order");
+      throw new DecodeError("lists the initial members out of order");
     return records;
   },
 };
@@ -88,7 +88,7 @@ const channel: Field<Channel> = {
   write: (writer, value) => writer.u8(value === "main" ? 1 : 2),
   read(reader) {
     const number = reader.u8();
-    if (number !== 1 && number !== 2) throw new DecodeError("names a channel that is unknown here");
+    if (number !== 1 && number !== 2) throw new DecodeError("names an unknown channel");
     return number === 1 ? "main" : "bulk";
   },
 };
@@ -184,16 +184,16 @@ export class HandshakeReader {
     if (this.length < HEADER_BYTES) return null;
     const bodyLength = this.#view.getUint16(10, true);
     if (bodyLength > MAX_BODY_BYTES)
-      throw new DecodeError(`its handshake announces ${bodyLength} bytes, at most ${MAX_BODY_BYTES} are allowed`);
+      throw new DecodeError(`its handshake declares ${bodyLength} bytes, but the limit is ${MAX_BODY_BYTES}`);
     const end = HEADER_BYTES + bodyLength;
     const whole = end + CHECKSUM_BYTES;
     if (this.length < whole) return null;
     if (crc32c(this.#bytes, 0, end) !== this.#view.getUint32(end, true))
-      throw new DecodeError("its handshake is damaged: the checksum does not fit");
+      throw new DecodeError("its handshake is damaged: checksum mismatch");
     const versions = { min: this.#view.getUint16(4, true), max: this.#view.getUint16(6, true) };
     if (versions.min < 1 || versions.max < versions.min)
-      throw new DecodeError(`its handshake offers versions ${versions.min} to ${versions.max}, which is no range`);
-    if (this.#bytes[9] !== 0) throw new DecodeError(`its handshake holds ${this.#bytes[9]} where 0 is wanted`);
+      throw new DecodeError(`its handshake offers the invalid version range ${versions.min} to ${versions.max}`);
+    if (this.#bytes[9] !== 0) throw new DecodeError(`its handshake has ${this.#bytes[9]} in a reserved byte that must be 0`);
     const isFollowed = this.length > whole || taken.length < chunk.length;
     return { kind: this.#view.getUint8(8), versions, body: this.#bytes.slice(HEADER_BYTES, end), isFollowed };
   }
@@ -209,8 +209,8 @@ export class HandshakeReader {
     const spoken = Array.from(start, (byte) => byte.toString(16).padStart(2, "0")).join(" ");
     const what = `it does not speak the peer protocol (it begins with ${spoken})`;
     if (/^(GET|POST|PUT|HEAD|PRI|OPTI)/.test(String.fromCharCode(...start)))
-      return `${what}: that is HTTP; a client was given the peers' port`;
-    return start[0] === 0x16 && start[1] === 3 ? `${what}: that is TLS, which is not spoken on this port` : what;
+      return `${what}: this is HTTP, so a client is probably using the peer port`;
+    return start[0] === 0x16 && start[1] === 3 ? `${what}: this is TLS, which is not enabled on this port` : what;
   }
 }
 
@@ -221,14 +221,14 @@ export function decodeOpening(
   { kind, versions, body }: Envelope,
   ours: VersionRange = PROTOCOL_VERSIONS,
 ): { readonly channel: Channel; readonly hello: PeerHello } {
-  if (kind !== OPENING) throw new DecodeError(`its handshake is of kind ${kind}, ${OPENING} is wanted`);
+  if (kind !== OPENING) throw new DecodeError(`its handshake has type ${kind}, but type ${OPENING} was expected`);
   if (versions.min > ours.max || versions.max < ours.min) {
     const older = versions.min > ours.max ? "this node" : "the caller";
     throw new DecodeError(
-      `it speaks peer protocol version ${rangeText(versions)}, this node speaks ${rangeText(ours)}: upgrade ${older} first`,
+      `it speaks peer protocol version ${rangeText(versions)}, but this node speaks ${rangeText(ours)}: upgrade ${older} first`,
     );
   }
-  const said = readBody(body, openingIn(versions.min), "its handshake can't be understood: it ");
+  const said = readBody(body, openingIn(versions.min), "its handshake is malformed: it ");
   return { channel: said.channel, hello: { ...said.hello, version: Math.min(ours.max, versions.max) } };
 }
 
@@ -236,15 +236,15 @@ export function decodeOpening(
 export function decodeAnswer({ kind, versions, body }: Envelope, ours: VersionRange = PROTOCOL_VERSIONS): PeerHello {
   if (kind === REFUSED) {
     const reason = body.length <= MAX_REFUSAL_BYTES ? decodeUtf8(body) : null;
-    if (reason === null) throw new DecodeError("its refusal can't be read: it is not a text, or too long");
-    throw new DecodeError(`it refused this node and says: ${printable(reason)}`);
+    if (reason === null) throw new DecodeError("its refusal is malformed: the reason is not valid UTF-8, or is too long");
+    throw new DecodeError(`it rejected this node: ${printable(reason)}`);
   }
-  if (kind === OPENING) throw new DecodeError("it answers with an opening: it only echoes, or dials a port that dials");
-  if (kind !== ACCEPTED) throw new DecodeError(`its answer is of kind ${kind}, which is unknown here`);
+  if (kind === OPENING) throw new DecodeError("it responded with a handshake request: the address echoes its input, or is not a peer listener");
+  if (kind !== ACCEPTED) throw new DecodeError(`its response has the unknown type ${kind}`);
   const { min: version, max } = versions;
   if (version !== max || version < ours.min || version > ours.max)
     throw new DecodeError(`it chose version ${rangeText(versions)}, which was not offered`);
-  return { ...readBody(body, helloIn(version), "its answer "), version };
+  return { ...readBody(body, helloIn(version), "its response "), version };
 }
 
 /** Whether the peer asks for the opening again, in a version that was offered. */

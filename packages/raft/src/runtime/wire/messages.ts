@@ -71,7 +71,7 @@ const membershipChange: Field<MembershipChange> = {
   },
   read(reader) {
     const kind = CHANGE_KINDS[reader.u8()];
-    if (kind === undefined) throw new DecodeError("asks for a change that is unknown here");
+    if (kind === undefined) throw new DecodeError("requests an unknown type of change");
     return CHANGES[kind].read(reader);
   },
 };
@@ -116,7 +116,7 @@ const MESSAGES: { readonly [Type in MessageType]: Field<MessageOf<Type>> } & {
       const leaderCommit = reader.u64();
       const leases = reader.flag();
       const count = reader.count(ENTRY_HEADER_BYTES, MAX_ITEMS);
-      if (prevLogIndex + count > Number.MAX_SAFE_INTEGER) throw new DecodeError("holds indexes above 2^53");
+      if (prevLogIndex + count > Number.MAX_SAFE_INTEGER) throw new DecodeError("contains indexes above 2^53");
       const entries: Entry[] = [];
       for (let place = 1; place <= count; place += 1) {
         const entryTerm = reader.u64();
@@ -289,7 +289,7 @@ export function encodeMessage(group: number, message: Message): Uint8Array {
 /** Decodes a message from the bytes after its kind and group. */
 export function readMessage(reader: ByteReader, kind: number): Message {
   const message = FIELDS[kind - 1];
-  if (message === undefined) throw new DecodeError(`is of kind ${kind}, which is unknown here`);
+  if (message === undefined) throw new DecodeError(`has the unknown type ${kind}`);
   return message.read(reader);
 }
 

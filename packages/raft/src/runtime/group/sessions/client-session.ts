@@ -100,7 +100,7 @@ export class ClientSession<Machine extends StateMachine> {
       (sequence - lowestWaiting >= this.maxRequests
         ? notExecuted(
             "overloaded",
-            `${this.#waiting.size} commands of this session wait, the first of them is ${this.maxRequests} numbers back (maxSessionRequests): try again when it is answered`,
+            `${this.#waiting.size} commands of this session are pending, and the oldest is ${this.maxRequests} sequence ` + "numbers behind (maxSessionRequests): try again when it has completed",
           )
         : null);
     // Even if this attempt was not executed, an attempt from before the client restarted may have been.
@@ -193,29 +193,29 @@ function isAnswer({ type }: SessionReply): boolean {
 export function errorOf(reply: SessionReply | null, session: Index, inDoubt: boolean): RaftError {
   switch (reply?.type) {
     case "expired":
-      return ended(session, "has expired, was closed, or never was", inDoubt);
+      return ended(session, "has expired, was closed, or never existed", inDoubt);
     case "full":
-      return notExecuted("overloaded", `${reply.open} sessions are open already (maxSessions): close some, or let them expire`);
+      return notExecuted("overloaded", `${reply.open} sessions are already open (maxSessions): close some, or let them expire`);
     case "resultNotKept":
       return new RaftError(
         "resultUnavailable",
-        `the command was executed at index ${reply.index}; its result was too large to be kept (maxSessionResultBytes)`,
+        `the command was executed at index ${reply.index}, but its result was too large to store (maxSessionResultBytes)`,
         { outcome: "executed", retry: "never" },
       );
     case "forgotten":
       return new RaftError(
         "resultUnavailable",
-        `session ${session} has said that it waits for nothing below ${reply.lowestWaiting}; whether this command was executed is not known any more`,
+        `session ${session} has already acknowledged all sequence numbers below ${reply.lowestWaiting}, so it is no longer known whether this command was executed`,
         { outcome: "unknown", retry: "never" },
       );
     default:
-      return invalid(`the request makes no sense to session ${session}: its numbers are too far apart`);
+      return invalid(`the request is invalid for session ${session}: its sequence numbers are too far apart`);
   }
 }
 
 function ended(session: Index, how: string, inDoubt: boolean): RaftError {
-  const command = inDoubt ? "whether this command was executed before is not known" : "the command was not executed";
-  return new RaftError("sessionExpired", `session ${session} ${how}: open another one; ${command}`, {
+  const command = inDoubt ? "it is unknown whether this command was executed earlier" : "the command was not executed";
+  return new RaftError("sessionExpired", `session ${session} ${how}: open a new session; ${command}`, {
     outcome: inDoubt ? "unknown" : "not-executed",
     retry: "never",
   });
@@ -232,6 +232,6 @@ function checkResume(resume: OpenRequest["resume"]): RaftError | null {
   if (resume === undefined) return null;
   for (const name of ["id", "nextSequence"] as const)
     if (!Number.isSafeInteger(resume[name]) || resume[name] < 1)
-      return invalid(`resume: ${name} is ${resume[name]}: it must be a whole number from 1`);
+      return invalid(`resume: ${name} is ${resume[name]}: it must be a positive integer`);
   return null;
 }

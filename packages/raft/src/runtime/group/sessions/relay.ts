@@ -43,7 +43,7 @@ export function relayCommand(
 function checkPosition({ id, sequence, lowestWaiting }: SessionPosition): RaftError | null {
   if (isPositive(id) && isPositive(lowestWaiting) && isPositive(sequence) && sequence >= lowestWaiting) return null;
   return invalid(
-    `session has id ${id}, sequence ${sequence} and lowestWaiting ${lowestWaiting}: they must be whole numbers from 1, and sequence must not be below lowestWaiting`,
+    `session has id ${id}, sequence ${sequence} and lowestWaiting ${lowestWaiting}: they must be positive integers, and sequence must not be below lowestWaiting`,
   );
 }
 

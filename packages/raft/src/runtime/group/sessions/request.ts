@@ -79,7 +79,7 @@ export function decodeSessionRequest(bytes: Uint8Array): SessionRequest | null {
   const decoded = decoding(() => {
     const reader = new ByteReader(bytes);
     const kind = KINDS[reader.u8() - 1];
-    if (kind === undefined) throw new DecodeError("is of an unknown kind");
+    if (kind === undefined) throw new DecodeError("has an unknown type");
     const request = REQUESTS[kind].read(reader);
     reader.end();
     return request;

@@ -150,12 +150,12 @@ export class BackupReader {
       const header = new ByteReader(yield HEADER_BYTES);
       type = header.u8();
       const length = header.u32();
-      if (this.#frames === 0 && type !== FrameType.head) throw new DecodeError("does not begin like a backup");
-      if (length > MAX_FRAME_BYTES) throw new DecodeError(`has a part of ${length} bytes`);
+      if (this.#frames === 0 && type !== FrameType.head) throw new DecodeError("does not start with a backup header");
+      if (length > MAX_FRAME_BYTES) throw new DecodeError(`has a frame with an invalid length of ${length} bytes`);
       const content = yield length;
       checksum = checksumOf(checksum, type, content);
       if (checksum !== header.u32())
-        throw new DecodeError(`is damaged in the ${HEADER_BYTES + length} bytes of its part ${this.#frames}`);
+        throw new DecodeError(`is damaged: the ${HEADER_BYTES + length} bytes of frame ${this.#frames} fail their checksum`);
       this.#take(type, content);
     }
   }
@@ -164,7 +164,7 @@ export class BackupReader {
   finish(): BackupSummary {
     if (this.#bytes === 0) throw new DecodeError("is empty");
     this.#cutter.finish();
-    if (this.#head === null) throw new DecodeError("ends early");
+    if (this.#head === null) throw new DecodeError("is truncated");
     return {
       head: this.#head,
       last: this.#last,
@@ -180,15 +180,15 @@ export class BackupReader {
     if (type === FrameType.snapshot && this.#entries === 0) return this.#takeSnapshot(content);
     if (type === FrameType.entry) return this.#takeEntry(reader);
     if (type === FrameType.end) return this.#takeEnd(reader);
-    throw new DecodeError(`has a part of type ${type} where none can be`);
+    throw new DecodeError(`has an unexpected frame of type ${type}`);
   }
 
   #takeHead(reader: ByteReader): void {
-    if (reader.text(64) !== MAGIC) throw new DecodeError("does not begin like a backup");
+    if (reader.text(64) !== MAGIC) throw new DecodeError("does not start with a backup header");
     const format = reader.u16();
     if (format !== BACKUP_FORMAT)
       throw new DecodeError(
-        `has format ${format}, and this version reads ${BACKUP_FORMAT}: use the version that wrote it, or a newer one`,
+        `has format ${format}, but this version supports format ${BACKUP_FORMAT}: use the version that wrote it, or a newer one`,
       );
     this.#head = backupHead.read(reader);
     reader.end();
@@ -207,7 +207,7 @@ export class BackupReader {
     if (this.#entries > 0 || (index === 0 && this.#snapshotBytes === 0)) return;
     const { lastIncludedIndex, lastIncludedTerm } = this.#body.finish();
     if (lastIncludedIndex !== index || lastIncludedTerm !== term)
-      throw new DecodeError(`holds a snapshot of index ${lastIncludedIndex}, and names one of ${index}`);
+      throw new DecodeError(`contains a snapshot at index ${lastIncludedIndex}, but its header says ${index}`);
   }
 
   #takeEntry(reader: ByteReader): void {
@@ -227,9 +227,9 @@ export class BackupReader {
     this.#endBody();
     const frames = reader.u64();
     const last = position.read(reader);
-    if (reader.raw(reader.remaining).some((byte) => byte !== 0)) throw new DecodeError("has an end of another form");
+    if (reader.raw(reader.remaining).some((byte) => byte !== 0)) throw new DecodeError("has a malformed trailer");
     if (frames !== this.#frames || last.index !== this.#last.index || last.term !== this.#last.term)
-      throw new DecodeError("ends with other numbers than it has parts");
-    if (this.#last.term > (this.#head?.term ?? 0)) throw new DecodeError("holds an entry of a term that it does not know");
+      throw new DecodeError("has a trailer that does not match its contents");
+    if (this.#last.term > (this.#head?.term ?? 0)) throw new DecodeError("contains an entry whose term is higher than the backup's current term");
   }
 }

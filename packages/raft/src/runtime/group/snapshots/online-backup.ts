@@ -38,7 +38,7 @@ export function openBackup(
 }
 
 function asRaftError(error: Error | null): RaftError {
-  const message = `a snapshot for the backup could not be taken: ${error?.message ?? "no reason is known"}`;
+  const message = `a snapshot for the backup could not be taken: ${error?.message ?? "unknown reason"}`;
   return new RaftError("dataDirectory", message, { outcome: "not-executed", retry: "now" });
 }
 
@@ -64,7 +64,7 @@ function sourceOf(files: SnapshotStore, snapshots: SnapshotWork, head: BackupHea
       files.read(position, offset, PIECE_BYTES, (piece, isDamaged) => {
         if (isDamaged) snapshots.replace(position.index);
         if (piece === null || (offset > 0 && !isSameContent(piece.content, content)))
-          return done(asRaftError(new Error(`the one at ${position.index} can't be read any more; take the backup again`)), null);
+          return done(asRaftError(new Error(`the snapshot at index ${position.index} can no longer be read; take the backup again`)), null);
         content = piece.content;
         offset += piece.data.length;
         if (piece.done) stage = "end";

@@ -54,7 +54,7 @@ export class BodyWriter {
   piece(bytes: Uint8Array, part: SnapshotPart = "machine"): Uint8Array {
     if (bytes.length > MAX_PIECE_BYTES)
       throw new RangeError(
-        `a piece of a snapshot has ${bytes.length} bytes: at most ${MAX_PIECE_BYTES} are possible, and 1 MiB is advised`,
+        `a snapshot chunk has ${bytes.length} bytes: the limit is ${MAX_PIECE_BYTES}, and 1 MiB is recommended`,
       );
     this.#checksum = crc32c(bytes, 0, bytes.length, seedOf(part, this.#checksum));
     this.#pieces += 1;
@@ -104,12 +104,12 @@ export class ChunkCutter {
       const step = this.#reader.next(this.#wanted < 0 ? this.#look(-this.#wanted) : this.#take(this.#wanted));
       this.#wanted = step.done === true ? null : step.value;
     }
-    if (this.#wanted === null && this.#pendingBytes > 0) throw new DecodeError("has bytes after its end");
+    if (this.#wanted === null && this.#pendingBytes > 0) throw new DecodeError("has trailing bytes");
   }
 
   /** To be called after the last chunk. */
   finish(): void {
-    if (this.#wanted !== null) throw new DecodeError("ends early");
+    if (this.#wanted !== null) throw new DecodeError("is truncated");
   }
 
   #take(length: number): Uint8Array {
@@ -153,15 +153,15 @@ export class BodyReader {
   /** To be called after the last chunk. */
   finish(): SnapshotMetadata {
     this.#cutter.finish();
-    if (this.#metadata === null) throw new DecodeError("ends early");
+    if (this.#metadata === null) throw new DecodeError("is truncated");
     return this.#metadata;
   }
 
   *#read(): Generator<number, void, Uint8Array> {
     const prefix = new ByteReader(yield PREFIX_BYTES);
-    if (prefix.u32() !== MAGIC) throw new DecodeError("does not begin like a snapshot");
+    if (prefix.u32() !== MAGIC) throw new DecodeError("does not start with a snapshot header");
     const version = prefix.u16();
-    if (version !== VERSION) throw new DecodeError(`has version ${version}, this node reads version ${VERSION}`);
+    if (version !== VERSION) throw new DecodeError(`has version ${version}, but this node supports version ${VERSION}`);
     const metadataBytes = prefix.u32();
     if (metadataBytes > MAX_METADATA_BYTES) throw new DecodeError("has metadata that is too long");
     let checksum = prefix.u32();
@@ -172,11 +172,11 @@ export class BodyReader {
       const expected = header.u32();
       if (first === END) {
         const end = new ByteReader(yield END_BYTES - PIECE_HEADER_BYTES);
-        if (expected !== checksum || end.u64() !== count) throw new DecodeError("ends with the wrong checksum");
+        if (expected !== checksum || end.u64() !== count) throw new DecodeError("fails its final checksum");
         return;
       }
       const length = first % OF_SESSIONS;
-      if (length > MAX_PIECE_BYTES) throw new DecodeError(`has a piece of ${length} bytes`);
+      if (length > MAX_PIECE_BYTES) throw new DecodeError(`has a chunk with an invalid length of ${length} bytes`);
       const part = first >= OF_SESSIONS ? "sessions" : "machine";
       checksum = seedOf(part, checksum);
       const bytes = this.#givesPieces ? yield length : EMPTY_BYTES;
@@ -187,7 +187,7 @@ export class BodyReader {
           checksum = crc32c(some, 0, some.length, checksum);
           left -= some.length;
         }
-      if (checksum !== expected) throw new DecodeError(`is damaged in piece ${count}`);
+      if (checksum !== expected) throw new DecodeError(`is damaged in chunk ${count}`);
       if (this.#givesPieces) this.#pieces.push({ part, bytes });
     }
   }
@@ -200,6 +200,6 @@ function readMetadata(fields: Uint8Array, checksum: number): SnapshotMetadata {
   const configuration = decodeConfiguration(reader.blob());
   reader.end();
   if (configuration === null || position.lastIncludedIndex === 0 || position.configurationIndex > position.lastIncludedIndex)
-    throw new DecodeError("has metadata that can't be");
+    throw new DecodeError("has invalid metadata");
   return { ...position, configuration };
 }

@@ -66,7 +66,7 @@ export class Draft {
   abort(): void {
     if (this.isGivenUp) return;
     this.isGivenUp = true;
-    this.#error ??= new Error("the snapshot was given up");
+    this.#error ??= new Error("the snapshot was abandoned");
     this.#operations.run(
       () => this.close(),
       () => this.#disk.remove(this.path, () => this.#gone(this)),

@@ -89,7 +89,7 @@ export function* readBody(
   yield* withFile(disk, path, function* (file) {
     const size = yield* sizeOf(file);
     const beginning = yield* readExactly(file, 0, Math.min(size, BLOCK_BYTES));
-    const { owner, added } = decodeOwnerBlock(beginning, MAGIC, "a snapshot's file");
+    const { owner, added } = decodeOwnerBlock(beginning, MAGIC, "a snapshot file");
     added.end();
     checkOwner(owner);
     yield* readParts(file, BLOCK_BYTES, size, READ_BYTES, function* (bytes) {
@@ -128,7 +128,7 @@ export function* verifyFile(
   let length = 0;
   try {
     yield* readBody(disk, stored.path, checkOwner, (chunk) => {
-      if (!isWanted()) throw new DecodeError("is not wanted any more");
+      if (!isWanted()) throw new DecodeError("is no longer needed");
       hashes.raw(hash128(chunk));
       length += chunk.length;
       body.push(chunk);

@@ -175,7 +175,7 @@ export class SnapshotStore {
     return {
       write: (offset, data, done) =>
         draft.run(function* () {
-          if (offset !== draft.bodyLength) throw new Error(`a piece for byte ${offset} came where ${draft.bodyLength} is next`);
+          if (offset !== draft.bodyLength) throw new Error(`received a chunk at offset ${offset}, but expected offset ${draft.bodyLength}`);
           yield* draft.write(data);
         }, done),
       finish: (done) => this.#finish(draft, position, this.#pathOf(position), content, done),
@@ -205,7 +205,7 @@ export class SnapshotStore {
         const verified = yield* verifyFile(disk, written, checkOwner, isOpen, rest);
         if (!verified.ok) throw new Error(`the snapshot ${verified.reason}`);
         if (promised !== null && !isSameContent(promised, written.table?.content ?? null))
-          throw new Error("the snapshot is whole, but not the one that the leader has");
+          throw new Error("the snapshot is intact, but differs from the leader's");
         yield* giveName(disk, draft.path, path);
         metadata = verified.metadata;
       },
@@ -236,7 +236,7 @@ export class SnapshotStore {
     const copy = (finished: (error: Error | null) => void): void => {
       const draft = this.#newDraft("copying");
       const copyChunk = (chunk: Uint8Array): Task<void> => {
-        if (!isWanted) throw new Error("nobody wants this copy any more");
+        if (!isWanted) throw new Error("this copy is no longer needed");
         return draft.write(chunk);
       };
       draft.run(() => eachChunk(this.#disk, path, copyChunk), ignore);

@@ -58,7 +58,7 @@ export function createTakeover<Machine extends StateMachine>(
   function install(from: Receiving): void {
     from.file.finish((error, metadata) => {
       if (isStopped()) return;
-      if (error !== null || metadata === null) return reject(from, `was refused: ${error?.message ?? "it has no metadata"}`);
+      if (error !== null || metadata === null) return reject(from, `was rejected: ${error?.message ?? "it has no metadata"}`);
       if (receiving === from) receiving = null;
       const received = { metadata, release: files.hold(from.position) };
       if (restoring) {
@@ -113,7 +113,7 @@ export function createTakeover<Machine extends StateMachine>(
     runTask(restore, (failure, restored) => {
       if (isStopped()) return;
       if (failure !== null || restored === null)
-        return group.fail(`${what}${failure?.message ?? "no reason is known"}`, causeOf(failure));
+        return group.fail(`${what}${failure?.message ?? "unknown reason"}`, causeOf(failure));
       const { sessions, lastPiece } = restored;
       orFail(() => {
         // A state machine may publish its state with the last chunk, so one that is about to be discarded must not get it.

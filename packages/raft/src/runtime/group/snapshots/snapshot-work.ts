@@ -171,7 +171,7 @@ export function createSnapshotWork<Machine extends StateMachine>(parts: Snapshot
     durable.sync((error) => {
       if (stopped) return;
       syncing = false;
-      if (error !== null) return group.fail(`the state machine's storage can't be made durable: ${error.message}`);
+      if (error !== null) return group.fail(`the state machine's storage cannot be synced: ${error.message}`);
       const { lastIncludedIndex } = metadata;
       driver.tell((core, now) => {
         core.snapshotTaken(now, metadata);
@@ -221,7 +221,7 @@ export function createSnapshotWork<Machine extends StateMachine>(parts: Snapshot
       failedAt = clock.now();
       writing.abort();
       ended(error);
-      group.warning(`a snapshot at ${index} could not be written: ${error.message}; the log is kept and it is tried again later`);
+      group.warning(`a snapshot at ${index} could not be written: ${error.message}; the log is kept, and the snapshot will be retried`);
     };
     let written = 0;
     const finish = (): void =>
@@ -328,7 +328,7 @@ export function createSnapshotWork<Machine extends StateMachine>(parts: Snapshot
       isAwaited = true;
       return hurry();
     }
-    group.warning(`the snapshot at ${index} is damaged; nothing of it was sent, and a new one is taken`);
+    group.warning(`the snapshot at ${index} is damaged and was not sent; taking a new snapshot`);
     take(true);
   }
 
@@ -380,7 +380,7 @@ export function createSnapshotWork<Machine extends StateMachine>(parts: Snapshot
   // ---- On request ----
 
   const nothingToTake = (): Error =>
-    new Error(stopped ? "the node was closed" : "this node is not a member yet: there is no state to take a snapshot of");
+    new Error(stopped ? "the node was closed" : "this node is not a member yet, so it has no state to snapshot");
 
   function takeNow(done: (error: Error | null, position: LogPosition | null) => void): void {
     if (stopped) return done(nothingToTake(), null);
