@@ -43,7 +43,7 @@ console.log(`${id} is open`);
 
 for await (const line of createInterface({ input: process.stdin })) {
   try {
-    if (Number.isNaN(Number(line))) throw new Error(`"${line}" is no number`);
+    if (Number.isNaN(Number(line))) throw new Error(`"${line}" is not a number`);
     if (line !== "") await node.propose(toBytes(Number(line)));
     console.log(`value ${await node.read((counter) => counter.value)}, leader ${node.status().leader?.name}`);
   } catch (error) {

@@ -50,7 +50,7 @@ for await (const line of createInterface({ input: process.stdin })) {
       }
       continue;
     }
-    if (amount === "" || Number.isNaN(Number(amount))) throw new Error(`"${amount}" is no number`);
+    if (amount === "" || Number.isNaN(Number(amount))) throw new Error(`"${amount}" is not a number`);
     const node = await host.createGroup(name);
     const { result } = await node.propose(toBytes(Number(amount)));
     console.log(`${name} ${toNumber(result)}`);

@@ -47,7 +47,7 @@ test("three processes share a counter, lose their leader to kill -9, and converg
   }
   expect(NAMES).toContain(leader);
   // Regression test: non-numeric input must not turn the counter into NaN.
-  await expect(type(member("a"), "x")).rejects.toThrow('"x" is no number');
+  await expect(type(member("a"), "x")).rejects.toThrow('"x" is not a number');
 
   member(leader).kill("SIGKILL");
   expect(await member(leader).ended).toEqual({ code: null, signal: "SIGKILL" });

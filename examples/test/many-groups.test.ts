@@ -26,7 +26,7 @@ test("three processes keep several counters separate, even after kill -9 of one 
   expect(await type(b, "pears 10")).toBe("pears 10");
   expect(await type(c, "apples 4")).toBe("apples 7");
   // Regression test: non-numeric input must not turn the counter into NaN.
-  expect(await type(c, "apples x")).toBe('failed: "x" is no number');
+  expect(await type(c, "apples x")).toBe('failed: "x" is not a number');
   a.kill("SIGKILL");
   await a.ended;
   // A command in flight to a killed leader has an unknown outcome, so wait for a new leader first.

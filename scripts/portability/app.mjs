@@ -64,7 +64,7 @@ async function refuseStranger() {
   const member = await openRaftNode({ ...common, id: "x", directory: join(root, "x"), tls: own });
   const stranger = await openRaftNode({ ...common, id: "y", directory: join(root, "y"), tls: { ...other, trustedCaFile: both } });
   const hasSaid = (/** @type {RegExp} */ words) => member.status().warnings.some((warning) => words.test(warning));
-  while (!hasSaid(/was refused.*certificate/) || !hasSaid(/was given up.*certificate/)) await setTimeout(50);
+  while (!hasSaid(/was refused.*certificate/) || !hasSaid(/was dropped.*certificate/)) await setTimeout(50);
   assert.equal(member.status().state, "founding");
   await Promise.all([member.close(), stranger.close()]);
 }

@@ -246,9 +246,13 @@ describe("invalid input gives a one-line error, exit code 2 and no verdict", () 
     [
       "",
       ["-", "--model", "queue", "--initial", "1"],
-      "--initial is invalid: a queue always begins empty: it takes no initial value",
+      "--initial is invalid: a queue always starts empty: it takes no initial value",
     ],
-    ["", ["-", "--model", "counter", "--initial", '"x"'], '--initial is invalid: a counter begins with an integer, not with "x"'],
+    [
+      "",
+      ["-", "--model", "counter", "--initial", '"x"'],
+      '--initial is invalid: the initial value of a counter must be an integer, not "x"',
+    ],
     ["", ["-", "--model", "register", "--max-seconds", "0"], '--max-seconds is "0": it must be a whole number from 1 to 1000000'],
     [
       "",
@@ -258,7 +262,7 @@ describe("invalid input gives a one-line error, exit code 2 and no verdict", () 
     [
       "nothing",
       ["-", "--model", "register"],
-      "standard input: this looks like none of the formats jsonl, edn, jepsen-log: name the one that it is",
+      "standard input: the history matches none of the formats jsonl, edn, jepsen-log: specify its format",
     ],
     [
       "nothing",
@@ -272,7 +276,7 @@ describe("invalid input gives a one-line error, exit code 2 and no verdict", () 
       'standard input: line 1: type is "invok": it must be invoke, ok, fail or info',
     ],
     [`${GOOD}{"process"`, ["-", "--model", "register"], "standard input: line 3: not JSON: "],
-    [GOOD, ["-", "--model", "register", "--keyed"], "standard input: values of jsonl are not keyed: there, a key has a field"],
+    [GOOD, ["-", "--model", "register", "--keyed"], "standard input: jsonl does not support keyed values: put the key in"],
     [
       GOOD,
       ["-", "--model", "queue"],

@@ -113,7 +113,7 @@ describe("the terminal view", () => {
       "gone: node b was removed from the cluster",
     ],
     ["removed", node("b", {}, { state: "removed", failure: "it left" }), "removed: it left"],
-    ["joining", node("b", {}, { state: "joining", leader: null }), "joining: waits until a leader adds it"],
+    ["joining", node("b", {}, { state: "joining", leader: null }), "joining: waiting for a leader to add it"],
     ["founding", node("b", {}, { state: "founding", leader: null, connectedPeers: 1 }), "founding: 1 of 2 peers connected"],
     ["without a leader", node("b", {}, { leader: null, role: "preCandidate" }), "running, without a leader"],
   ])("shows the state of a node that is %s", (_, view, words) => {

@@ -84,7 +84,7 @@ describe("quorate member, with real nodes", () => {
     expect(await listed.code).toBe(0);
     expect(listed.lines.find((line) => line.startsWith("-"))).toContain("not started, becomes a voter");
     expect(listed.lines.at(-1)).toBe(
-      "a change is under way: quorate member wait waits for it, quorate member cancel takes it back",
+      "a change is in progress: wait for it with quorate member wait, or cancel it with quorate member cancel",
     );
 
     const b = await startB();
@@ -152,7 +152,7 @@ describe("quorate member, with real nodes", () => {
     [{ kind: "remove", names: ["a", "y"] }, "y is not a member: run quorate member list to see the members"],
     [{ kind: "promote", names: ["a"] }, "a is already a voter"],
     [{ kind: "remove", names: ["a"] }, "the change would leave no voter"],
-    [{ kind: "remove", names: [] }, "that is how it is already"],
+    [{ kind: "remove", names: [] }, "the change would have no effect"],
     [
       { kind: "add", members: [{ address: "nowhere" }], learner: true },
       /^address of the new member is "nowhere": write it as host:port/,
@@ -361,18 +361,20 @@ describe("the output of quorate member", () => {
     ]);
     // A new leader has heard nobody yet: that is not an empty log.
     const silent = VIEW.members.map((member) => ({ ...member, matchIndex: 0, connected: true }));
-    expect(renderMembers({ ...VIEW, members: silent })[2]).toMatch(/ no answer yet$/);
+    expect(renderMembers({ ...VIEW, members: silent })[2]).toMatch(/ no response yet$/);
     const staged = { promote: ["b"], remove: ["a"], demote: [] };
     const lines = renderMembers({ ...VIEW, leader: null, configuration: { ...VIEW.configuration, staged } });
     expect(lines[1]).toContain("leader, leaves");
     expect(lines[2]).toContain("learner, becomes a voter");
     expect(lines.slice(3)).toEqual([
       "no leader is known: nothing can be changed until there is one",
-      "a change is under way: quorate member wait waits for it, quorate member cancel takes it back",
+      "a change is in progress: wait for it with quorate member wait, or cancel it with quorate member cancel",
     ]);
     const idle = { ...VIEW, members: VIEW.members.map((member) => ({ ...member, name: member.address, started: false })) };
-    expect(renderMembers(idle).at(-1)).toBe("h:3 was never started: quorate member remove h:3 takes it off the list");
-    expect(renderMembers({ ...VIEW, recovering: "entry 7 is lost here" }).at(-1)).toBe("a is recovering: entry 7 is lost here");
+    expect(renderMembers(idle).at(-1)).toBe("h:3 was never started: remove it with remove it with quorate member remove h:3");
+    expect(renderMembers({ ...VIEW, recovering: "entry 7 is lost on this node" }).at(-1)).toBe(
+      "a is recovering: entry 7 is lost on this node",
+    );
     expect(renderMembers({ ...VIEW, answeredBy: "d", state: "joining", members: [], leader: null }).at(-1)).toBe(
       "d is joining: it knows no members yet",
     );

@@ -122,12 +122,12 @@ describe("log", () => {
   it("verify reports an intact directory in one line, and inspect shows its contents", async () => {
     const verified = await quorate("log", "verify", path("a"));
     expect(verified).toMatchObject({ code: 0, errors: "" });
-    expect(verified.out).toMatch(/a: whole \(\d+ entries, the last \d+ of term \d+; known to be committed up to \d+\)$/);
+    expect(verified.out).toMatch(/a: intact \(\d+ entries, the last \d+ of term \d+; known to be committed up to \d+\)$/);
     const { code, out } = await quorate("log", "inspect", path("a"), "--from", "1");
     expect(code).toBe(0);
     expect(out).toMatch(/^name {13}a$/m);
     expect(out).toMatch(/^configuration {4}0: voters a, b, c$/m);
-    expect(out).toMatch(/^snapshot .*: up to \d+ of term \d+, \d+ bytes, whole$/m);
+    expect(out).toMatch(/^snapshot .*: up to \d+ of term \d+, \d+ bytes, intact$/m);
     expect(out).toMatch(/command {7}put "k59" = "value 59"$/m);
     const json = JSON.parse((await quorate("log", "inspect", path("a"), "--json")).out) as { verdict: string; entries: object[] };
     expect([json.verdict, json.entries.length]).toEqual(["note", 20]);
@@ -161,7 +161,7 @@ describe("log", () => {
     const { code, out } = await quorate("log", "verify", path("damaged"));
     expect(code).toBe(2);
     expect(out).toMatch(
-      /^DAMAGE: log\/[0-9a-f]{16}\.segment at byte \d+: its content can't be read; .*; lost: entry \d+ \(term \d+\)$/m,
+      /^DAMAGE: log\/[0-9a-f]{16}\.segment at byte \d+: its content cannot be read; .*; lost: entry \d+ \(term \d+\)$/m,
     );
     expect(readFileSync(file).equals(bytes)).toBe(true);
     expect(await quorate("log", "verify", path("nowhere"))).toMatchObject({ code: 2 });
@@ -238,7 +238,7 @@ describe("backup and restore", () => {
     );
     expect(await quorate("backup", path("b"), file)).toMatchObject({
       code: 1,
-      errors: expect.stringMatching(/a backup never replaces a file/),
+      errors: expect.stringMatching(/a backup never overwrites a file/),
     });
     const checked = await quorate("backup", "--check", file, "--json");
     expect(checked).toMatchObject({ code: 0, errors: "" });
@@ -287,7 +287,7 @@ describe("backup and restore", () => {
       "--data",
       path("never"),
     );
-    expect(bad).toMatchObject({ code: 1, errors: expect.stringMatching(/it is no whole backup, and nothing was done with it/) });
+    expect(bad).toMatchObject({ code: 1, errors: expect.stringMatching(/it is not an intact backup, and nothing was changed/) });
     expect(existsSync(path("never"))).toBe(false);
   }, 120_000);
 });

@@ -252,7 +252,7 @@ describe("quorate serve", () => {
     await done;
     expect(lines.slice(2, -2)).toEqual([
       "a founds the cluster: waits until b is up as well, this first time all at once",
-      "a the cluster is founded: a, b",
+      "a the cluster is bootstrapped: a, b",
       "a warning: the end",
     ]);
   });

@@ -128,9 +128,9 @@ describe("quorate status", () => {
     const { server, port, close } = await openSingle();
     ends.push(close);
     const now = server.node.status();
-    vi.spyOn(server.node, "status").mockReturnValue({ ...now, recovering: "entry 7 of term 2 is lost here" });
+    vi.spyOn(server.node, "status").mockReturnValue({ ...now, recovering: "entry 7 of term 2 is lost on this node" });
     const { lines } = await ask([`127.0.0.1:${port}`]);
-    expect(lines.at(-1)).toBe(`127.0.0.1:${port} says: recovering: entry 7 of term 2 is lost here`);
+    expect(lines.at(-1)).toBe(`127.0.0.1:${port} says: recovering: entry 7 of term 2 is lost on this node`);
   });
 
   it("shows a node that cannot list members, and marks a learner", async () => {

@@ -34,7 +34,7 @@ test.skipIf(!hasOpenssl)("the guide's certificates are issued for the nodes and 
     ]);
   }
   expect(() => new TlsCredentials({ certFile: file("client.crt"), keyFile: file("client.key") }, { isMember: true })).toThrow(
-    "not for servers and clients both",
+    "not valid for both",
   );
 });
 

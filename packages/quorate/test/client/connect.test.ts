@@ -16,7 +16,7 @@ test.each<[unknown, string]>([
   [{ endpoints: "10.0.0.1:2379,10.0.0.2:99999" }, 'the endpoint is "10.0.0.2:99999"'],
   [
     { endpoints: "10.0.0.1:2379", tls: { trustedCaFile: "/nowhere" } },
-    'tls.trustedCaFile is "/nowhere", which can\'t be read: there is no such file',
+    'tls.trustedCaFile is "/nowhere", which cannot be read: there is no such file',
   ],
   [{ endpoints: "10.0.0.1:2379", tls: { certFile: "a.crt" } }, "tls.certFile is given without tls.keyFile"],
 ])("%j is refused", (options, sentence) => {

@@ -74,7 +74,7 @@ describe.skipIf(!hasOpenssl)("connect", () => {
       /is not signed by a trusted CA/,
     );
     const elsewhere = await start(ours.issue("elsewhere", { names: "DNS:b.example" }));
-    expect(await failure(elsewhere, trustsOurs)).toMatch(/its certificate is for DNS:b\.example, and not for 127\.0\.0\.1/);
+    expect(await failure(elsewhere, trustsOurs)).toMatch(/its certificate is valid for DNS:b\.example, not for 127\.0\.0\.1/);
     expect(await failure(await start(ours.issue("late", { isExpired: true })), trustsOurs)).toMatch(
       /its certificate has expired/,
     );

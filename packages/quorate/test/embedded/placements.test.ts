@@ -244,8 +244,8 @@ test.each([{}, { thread: true }])("an application's whole configuration can be p
   expect(logger.lines.slice(0, 4).map(({ message }) => message)).toEqual([
     "metrics is [Object]: it must be true or false, so it is ignored",
     "shared is '/mnt': it must be true or false, so it is ignored",
-    'openStore has no option discovery (it is "consul"): did you mean discover? If not, leave it out',
-    "openStore has no option secrets: did you mean secret? If not, leave it out",
+    'openStore has no option discovery (it is "consul"): did you mean discover? If not, remove it',
+    "openStore has no option secrets: did you mean secret? If not, remove it",
   ]);
 });
 

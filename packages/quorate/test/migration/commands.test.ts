@@ -65,7 +65,9 @@ test("members that were imported separately form one cluster, once all have the 
     cluster.children.set(member, start(processes, QUORATE, ...printed, `--client-listen=${new URL(clientUrl).host}`));
   };
   await Promise.all(cluster.members.map((member) => serve(member, input(member === stranger ? "other.db" : "good.db"))));
-  await cluster.children.get(first)?.waitForLine((line) => line.includes("m2 was not imported like this node"), "a warning");
+  await cluster.children
+    .get(first)
+    ?.waitForLine((line) => line.includes("m2 was not imported the same way as this node"), "a warning");
 
   await cluster.kill(stranger);
   rmSync(stranger.directory, { recursive: true });

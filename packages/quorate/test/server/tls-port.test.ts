@@ -139,7 +139,9 @@ describe.skipIf(!hasOpenssl)("a port with TLS", () => {
       () => "a warning",
     );
     expect(warnings).toEqual([
-      expect.stringMatching(/^clientTls\.certFile is ".*server\.crt", whose certificate is for .*, and not for etcd\.example: /),
+      expect.stringMatching(
+        /^clientTls\.certFile is ".*server\.crt", whose certificate is valid for .*, not for etcd\.example: /,
+      ),
     ]);
     await expect(start({ clientTls: forAll, advertiseClient: "http://127.0.0.1:2379" })).rejects.toThrow(
       'advertiseClient is "http://127.0.0.1:2379", and clients without TLS are refused there: write https:// in place of http://',
@@ -183,10 +185,10 @@ describe.skipIf(!hasOpenssl)("a port that requires client certificates", () => {
       });
     expect(await page("https", port, "/metrics")).toMatchObject({ status: 403 });
     expect(warnings).toEqual([
-      "a client at 127.0.0.1 is refused: it showed no certificate",
+      "a client at 127.0.0.1 is refused: it presented no certificate",
       "a client at 127.0.0.1 is refused: its certificate is not signed by a trusted CA",
       "a client at 127.0.0.1 is refused: its certificate has expired, and must be replaced",
-      expect.stringContaining("its certificate is not for this use"),
+      expect.stringContaining("its certificate has the wrong key usage"),
     ]);
   });
 
@@ -219,7 +221,7 @@ describe.skipIf(!hasOpenssl)("a port that requires client certificates", () => {
         });
       const { session } = await visit({ cert: readFileSync(client.certFile), key: readFileSync(client.keyFile) });
       expect(await visit({ session })).toMatchObject({ isReused: false });
-      expect(warnings).toEqual(["a client at 127.0.0.1 is refused: it showed no certificate"]);
+      expect(warnings).toEqual(["a client at 127.0.0.1 is refused: it presented no certificate"]);
     },
   );
 
@@ -294,9 +296,7 @@ describe.skipIf(!hasOpenssl)("unusable TLS files", () => {
       message: expect.stringMatching(/^clientTls\.keyFile is ".*client\.key", which is not the key of/),
     });
     await expect(start({ peerTls: server })).rejects.toMatchObject({
-      message: expect.stringMatching(
-        /^peerTls\.certFile is ".*server\.crt", whose certificate is not for servers and clients both/,
-      ),
+      message: expect.stringMatching(/^peerTls\.certFile is ".*server\.crt", whose certificate is not valid for both/),
     });
   });
 });

@@ -184,7 +184,8 @@ export class Search<State> {
     for (const item of order) {
       // Prefer the original operation, because the simplified one may lack details worth showing.
       const next = this.#model.step(state, timeline.original(item)) ?? this.#model.step(state, timeline.operation(item));
-      if (next === null) throw new Error(`the model ${this.#model.name} is not deterministic: it returned different results for the same step`);
+      if (next === null)
+        throw new Error(`the model ${this.#model.name} is not deterministic: it returned different results for the same step`);
       state = next;
       states.push(state);
     }

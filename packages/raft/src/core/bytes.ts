@@ -201,7 +201,8 @@ export class ByteReader {
   /** Reads a count of items that each take at least `leastBytes`. Throws if that many cannot fit in the remaining input. */
   count(leastBytes: number, most: number): number {
     const count = this.u32();
-    if (count > most || count * leastBytes > this.remaining) throw new DecodeError(`declares ${count} items, more than its length allows`);
+    if (count > most || count * leastBytes > this.remaining)
+      throw new DecodeError(`declares ${count} items, more than its length allows`);
     return count;
   }
 

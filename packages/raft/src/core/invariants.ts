@@ -36,7 +36,8 @@ export function checkIndexes(state: RaftState): void {
   if (!(deliveredIndex <= durableIndex)) invariant(false, "only durable entries are applied", at(deliveredIndex, durableIndex));
   if (!(commitIndex <= lastIndex)) invariant(false, "commit <= last", at(commitIndex, lastIndex));
   if (!(durableIndex <= lastIndex)) invariant(false, "durable <= last", at(durableIndex, lastIndex));
-  if (!(log.lastTerm <= state.currentTerm)) invariant(false, "no entry has a term above currentTerm", at(log.lastTerm, state.currentTerm));
+  if (!(log.lastTerm <= state.currentTerm))
+    invariant(false, "no entry has a term above currentTerm", at(log.lastTerm, state.currentTerm));
   if (leadership === null) return;
   for (const { id, matchIndex, nextIndex } of leadership.progress.values()) {
     if (!(matchIndex < nextIndex)) invariant(false, "match < next", `${id}: ${matchIndex}, ${nextIndex}`);

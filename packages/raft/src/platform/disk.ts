@@ -186,7 +186,9 @@ export function createDisk(directory: string): Disk {
     lock(callback) {
       makeDurably(location, (error) => {
         if (error?.code === "ENOENT")
-          return callback(new DiskError("ENOENT", "mkdir", location, "a directory cannot be created there; choose another directory"));
+          return callback(
+            new DiskError("ENOENT", "mkdir", location, "a directory cannot be created there; choose another directory"),
+          );
         if (error !== null) return callback(diskError(error, "mkdir", location));
         lockDirectory(location).then(
           (taken) => {

@@ -171,7 +171,8 @@ export class TcpLink {
     if (hello === null) return null;
     const { name, address } = this.#peer;
     if (hello.name !== name && name !== address) {
-      if (this.#context.handler.probed === undefined) return `it identifies itself as ${hello.name}: check the addresses of both nodes`;
+      if (this.#context.handler.probed === undefined)
+        return `it identifies itself as ${hello.name}: check the addresses of both nodes`;
       // With discovery, new replicas routinely reuse the addresses of old ones.
       this.#end(`its address now belongs to ${hello.name}`);
       return null;

@@ -291,7 +291,9 @@ export class TcpListener {
     if (earlier !== undefined) {
       // A caller that has repeated its opening is alive. If its boot counter is lower, the other process runs on a copy.
       const isStale = hello.processId === undefined && earlier.incarnation === hello.incarnation && earlier.boot > hello.boot;
-      return isStale ? `${hello.name} has since restarted: boot ${earlier.boot} is already connected, and this connection is from boot ${hello.boot}` : null;
+      return isStale
+        ? `${hello.name} has since restarted: boot ${earlier.boot} is already connected, and this connection is from boot ${hello.boot}`
+        : null;
     }
     const { maxAccepted } = this.#context.settings;
     if (this.#greeted.size < maxAccepted) return null;

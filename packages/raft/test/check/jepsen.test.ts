@@ -121,10 +121,13 @@ describe("EDN as Jepsen prints it", () => {
     ['line 1: :type is "done": it must be', "{:process 0 :type :done :f :read}"],
     ["line 1: :f is [1]: it must be", "{:process 0 :type :invoke :f [1]}"],
     ["line 1: f is missing", "{:process 0 :type :invoke}"],
-    ["line 2: process 0 still has the operation of line 1", "{:process 0 :type :invoke :f :a}\n{:process 0 :type :invoke :f :a}"],
+    [
+      "line 2: process 0 still has an operation in progress from line 1",
+      "{:process 0 :type :invoke :f :a}\n{:process 0 :type :invoke :f :a}",
+    ],
     ["line 3: ok for process 0, which has no operation", "\n\n{:process 0 :type :ok :f :read}"],
     [
-      "line 2: :index is 3 after 4: events must stand in order",
+      "line 2: :index is 3 after 4: events must be in order",
       "[{:process 0 :type :invoke :f :a :index 4}\n{:process 0 :type :ok :f :a :index 3}]",
     ],
   ])("%s", (message, text) => {
@@ -162,9 +165,9 @@ describe("Jepsen log lines", () => {
   });
 
   test.each<readonly [string, string]>([
-    ["line 2: an event must be: process, :type, :function, value", "x\n0 :invoke read nil"],
+    ["line 2: an event must have the form: process, :type, :function, value", "x\n0 :invoke read nil"],
     ["line 1: the process is worker: it must be a number", "worker :invoke :read nil"],
-    ["line 1: the [ of this line is never closed", "0 :invoke :cas [1"],
+    ["line 1: the [ on this line is never closed", "0 :invoke :cas [1"],
     ["line 2: f is", "0 :invoke :read nil\n0 :ok :write 1"],
     ["line 2: key is 6, but 5 in line 1", "0 :invoke :read [5 nil]\n0 :ok :read [6 1]"],
   ])("%s", (message, text) => {
@@ -194,7 +197,7 @@ describe("format detection", () => {
   });
 
   test("an unrecognized format is rejected, unless the caller specifies the format", () => {
-    expect(() => parseHistory("nothing")).toThrow("this looks like none of the formats jsonl, edn, jepsen-log");
+    expect(() => parseHistory("nothing")).toThrow("the history matches none of the formats jsonl, edn, jepsen-log");
     expect(parseHistory("nothing", { format: "jepsen-log" })).toEqual([]);
     expect(() => parseHistory("nothing", { format: "jsonl" })).toThrow("line 1: not JSON");
   });

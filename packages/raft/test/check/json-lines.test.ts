@@ -74,14 +74,14 @@ describe("parsing", () => {
     ["value is nested more than 200 deep", 1, lines(invoke).replace('"value":1', `"value":${"[".repeat(300)}${"]".repeat(300)}`)],
     ["value holds 9007199254740992, an integer too large", 1, lines(invoke).replace('"value":1', '"value":[9007199254740993]')],
     ['time is "10": it must be a finite number', 1, lines({ ...invoke, time: "10" })],
-    ["time must stand in every line or in none", 3, `${lines(invoke)}\n\n${lines({ ...ok, time: undefined })}`],
-    ["time must stand in every line or in none", 2, lines({ ...invoke, time: undefined }, ok)],
-    ["still has the operation of line 1", 2, lines(invoke, invoke)],
+    ["time must be present on every line or on none", 3, `${lines(invoke)}\n\n${lines({ ...ok, time: undefined })}`],
+    ["time must be present on every line or on none", 2, lines({ ...invoke, time: undefined }, ok)],
+    ["still has an operation in progress from line 1", 2, lines(invoke, invoke)],
     ["its invoke is missing", 1, lines(ok)],
     ["its invoke is missing", 3, lines(invoke, ok, ok)],
     ['f is "read", but "write" in line 1', 2, lines(invoke, { ...ok, f: "read" })],
     ['key is "b", but "a" in line 1', 2, lines(invoke, { ...ok, key: "b" })],
-    ["time is before that of line 1", 2, lines(invoke, { ...ok, time: 9 })],
+    ["time is earlier than that of the invocation on line 1", 2, lines(invoke, { ...ok, time: 9 })],
   ])("rejects invalid input with its line number: %s (%i)", (message, line, text) => {
     const error = errorOf(() => parseJsonLines(text));
     expect(error).toBeInstanceOf(HistoryError);
@@ -121,10 +121,10 @@ describe("other event layouts", () => {
 
   test.each([
     ["a comma is missing", 2, '[{"process":0,"type":"invoke","f":"x"}\n{"process":0}]'],
-    ["a comma stands where no event follows", 1, '[{"process":0,"type":"invoke","f":"x"},]'],
+    ["a comma is not followed by an event", 1, '[{"process":0,"type":"invoke","f":"x"},]'],
     ["never closed", 2, '[{"process":0,"type":"invoke","f":"x"},\n{"process":0'],
     ["never closed", 1, '[{"process":0,"type":"invoke","f":"x"}'],
-    ["more after the end", 1, '[{"process":0,"type":"invoke","f":"x"}]\n{}'],
+    ["unexpected input after the end", 1, '[{"process":0,"type":"invoke","f":"x"}]\n{}'],
     ['type is "invok"', 3, '[\n{"process":0,"type":"invoke","f":"x"},\n{"process":1,"type":"invok","f":"x"}]'],
   ])("rejects invalid input: %s (%i)", (message, line, text) => {
     const error = errorOf(() => parseJsonLines(text));
@@ -168,7 +168,7 @@ describe("printing", () => {
       { ...common, return: 20 },
       { ...common, call: 15, return: 25 },
     ];
-    expect(() => printJsonLines(operations)).toThrow("process 0 has two operations at once, at 15");
+    expect(() => printJsonLines(operations)).toThrow("process 0 has two concurrent operations at 15");
   });
 });
 

@@ -114,7 +114,7 @@ describe("key-value", () => {
 
   refuses(keyValue, [
     ["knows get, put, delete, append, cas", operation("write", [0, 1], 1)],
-    ["the input of an append must be a text", operation("append", [0, 1], 1)],
+    ["the input of an append must be a string", operation("append", [0, 1], 1)],
     ["the input of a cas must be", operation("cas", [0, 1], 1)],
     ["the input of a put is missing", operation("put", [0, 1], undefined)],
     ["the output of a get is missing", { ...operation("get", [0, 1], null), output: undefined }],
@@ -345,7 +345,7 @@ describe("counter", () => {
 
   test("can start from another initial value", () => {
     expect(checkHistory([read([0, 1], 7)], counterModel({ initial: 7 })).verdict).toBe("linearizable");
-    expect(() => counterModel({ initial: "7" })).toThrow("a counter begins with an integer");
+    expect(() => counterModel({ initial: "7" })).toThrow("the initial value of a counter must be an integer");
   });
 
   refuses(counter, [
@@ -412,7 +412,7 @@ describe("mutex", () => {
 
   refuses(mutex, [
     ["knows acquire, release", operation("lock", [0, 1], null)],
-    ["must name the owner", operation("release", [0, 1], [1])],
+    ["must be", operation("release", [0, 1], [1])],
   ]);
 });
 
@@ -547,8 +547,8 @@ describe("multi-register", () => {
   refuses(multiRegister, [
     ["knows txn, read, write", operation("get", [0, 1], "x")],
     ["the input of a txn must be a list", operation("txn", [0, 1], 5)],
-    ['but it holds ["append","x",1]', operation("txn", [0, 1], [["append", "x", 1]])],
-    ['but it holds ["w","x"]', operation("txn", [0, 1], [["w", "x"]])],
+    ['but it contains ["append","x",1]', operation("txn", [0, 1], [["append", "x", 1]])],
+    ['but it contains ["w","x"]', operation("txn", [0, 1], [["w", "x"]])],
     ["the output of a txn must be a list", operation("txn", [0, 1], [], 5)],
     ["the output of a txn must list the same", operation("txn", [0, 1], [["r", "x", null]], [["r", "y", 1]])],
   ]);
@@ -563,8 +563,8 @@ describe("models by name", () => {
   });
 
   test("an unknown model and an unsupported initial value are rejected", () => {
-    expect(() => modelByName("stack")).toThrow('there is no model "stack"; there are register, cas-register');
-    expect(() => modelByName("queue", { initial: 1 })).toThrow("a queue always begins empty");
+    expect(() => modelByName("stack")).toThrow('there is no model "stack"; the models are register, cas-register');
+    expect(() => modelByName("queue", { initial: 1 })).toThrow("a queue always starts empty");
     expect(modelByName("key-value", { initial: "" }).init(null)).toEqual({ value: "" });
   });
 });

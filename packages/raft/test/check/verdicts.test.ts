@@ -273,7 +273,7 @@ describe("the explanation of a non-linearizable history", () => {
   test("is available as text", () => {
     const text = explain(checkHistory(history, register));
     expect(text).toContain("not linearizable");
-    expect(text).toContain("legal as far as 3 operations");
+    expect(text).toContain("the longest linearizable prefix has 3 operations");
     expect(text).toContain("x process 0: read -> 1 [4, 5]");
     expect(explain(checkHistory([], register))).toContain("linearizable: 0 operations");
   });

@@ -17,7 +17,7 @@ it("the first warning of a kind is logged at once, and the most severe repeat af
   warnings.say({ level: "info", text: "news" });
   expect(told.splice(0)).toEqual(["was held up for 200 ms", "another kind", "news", "news"]);
   vi.advanceTimersByTime(60_000);
-  expect(told.splice(0)).toEqual(["was held up for 4000 ms (3 such warnings since the last)"]);
+  expect(told.splice(0)).toEqual(["was held up for 4000 ms (3 similar warnings since the last report)"]);
   vi.advanceTimersByTime(120_000);
   warnings.say(late(210));
   warnings.say(late(220));

@@ -16,7 +16,7 @@ describe("addresses", () => {
 
   test("system errors are described as text", () => {
     const error = (code: string): Error => Object.assign(new Error(`${code} happened`), { code });
-    expect(connectionErrorText(error("ECONNREFUSED"))).toBe("nobody listens there (ECONNREFUSED)");
+    expect(connectionErrorText(error("ECONNREFUSED"))).toBe("connection refused (ECONNREFUSED)");
     expect(connectionErrorText(error("EWHATEVER"))).toBe("EWHATEVER happened");
     expect(connectionErrorText(new Error("plain"))).toBe("plain");
     expect(isRefusal(error("ECONNREFUSED"))).toBe(true);

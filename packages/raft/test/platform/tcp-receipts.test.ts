@@ -87,12 +87,12 @@ describe("a monitored connection", () => {
     watch.wrote(100);
     expect(watch.take(encodeReceipt(60).subarray(0, 3))).toBeNull();
     expect(watch.take(encodeReceipt(60).subarray(3))).toBeNull();
-    expect(watch.take(encodeReceipt(60))).toBe("it confirms 60 bytes after 60, and was sent 100");
+    expect(watch.take(encodeReceipt(60))).toBe("it acknowledged 60 bytes, but had already acknowledged 60 of the 100 bytes sent");
     for (const [receipt, number] of [
       [encodeReceipt(101), "101"],
       [new Uint8Array(8).fill(255), "18446744073709552000"],
     ] as const)
-      expect(new ReceiptWatch(2000, () => undefined).take(receipt)).toBe(`it confirms ${number} bytes after 0, and was sent 0`);
+      expect(new ReceiptWatch(2000, () => undefined).take(receipt)).toBe(`it acknowledged ${number} bytes after 0 of the 0`);
   });
 });
 
@@ -123,7 +123,7 @@ describe("between nodes", () => {
     expect(a.closings).toEqual([
       {
         link: "b main",
-        reason: expect.stringMatching(/^it has confirmed nothing for \d+ ms of what it was sent$/),
+        reason: expect.stringMatching(/^it has not acknowledged any data for \d+ ms$/),
         refused: false,
       },
     ]);

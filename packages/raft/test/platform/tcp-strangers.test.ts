@@ -46,24 +46,24 @@ describe("other protocol versions", () => {
     caller.socket.write(encodeOpening("main", helloOf("b"), { min: 97, max: 99 }));
     expect(await caller.answer()).toEqual({
       kind: "refused",
-      reason: `the caller speaks peer protocol version 97 to 99, this node speaks ${PROTOCOL_VERSIONS.min} to ${PROTOCOL_VERSIONS.max}: upgrade this node first`,
+      reason: `the caller speaks peer protocol version 97 to 99, but this node speaks ${PROTOCOL_VERSIONS.min} to ${PROTOCOL_VERSIONS.max}: upgrade this node first`,
     });
     await caller.ended;
     expect(a.warnings).toEqual([
-      `a connection from 127.0.0.1 was refused: it speaks peer protocol version 97 to 99, this node speaks ${PROTOCOL_VERSIONS.min} to ${PROTOCOL_VERSIONS.max}: upgrade this node first`,
+      `a connection from 127.0.0.1 was refused: it speaks peer protocol version 97 to 99, but this node speaks ${PROTOCOL_VERSIONS.min} to ${PROTOCOL_VERSIONS.max}: upgrade this node first`,
     ]);
     expect(a.received_).toEqual([]);
   });
 
   test("a rejection by a newer peer is reported unchanged", async () => {
-    const words = "the caller speaks peer protocol version 1, this node speaks 7 to 9: upgrade the caller first";
+    const words = "the caller speaks peer protocol version 1, but this node speaks 7 to 9: upgrade the caller first";
     const server = new RawServer(helloOf("b"), () => undefined, encodeRefused(words, { min: 7, max: 9 }));
     things.push(server);
     await server.listen();
     const a = await endpoint("a");
     a.transport.setPeers([{ name: "b", address: server.address }]);
     await a.until("a refusal", () => a.closings.length > 0);
-    expect(a.closings[0]?.reason).toBe(`it refused this node and says: ${words}`);
+    expect(a.closings[0]?.reason).toBe(`it rejected this node: ${words}`);
     expect(a.warnings[0]).toContain(words);
   });
 });
@@ -132,7 +132,7 @@ describe("invalid data on incoming connections", () => {
     await peer.ended;
     expect(process.memoryUsage().arrayBuffers - before).toBeLessThan(16 * 1024 * 1024);
     expect(a.warnings).toEqual([
-      "the connection from z at 127.0.0.1 was closed: a frame announces 4294967295 bytes, at most 83886080 are allowed",
+      "the connection from z at 127.0.0.1 was closed: a frame declares 4294967295 bytes, but the limit is 83886080 are allowed",
     ]);
     await stillTalking();
   });
@@ -144,7 +144,7 @@ describe("invalid data on incoming connections", () => {
     await hasty.ended;
     expect(hasty.bytes.length).toBe(0);
     expect(a.received_).toEqual([]);
-    expect(a.warnings).toEqual(["a connection from 127.0.0.1 was closed: it went on before its handshake was answered"]);
+    expect(a.warnings).toEqual(["a connection from 127.0.0.1 was closed: it sent data before the handshake was complete"]);
   });
 
   test("a caller that sends nothing, or stalls during the handshake, times out", async () => {
@@ -152,7 +152,7 @@ describe("invalid data on incoming connections", () => {
     const [silent, slow] = [client(a), client(a)];
     slow.socket.write(encodeOpening("main", helloOf("z")).subarray(0, 20));
     await Promise.all([silent.ended, slow.ended]);
-    expect(a.warnings).toEqual(["a connection from 127.0.0.1 was closed: it did not shake hands within 1000 ms"]);
+    expect(a.warnings).toEqual(["a connection from 127.0.0.1 was closed: it did not complete the handshake within 1000 ms"]);
     await stillTalking();
   });
 });
@@ -200,7 +200,7 @@ describe("a dialed address that misbehaves", () => {
 
   test("never responds", async () => {
     const a = await answering(() => new Uint8Array(), 100);
-    expect(a.closings[0]?.reason).toBe("it did not shake hands within 100 ms");
+    expect(a.closings[0]?.reason).toBe("it did not complete the handshake within 100 ms");
   });
 
   test("closes the connection", async () => {
@@ -219,7 +219,7 @@ describe("a dialed address that misbehaves", () => {
     await a.until("the end", () => a.closings.length > 0);
     expect(a.closings[0]).toEqual({
       link: "b main",
-      reason: "it sent something on a connection that only carries messages to it",
+      reason: "it sent unexpected data on a one-way connection",
       refused: false,
     });
   });
@@ -247,7 +247,7 @@ describe("connection limits", () => {
     expect(await second.greet(helloOf("y"))).toMatchObject({ kind: "accepted" });
     expect(await third.greet(helloOf("z"))).toMatchObject({
       kind: "refused",
-      reason: "this node has 2 connections from peers, and accepts no more",
+      reason: "this node has 2 peer connections",
     });
     // The same peer does not count twice.
     const again = client(a);

@@ -69,7 +69,7 @@ describe("sending messages", () => {
     await a.connected("b");
     expect(a.transport.send("b", "main", new Uint8Array(maxFrameBytes + 1))).toBe(false);
     expect(a.warnings).toEqual([
-      `a message of ${maxFrameBytes + 1} bytes for b was dropped: 1 to ${maxFrameBytes} bytes (maxFrameBytes) are possible`,
+      `a message of ${maxFrameBytes + 1} bytes for b was dropped: the size must be 1 to ${maxFrameBytes} bytes (maxFrameBytes)`,
     ]);
     // It also exceeds the queue limit of bulk, and is sent because it is alone.
     expect(a.transport.send("b", "bulk", filled(maxFrameBytes, 9))).toBe(true);
@@ -186,7 +186,7 @@ describe("reconnecting", () => {
     await first.close();
     await a.until("the end", () => !a.open.has("b main") && !a.open.has("b bulk"));
     await a.until("a refusal by the system", () => a.closings.some((each) => each.refused));
-    expect(a.closings.find((each) => each.refused)?.reason).toBe("nobody listens there (ECONNREFUSED)");
+    expect(a.closings.find((each) => each.refused)?.reason).toBe("connection refused (ECONNREFUSED)");
     expect(a.closings.find((each) => !each.refused)?.reason).toMatch(/closed the connection|ECONNRESET/);
     const second = await endpoint("b", { listen: { host: "127.0.0.1", port } }, helloOf("b", 2));
     introduce(a, second);
@@ -231,7 +231,7 @@ describe("reconnecting", () => {
       await turn();
     }
     expect(a.closings.map((each) => each.link).sort()).toEqual(["b bulk", "b main"]);
-    expect(a.closings[0]?.reason).toMatch(/^b has said nothing for \d+ ms while it was sent messages$/);
+    expect(a.closings[0]?.reason).toMatch(/^b has not responded to messages for \d+ ms$/);
     await server.connection(1);
     await a.connected("b");
   });
@@ -295,7 +295,7 @@ describe("reconnecting", () => {
     const stale = new RawClient(a.transport.port);
     expect(await stale.greet(helloOf("b"))).toMatchObject({
       kind: "refused",
-      reason: "b has restarted since: boot 2 is connected, this is 1",
+      reason: "b has since restarted: boot 2 is already connected, and this connection is from boot 1",
     });
     expect(second.socket.destroyed).toBe(false);
     for (const each of [second, bulk, stale]) each.destroy();
@@ -356,12 +356,12 @@ describe("rejected handshakes", () => {
     await a.until("four refusals", () => a.closings.length >= 4);
     expect(a.closings[0]).toEqual({
       link: "b main",
-      reason: "it refused this node and says: a belongs to another cluster",
+      reason: "it rejected this node: a belongs to another cluster",
       refused: false,
     });
     expect(a.openings).toEqual([]);
     expect(a.warnings).toEqual([
-      `the connection to b at ${b.address} was given up: it refused this node and says: a belongs to another cluster`,
+      `the connection to b at ${b.address} was dropped: it rejected this node: a belongs to another cluster`,
     ]);
     expect(b.warnings).toEqual(["a connection from 127.0.0.1 was refused: a is refused: a belongs to another cluster"]);
   });
@@ -381,7 +381,7 @@ describe("rejected handshakes", () => {
     a.transport.setPeers([{ name: "b", address: c.address }]);
     await a.until("the end", () => a.closings.length > 0);
     expect(a.warnings).toEqual([
-      `the connection to b at ${c.address} was given up: it calls itself c: check the addresses of both`,
+      `the connection to b at ${c.address} was dropped: it identifies itself as c: check the addresses of both nodes`,
     ]);
     expect(a.openings).toEqual([]);
   });
@@ -394,7 +394,7 @@ describe("listening and closing", () => {
     const late = await endpoint("late", { listen: { host: "127.0.0.1", port } });
     expect(late.isListening).toBe(false);
     expect(late.error?.message).toBe(
-      `the address 127.0.0.1:${port} is in use: another process listens there; stop it, or give this node another address to listen on`,
+      `the address 127.0.0.1:${port} is in use by another process: stop that process, or choose another address to listen on`,
     );
     await late.close();
     expect(a.isListening).toBe(true);

@@ -196,7 +196,7 @@ export class RawClient {
       if (envelope !== null) {
         const answer = decoding(() => decodeAnswer(envelope));
         if (answer.ok) return { kind: "accepted", hello: answer.value };
-        return { kind: "refused", reason: answer.reason.replace("it refused this node and says: ", "") };
+        return { kind: "refused", reason: answer.reason.replace("it rejected this node: ", "") };
       }
       await deadline(
         "an answer",

@@ -29,13 +29,13 @@ describe.skipIf(!hasOpenssl)("replaced TLS files", () => {
     const before = credentials.options;
     writeFileSync(files.certFile, "half a certificate");
     expect(await credentials.look()).toMatch(
-      /^the (peer )?certificate file is ".*a\.crt", which holds no certificate in PEM: .*; the previous certificates stay in use until the files are fixed$/,
+      /^the (peer )?certificate file is ".*a\.crt", which contains no certificate in PEM format: .*; the previous certificates stay in use until the files are fixed$/,
     );
     expect(await credentials.look()).toBeNull();
     rmSync(files.keyFile);
     replaceFile(files.certFile, ours.issue("b").certFile);
     expect(await credentials.look()).toMatch(
-      /a\.key", which can't be read: there is no such file; the previous certificates stay in use/,
+      /a\.key", which cannot be read: there is no such file; the previous certificates stay in use/,
     );
     expect(credentials.options).toBe(before);
   });
@@ -58,7 +58,7 @@ describe.skipIf(!hasOpenssl)("replaced TLS files", () => {
     const credentials = new TlsCredentials({ ...ours.issue("e"), trustedCaFile }, { patienceMs: 0 });
     const before = credentials.options;
     truncateSync(trustedCaFile, 800);
-    expect(await credentials.look()).toMatch(/^the (peer )?CA file is ".*two\.crt", which ends in the middle of a block/);
+    expect(await credentials.look()).toMatch(/^the (peer )?CA file is ".*two\.crt", which is truncated/);
     expect(credentials.options).toBe(before);
   });
 
@@ -66,7 +66,7 @@ describe.skipIf(!hasOpenssl)("replaced TLS files", () => {
     [
       "of another node",
       () => ours.issue("elsewhere", { names: "IP:10.0.0.2" }),
-      /is for IP Address:10\.0\.0\.2, and not for 127/,
+      /is valid for IP Address:10\.0\.0\.2, not for 127/,
     ],
     ["that has expired", () => ours.issue("ended", { isExpired: true }), /expired on 20/],
     ["from another CA", () => folder.authority("new").issue("early"), /is not signed by a CA in ".*ours\.crt"/],
@@ -110,7 +110,7 @@ describe.skipIf(!hasOpenssl)("a certificate", () => {
   test("that is not valid yet, or does not name this node, is reported", async () => {
     const files = ours.issue("early");
     expect(await new TlsCredentials(files, { host: "10.0.0.1" }).look()).toMatch(
-      /whose certificate is for IP Address:127\.0\.0\.1, DNS:localhost, and not for 10\.0\.0\.1: issue one whose subjectAltName includes 10\.0\.0\.1, where others reach this node$/,
+      /whose certificate is valid for IP Address:127\.0\.0\.1, DNS:localhost, not for 10\.0\.0\.1: issue one whose subjectAltName includes 10\.0\.0\.1, which peers use to reach this node$/,
     );
     itIs(Date.now() - DAY_MS);
     expect(await new TlsCredentials(files).look()).toMatch(/is not valid until .*: check this machine's clock$/);

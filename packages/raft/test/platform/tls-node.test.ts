@@ -126,20 +126,20 @@ describe.skipIf(!hasOpenssl)("unusable TLS files", () => {
     writeFileSync(junk, "nothing of the kind");
     expect(await refusal("a.crt")).toMatch(/^tls was given "a\.crt": it needs at least \{ certFile/);
     expect(await refusal({ certFile: good.certFile, keyFile: good.keyFile })).toBe(
-      "tls.trustedCaFile is missing: name the PEM file with the certificate of the CA that signs all members' certificates",
+      "tls.trustedCaFile is missing: set it to the PEM file with the certificate of the CA that signs all members' certificates",
     );
     expect(await refusal({ ...good, certFile: "/nowhere/a.crt" })).toBe(
-      'tls.certFile is "/nowhere/a.crt", which can\'t be read: there is no such file',
+      'tls.certFile is "/nowhere/a.crt", which cannot be read: there is no such file',
     );
-    expect(await refusal({ ...good, certFile: junk })).toMatch(/^tls\.certFile is ".*junk\.pem", which holds no certificate/);
+    expect(await refusal({ ...good, certFile: junk })).toMatch(/^tls\.certFile is ".*junk\.pem", which contains no certificate/);
     expect(await refusal({ ...good, keyFile: junk })).toMatch(
-      /^tls\.keyFile is ".*junk\.pem", which holds no private key in PEM: name another file/,
+      /^tls\.keyFile is ".*junk\.pem", which contains no private key in PEM format: choose another file/,
     );
     expect(await refusal({ ...good, keyFile: other.keyFile })).toMatch(
       /^tls\.keyFile is ".*other\.key", which is not the key of a certificate in ".*good\.crt"$/,
     );
     expect(await refusal(ours.issue("server", { extendedKeyUsage: "serverAuth" }))).toMatch(
-      /is not for servers and clients both, and members dial each other: issue one with extendedKeyUsage = serverAuth, clientAuth$/,
+      /is not valid for both server and client authentication, which peers need: issue one with extendedKeyUsage = serverAuth, clientAuth$/,
     );
   });
 });

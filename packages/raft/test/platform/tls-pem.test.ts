@@ -75,26 +75,26 @@ describe.skipIf(!hasOpenssl)("a PEM file", () => {
       "keyFile",
       "in DER",
       (): Uint8Array => openssl("pkey", "-in", good.keyFile, "-outform", "der"),
-      /holds binary data: .*openssl pkey -inform der/,
+      /contains binary data: .*openssl pkey -inform der/,
     ],
     [
       "certFile",
       "in DER",
       (): Uint8Array => openssl("x509", "-in", good.certFile, "-outform", "der"),
-      /holds binary data: .*openssl x509 -inform der/,
+      /contains binary data: .*openssl x509 -inform der/,
     ],
     [
       "certFile",
       "with a key alone",
       (): string | Uint8Array => readFileSync(good.keyFile),
-      /holds no certificate in PEM, but PRIVATE KEY: name another/,
+      /contains no certificate in PEM format, only PRIVATE KEY: choose another/,
     ],
-    ["trustedCaFile", "that is empty", (): string => "\n", /is empty: it must hold a certificate/],
+    ["trustedCaFile", "that is empty", (): string => "\n", /is empty: it must contain a certificate/],
     [
       "trustedCaFile",
       "with a damaged certificate",
       (): string | Uint8Array => readFileSync(good.certFile, "utf8").replace(/M\w{8}/, ""),
-      /holds a damaged certificate/,
+      /contains a damaged certificate/,
     ],
   ] as const)("as %s %s is rejected with a remedy", (option, _, content, words) => {
     const files = { ...good, [option]: written(content()) };

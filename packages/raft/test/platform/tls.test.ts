@@ -72,7 +72,7 @@ describe.skipIf(!hasOpenssl)("members with certificates", () => {
     [
       "the wrong name",
       () => ours.issue("elsewhere", { names: "IP:10.9.8.7,DNS:b.example" }),
-      "is for IP Address:10.9.8.7, DNS:b.example, and not for 127.0.0.1",
+      "is valid for IP Address:10.9.8.7, DNS:b.example, not for 127.0.0.1",
     ],
     ["an expired certificate", () => ours.issue("late", { isExpired: true }), "has expired"],
   ])("reject a peer with %s, and say why", async (_, issue, words) => {
@@ -89,21 +89,21 @@ describe.skipIf(!hasOpenssl)("members with certificates", () => {
   ])("reject a connection from a peer with %s, and both sides say why", async (_, issue, words) => {
     const [good, bad] = [await endpoint("a", { tls: a }), await endpoint("b", { tls: { ...issue(), trustedCaFile: both } })];
     bad.transport.setPeers([{ name: "a", address: good.address }]);
-    await Promise.all([warned(bad, `it refused this node and says: ${words}`), warned(good, "b is refused: its certificate")]);
+    await Promise.all([warned(bad, `it rejected this node: ${words}`), warned(good, "b is refused: its certificate")]);
     expect([good.openings, bad.openings]).toEqual([[], []]);
   });
 
   test.each([
-    ["none", () => null, "it showed no certificate"],
+    ["none", () => null, "it presented no certificate"],
     [
       "a client-only certificate",
       () => ours.issue("client", { extendedKeyUsage: "clientAuth" }),
-      "its certificate is not for servers and clients both, and members dial each other",
+      "its certificate is not valid for both server and client authentication, which peers need",
     ],
     [
       "a general-purpose certificate that names no host, like a client's",
       () => ours.issue("nobody", { extendedKeyUsage: null, names: null }),
-      "its certificate names no host, and members dial each other",
+      "its certificate names no host, so peers cannot verify it",
     ],
   ])("reject a caller with %s", async (_, issue, words) => {
     const shown = issue();
@@ -129,7 +129,7 @@ describe.skipIf(!hasOpenssl)("members with certificates", () => {
     caller.on("error", () => undefined).resume();
     await deadline("the end", ended(caller));
     clearInterval(timer);
-    expect(good.warnings).toEqual(["a connection from 127.0.0.1 was closed: it did not shake hands within 300 ms"]);
+    expect(good.warnings).toEqual(["a connection from 127.0.0.1 was closed: it did not complete the handshake within 300 ms"]);
   });
 
   test("log no warning for a port probe", async () => {
@@ -148,7 +148,7 @@ describe.skipIf(!hasOpenssl)("one node with TLS and one without", () => {
     const [secure, plain] = [await endpoint("a", { tls: a }), await endpoint("b")];
     plain.transport.setPeers([{ name: "a", address: secure.address }]);
     await Promise.all([
-      warned(plain, "it refused this node and says: the caller does not use TLS, but this node requires it: start all members"),
+      warned(plain, "it rejected this node: the caller does not use TLS, but this node requires it: start all members"),
       warned(secure, "b is refused: it does not use TLS"),
     ]);
   });
@@ -158,7 +158,7 @@ describe.skipIf(!hasOpenssl)("one node with TLS and one without", () => {
     secure.transport.setPeers([{ name: "b", address: plain.address }]);
     await Promise.all([
       warned(secure, "it does not speak TLS"),
-      warned(plain, "it speaks TLS, and this node does not: give all members certificates, or the same secret, or neither"),
+      warned(plain, "it uses TLS, but this node does not: give all members certificates, or the same secret, or neither"),
     ]);
   });
 

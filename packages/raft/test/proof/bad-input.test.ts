@@ -121,7 +121,7 @@ test("a directory of another cluster is rejected", async () => {
     const error = await refused({ clusterToken: "another" });
     expect(error.code).toBe("dataDirectory");
     expect(error.message).toMatch(
-      /^\S+\/data belongs to cluster [0-9a-f]{32}, this node to [0-9a-f]{32}\. Nothing was changed; check the directory, the founders and the cluster token; and, with leases, the election timeout$/,
+      /^\S+\/data belongs to cluster [0-9a-f]{32}, but this node belongs to [0-9a-f]{32}\. Nothing was changed; check the directory, the founders and the cluster token; and, with leases, the election timeout$/,
     );
   });
 });
@@ -158,7 +158,7 @@ test("a directory in a newer format is rejected", async () => {
     const error = await refused({});
     expect(error.code).toBe("dataDirectory");
     expect(error.message).toMatch(
-      /^\S+\/data has format 7, and this version reads up to 2: start it with the version that wrote it, or a newer one\. Nothing was changed$/,
+      /^\S+\/data has format 7, but this version supports formats up to 2: start it with the version that wrote it, or a newer one\. Nothing was changed$/,
     );
   });
 });
@@ -177,7 +177,7 @@ test("a segment in a newer format is rejected, even next to an unfinished segmen
     const error = await refused({});
     expect(error.code).toBe("dataDirectory");
     expect(error.message).toMatch(
-      /^\S*log\/\S+\.segment has format 7, this version reads up to 2: upgrade this node\. Nothing was changed$/,
+      /^\S*log\/\S+\.segment has format 7, but this version supports formats up to 2: upgrade this node\. Nothing was changed$/,
     );
   });
 });
@@ -189,7 +189,7 @@ test("a directory without its identity or its log is rejected", async () => {
   await unchanged(directory, async () => {
     const error = await refused({});
     expect(error.code).toBe("dataDirectory");
-    expect(error.message).toMatch(/holds a log but no identity: .*Remove this member from the cluster, keep the directory aside/);
+    expect(error.message).toMatch(/holds a log but no identity: .*Remove this member from the cluster, move its directory aside/);
   });
   writeFileSync(join(directory, "identity"), identity);
   for (const name of readdirSync(join(directory, "log"))) rmSync(join(directory, "log", name));
@@ -205,15 +205,19 @@ test("a directory path below a file, or one that cannot be created, is rejected"
   const before = contents(folder);
   const below = await refused({ directory: join(folder, "file", "data") });
   expect(below.code).toBe("dataDirectory");
-  expect(below.message).toMatch(/^mkdir \S+\/file\/data: ENOTDIR a part of the path is a file; choose another directory$/);
+  expect(below.message).toMatch(
+    /^mkdir \S+\/file\/data: ENOTDIR a component of the path is not a directory; choose another directory$/,
+  );
   const file = await refused({ directory: join(folder, "file") });
   expect(file.code).toBe("dataDirectory");
-  expect(file.message).toMatch(/^mkdir \S+\/file: ENOTDIR a part of the path is a file; choose another directory$/);
+  expect(file.message).toMatch(/^mkdir \S+\/file: ENOTDIR a component of the path is not a directory; choose another directory$/);
   expect(contents(folder)).toEqual(before);
   if (process.platform !== "linux") return;
   const nowhere = await refused({ directory: "/proc/quorate/data" });
   expect(nowhere.code).toBe("dataDirectory");
-  expect(nowhere.message).toMatch(/^mkdir \/proc\/quorate\/data: ENOENT no folder can be made there; choose another directory$/);
+  expect(nowhere.message).toMatch(
+    /^mkdir \/proc\/quorate\/data: ENOENT a directory cannot be created there; choose another directory$/,
+  );
 });
 
 test("an address that is in use is rejected", async () => {
@@ -225,7 +229,7 @@ test("an address that is in use is rejected", async () => {
     const error = await refused({});
     expect(error.code).toBe("address");
     expect(error.message).toBe(
-      `the address 127.0.0.1:${port} is in use: another process listens there; stop it, or give this node another address to listen on`,
+      `the address 127.0.0.1:${port} is in use by another process: stop that process, or choose another address to listen on`,
     );
   });
 });

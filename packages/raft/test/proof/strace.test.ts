@@ -137,7 +137,7 @@ describe.skipIf(missing !== null)("under strace", () => {
       () => "the follower to fail",
     );
     const line = await failing.waitForLine((each) => each.startsWith('{"type":"failed"'), "that it has failed");
-    expect(line).toMatch(/the log can't be written: fdatasync \S+\/c\/log\/\S+: EIO the disk reports an error/);
+    expect(line).toMatch(/the log can't be written: fdatasync \S+\/c\/log\/\S+: EIO the disk reported an I\/O error/);
     expect(await failing.ended).toEqual({ code: 4, signal: null });
     for (let more = 0; more < 20; more += 1) {
       expect((await cluster.add("b", 1)).ok).toBe(true);
@@ -170,7 +170,7 @@ describe.skipIf(missing !== null)("under strace", () => {
       environment: { ...STRACE_ENVIRONMENT, UV_THREADPOOL_SIZE: "1" },
     });
     expect(await child.ended).toEqual({ code: 3, signal: null });
-    expect(child.errors).toMatch(/^fdatasync .*\/a\/identity.tmp: EIO the disk reports an error\n$/);
+    expect(child.errors).toMatch(/^fdatasync .*\/a\/identity.tmp: EIO the disk reported an I\/O error\n$/);
     expect(existsSync(join(cluster.directory("a"), "identity"))).toBe(false);
     cluster.start("a");
     await waitOpen(cluster.member("a"));

@@ -297,12 +297,12 @@ describe("storage that does not match this node is rejected and left unchanged",
 
   test("a missing machine with a compacted log", () => {
     const { log } = written(23);
-    refused(log, new StateMachineDisk(), "no snapshot is whole");
+    refused(log, new StateMachineDisk(), "there is no intact snapshot");
   });
 
   test.each<[string, KeptRecord[], string]>([
     ["an unknown record", [{ key: "other", value: new Uint8Array(1) }], "no node has given it"],
-    ["sessions and no checkpoint", [{ key: "session/5", value: new Uint8Array(48) }], "no checkpoint"],
+    ["sessions but no checkpoint", [{ key: "session/5", value: new Uint8Array(48) }], "no checkpoint"],
     ["a checkpoint of another version", [{ key: "checkpoint", value: new Uint8Array(80) }], "version 0"],
     ["a truncated checkpoint", [{ key: "checkpoint", value: Uint8Array.of(1, 2) }], "ends early"],
   ])("%s", (_what, records, message) => {

@@ -27,7 +27,7 @@ const RIGHT = { id: "a", cluster: [{ name: "a", address: "127.0.0.1:7400" }], di
 const GIVEN: readonly (readonly [string, unknown, string])[] = [
   ["no options", undefined, 'was given no options: it needs at least { id: "a", cluster: ['],
   ["a string instead of options", "a", 'was given "a": it needs at least'],
-  ["no id", { id: undefined }, 'id is missing: name this node as cluster does, like "a"'],
+  ["no id", { id: undefined }, 'id is missing: set it to this node\'s name in cluster, such as "a"'],
   ["a number as id", { id: 1 }, "id is 1: it must be a string"],
   ["no cluster", { cluster: undefined }, "cluster is missing: list the initial members, each as { name:"],
   [

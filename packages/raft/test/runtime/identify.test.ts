@@ -63,7 +63,7 @@ test("a removed member cannot rejoin as new on the strength of what it reported 
   settle(raft);
   expect(learners()).toEqual([placeholderId("c")]);
   expect(warnings).toEqual([
-    "c at c:7000 can't join: its directory holds the log of an earlier membership; delete it, and start the node again",
+    "c at c:7000 cannot join: its directory holds the log of a former member; delete the directory, and restart the node",
   ]);
 
   at = "c#0000000000000002";

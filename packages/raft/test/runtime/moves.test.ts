@@ -139,7 +139,7 @@ describe("when all members have moved", () => {
     for (const name of ["b", "c", "d"]) world.start(name, `${name}2:7001`);
     world.until("they say it", () => ["b", "c", "d"].every((name) => world.warnings(name).length > 0));
     expect(world.warnings("b").at(-1)).toMatch(
-      /^no leader is known, and c, d can't be reached\. Tried: c:7000, d:7000, a2:7001\. Are they up\? If they have moved, restart this node with the new address of one/,
+      /^no leader is known, and c, d cannot be reached\. Tried: c:7000, d:7000, a2:7001\. Check that they are running\. If they have moved, put the new address of any member/,
     );
     world.stop("b", "c", "d");
     world.founders = [{ name: "a", address: "c2:7001" }];

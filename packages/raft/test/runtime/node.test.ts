@@ -223,7 +223,7 @@ describe("a node's snapshots", () => {
     expect(() => new NodeBench(disk)).toThrow();
     putSnapshot(kept, 1, 1, []);
     for (const path of snapshotsOf(kept).slice(1)) kept.files.delete(path);
-    expect(() => new NodeBench(kept)).toThrow(/the log begins only after .*there is no other member/);
+    expect(() => new NodeBench(kept)).toThrow(/the log starts after index .*there is no other member/);
   });
 
   test("are taken at the entry that makes them due, even if large entries are applied in several batches", () => {
@@ -264,7 +264,7 @@ describe("a snapshot from the leader", () => {
     store.read({ index: lastIncludedIndex, term: 1 }, 0, 1_000_000, (piece) => {
       bytes = piece?.data ?? null;
     });
-    if (bytes === null) throw new Error("it can't be read");
+    if (bytes === null) throw new Error("it cannot be read");
     return bytes;
   }
 
@@ -551,7 +551,7 @@ describe("requests", () => {
     await expect(face.propose("x" as never)).rejects.toThrow(
       'the command is "x": it must be a Uint8Array, like new TextEncoder()',
     );
-    await expect(face.read(undefined as never)).rejects.toThrow("the query is undefined: give a function, like (machine) =>");
+    await expect(face.read(undefined as never)).rejects.toThrow("the query is undefined: pass a function, such as (machine) =>");
   });
 
   test("an error in the state machine stops the node, and fails every pending request", () => {

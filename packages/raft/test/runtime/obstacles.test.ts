@@ -40,7 +40,7 @@ test("a node clears its reason for being unavailable once it knows a leader", ()
   nodes.kill("b");
   nodes.kill("c");
   nodes.until("it says whom it misses", () => nodes.node("a").host.status().obstacles.length > 0, 60_000);
-  expect(nodes.node("a").host.status().obstacles.at(-1)).toContain("b, c can't be reached");
+  expect(nodes.node("a").host.status().obstacles.at(-1)).toContain("b, c cannot be reached");
   nodes.start("b");
   nodes.start("c");
   nodes.lead();
@@ -49,7 +49,7 @@ test("a node clears its reason for being unavailable once it knows a leader", ()
 
 describe("a wildcard address", () => {
   test.each(["0.0.0.0", "0", "000.0.0.0", "[::]", "[0:0:0:0:0:0:0:0]", "[::0]", "[::ffff:0.0.0.0]", "*"])("%s", (host) => {
-    expect(unreachable("address", `${host}:2380`)?.message).toContain("which is every address of this machine");
+    expect(unreachable("address", `${host}:2380`)?.message).toContain("which is a wildcard address");
   });
 
   test.each(["10.0.0.0", "0.0.0.1", "[::1]", "[fe80::]", "localhost", "node0", "0a.example"])("%s is not a wildcard", (host) => {
@@ -66,7 +66,7 @@ describe("a wildcard address", () => {
     nodes.start("a");
     nodes.lead();
     expect(nodes.node("a").host.status().warnings).toEqual([
-      expect.stringMatching(/^cluster: address of a is "0\.0\.0\.0:7000", which is every address of this machine/),
+      expect.stringMatching(/^cluster: address of a is "0\.0\.0\.0:7000", which is a wildcard address/),
     ]);
     nodes.kill("a");
     nodes.node("a").virtualDisk.wipe();

@@ -67,7 +67,7 @@ test("a backup fails if its snapshot is rewritten while it is read", () => {
   flip(disk.bytesOf(path), 100_000);
   bench.connect("c");
   bench.hears("c", { type: "HeartbeatResponse", term, readRound: 0, grantsLease: false });
-  expect(bench.events).toContainEqual(expect.objectContaining({ message: expect.stringContaining("a new one is taken") }));
+  expect(bench.events).toContainEqual(expect.objectContaining({ message: expect.stringContaining("a new snapshot") }));
 
   while (next());
   expect(failures).toEqual([expect.stringContaining("take the backup again")]);

@@ -61,7 +61,7 @@ describe("many groups in one process", () => {
     };
     world.create("a", "first");
     expect(refusal("", null)).toMatch(/^invalidArgument: group is ""/);
-    expect(refusal("second", ["a", "x"])).toMatch(/^overloaded: there are 1 groups already/);
+    expect(refusal("second", ["a", "x"])).toMatch(/^overloaded: there are already 1 groups/);
     const roomy = new VirtualHosts(three);
     roomy.create("a", "first");
     let said: RaftError | null = null;
@@ -210,7 +210,7 @@ describe("many groups in one process", () => {
     world.until("another leads", () => others.some((name) => roles(world.at(name))["one"] === "leader"), 6000);
     expect(world.at(leader).events).toContainEqual({
       type: "warning",
-      message: `group "one" has stopped here: the machine threw`,
+      message: `group "one" has stopped on this node: the machine threw`,
     });
   });
 
@@ -451,7 +451,7 @@ describe("many groups in one process", () => {
     submitChange(root, { kind: "members", add }, wanted, () => undefined);
     world.until("d is listed", () => root.running?.raft.configuration.members.length === 4);
     // Its id is not known yet: nobody could ever vote in its place.
-    expect(() => world.create("a", "two", ["a", "d"])).toThrow(/^d was not heard yet/);
+    expect(() => world.create("a", "two", ["a", "d"])).toThrow(/^d has not connected yet/);
   });
 
   it("a joining process gets a node for every group, and votes in a group only when that group promotes it", () => {

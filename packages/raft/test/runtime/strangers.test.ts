@@ -75,7 +75,7 @@ describe("a member that was added by its address alone", () => {
     expect(bench.events.filter(({ type }) => type === "warning")).toEqual([
       {
         type: "warning",
-        message: expect.stringMatching(/^d at d:1 can't join: its directory holds the log of an earlier membership/),
+        message: expect.stringMatching(/^d at d:1 cannot join: its directory holds the log of a former member/),
       },
     ]);
   });
@@ -104,7 +104,7 @@ test("a removed member is not readmitted on its report from before it joined, ev
   expect(members()).not.toContain(id);
   hears(d, log(1));
   expect(members()).not.toContain(id);
-  expect(bench.events.at(-1)).toMatchObject({ message: expect.stringMatching(/^d at d:1 can't join: /) });
+  expect(bench.events.at(-1)).toMatchObject({ message: expect.stringMatching(/^d at d:1 cannot join: /) });
 });
 
 test("the progress of adding a voter explains why it cannot join, and omits unrelated learners", () => {
@@ -116,7 +116,7 @@ test("the progress of adding a voter explains why it cannot join, and omits unre
   dialled("d:1", d);
   hears(d, log(7));
   expect(told.at(-1)?.obstacles).toEqual([
-    expect.stringMatching(/^d at d:1 can't join: .* delete it, and start the node again$/),
+    expect.stringMatching(/^d at d:1 cannot join: .* delete the directory, and restart the node$/),
   ]);
 });
 

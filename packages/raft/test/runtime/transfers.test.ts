@@ -174,7 +174,7 @@ describe("leadership", () => {
     host.stepDown();
     nodes.run(10);
     expect(host.running?.raft.role).toBe("follower");
-    expect(nodes.node(leader).events).toContainEqual(expect.objectContaining({ reason: "this node was told to step down" }));
+    expect(nodes.node(leader).events).toContainEqual(expect.objectContaining({ reason: "this node was asked to step down" }));
     expect(nodes.lead()).not.toBe("");
   });
 });

@@ -103,7 +103,7 @@ function heardOf(apply: (this: ListMachine, entries: readonly CommittedEntry[]) 
   bench.clock.run();
   expect(bench.host.status().state).toBe("failed");
   expect(heard).toHaveLength(commands);
-  expect(bench.host.status().failure).toContain("start it again");
+  expect(bench.host.status().failure).toContain("restart every member");
   return heard[0] ?? null;
 }
 
@@ -116,7 +116,7 @@ describe("an apply method", () => {
     expect(error?.cause).toBe(thrown);
     expect(error?.message).toMatch(/threw in apply: TypeError: no such account \(at .*user-code\.test\.ts:\d+/);
     expect(error?.message).toContain("at index 2, a command of 3 bytes");
-    expect(error?.message).toContain("Nothing is lost: correct the program, and start it again on each");
+    expect(error?.message).toContain("No data is lost: fix the program, and restart every member");
   });
 
   test("that throws in a batch is reported with all commands of the batch", () => {
@@ -127,14 +127,14 @@ describe("an apply method", () => {
   });
 
   test.each<[string, unknown, string]>([
-    ["a promise", Promise.resolve([]), "apply returned a promise: the node does not wait for promises"],
+    ["a promise", Promise.resolve([]), "apply returned a promise: the node does not await promises"],
     ["nothing", undefined, "apply returned nothing (undefined): it must return an array with a result for each command"],
     ["no array", new Uint8Array(1), "apply returned an object (Uint8Array): it must return an array"],
     ["too few results", [], "apply returned 0 results for 1 commands"],
     ["too many results", [undefined, undefined], "apply returned 2 results for 1 commands"],
     ["a string", ["ok"], 'the text "ok" as the result of command 1 of 1: a result is a Uint8Array, or undefined'],
     ["a number", [5], "the number 5 as the result of command 1 of 1"],
-    ["promises of results", [Promise.resolve()], "a promise as the result of command 1 of 1: the node does not wait"],
+    ["promises of results", [Promise.resolve()], "a promise as the result of command 1 of 1: the node does not await"],
   ])("that returns %s is reported, and no caller gets it as a result", (_what, returned, message) => {
     expect(heardOf(() => returned)?.message).toContain(message);
   });
@@ -174,7 +174,7 @@ describe("an apply method", () => {
 test.each<[string, unknown, string]>([
   ["a promise", Promise.resolve([]), "snapshot returned a promise"],
   ["nothing", undefined, "snapshot returned nothing (undefined): it must return an array or another iterable"],
-  ["texts", ["all"], 'snapshot gave the text "all" as a piece: each piece is a Uint8Array'],
+  ["texts", ["all"], 'snapshot yielded the string "all" as a chunk: each chunk must be a Uint8Array'],
 ])("a snapshot of %s stops the node with an explanation", (_what, returned, message) => {
   const stateMachine = (): ListMachine => Object.assign(new ListMachine(), { snapshot: () => returned });
   const bench = new NodeBench(new BytesDisk(), ["a"], { stateMachine, snapshotLogEntries: 2 });

@@ -36,7 +36,9 @@ function remarks({ leader, configuration, answeredBy, state, recovering, members
   const { joint, staged, committed } = configuration;
   const under = members.length > 0 && (staged !== null || joint || !committed);
   return [
-    ...(members.length === 0 ? [`${answeredBy} is ${state}: it knows no members yet`] : []),
+    ...(members.length === 0
+      ? [`${answeredBy} is ${state === "founding" ? "bootstrapping" : state}: it knows no members yet`]
+      : []),
     ...(recovering == null ? [] : [`${answeredBy} is recovering: ${recovering}`]),
     ...(leader === null && members.length > 0 ? ["no leader is known: nothing can be changed until there is one"] : []),
     ...(leader !== null && leader.name !== answeredBy

@@ -30,7 +30,7 @@ export function verifyLines(found: ScannedDirectory): readonly string[] {
   if (blocked !== null) lines.push(`note: no node may start here: ${blocked}`);
   const holds = `${entries.length} entries, the last ${last.index} of term ${last.term}; known to be committed up to ${Math.max(hardState.commitIndex, snapshots.find(({ metadata }) => metadata !== null)?.lastIncludedIndex ?? 0)}`;
   const verdicts: Readonly<Record<Finding["degree"], string>> = {
-    note: "whole",
+    note: "intact",
     torn: "intact, except for a torn last write, which the node discards at startup",
     doubtful: "its last write cannot be read, and may have been acknowledged: see docs/guides/disaster.md",
     damage: "damaged: see docs/guides/disaster.md",
@@ -61,7 +61,7 @@ export function inspectLines(found: ScannedDirectory, range: EntryRange, isCusto
     lines.push(`member           ${name} at ${address} (${id})`);
   for (const { path, lastIncludedIndex, lastIncludedTerm, bytes, metadata } of snapshots)
     lines.push(
-      `snapshot         ${path}: up to ${lastIncludedIndex} of term ${lastIncludedTerm}, ${bytes} bytes, ${metadata === null ? "NOT WHOLE" : "whole"}`,
+      `snapshot         ${path}: up to ${lastIncludedIndex} of term ${lastIncludedTerm}, ${bytes} bytes, ${metadata === null ? "DAMAGED" : "intact"}`,
     );
   for (const { path, bytes, batches, entries: held, stale } of segments)
     lines.push(

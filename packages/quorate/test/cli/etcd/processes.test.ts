@@ -169,7 +169,7 @@ describe("quorate etcd", () => {
     const [a, b] = [member(0, "a"), member(1, "b")];
     const child = startEtcd(processes, b.initial(`${a.entry},${b.entry}`, { "initial-cluster-state": "existing" }));
     expect((await child.ended).code).toBe(1);
-    expect(child.errors).toContain(`no member in --initial-cluster responds (127.0.0.1:${a.peerPort}: nobody listens there`);
+    expect(child.errors).toContain(`no member in --initial-cluster responds (127.0.0.1:${a.peerPort}: connection refused`);
     expect(existsSync(b.directory)).toBe(false);
   });
 

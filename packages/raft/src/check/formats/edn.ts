@@ -27,7 +27,8 @@ export function* readEdnForms(text: string): Generator<EdnForm> {
     return;
   }
   yield* reader.formsUntil(reader.open());
-  if (reader.peek() !== "") throw reader.error("unexpected input after the end of the vector: use a single vector, or one form per line");
+  if (reader.peek() !== "")
+    throw reader.error("unexpected input after the end of the vector: use a single vector, or one form per line");
 }
 
 /** The first form in a part of a line. The rest is ignored. */

@@ -54,7 +54,9 @@ export function printJsonLines(operations: readonly Operation[]): string {
       const next = own[at + 1];
       const { f, key, input, output, call, return: returned } = operation;
       if (next !== undefined && returned !== null && returned > next.call) {
-        throw new HistoryError(`process ${client} has two concurrent operations at ${next.call}: use a separate process for each`);
+        throw new HistoryError(
+          `process ${client} has two concurrent operations at ${next.call}: use a separate process for each`,
+        );
       }
       const event = (type: EventType, value: unknown, time: number): void => {
         const fields = { process: client, type, f, ...(key === null ? {} : { key }), value: value ?? null, time };

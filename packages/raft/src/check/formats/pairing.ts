@@ -72,7 +72,10 @@ function begin(event: HistoryEvent, previous: Invocation | undefined, place: num
   const { line, f, key = null, value: input, time: call } = event;
   if (previous !== undefined) {
     const remedy = "complete that operation first (with info, if its outcome is unknown), or use another process";
-    throw new HistoryError(`process ${event.process} still has an operation in progress from line ${previous.line}: ${remedy}`, line);
+    throw new HistoryError(
+      `process ${event.process} still has an operation in progress from line ${previous.line}: ${remedy}`,
+      line,
+    );
   }
   if (f === undefined) throw new HistoryError("f is missing: set it to the name of the operation", line);
   return { line, f, key, input, call, place };
@@ -85,7 +88,10 @@ function end(
 ): Operation & { readonly place: number } {
   const { line, type, f, key, value, time } = event;
   if (invocation === undefined) {
-    throw new HistoryError(`${type} for process ${event.process}, which has no operation in progress: its invoke is missing`, line);
+    throw new HistoryError(
+      `${type} for process ${event.process}, which has no operation in progress: its invoke is missing`,
+      line,
+    );
   }
   if (f !== undefined && f !== invocation.f) {
     throw new HistoryError(`f is ${JSON.stringify(f)}, but ${JSON.stringify(invocation.f)} in line ${invocation.line}`, line);
@@ -94,7 +100,8 @@ function end(
     const before = JSON.stringify(invocation.key);
     throw new HistoryError(`key is ${JSON.stringify(key)}, but ${before} in line ${invocation.line}`, line);
   }
-  if (time < invocation.call) throw new HistoryError(`time is earlier than that of the invocation on line ${invocation.line}`, line);
+  if (time < invocation.call)
+    throw new HistoryError(`time is earlier than that of the invocation on line ${invocation.line}`, line);
   const { f: asked, key: object, input, call, place } = invocation;
   const refusal = type === "fail" && asked === "cas" && options.failedCas === "refused";
   const known = type === "ok" || refusal;

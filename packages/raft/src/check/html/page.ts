@@ -60,7 +60,8 @@ function countOf(count: number, what: string): string {
 function unknownSection<State>(result: CheckResult<State> & { readonly verdict: "unknown" }): string {
   const undecided = result.groups.filter(({ verdict }) => verdict === "undecided").length;
   return (
-    `<p>The budget of ${result.reason} ran out with ${countOf(undecided, "group")} undecided. The history may or may not ` + "be linearizable: raise the budget, or record shorter histories over more keys.</p>"
+    `<p>The budget of ${result.reason} ran out with ${countOf(undecided, "group")} undecided. The history may or may not ` +
+    "be linearizable: raise the budget, or record shorter histories over more keys.</p>"
   );
 }
 
@@ -72,7 +73,9 @@ function failureSection<State>({ key, operations, prefixes }: Failure<State>): s
   const openText = open === 0 ? "" : ` (the outcome of ${open} of them is unknown)`;
   const several = prefixes.length > 1 ? ` There are several such prefixes; ${prefixes.length} are shown.` : "";
   return [
-    `<p>No order of the ${countOf(operations.length, "operation")}${subject}${openText} is consistent with real time and ` + `explains every response. The longest linearizable prefix has ${countOf(reached, "operation")}, and none of the ` + `operations that must come next is legal.${several}</p>`,
+    `<p>No order of the ${countOf(operations.length, "operation")}${subject}${openText} is consistent with real time and ` +
+      `explains every response. The longest linearizable prefix has ${countOf(reached, "operation")}, and none of the ` +
+      `operations that must come next is legal.${several}</p>`,
     ...prefixes.map((_, at) => `<input class="tab" type="radio" name="tab" id="tab${at}"${at === 0 ? " checked" : ""}>`),
     prefixes.length > 1 ? `<div class="tabs">${prefixes.map((prefix, at) => tabLabel(prefix, at)).join("")}</div>` : "",
     `<div class="views">${prefixes.map((prefix, at) => viewOf(operations, prefix, at)).join("\n")}</div>`,

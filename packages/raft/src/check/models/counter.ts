@@ -21,7 +21,8 @@ const FUNCTIONS = ["add", "increment", "read"];
 /** A counter with a custom initial value. */
 export function counterModel(options: ModelOptions = {}): Model<CounterState> {
   const { initial = 0 } = options;
-  if (!isCount(initial)) throw new HistoryError(`the initial value of a counter must be an integer, not ${JSON.stringify(initial)}`);
+  if (!isCount(initial))
+    throw new HistoryError(`the initial value of a counter must be an integer, not ${JSON.stringify(initial)}`);
   return {
     name: "counter",
     init: () => ({ count: initial }),

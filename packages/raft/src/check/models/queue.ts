@@ -46,7 +46,8 @@ function step({ lines }: QueueState, operation: Operation): QueueState | null {
 
 function validate({ f, input, output, return: end }: Operation): string | null {
   if (!FUNCTIONS.includes(f)) return unknownFunction(f, "queue", FUNCTIONS);
-  if (f === "enqueue" && (input === undefined || input === null)) return "the input of an enqueue must be a value other than null";
+  if (f === "enqueue" && (input === undefined || input === null))
+    return "the input of an enqueue must be a value other than null";
   if (f === "dequeue" && end !== null && output === undefined) {
     return "the output of a dequeue is missing: set it to the value removed, or null if the queue was empty";
   }

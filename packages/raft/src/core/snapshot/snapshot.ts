@@ -212,7 +212,11 @@ export function snapshotInstalled(state: RaftState, metadata: SnapshotMetadata):
   const received = receiving !== null && isReceiving(receiving, lastIncludedIndex, lastIncludedTerm) ? receiving : null;
   if (received?.finishing === true) state.receiving = null;
   if (lastIncludedIndex <= state.commitIndex || state.role === "leader") return false;
-  invariant(lastIncludedTerm <= state.currentTerm, "no entry has a term above currentTerm", `${lastIncludedTerm} > ${state.currentTerm}`);
+  invariant(
+    lastIncludedTerm <= state.currentTerm,
+    "no entry has a term above currentTerm",
+    `${lastIncludedTerm} > ${state.currentTerm}`,
+  );
 
   const position = { index: lastIncludedIndex, term: lastIncludedTerm };
   const keepSuffix = log.matches(lastIncludedIndex, lastIncludedTerm);

@@ -44,11 +44,14 @@ export function describeEvent(event: NodeEvent): EventLine | null {
       return warning(`lost contact with a majority: stepping down in term ${event.term}`);
     case "durableRegressed":
       return warning(
-        `${memberName(event.peer)} restarted with an older copy of its disk (its log ends at ${event.durableIndex}, but ` + `it had acknowledged entries up to ${event.matchIndex}): sending the missing entries`,
+        `${memberName(event.peer)} restarted with an older copy of its disk (its log ends at ${event.durableIndex}, but ` +
+          `it had acknowledged entries up to ${event.matchIndex}): sending the missing entries`,
       );
     case "diskWentBack":
       return warning(
-        `this data directory is an older copy: this member acknowledged entries up to ${event.acknowledged}, but its log ` + `ends at ${event.lastIndex}. It will not vote until it has caught up. Do not restore old copies of a data ` + "directory: remove the member and add it again instead",
+        `this data directory is an older copy: this member acknowledged entries up to ${event.acknowledged}, but its log ` +
+          `ends at ${event.lastIndex}. It will not vote until it has caught up. Do not restore old copies of a data ` +
+          "directory: remove the member and add it again instead",
       );
     case "followerRecovering":
       return warning(

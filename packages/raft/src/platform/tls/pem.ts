@@ -54,7 +54,7 @@ export function privateKeyIn(text: string): KeyObject {
 function blocksIn(text: string): readonly Block[] {
   const blocks = [...text.matchAll(BLOCK)].map(([, label = "", body = ""]) => ({ label, body }));
   if (text.replaceAll(BLOCK, "").includes("-----BEGIN "))
-    throw new Error("is truncated: the \"-----END\" line is missing, so copy the file again");
+    throw new Error('is truncated: the "-----END" line is missing, so copy the file again');
   return blocks;
 }
 

@@ -111,8 +111,8 @@ function invalidPart(field: string, part: string, value: unknown, problem: strin
 }
 
 const WANTED: ReadonlyMap<string, string> = new Map([
-  ["id", "set it to this node's name in cluster, such as \"a\""],
-  ["name", "set it to this node's name in cluster, such as \"a\""],
+  ["id", 'set it to this node\'s name in cluster, such as "a"'],
+  ["name", 'set it to this node\'s name in cluster, such as "a"'],
   ["directory", `set it to this node's data directory, such as "data/a"`],
 ]);
 

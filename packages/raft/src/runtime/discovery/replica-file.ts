@@ -68,7 +68,8 @@ export function* openReplicaFile(disk: Disk, random: Random, prefix: string, set
     if (stored.settings === settings) return stored;
     if (stored.cluster !== null)
       throw new Error(
-        `${disk.location} was created with a different cluster token or different lease settings (leases, or the ` + "election timeout if leases are enabled): restore the original settings, or start with an empty directory",
+        `${disk.location} was created with a different cluster token or different lease settings (leases, or the ` +
+          "election timeout if leases are enabled): restore the original settings, or start with an empty directory",
       );
     // An accepted proposal names a cluster with the old settings, and must not be proposed to replicas with the new ones.
     if (stored.acceptor.accepted === null) return { ...stored, settings };

@@ -168,7 +168,11 @@ export class ReplicaHost<Machine extends StateMachine> {
     if (this.#applicant !== null) return this.#applicant.reason;
     const { lookupFailure, discovered } = this.#neighbors;
     if (lookupFailure !== null) return `discovery failed: ${lookupFailure}`;
-    return "none of the discovered addresses is a local address with a free port (found " + `${discovered.slice(0, 5).join(", ") || "none"}): make discovery list replicas before they are ready, or set this ` + "replica's peer address";
+    return (
+      "none of the discovered addresses is a local address with a free port (found " +
+      `${discovered.slice(0, 5).join(", ") || "none"}): make discovery list replicas before they are ready, or set this ` +
+      "replica's peer address"
+    );
   }
 
   get #report(): Report {

@@ -102,11 +102,14 @@ export function readCheckpoint(owner: CheckpointOwner, records: Iterable<KeptRec
 
 function readMetadata(owner: CheckpointOwner, reader: ByteReader, table: SessionTable): SnapshotMetadata {
   const version = reader.u8();
-  if (version !== VERSION) throw new DecodeError(`has a checkpoint of version ${version}, but this node supports version ${VERSION}`);
+  if (version !== VERSION)
+    throw new DecodeError(`has a checkpoint of version ${version}, but this node supports version ${VERSION}`);
   const clusterId = hexadecimal(reader.raw(16));
   if (clusterId !== hexadecimal(owner.clusterId)) throw new DecodeError(`belongs to another cluster (${clusterId})`);
   if (reader.big64() !== owner.incarnation)
-    throw new DecodeError("belongs to another data directory: each node needs its own storage, which must be kept or deleted together with its data directory");
+    throw new DecodeError(
+      "belongs to another data directory: each node needs its own storage, which must be kept or deleted together with its data directory",
+    );
   const position = { lastIncludedIndex: reader.u64(), lastIncludedTerm: reader.u64(), configurationIndex: reader.u64() };
   const encoded = reader.blob();
   const configuration = encoded.length === 0 ? NO_CONFIGURATION : decodeConfiguration(encoded);

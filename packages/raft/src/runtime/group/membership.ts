@@ -420,15 +420,14 @@ const NOT_COMMITTED = "the leader was replaced before it could commit this chang
 const WHY: Readonly<Record<MembershipRefusal, string>> = {
   notLeader: "no leader could be reached",
   termNotCommitted: "the leader has not yet committed an entry in its term: try again shortly",
-  changePending:
-    "another membership change is in progress: wait for it (membership.wait) or cancel it (membership.cancel)",
+  changePending: "another membership change is in progress: wait for it (membership.wait) or cancel it (membership.cancel)",
   transferring: "a leadership transfer is in progress: try again shortly",
   configurationMoved: "the membership has changed since the expected configuration: check the members and try again",
   unknownMember: "no member has that name",
   alreadyMember: "a member with that name or ID already exists; if it lost its data, remove it first and then add it again",
-  formerMember: "that member was removed, and its data directory cannot be reused: start it with an empty directory, and add it again",
-  addressTaken:
-    "another member already has that address; to replace that member, remove it first, or do both in one change",
+  formerMember:
+    "that member was removed, and its data directory cannot be reused: start it with an empty directory, and add it again",
+  addressTaken: "another member already has that address; to replace that member, remove it first, or do both in one change",
   votersNotReady:
     "not enough of the new voters are reachable and caught up: start them or wait for them, or first remove the voters that are permanently lost",
   memberTwice: "a member is named twice in one change",

@@ -85,7 +85,10 @@ export function recoveringIn({ recovering, configuration, id }: Raft): string | 
       if (status === "dontHave") return `${member.name} does not have it`;
       return status === "haveFaulty" ? `${member.name} cannot supply it` : `${member.name} has not responded`;
     });
-  return `entry ${lost.index} of term ${lost.term} is lost on this node; ${said.join(", ")}: waiting for an intact copy, for a ` + "leader, or for enough responses to prove that it was never committed";
+  return (
+    `entry ${lost.index} of term ${lost.term} is lost on this node; ${said.join(", ")}: waiting for an intact copy, for a ` +
+    "leader, or for enough responses to prove that it was never committed"
+  );
 }
 
 function membersOf(raft: Raft | null): Pick<NodeStatus, "voters" | "learners" | "members"> {

@@ -116,7 +116,8 @@ export class Transfers {
   }
 
   #giveUp(which: (pending: Pending) => boolean, code: "timeout" | "aborted", why: string): void {
-    for (const { settle } of this.#take(which)) settle(unknownOutcome(code, `${why}; the leadership transfer may still complete`), null);
+    for (const { settle } of this.#take(which))
+      settle(unknownOutcome(code, `${why}; the leadership transfer may still complete`), null);
   }
 
   settleAll(code: "closed" | "failed" | "removed", reason: string, cause?: unknown): void {

@@ -77,7 +77,8 @@ export function checkIterable<T>(what: string, value: Iterable<T>): Iterable<T> 
 }
 
 const NO_PROMISES =
-  "the node does not await promises, because all members must apply the same commands in the same order. Do asynchronous " + "work before you propose, or after you receive the result";
+  "the node does not await promises, because all members must apply the same commands in the same order. Do asynchronous " +
+  "work before you propose, or after you receive the result";
 
 function whereabouts(entries: readonly Entry[], commands: readonly CommittedEntry[]): string {
   const [first] = commands;

@@ -344,6 +344,7 @@ function checkNames(payload: Uint8Array, steps: readonly BatchStep[]): void {
   if (names.length !== steps.length) throw new DecodeError("has a record count that does not match the batch");
   for (const [place, name] of names.entries()) {
     const step = steps[place];
-    if (step === undefined || !isSameName(nameOf(step), name)) throw new DecodeError("has a record list that does not match the batch");
+    if (step === undefined || !isSameName(nameOf(step), name))
+      throw new DecodeError("has a record list that does not match the batch");
   }
 }

@@ -158,7 +158,8 @@ export class LogReplay {
   /** Applies what was salvaged from an unreadable batch. */
   #takeLeft({ finding: { place }, what, left, isFollowed }: Damaged, path: string, highest: Map<number, Index>): void {
     const { hardStates, steps, isComplete } = left;
-    if (!isFollowed) throw new LogDamage(place, `${what}; it may have held the latest vote, and no other copy of the vote is readable`);
+    if (!isFollowed)
+      throw new LogDamage(place, `${what}; it may have held the latest vote, and no other copy of the vote is readable`);
     this.damage.push(`${place}: ${what}${isComplete ? "" : ", and some of its contents are unknown"}`);
     if (!isComplete) this.#lose();
     if (hardStates !== null) this.#take({ hardStates, steps: isComplete ? steps : [] }, path, highest);
@@ -179,7 +180,10 @@ export class LogReplay {
       if (hardState.currentTerm < replayed.hardState.currentTerm)
         throw new LogDamage(path, `the term decreases from ${replayed.hardState.currentTerm} to ${hardState.currentTerm}`);
       if (replayed.last.term > hardState.currentTerm)
-        throw new LogDamage(path, `an entry has term ${replayed.last.term}, which is higher than the current term ${hardState.currentTerm}`);
+        throw new LogDamage(
+          path,
+          `an entry has term ${replayed.last.term}, which is higher than the current term ${hardState.currentTerm}`,
+        );
       this.#see(group, hardState);
     }
   }
@@ -213,7 +217,10 @@ export class LogReplay {
         `${this.damage.join("; ")}; the lost records may have held the latest vote of group ${[...this.#unseen].join(", ")}`,
       );
     if (this.#lost && this.#manyGroups)
-      throw new LogDamage("the log", `${this.damage.join("; ")}; the lost records may have created a group that is otherwise unknown`);
+      throw new LogDamage(
+        "the log",
+        `${this.damage.join("; ")}; the lost records may have created a group that is otherwise unknown`,
+      );
     const synced = this.#synced();
     for (const [group, replayed] of this.groups) {
       const missing = finishGroup(replayed);
@@ -252,7 +259,10 @@ function restartLog(group: ReplayedGroup, position: LogPosition, keepSuffix: boo
 function appendEntry(group: ReplayedGroup, entry: LogItem, path: string): void {
   const { index } = entry;
   if (index <= group.start.index || index > group.last.index + 1) {
-    throw new LogDamage(path, `entry ${index} is out of sequence: the log covers ${group.start.index + 1} to ${group.last.index}`);
+    throw new LogDamage(
+      path,
+      `entry ${index} is out of sequence: the log covers ${group.start.index + 1} to ${group.last.index}`,
+    );
   }
   if (index < group.first) {
     group.entries = [];
@@ -261,7 +271,8 @@ function appendEntry(group: ReplayedGroup, entry: LogItem, path: string): void {
     group.entries.length = index - group.first;
   }
   const before: Term = termBefore(group, index);
-  if (entry.term < before) throw new LogDamage(path, `entry ${index} has term ${entry.term}, but the previous entry has term ${before}`);
+  if (entry.term < before)
+    throw new LogDamage(path, `entry ${index} has term ${entry.term}, but the previous entry has term ${before}`);
   group.entries.push(entry);
   group.last = { index, term: entry.term };
 }

@@ -79,7 +79,9 @@ function checkWhole(found: ScannedDirectory, committed: Index, { uncommitted }: 
   const unreadable = unsureOf(found)?.first ?? firstUnreadable(found);
   if (unreadable === null || !(uncommitted || found.hardState.recovering === true || unreadable <= committed)) return;
   throw new Refusal(
-    `${found.location}: entry ${unreadable} cannot be read (run quorate log verify for details), so the backup would ` + "lack it and all later entries: back up another member. If there is none, use quorate recover to keep the readable " + "data",
+    `${found.location}: entry ${unreadable} cannot be read (run quorate log verify for details), so the backup would ` +
+      "lack it and all later entries: back up another member. If there is none, use quorate recover to keep the readable " +
+      "data",
   );
 }
 

@@ -37,7 +37,8 @@ export function checkSource(found: ScannedDirectory): void {
     );
   if (baseOf(found).index < found.start.index)
     throw new Refusal(
-      `${found.location}: the log starts after index ${found.start.index}, but no intact snapshot reaches that index, so ` + "earlier entries are lost. Use the directory of another member, or a backup",
+      `${found.location}: the log starts after index ${found.start.index}, but no intact snapshot reaches that index, so ` +
+        "earlier entries are lost. Use the directory of another member, or a backup",
     );
 }
 

@@ -137,7 +137,8 @@ export class FoundLog {
     }
     missing(this.last.index);
     const { unsure } = this;
-    if (unsure !== null) found(`${entriesText(unsure)} may have been overwritten by records that cannot be read`, "the log", "doubtful");
+    if (unsure !== null)
+      found(`${entriesText(unsure)} may have been overwritten by records that cannot be read`, "the log", "doubtful");
     if (before > this.hardState.currentTerm)
       found(`an entry has term ${before}, which is higher than the current term ${this.hardState.currentTerm}`);
     return findings;

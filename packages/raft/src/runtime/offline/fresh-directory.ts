@@ -66,7 +66,8 @@ function* checkFresh(disk: Disk): Task<void> {
     for (const name of yield* listFolder(disk, folder)) names.push(`${folder}/${name}`);
   if (names.length === 0) return;
   throw new Refusal(
-    `${disk.location} is not empty (it holds ${names.slice(0, 3).join(", ")}${names.length > 3 ? ", …" : ""}): existing ` + "data is never overwritten; choose a directory that is empty or does not exist",
+    `${disk.location} is not empty (it holds ${names.slice(0, 3).join(", ")}${names.length > 3 ? ", …" : ""}): existing ` +
+      "data is never overwritten; choose a directory that is empty or does not exist",
   );
 }
 

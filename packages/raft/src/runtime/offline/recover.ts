@@ -87,7 +87,8 @@ export function planRecovery(found: ScannedDirectory, request: RecoveryRequest):
       upTo,
       `is ${upTo}: the snapshot already covers all entries up to ${snapshotIndex}, so the index cannot be lower than that`,
     );
-  if (upTo > logEnd) throw refusalOf("dropAfter", upTo, `is ${upTo}: the log ends at ${logEnd}; omit the option to keep all entries`);
+  if (upTo > logEnd)
+    throw refusalOf("dropAfter", upTo, `is ${upTo}: the log ends at ${logEnd}; omit the option to keep all entries`);
   const knownCommitted = Math.max(snapshotIndex, Math.min(found.hardState.commitIndex, logEnd));
   const readable = unreadable === null ? upTo : Math.min(upTo, unreadable - 1);
   const doubtful = unsureOf(found);
@@ -99,7 +100,11 @@ export function planRecovery(found: ScannedDirectory, request: RecoveryRequest):
     );
   if (unreadable !== null && (upTo >= unreadable || request.dropAfter === null))
     throw new Refusal(
-      `${location}: entry ${unreadable} cannot be read (run quorate log verify for details). This entry and all later ` + "ones, " + `${unreadable <= knownCommitted ? `of which those up to ${knownCommitted} are known to be committed` : "which may be committed"}, ` + "are lost in this directory: use the directory of another member or a backup; or, if you accept the loss, pass " + `--drop-after ${unreadable - 1}`,
+      `${location}: entry ${unreadable} cannot be read (run quorate log verify for details). This entry and all later ` +
+        "ones, " +
+        `${unreadable <= knownCommitted ? `of which those up to ${knownCommitted} are known to be committed` : "which may be committed"}, ` +
+        "are lost in this directory: use the directory of another member or a backup; or, if you accept the loss, pass " +
+        `--drop-after ${unreadable - 1}`,
     );
   const termAt =
     found.entries.find(({ index }) => index === upTo)?.term ?? (upTo === snapshotIndex ? newest?.lastIncludedTerm : 0) ?? 0;

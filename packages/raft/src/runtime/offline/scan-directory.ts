@@ -145,8 +145,7 @@ function* scanSnapshots(disk: Disk, owner: Owner | null, findings: Finding[]): T
   const snapshots: FoundSnapshot[] = [];
   for (const name of yield* listFolder(disk, SNAPSHOT_FOLDER)) {
     const place = `${SNAPSHOT_FOLDER}/${name}`;
-    if (name.endsWith(".tmp"))
-      findings.push({ degree: "note", place, what: "an incomplete snapshot; it is removed at startup" });
+    if (name.endsWith(".tmp")) findings.push({ degree: "note", place, what: "an incomplete snapshot; it is removed at startup" });
     else if (name.endsWith(".damaged"))
       findings.push({ degree: "note", place, what: "was found damaged at an earlier startup, and was put aside" });
     const position = positionIn(name);

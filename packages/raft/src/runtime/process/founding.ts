@@ -60,7 +60,10 @@ export class Founding {
     this.#said.set(name, incarnation);
     if (known === undefined)
       return {
-        refused: `initial member ${name} was not imported the same way as this node: the snapshot, the member list, the options ` + "or the version of Quorate differed, or it was started without an import. Stop the member that differs, delete " + "its directory, and repeat the import with the same settings as the others",
+        refused:
+          `initial member ${name} was not imported the same way as this node: the snapshot, the member list, the options ` +
+          "or the version of Quorate differed, or it was started without an import. Stop the member that differs, delete " +
+          "its directory, and repeat the import with the same settings as the others",
       };
     return {
       refused: `initial member ${name} is recorded with another data directory: its disk was lost or replaced. Remove it from the cluster and add it again as a new member, with an empty directory; or delete the data of all initial members and bootstrap or import a new cluster`,
@@ -80,7 +83,11 @@ export class Founding {
     const recorded = notice.records.find((record) => record.name === own.name)?.incarnation;
     if (recorded === undefined || recorded === own.incarnation || this.#said.has(own.name)) return null;
     this.#said.set(own.name, recorded);
-    return `${name} has recorded this node with another data directory: this node's disk was lost or replaced, so it cannot ` + `rejoin. Remove ${own.name} from the cluster, start it as a joining member with an empty directory, and add it ` + "again; or delete the data of all initial members and bootstrap or import a new cluster";
+    return (
+      `${name} has recorded this node with another data directory: this node's disk was lost or replaced, so it cannot ` +
+      `rejoin. Remove ${own.name} from the cluster, start it as a joining member with an empty directory, and add it ` +
+      "again; or delete the data of all initial members and bootstrap or import a new cluster"
+    );
   }
 }
 

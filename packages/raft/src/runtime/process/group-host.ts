@@ -362,7 +362,11 @@ export class GroupHost<Machine extends StateMachine> {
 function settleOpened<Machine extends StateMachine>(hosted: HostedGroup<Machine>, settle: SettleGroup<Machine>): void {
   const { refusal, record } = hosted;
   if (refusal === null) settle(null, hosted);
-  else settle(executed("failed", `the group "${record.name}" exists, but cannot be opened on this node: ${refusal}`, "elsewhere"), null);
+  else
+    settle(
+      executed("failed", `the group "${record.name}" exists, but cannot be opened on this node: ${refusal}`, "elsewhere"),
+      null,
+    );
 }
 
 function refused(code: "invalidArgument" | "unknownMember", message: string): RaftError {

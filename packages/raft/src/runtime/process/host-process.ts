@@ -207,7 +207,8 @@ export class HostProcess implements TransportHandler {
     const { id, discovered } = this.options;
     if (discovered !== undefined)
       throw new Error(
-        `${location} was imported as one of several members, which have not bootstrapped yet: start all of them once ` + "with the member list of the import, and then switch to discovery",
+        `${location} was imported as one of several members, which have not bootstrapped yet: start all of them once ` +
+          "with the member list of the import, and then switch to discovery",
       );
     this.#founding = new Founding(state.snapshot.configuration.members, { name: id, incarnation }, founders, true);
     this.#imported = { state, isStoring: false };
@@ -387,7 +388,8 @@ export class HostProcess implements TransportHandler {
 
   received(hello: PeerHello, _channel: Channel, payload: Uint8Array): void {
     const decoded = decodePayload(payload);
-    if (!decoded.ok) return this.warning(`${hello.name} sent a message that cannot be decoded (${decoded.reason}); it was ignored`);
+    if (!decoded.ok)
+      return this.warning(`${hello.name} sent a message that cannot be decoded (${decoded.reason}); it was ignored`);
     this.#watch?.heard(memberOf(hello));
     if (decoded.kind === "alive") return;
     this.peers.heard(hello);

@@ -62,7 +62,8 @@ export function oneOf<const T>(values: readonly T[]): Field<T> {
     write: (writer, value) => writer.u8(values.indexOf(value)),
     read(reader) {
       const place = reader.u8();
-      if (place >= values.length) throw new DecodeError(`contains the enum value ${place}, but the highest known value is ${values.length - 1}`);
+      if (place >= values.length)
+        throw new DecodeError(`contains the enum value ${place}, but the highest known value is ${values.length - 1}`);
       return values[place] as T;
     },
   };

@@ -239,7 +239,8 @@ export function decodeAnswer({ kind, versions, body }: Envelope, ours: VersionRa
     if (reason === null) throw new DecodeError("its refusal is malformed: the reason is not valid UTF-8, or is too long");
     throw new DecodeError(`it rejected this node: ${printable(reason)}`);
   }
-  if (kind === OPENING) throw new DecodeError("it responded with a handshake request: the address echoes its input, or is not a peer listener");
+  if (kind === OPENING)
+    throw new DecodeError("it responded with a handshake request: the address echoes its input, or is not a peer listener");
   if (kind !== ACCEPTED) throw new DecodeError(`its response has the unknown type ${kind}`);
   const { min: version, max } = versions;
   if (version !== max || version < ours.min || version > ours.max)

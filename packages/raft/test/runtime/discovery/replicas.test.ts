@@ -104,7 +104,7 @@ test("replicas with the same clusterToken but other lease settings do not form a
   replicas.options.leases = true;
   const [misconfigured] = replicas.start(1);
   replicas.wait(10);
-  expect(reasonOf(misconfigured)).toMatch("it has other lease settings");
+  expect(reasonOf(misconfigured)).toMatch("it has different lease settings");
   expect(replicas.clusterIds.size).toBe(1);
 });
 

@@ -110,7 +110,9 @@ describe("D5 a flipped bit in the middle of a member's log", () => {
     cluster.pass(20 * SECOND);
     expect(cluster.leader([victim, other])).toBeNull();
     expect(recovering(cluster, victim)).toMatch(
-      new RegExp(`^entry \\d+ of term \\d+ is lost here; (.*, )?${leader} has not answered.*: waits for somebody who has it`),
+      new RegExp(
+        `^entry \\d+ of term \\d+ is lost on this node; (.*, )?${leader} has not responded.*: waiting for an intact copy`,
+      ),
     );
     expect(recovering(cluster, victim)).toContain(`${other} does not have it`);
     const warnings = (cluster.events.get(victim) ?? []).filter((event) => event.type === "warning");
@@ -145,7 +147,7 @@ test("D6 D24 a member with both copies of its latest vote corrupt refuses to sta
     bytes[newest + 70] = (bytes[newest + 70] ?? 0) ^ 1;
   }
   cluster.spoke.clear();
-  expect(() => cluster.open(victim, disk)).toThrow(/may have held the newest vote.*Remove this member from the cluster/);
+  expect(() => cluster.open(victim, disk)).toThrow(/may have held the latest vote.*Remove this member from the cluster/);
   expect([...cluster.spoke]).toEqual([]);
   cluster.kill(victim);
   const rest = NAMES.filter((name) => name !== victim);
@@ -167,7 +169,7 @@ test("D22 a member with a compacted log and no intact snapshot is restored by th
     bytes[4096 + 50] = (bytes[4096 + 50] ?? 0) ^ 4;
   }
   cluster.open(victim, disk);
-  expect(recovering(cluster, victim)).toMatch(/which entries is not known: waits for a leader/);
+  expect(recovering(cluster, victim)).toMatch(/waiting for a leader/);
   cluster.write(leader, 2);
   cluster.untilEqual();
   expect(howRepaired(cluster, victim)).toEqual(["led"]);
@@ -222,7 +224,7 @@ test("D12 a leader that finds its snapshot corrupt when a follower needs it send
   expect(cluster.leader()).toBe(leader);
   const warnings = (cluster.events.get(leader) ?? []).filter((event) => event.type === "warning");
   expect(warnings.map((event) => event.type === "warning" && event.message).join()).toMatch(
-    /the snapshot at \d+ is damaged; nothing of it was sent, and a new one is taken/,
+    /the snapshot at \d+ is damaged and was not sent; taking a new snapshot/,
   );
   everyoneHas(cluster, cluster.operationsOf(behind));
 });

@@ -9,7 +9,7 @@ import { BytesDisk, methodsOf } from "./bytes-disk.js";
 import { OWNER } from "./log-bench.js";
 
 const IDENTITY: Identity = { ...OWNER, boot: 3, founders: [{ name: "b", incarnation: 5n }], joined: null };
-const REMEDY = /Remove this member from the cluster, keep the directory aside, and add the member again with an empty one/;
+const REMEDY = /Remove this member from the cluster, move its directory aside, and add the member again with an empty directory/;
 
 function withIdentity(): BytesDisk {
   const disk = new BytesDisk();
@@ -91,7 +91,7 @@ describe("the identity file", () => {
 
   test("D11 reports a transient short read as a disk error, not as corruption", () => {
     const disk = withIdentity();
-    expect(() => read(withReads(disk, "identity", short))).toThrow(/bytes were read at 0 where 8192 must be; check the disk/);
+    expect(() => read(withReads(disk, "identity", short))).toThrow(/bytes at offset 0 where 8192; check the disk/);
     expect(() => read(withReads(disk, "identity", short))).not.toThrow(REMEDY);
     expect(read(disk)).toEqual(IDENTITY);
   });
@@ -208,7 +208,7 @@ describe("snapshot files", () => {
     const { disk } = withSnapshots();
     const files = [...disk.files.keys()];
     const open = (): unknown => runSync(() => openSnapshots(withReads(disk, pathOf(20), short), OWNER));
-    expect(open).toThrow(/bytes were read at \d+ where \d+ must be; check the disk and start again/);
+    expect(open).toThrow(/bytes at offset \d+ where \d+; check the disk and restart/);
     expect([...disk.files.keys()]).toEqual(files);
     expect(look(disk)).toEqual({ newest: 20, damaged: 0 });
   });

@@ -15,7 +15,8 @@ import { BytesDisk } from "./bytes-disk.js";
 import { entry, OWNER, open, state } from "./log-bench.js";
 import { type Past, pastOf, SECOND, VirtualCluster } from "./virtual-cluster.js";
 
-const REMEDY = /Remove this member from the cluster, keep (the|this) directory aside, and add the member again with an empty one/;
+const REMEDY =
+  /Remove this member from the cluster, keep (the|this) move its directory aside, and add the member again with an empty directory/;
 
 function files(disk: BytesDisk, suffix: string): string[] {
   return [...disk.files.keys()].filter((path) => path.endsWith(suffix)).sort();
@@ -75,10 +76,10 @@ function honoured({ disk, acknowledged }: Past): VirtualCluster {
   return cluster;
 }
 
-const ALONE = /is damaged \(.*\), and there is no other member who could hold what is lost/;
+const ALONE = /is damaged \(.*\), and there is no other member to repair it from/;
 /** To add it again with an empty directory would throw away all that there is. */
 const KEEP =
-  /\. Keep the directory: it is all that there is\. Restore a backup, or go on with what is left of it \(quorate recover/;
+  /\. Keep the directory: it is the only copy of the data\. Restore a backup, or recover the readable data \(quorate recover/;
 
 describe("a single member with a corrupt log refuses to start if data is lost, and changes and sends nothing", () => {
   const { disk, acknowledged } = pastOf(5, 5);
@@ -107,7 +108,7 @@ describe("a single member with a corrupt log refuses to start if data is lost, a
       const damaged = disk.copy();
       flip(damaged, segment, (records(damaged.bytesOf(segment), type)[1] ?? 0) + 70);
       const cluster = honoured({ disk: damaged, acknowledged });
-      expect(cluster.nodes.get("a")?.host.status().warnings.join()).toMatch(/its content can't be read; it was left behind/);
+      expect(cluster.nodes.get("a")?.host.status().warnings.join()).toMatch(/its content cannot be read; it was left behind/);
       expect(cluster.nodes.get("a")?.host.status().recovering).toBeNull();
       // The damage is behind it: the next start has nothing to say.
       cluster.write("a", 3);
@@ -126,7 +127,7 @@ describe("a single member with a corrupt log refuses to start if data is lost, a
   test("D6 D24 corruption in both copies of the latest vote prevents a start, because the vote is unknown", () => {
     const damaged = disk.copy();
     for (const type of [1, 4]) flip(damaged, segment, last(records(damaged.bytesOf(segment), type)) + 70);
-    refused(damaged, /its content can't be read, and it may have held the newest vote, of which no copy can be read/);
+    refused(damaged, /its content cannot be read; it may have held the latest vote, and no other copy of the vote is readable/);
   });
 
   test("D25 two corrupt copies of the identity, a missing identity or a missing log prevent a start", () => {

@@ -516,14 +516,14 @@ describe("log ownership and format", () => {
     const { disk } = threeBatches();
     expect(() => open(disk.copy(), { ...OWNER, clusterId: new Uint8Array(16) })).toThrow(/belongs to cluster 07070707/);
     expect(() => open(disk.copy(), { ...OWNER, name: "b" })).toThrow(/belongs to node a, this is b/);
-    expect(() => open(disk.copy(), { ...OWNER, incarnation: 1n })).toThrow(/another life of node a/);
+    expect(() => open(disk.copy(), { ...OWNER, incarnation: 1n })).toThrow(/another incarnation of node a/);
   });
 
   test("a log in a newer format is rejected", () => {
     const { disk, path } = threeBatches();
     const bytes = disk.bytesOf(path);
     bytes[4] = 3;
-    expect(() => open(disk)).toThrow(/format 3, this version reads up to 2: upgrade/);
+    expect(() => open(disk)).toThrow(/format 3, but this version supports formats up to 2: upgrade/);
   });
 
   test("a segment header round-trips", () => {
@@ -640,7 +640,7 @@ describe("disk errors", () => {
         callback(null, { ...file, size: (done) => done(null, whole.length + 10) });
       });
     };
-    expect(() => open(short)).toThrow(/bytes were read at .* check the disk/);
+    expect(() => open(short)).toThrow(/bytes at offset .* check the disk/);
   });
 });
 

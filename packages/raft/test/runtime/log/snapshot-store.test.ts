@@ -103,7 +103,7 @@ describe("a received snapshot", () => {
     const disk = new BytesDisk();
     const found = take(disk, [9]);
     const bytes = read(found, 9, 0, 1_000_000);
-    if (bytes === null) throw new Error("it can't be read");
+    if (bytes === null) throw new Error("it cannot be read");
     return { disk: new BytesDisk(), bytes };
   }
 
@@ -181,7 +181,7 @@ describe("a received snapshot", () => {
       store.read({ index: 9, term: 1 }, 0, 1_000_000, (piece) => {
         got = piece;
       });
-      if (got === null) throw new Error("it can't be read");
+      if (got === null) throw new Error("it cannot be read");
       const { data, content } = got as SnapshotPieceRead;
       return { bytes: data, content };
     };
@@ -197,15 +197,15 @@ describe("a received snapshot", () => {
       return said;
     };
     expect(received(one.content)).toEqual(metadata(9));
-    expect(received(other.content)).toBe("the snapshot is whole, but not the one that the leader has");
-    expect(received({ ...one.content, length: one.content.length + 1 })).toEqual(expect.stringContaining("not the one"));
+    expect(received(other.content)).toBe("the snapshot is intact, but differs from the leader's");
+    expect(received({ ...one.content, length: one.content.length + 1 })).toEqual(expect.stringContaining("differs from"));
   });
 
   test("reports an out-of-order chunk at once", () => {
     const { disk, bytes } = body();
     const receiving = openedAt(disk).store.receive({ index: 9, term: 1 });
     write(receiving, 0, bytes.slice(0, 700));
-    expect(write(receiving, 1400, bytes.slice(1400))).toBe("a piece for byte 1400 came where 700 is next");
+    expect(write(receiving, 1400, bytes.slice(1400))).toBe("received a chunk at offset 1400, but expected offset 700");
   });
 
   test("is not pruned while it is finished and loaded, even if an old local snapshot has the same name", () => {

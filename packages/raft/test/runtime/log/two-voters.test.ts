@@ -60,7 +60,7 @@ test("two voters wait and say so if the extent of the loss is unknown, and the i
   cluster.start(other, diskOf(other));
   cluster.pass(20 * SECOND);
   expect(cluster.leader()).toBeNull();
-  expect(cluster.nodes.get(leader)?.host.status().recovering).toMatch(/which entries is not known: waits for a leader/);
+  expect(cluster.nodes.get(leader)?.host.status().recovering).toMatch(/waiting for a leader/);
   for (const name of NAMES) cluster.kill(name);
 
   // quorate recover, of the directory that is whole.

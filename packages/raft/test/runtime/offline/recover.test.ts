@@ -83,7 +83,7 @@ describe("recover", () => {
       expect(contents(disk).filter((each) => !each.startsWith("do-not-start"))).toEqual(before);
       const again = new VirtualCluster(["a", "b", "c"]);
       expect(() => again.open(name, disk)).toThrow(
-        /must not be started \(recovered: the cluster of this directory goes on as cluster [0-9a-f]{32}, with the token "new", in/,
+        /must not be started \(recovered: this directory's cluster was recovered as cluster [0-9a-f]{32}, with the token "new", in/,
       );
       const looked = runSync(() => scanDirectory(target));
       expect(worstOf(looked.findings)).toBe("note");
@@ -127,7 +127,7 @@ describe("recover", () => {
     const before = contents(disk);
     const refused = (): unknown => runSync(() => recoverDirectory(disk, new BytesDisk(), portsOf(1), NEW));
     expect(refused).toThrow(Refusal);
-    expect(refused).toThrow(new RegExp(`entry ${victim.index} can't be read .*say --drop-after ${victim.index - 1}`));
+    expect(refused).toThrow(new RegExp(`entry ${victim.index} cannot be read .*pass --drop-after ${victim.index - 1}`));
     const wanted = { ...NEW, dropAfter: victim.index - 1 };
     const plan = runSync(() => lookForRecovery(disk, wanted));
     expect(plan.dropped).toMatchObject({ first: victim.index, committed: plan.knownCommitted >= victim.index - 1 });
@@ -175,11 +175,11 @@ describe("recover", () => {
     const planned = (from: BytesDisk, dropAfter: number | null) =>
       runSync(() => lookForRecovery(from.copy(), { ...NEW, dropAfter }));
     expect(() => planned(disk, null)).toThrow(
-      /entry 3 can be read, but may have been replaced .*--drop-after 2 to drop .*--drop-after 4 to keep/,
+      /entry 3 can be read, but may have been overwritten .*--drop-after 2 to drop .*--drop-after 4 to keep/,
     );
     expect([planned(disk, 2).unsure, planned(disk, 4).unsure]).toEqual([null, { first: 3, last: 3 }]);
     expect(() => runSync(() => backUpDirectory(disk, new BytesDisk(), "b", { uncommitted: false, takenAt: "" }))).toThrow(
-      /entry 3 can't be read/,
+      /entry 3 cannot be read/,
     );
   });
 
@@ -207,9 +207,9 @@ describe("recover", () => {
       const { findings, last } = runSync(() => scanDirectory(disk));
       expect(worstOf(findings)).toBe("damage");
       expect(findings.flatMap(({ lost = [] }) => lost)).toEqual([last]);
-      expect(() => recovered(disk)).toThrow(/entry 6 can't be read .*say --drop-after 5/);
+      expect(() => recovered(disk)).toThrow(/entry 6 cannot be read .*pass --drop-after 5/);
       expect(recovered(disk, 5).dropped).toMatchObject({ first: 6, last: 6 });
-      expect(() => backedUp(disk)).toThrow(/entry 6 can't be read .*take it from another member/);
+      expect(() => backedUp(disk)).toThrow(/entry 6 cannot be read .*back up another member/);
     });
 
     test("does not silently lose entries whose indexes and terms are unknown", () => {
@@ -224,9 +224,9 @@ describe("recover", () => {
       });
       const { findings, last, endIsLost } = runSync(() => scanDirectory(disk));
       expect([worstOf(findings), endIsLost]).toEqual(["damage", true]);
-      expect(() => recovered(disk)).toThrow(new RegExp(`say --drop-after ${last.index}`));
+      expect(() => recovered(disk)).toThrow(new RegExp(`pass --drop-after ${last.index}`));
       expect(recovered(disk, last.index).dropped).toMatchObject({ first: last.index + 1, last: null });
-      expect(() => backedUp(disk)).toThrow(/take it from another member/);
+      expect(() => backedUp(disk)).toThrow(/back up another member/);
     });
   });
 
@@ -234,9 +234,9 @@ describe("recover", () => {
     const { disk } = past;
     const attempt = (request: Partial<RecoveryRequest>, from = disk.copy(), into: Disk = new BytesDisk()): unknown =>
       runSync(() => recoverDirectory(from, into, portsOf(1), { ...NEW, ...request }));
-    expect(() => attempt({}, new BytesDisk())).toThrow(/holds no state of a cluster/);
-    expect(() => attempt({ name: "a" })).toThrow(/would have the id of the old one/);
-    expect(() => attempt({ dropAfter: 0 })).toThrow(/the snapshot holds everything up to \d+ in one piece/);
+    expect(() => attempt({}, new BytesDisk())).toThrow(/contains no cluster/);
+    expect(() => attempt({ name: "a" })).toThrow(/the ID of the old one/);
+    expect(() => attempt({ dropAfter: 0 })).toThrow(/the snapshot already covers all entries up to \d+, so the index cannot be/);
     expect(() => attempt({ dropAfter: 10_000 })).toThrow(/the log ends at/);
     const full = pastOf(1).disk;
     const before = contents(full);
@@ -336,7 +336,7 @@ describe("backup and restore", () => {
     runSync(() => restoreBackup(shelf, "one.backup", target, portsOf(2), NEW));
     expect(worstOf(runSync(() => scanDirectory(target)).findings)).toBe("note");
     goesOn(target, acknowledged);
-    expect(() => runSync(() => backUpDirectory(disk.copy(), shelf, "one.backup", OPTIONS))).toThrow(/never replaces a file/);
+    expect(() => runSync(() => backUpDirectory(disk.copy(), shelf, "one.backup", OPTIONS))).toThrow(/never overwrites a file/);
   });
 
   test("a state without a snapshot is backed up and restored", () => {
@@ -378,7 +378,7 @@ describe("backup and restore", () => {
       shelf.files.set("b", bytes);
       const target = new BytesDisk();
       expect(() => runSync(() => restoreBackup(shelf, "b", target, portsOf(2), NEW)), what).toThrow(
-        /it is no whole backup, and nothing was done with it/,
+        /it is not an intact backup, and nothing was changed/,
       );
       expect([...target.files.keys()], what).toEqual([]);
     };
@@ -418,7 +418,7 @@ describe("backup and restore", () => {
     const victim = found.entries.find(({ type }) => type === "command");
     const at = Buffer.from(damaged.bytesOf(victim?.path ?? "")).indexOf(Buffer.from(victim?.data ?? []));
     flip(damaged.bytesOf(victim?.path ?? ""), at, 1);
-    expect(() => runSync(() => backUpDirectory(damaged, shelf, "c", OPTIONS))).toThrow(/can't be read/);
+    expect(() => runSync(() => backUpDirectory(damaged, shelf, "c", OPTIONS))).toThrow(/cannot be read/);
     expect([...shelf.files.keys()]).toEqual(["b"]);
     // All its snapshots are damaged, and the log begins later: what is left is no state.
     const headless = disk.copy();
@@ -426,7 +426,7 @@ describe("backup and restore", () => {
       flip(headless.bytesOf(path), 4096 + 50, 4);
     for (const uncommitted of [true, false])
       expect(() => runSync(() => backUpDirectory(headless, shelf, "c", { ...OPTIONS, uncommitted }))).toThrow(
-        /its beginning is lost/,
+        /earlier entries are lost/,
       );
     expect([...shelf.files.keys()]).toEqual(["b"]);
   });

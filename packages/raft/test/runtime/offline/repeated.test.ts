@@ -162,7 +162,7 @@ test.each([
   for (const name of NAMES) cluster.start(name, name === "c" ? wrongDisk() : imported(name));
   cluster.pass(10 * SECOND);
   expect(NAMES.map(stateOf)).toEqual(["founding", "founding", "founding"]);
-  expect(warningsOf("a")).toContainEqual(expect.stringContaining("initial member c was not imported like this node"));
+  expect(warningsOf("a")).toContainEqual(expect.stringContaining("initial member c was not imported the same way as this node"));
   restart("c", imported("c"));
   cluster.untilEqual();
   expect(NAMES.map((name) => cluster.operationsOf(name))).toEqual([[IMPORTED], [IMPORTED], [IMPORTED]]);

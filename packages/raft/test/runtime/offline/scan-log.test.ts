@@ -62,7 +62,7 @@ describe("the scan reports what is lost, and continues after it", () => {
     const { findings, ...scanned } = scan(copy);
     expect(findings).toHaveLength(1);
     expect(findings[0]).toMatchObject({ degree: "damage", lost: [{ index: 2, term: 1 }] });
-    expect(findings[0]?.what).toMatch(/^its content can't be read; .*it was synced: this is damage/);
+    expect(findings[0]?.what).toMatch(/^its content cannot be read; .*it was synced: this is corruption, not a torn/);
     expect(indexes({ ...scanned, findings })).toBe("1:1 2:1? 3:1 4:2 5:2");
     expect(scanned.log.hardState).toEqual(state(2, "b#1", 2));
     expect(scanned.endIsLost).toBe(false);
@@ -73,9 +73,9 @@ describe("the scan reports what is lost, and continues after it", () => {
     copy.bytesOf(path).fill(0xee, first, ends[2]);
     const scanned = scan(copy);
     expect(scanned.findings.map(({ what }) => what)).toEqual([
-      expect.stringMatching(/^its header can't be read; .*so it was synced/),
+      expect.stringMatching(/^its header cannot be read; .*so it was synced/),
       "entry 3 is nowhere",
-      "entries 1 to 2 may have been replaced by what can't be read",
+      "entries 1 to 2 may have been overwritten by records that cannot be read",
     ]);
     expect(indexes(scanned)).toBe("1:1 2:1 4:2 5:2");
   });

@@ -69,7 +69,7 @@ function opens(world: VirtualHosts): void {
   world.until("it is open", () => world.at("a").opened || world.at("a").refusal !== null);
   expect(world.at("a").refusal).toBeNull();
   expect(world.at("a").host.find("lost")?.refusal).toMatch(
-    /^group \d+ in \/a is damaged \(.+\), and there is no other member who could hold what is lost\. What there is of it is kept: /,
+    /^group \d+ in \/a is damaged \(.+\), and there is no other member to repair it from\. What there is of it is kept: /,
   );
 }
 
@@ -83,7 +83,7 @@ it("an unrepairable group does not prevent the other groups from opening, and it
     expect(world.read("a", "well")).toHaveLength(40 + 100 * life);
     expect(segmentsOf(world).length).toBeLessThan(12);
     expect([...checksums(world)]).toEqual(expect.arrayContaining([...before]));
-    expect(() => world.create("a", "lost")).toThrow(/^the group "lost" is there, and can't be opened here: group \d+ in/);
+    expect(() => world.create("a", "lost")).toThrow(/^the group "lost" exists, but cannot be opened on this node: group \d+ in/);
     world.kill("a");
   }
   opens(world);
@@ -131,7 +131,7 @@ it("a group whose file cannot be removed does not block other groups, and is rem
   remove("stuck");
   world.run(3000);
   expect(world.at("a").events).toContainEqual(
-    expect.objectContaining({ type: "warning", message: expect.stringMatching(/"stuck" has left here can't be removed/) }),
+    expect.objectContaining({ type: "warning", message: expect.stringMatching(/"stuck" cannot be removed from this node/) }),
   );
   remove("other");
   world.until("another one ends", () => [...host.groups].length === 1, 500);

@@ -53,7 +53,7 @@ describe("frames", () => {
     expect(decoder.push(frame(fits))).toEqual([fits]);
     const header = Uint8Array.of(0xff, 0xff, 0xff, 0xff, 0, 0, 0, 0);
     expect(decoder.push(header)).toEqual([]);
-    expect(decoder.failure).toBe("a frame announces 4294967295 bytes, at most 1000 are allowed");
+    expect(decoder.failure).toBe("a frame declares 4294967295 bytes, but the limit is 1000 are allowed");
     expect(decoder.bufferedBytes).toBe(0);
   });
 
@@ -77,7 +77,7 @@ describe("frames", () => {
   test("an empty frame is rejected, so that zeros are not a valid stream", () => {
     const decoder = new FrameDecoder();
     expect(decoder.push(new Uint8Array(64))).toEqual([]);
-    expect(decoder.failure).toContain("announces no bytes");
+    expect(decoder.failure).toContain("declares a length of 0 bytes");
   });
 
   test("corruption is reported, earlier frames are delivered, and later ones are not", () => {

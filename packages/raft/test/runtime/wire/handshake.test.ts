@@ -125,7 +125,7 @@ describe("the handshake", () => {
     };
     for (const version of [5, 6, 7])
       expect(decodeAnswer(envelopeOf(encodeAccepted(version, other)))).toEqual({ ...other, version });
-    expect(() => decodeAnswer(envelopeOf(encodeRefused("not now")))).toThrow("it refused this node and says: not now");
+    expect(() => decodeAnswer(envelopeOf(encodeRefused("not now")))).toThrow("it rejected this node: not now");
   });
 
   test("the largest hello fits", () => {
@@ -159,14 +159,14 @@ describe("versions", () => {
   test("a caller that supports only newer versions gets a readable rejection, whatever its body", () => {
     expect(opening(envelope(1, 97, 99, Uint8Array.of(1, 2, 3)))).toEqual({
       ok: false,
-      reason: "it speaks peer protocol version 97 to 99, this node speaks 5 to 9: upgrade this node first",
+      reason: "it speaks peer protocol version 97 to 99, but this node speaks 5 to 9: upgrade this node first",
     });
   });
 
   test("a caller that is too old is told to upgrade", () => {
     expect(opening(encodeOpening("main", HELLO), { min: 97, max: 98 })).toEqual({
       ok: false,
-      reason: "it speaks peer protocol version 5 to 9, this node speaks 97 to 98: upgrade the caller first",
+      reason: "it speaks peer protocol version 5 to 9, but this node speaks 97 to 98: upgrade the caller first",
     });
   });
 
@@ -186,7 +186,7 @@ describe("versions", () => {
 
   test("a rejection from a newer version can be parsed", () => {
     const words = Uint8Array.from("too old", (letter) => letter.charCodeAt(0));
-    expect(answer(envelope(3, 7, 9, words))).toEqual({ ok: false, reason: "it refused this node and says: too old" });
+    expect(answer(envelope(3, 7, 9, words))).toEqual({ ok: false, reason: "it rejected this node: too old" });
   });
 
   test("a version that was not offered is rejected", () => {
@@ -197,7 +197,7 @@ describe("versions", () => {
 describe("rejections", () => {
   const said = (bytes: Uint8Array): string => {
     const answered = answer(bytes);
-    return answered.ok ? "" : answered.reason.replace("it refused this node and says: ", "");
+    return answered.ok ? "" : answered.reason.replace("it rejected this node: ", "");
   };
 
   test("the reason is truncated to 1 KiB at a character boundary, and a lone surrogate is replaced", () => {
@@ -210,8 +210,8 @@ describe("rejections", () => {
   });
 
   test("a reason that is not valid text, or is too long, is rejected", () => {
-    expect(said(envelope(3, 1, 1, Uint8Array.of(0xff)))).toContain("can't be read");
-    expect(said(envelope(3, 1, 1, new Uint8Array(1025).fill(97)))).toContain("can't be read");
+    expect(said(envelope(3, 1, 1, Uint8Array.of(0xff)))).toContain("is malformed");
+    expect(said(envelope(3, 1, 1, new Uint8Array(1025).fill(97)))).toContain("is malformed");
   });
 });
 
@@ -219,13 +219,13 @@ describe("invalid input", () => {
   test("a foreign protocol is detected at its first byte, and named if it is a common one", () => {
     const letters = (text: string): Uint8Array => Uint8Array.from(text, (letter) => letter.charCodeAt(0));
     expect(read(letters("X"))).toBe("it does not speak the peer protocol (it begins with 58)");
-    expect(read(letters("GET / HTTP/1.1"))).toContain("that is HTTP");
-    expect(read(Uint8Array.of(0x16, 3, 1, 2, 0))).toContain("that is TLS");
+    expect(read(letters("GET / HTTP/1.1"))).toContain("this is HTTP");
+    expect(read(Uint8Array.of(0x16, 3, 1, 2, 0))).toContain("this is TLS");
   });
 
   test("an announced length above 4 KiB is rejected at the header", () => {
     const header = Uint8Array.of(0x51, 0x55, 0x4f, 0x52, 1, 0, 1, 0, 1, 0, 0xff, 0xff);
-    expect(read(header)).toBe("its handshake announces 65535 bytes, at most 4080 are allowed");
+    expect(read(header)).toBe("its handshake declares 65535 bytes, but the limit is 4080 are allowed");
   });
 
   test("the body may be exactly 4 KiB, but no larger", () => {
@@ -236,9 +236,9 @@ describe("invalid input", () => {
 
   test("invalid version ranges and nonzero reserved fields are rejected", () => {
     const body = new Uint8Array(1);
-    expect(read(envelope(1, 0, 1, body))).toContain("which is no range");
-    expect(read(envelope(1, 2, 1, body))).toContain("which is no range");
-    expect(read(envelope(1, 1, 1, body, 1))).toContain("holds 1 where 0 is wanted");
+    expect(read(envelope(1, 0, 1, body))).toContain("invalid version range");
+    expect(read(envelope(1, 2, 1, body))).toContain("invalid version range");
+    expect(read(envelope(1, 1, 1, body, 1))).toContain("holds 1 in a reserved byte that must be 0");
   });
 
   test("an opening is not accepted as a response, nor a response as an opening", () => {
@@ -270,7 +270,7 @@ describe("invalid input", () => {
     ],
   ])("a body with %s is rejected, and the caller is told why", (_, change) => {
     const body = envelopeOf(encodeOpening("main", HELLO)).body;
-    const reason = expect.stringContaining("can't be understood");
+    const reason = expect.stringContaining("is malformed");
     expect(opening(envelope(1, 5, 5, change(body)))).toMatchObject({ ok: false, reason });
   });
 

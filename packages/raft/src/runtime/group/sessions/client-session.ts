@@ -100,7 +100,8 @@ export class ClientSession<Machine extends StateMachine> {
       (sequence - lowestWaiting >= this.maxRequests
         ? notExecuted(
             "overloaded",
-            `${this.#waiting.size} commands of this session are pending, and the oldest is ${this.maxRequests} sequence ` + "numbers behind (maxSessionRequests): try again when it has completed",
+            `${this.#waiting.size} commands of this session are pending, and the oldest is ${this.maxRequests} sequence ` +
+              "numbers behind (maxSessionRequests): try again when it has completed",
           )
         : null);
     // Even if this attempt was not executed, an attempt from before the client restarted may have been.

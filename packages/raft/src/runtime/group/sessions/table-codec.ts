@@ -71,7 +71,8 @@ export class SessionRestore {
     if (!this.#begun) {
       this.#begun = true;
       const version = reader.u8();
-      if (version !== VERSION) throw new DecodeError(`contains sessions of version ${version}, but this node supports version ${VERSION}`);
+      if (version !== VERSION)
+        throw new DecodeError(`contains sessions of version ${version}, but this node supports version ${VERSION}`);
       Object.assign(this.table, clusterTime.read(reader));
     }
     while (reader.remaining > 0) readSession(reader, this.table);

@@ -230,6 +230,7 @@ export class BackupReader {
     if (reader.raw(reader.remaining).some((byte) => byte !== 0)) throw new DecodeError("has a malformed trailer");
     if (frames !== this.#frames || last.index !== this.#last.index || last.term !== this.#last.term)
       throw new DecodeError("has a trailer that does not match its contents");
-    if (this.#last.term > (this.#head?.term ?? 0)) throw new DecodeError("contains an entry whose term is higher than the backup's current term");
+    if (this.#last.term > (this.#head?.term ?? 0))
+      throw new DecodeError("contains an entry whose term is higher than the backup's current term");
   }
 }

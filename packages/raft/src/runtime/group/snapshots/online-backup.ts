@@ -64,7 +64,10 @@ function sourceOf(files: SnapshotStore, snapshots: SnapshotWork, head: BackupHea
       files.read(position, offset, PIECE_BYTES, (piece, isDamaged) => {
         if (isDamaged) snapshots.replace(position.index);
         if (piece === null || (offset > 0 && !isSameContent(piece.content, content)))
-          return done(asRaftError(new Error(`the snapshot at index ${position.index} can no longer be read; take the backup again`)), null);
+          return done(
+            asRaftError(new Error(`the snapshot at index ${position.index} can no longer be read; take the backup again`)),
+            null,
+          );
         content = piece.content;
         offset += piece.data.length;
         if (piece.done) stage = "end";

@@ -175,7 +175,8 @@ export class SnapshotStore {
     return {
       write: (offset, data, done) =>
         draft.run(function* () {
-          if (offset !== draft.bodyLength) throw new Error(`received a chunk at offset ${offset}, but expected offset ${draft.bodyLength}`);
+          if (offset !== draft.bodyLength)
+            throw new Error(`received a chunk at offset ${offset}, but expected offset ${draft.bodyLength}`);
           yield* draft.write(data);
         }, done),
       finish: (done) => this.#finish(draft, position, this.#pathOf(position), content, done),
