@@ -114,7 +114,7 @@ describe("the terminal view", () => {
     ],
     ["removed", node("b", {}, { state: "removed", failure: "it left" }), "removed: it left"],
     ["joining", node("b", {}, { state: "joining", leader: null }), "joining: waiting for a leader to add it"],
-    ["founding", node("b", {}, { state: "founding", leader: null, connectedPeers: 1 }), "founding: 1 of 2 peers connected"],
+    ["founding", node("b", {}, { state: "founding", leader: null, connectedPeers: 1 }), "bootstrapping: 1 of 2 peers connected"],
     ["without a leader", node("b", {}, { leader: null, role: "preCandidate" }), "running, without a leader"],
   ])("shows the state of a node that is %s", (_, view, words) => {
     expect(renderView(state([view]), 300)[3]?.endsWith(`  ${words}`)).toBe(true);

@@ -371,7 +371,7 @@ describe("the output of quorate member", () => {
       "a change is in progress: wait for it with quorate member wait, or cancel it with quorate member cancel",
     ]);
     const idle = { ...VIEW, members: VIEW.members.map((member) => ({ ...member, name: member.address, started: false })) };
-    expect(renderMembers(idle).at(-1)).toBe("h:3 was never started: remove it with remove it with quorate member remove h:3");
+    expect(renderMembers(idle).at(-1)).toBe("h:3 was never started: remove it with quorate member remove h:3");
     expect(renderMembers({ ...VIEW, recovering: "entry 7 is lost on this node" }).at(-1)).toBe(
       "a is recovering: entry 7 is lost on this node",
     );

@@ -154,7 +154,7 @@ describe("quorate serve", () => {
       expect(ended.code).toBe(1);
       expect(ended.errors).toMatch(/^quorate: [^\n]+\n$/);
       expect(ended.errors).toContain(ready[which]);
-      expect(ended.errors).toMatch(/in use|listens there/);
+      expect(ended.errors).toMatch(/in use/);
       expect(ended.errors).not.toMatch(/listenClient|listenPeer/);
     },
   );

@@ -412,7 +412,7 @@ describe("mutex", () => {
 
   refuses(mutex, [
     ["knows acquire, release", operation("lock", [0, 1], null)],
-    ["must be", operation("release", [0, 1], [1])],
+    ["identifies the owner", operation("release", [0, 1], [1])],
   ]);
 });
 
@@ -559,7 +559,7 @@ describe("models by name", () => {
     const model = modelByName(name);
     expect(model.name).toBe(name);
     expect(checkHistory([], model)).toMatchObject({ verdict: "linearizable", model: name });
-    expect(() => checkHistory([operation("no such thing", [0, 1], null)], model)).toThrow(`the model ${name} knows`);
+    expect(() => checkHistory([operation("no such thing", [0, 1], null)], model)).toThrow(`the model ${name} supports`);
   });
 
   test("an unknown model and an unsupported initial value are rejected", () => {

@@ -92,7 +92,9 @@ describe("a monitored connection", () => {
       [encodeReceipt(101), "101"],
       [new Uint8Array(8).fill(255), "18446744073709552000"],
     ] as const)
-      expect(new ReceiptWatch(2000, () => undefined).take(receipt)).toBe(`it acknowledged ${number} bytes after 0 of the 0`);
+      expect(new ReceiptWatch(2000, () => undefined).take(receipt)).toBe(
+        `it acknowledged ${number} bytes, but had already acknowledged 0 of the 0 bytes sent`,
+      );
   });
 });
 

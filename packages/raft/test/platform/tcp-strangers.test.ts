@@ -132,7 +132,7 @@ describe("invalid data on incoming connections", () => {
     await peer.ended;
     expect(process.memoryUsage().arrayBuffers - before).toBeLessThan(16 * 1024 * 1024);
     expect(a.warnings).toEqual([
-      "the connection from z at 127.0.0.1 was closed: a frame declares 4294967295 bytes, but the limit is 83886080 are allowed",
+      "the connection from z at 127.0.0.1 was closed: a frame declares 4294967295 bytes, but the limit is 83886080",
     ]);
     await stillTalking();
   });
@@ -247,7 +247,7 @@ describe("connection limits", () => {
     expect(await second.greet(helloOf("y"))).toMatchObject({ kind: "accepted" });
     expect(await third.greet(helloOf("z"))).toMatchObject({
       kind: "refused",
-      reason: "this node has 2 peer connections",
+      reason: "this node has reached its limit of 2 peer connections",
     });
     // The same peer does not count twice.
     const again = client(a);

@@ -301,10 +301,10 @@ describe("storage that does not match this node is rejected and left unchanged",
   });
 
   test.each<[string, KeptRecord[], string]>([
-    ["an unknown record", [{ key: "other", value: new Uint8Array(1) }], "no node has given it"],
+    ["an unknown record", [{ key: "other", value: new Uint8Array(1) }], "no node wrote"],
     ["sessions but no checkpoint", [{ key: "session/5", value: new Uint8Array(48) }], "no checkpoint"],
     ["a checkpoint of another version", [{ key: "checkpoint", value: new Uint8Array(80) }], "version 0"],
-    ["a truncated checkpoint", [{ key: "checkpoint", value: Uint8Array.of(1, 2) }], "ends early"],
+    ["a truncated checkpoint", [{ key: "checkpoint", value: Uint8Array.of(1, 2) }], "is truncated"],
   ])("%s", (_what, records, message) => {
     const disk = new StateMachineDisk();
     disk.add({ records: new Map(records.map(({ key, value }) => [key, value ?? new Uint8Array(0)])), pieces: [] });

@@ -46,7 +46,7 @@ const GIVEN: readonly (readonly [string, unknown, string])[] = [
   [
     "a class instead of a factory",
     { stateMachine: Counter },
-    "stateMachine is the class Counter: write () => new Counter(), because the node makes",
+    "stateMachine is the class Counter: write () => new Counter(), because the node creates",
   ],
   [
     "an older class instead of a factory",

@@ -132,7 +132,7 @@ describe("an apply method", () => {
     ["no array", new Uint8Array(1), "apply returned an object (Uint8Array): it must return an array"],
     ["too few results", [], "apply returned 0 results for 1 commands"],
     ["too many results", [undefined, undefined], "apply returned 2 results for 1 commands"],
-    ["a string", ["ok"], 'the text "ok" as the result of command 1 of 1: a result is a Uint8Array, or undefined'],
+    ["a string", ["ok"], 'the string "ok" as the result of command 1 of 1: a result must be a Uint8Array, or undefined'],
     ["a number", [5], "the number 5 as the result of command 1 of 1"],
     ["promises of results", [Promise.resolve()], "a promise as the result of command 1 of 1: the node does not await"],
   ])("that returns %s is reported, and no caller gets it as a result", (_what, returned, message) => {

@@ -73,7 +73,7 @@ export class BytesDisk implements Disk {
         callback(null);
       },
       sync: (callback) => callback(this.#attempt({ kind: "sync", path: path() })),
-      truncate: (_length, callback) => callback(new DiskError("OTHER", "truncate", opened, "obsolete")),
+      truncate: (_length, callback) => callback(new DiskError("OTHER", "truncate", opened, "not used")),
       size: (callback) => callback(null, content.length),
       close: (callback) => callback(null),
     };

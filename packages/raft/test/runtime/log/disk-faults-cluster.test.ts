@@ -169,7 +169,7 @@ test("D22 a member with a compacted log and no intact snapshot is restored by th
     bytes[4096 + 50] = (bytes[4096 + 50] ?? 0) ^ 4;
   }
   cluster.open(victim, disk);
-  expect(recovering(cluster, victim)).toMatch(/waiting for a leader/);
+  expect(recovering(cluster, victim)).toMatch(/an unknown range of the log is lost: waiting for a leader/);
   cluster.write(leader, 2);
   cluster.untilEqual();
   expect(howRepaired(cluster, victim)).toEqual(["led"]);

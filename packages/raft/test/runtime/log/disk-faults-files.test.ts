@@ -91,7 +91,7 @@ describe("the identity file", () => {
 
   test("D11 reports a transient short read as a disk error, not as corruption", () => {
     const disk = withIdentity();
-    expect(() => read(withReads(disk, "identity", short))).toThrow(/bytes at offset 0 where 8192; check the disk/);
+    expect(() => read(withReads(disk, "identity", short))).toThrow(/bytes at offset 0, but expected 8192; check the disk/);
     expect(() => read(withReads(disk, "identity", short))).not.toThrow(REMEDY);
     expect(read(disk)).toEqual(IDENTITY);
   });
@@ -208,7 +208,7 @@ describe("snapshot files", () => {
     const { disk } = withSnapshots();
     const files = [...disk.files.keys()];
     const open = (): unknown => runSync(() => openSnapshots(withReads(disk, pathOf(20), short), OWNER));
-    expect(open).toThrow(/bytes at offset \d+ where \d+; check the disk and restart/);
+    expect(open).toThrow(/bytes at offset \d+, but expected \d+; check the disk and restart/);
     expect([...disk.files.keys()]).toEqual(files);
     expect(look(disk)).toEqual({ newest: 20, damaged: 0 });
   });

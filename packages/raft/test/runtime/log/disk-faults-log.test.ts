@@ -195,7 +195,7 @@ test("D11 a transient short read of a header or batch is not treated as corrupti
   for (const position of [10, ends[1] ?? 0, disk.bytesOf(path).length - 1]) {
     let isShort = true;
     const short = shortReads(disk, path, position, () => isShort);
-    expect(() => open(short)).toThrow(/bytes at offset \d+ where \d+; check the disk and restart/);
+    expect(() => open(short)).toThrow(/bytes at offset \d+, but expected \d+; check the disk and restart/);
     expect(() => open(short)).not.toThrow(LogDamage);
     expect(contents(disk)).toEqual(before);
     isShort = false;

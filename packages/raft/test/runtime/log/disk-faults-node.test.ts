@@ -16,7 +16,7 @@ import { entry, OWNER, open, state } from "./log-bench.js";
 import { type Past, pastOf, SECOND, VirtualCluster } from "./virtual-cluster.js";
 
 const REMEDY =
-  /Remove this member from the cluster, keep (the|this) move its directory aside, and add the member again with an empty directory/;
+  /Remove this member from the cluster, move its directory aside, and add the member again with an empty directory/;
 
 function files(disk: BytesDisk, suffix: string): string[] {
   return [...disk.files.keys()].filter((path) => path.endsWith(suffix)).sort();
@@ -149,7 +149,7 @@ describe("a single member with a corrupt log refuses to start if data is lost, a
     const log = open(strange, { ...OWNER, clusterId });
     log.append(state(1), [{ ...entry(1, 1), type: "configuration", data: Uint8Array.of(1, 2, 3) }]);
     const cluster = new VirtualCluster(["a"]);
-    expect(() => cluster.open("a", strange)).toThrow(/contradicts itself \(configurations in the log are valid: entry 1\)/);
+    expect(() => cluster.open("a", strange)).toThrow(/is inconsistent \(configurations in the log are valid: entry 1\)/);
     expect(() => new VirtualCluster(["a"]).open("a", strange)).toThrow(REMEDY);
   });
 });

@@ -30,7 +30,7 @@ test.each([
         seen.brought += 1;
       } catch (error) {
         if (!(error instanceof Refusal)) throw error;
-        if (error.message.includes("may have been replaced")) seen.mayBeReplaced += 1;
+        if (error.message.includes("may have been overwritten")) seen.mayBeReplaced += 1;
         else seen.refused += 1;
         // What it says can be kept is the beginning of the true log.
         const said = /--drop-after (\d+)/.exec(error.message);

@@ -159,7 +159,7 @@ it("closing a process while a group starts or stops completes only when all its 
   for (; after < 100; after += 1) {
     const world = new VirtualHosts(three);
     world.create("a", "old");
-    world.until("it", () => has(world, "b", "old"));
+    world.until("it is there", () => has(world, "b", "old"));
     const { virtualDisk, host } = world.at("b");
     const { operations } = virtualDisk;
     world.at("a").host.create("new", null, 5000, () => undefined);

@@ -53,7 +53,7 @@ describe("frames", () => {
     expect(decoder.push(frame(fits))).toEqual([fits]);
     const header = Uint8Array.of(0xff, 0xff, 0xff, 0xff, 0, 0, 0, 0);
     expect(decoder.push(header)).toEqual([]);
-    expect(decoder.failure).toBe("a frame declares 4294967295 bytes, but the limit is 1000 are allowed");
+    expect(decoder.failure).toBe("a frame declares 4294967295 bytes, but the limit is 1000");
     expect(decoder.bufferedBytes).toBe(0);
   });
 

@@ -225,7 +225,7 @@ describe("invalid input", () => {
 
   test("an announced length above 4 KiB is rejected at the header", () => {
     const header = Uint8Array.of(0x51, 0x55, 0x4f, 0x52, 1, 0, 1, 0, 1, 0, 0xff, 0xff);
-    expect(read(header)).toBe("its handshake declares 65535 bytes, but the limit is 4080 are allowed");
+    expect(read(header)).toBe("its handshake declares 65535 bytes, but the limit is 4080");
   });
 
   test("the body may be exactly 4 KiB, but no larger", () => {
@@ -238,7 +238,7 @@ describe("invalid input", () => {
     const body = new Uint8Array(1);
     expect(read(envelope(1, 0, 1, body))).toContain("invalid version range");
     expect(read(envelope(1, 2, 1, body))).toContain("invalid version range");
-    expect(read(envelope(1, 1, 1, body, 1))).toContain("holds 1 in a reserved byte that must be 0");
+    expect(read(envelope(1, 1, 1, body, 1))).toContain("has 1 in a reserved byte that must be 0");
   });
 
   test("an opening is not accepted as a response, nor a response as an opening", () => {
