@@ -180,12 +180,12 @@ function peerAddressOf({ name, peerAddress, cluster = [] }: ServeSettings): stri
 }
 
 function joiningLine(settings: ServeSettings): string {
-  return `joins: waits until a leader adds it (quorate member add ${peerAddressOf(settings)})`;
+  return `joining: waiting for a leader to add it (quorate member add ${peerAddressOf(settings)})`;
 }
 
 function foundingLine({ name, cluster = [] }: ServeSettings): string {
   const others = cluster.filter((founder) => founder.name !== name).map((founder) => founder.name);
-  return `founds the cluster: waits until ${others.join(", ")} ${others.length === 1 ? "is" : "are"} up as well, this first time all at once`;
+  return `is bootstrapping the cluster: waiting until ${others.join(", ")} ${others.length === 1 ? "is" : "are"} up; the first start needs all initial members`;
 }
 
 type Standing = "stranger" | "learner" | "voter";

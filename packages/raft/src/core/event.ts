@@ -11,13 +11,13 @@ import type { Index, LogPosition, MemberId, Role, Term } from "./types.js";
 /** The reasons in `roleChanged` events that the simulator counts. */
 export const STEP_DOWN = {
   peerAhead: "a peer is in a higher term",
-  voteRequested: "asked for a vote in a higher term",
-  entryRequested: "asked for an entry in a higher term",
-  higherTerm: "a higher term was heard",
-  preVoteLost: "a quorum would not vote for it",
-  notVoter: "it is no voter any more",
+  voteRequested: "received a vote request with a higher term",
+  entryRequested: "received a repair request with a higher term",
+  higherTerm: "received a message with a higher term",
+  preVoteLost: "a quorum rejected its pre-vote request",
+  notVoter: "it is no longer a voter",
   noSpace: "no space for the log",
-  diskStalled: "the disk has not finished a write for an election timeout",
+  diskStalled: "a disk write has stalled for an election timeout",
 } as const;
 
 /** Why a message was ignored. All of these are normal in a network that delays, duplicates and reorders messages. */

@@ -16,7 +16,7 @@ import { flushDirectory, retryWhileInUse } from "./windows.js";
 const WORDS: Readonly<Record<Exclude<DiskErrorCode, "OTHER">, string>> = {
   ENOENT: "there is no such file or directory",
   EEXIST: "it already exists",
-  ENOSPC: "no space is left on the disk; make some, it is tried again",
+  ENOSPC: "no space is left on the disk; free some space, and the operation will be retried",
   EIO: "the disk reported an I/O error",
   EACCES: "permission denied; give this user write access, or choose another directory",
   EROFS: "the file system is read-only; mount it writable, or choose another directory",

@@ -88,9 +88,9 @@ describe("parsing EDN into plain data", () => {
     ["line 1: the tag #a must be followed by a form", "nil #a"],
     ["line 1: #_ must be followed by a form to discard", "nil #_"],
     ["line 2: unexpected input after the end of the vector", "[1]\n2"],
-    ["line 1: nested more than 200 deep", `nil ${"[".repeat(100_000)}`],
-    ["line 1: nested more than 200 deep", `nil ${"[#_".repeat(100_000)}`],
-    ["line 1: nested more than 200 deep", `nil ${"#a ".repeat(100_000)}`],
+    ["line 1: nested more than 200 levels deep", `nil ${"[".repeat(100_000)}`],
+    ["line 1: nested more than 200 levels deep", `nil ${"[#_".repeat(100_000)}`],
+    ["line 1: nested more than 200 levels deep", `nil ${"#a ".repeat(100_000)}`],
     ["line 1: #_ must be followed by a form to discard", `nil ${"#_".repeat(100_000)}`],
   ])("%s", (message, text) => {
     expect(() => read(text)).toThrow(HistoryError);

@@ -113,7 +113,7 @@ describe("key-value", () => {
   ]);
 
   refuses(keyValue, [
-    ["knows get, put, delete, append, cas", operation("write", [0, 1], 1)],
+    ["supports get, put, delete, append, cas", operation("write", [0, 1], 1)],
     ["the input of an append must be a string", operation("append", [0, 1], 1)],
     ["the input of a cas must be", operation("cas", [0, 1], 1)],
     ["the input of a put is missing", operation("put", [0, 1], undefined)],
@@ -203,7 +203,7 @@ describe("set", () => {
   ]);
 
   refuses(set, [
-    ["knows add, remove, contains, read", operation("insert", [0, 1], 1)],
+    ["supports add, remove, contains, read", operation("insert", [0, 1], 1)],
     ["the input of add is missing", operation("add", [0, 1], null)],
     ["the output of contains must be true or false", operation("contains", [0, 1], 1, 1)],
     ["the output of a read must be the list", operation("read", [0, 1], null, 1)],
@@ -289,7 +289,7 @@ describe("queue", () => {
   ]);
 
   refuses(queue, [
-    ["knows enqueue, dequeue", operation("push", [0, 1], 1)],
+    ["supports enqueue, dequeue", operation("push", [0, 1], 1)],
     ["the input of an enqueue must be a value", operation("enqueue", [0, 1], null)],
     ["the output of a dequeue is missing", { ...operation("dequeue", [0, 1], null), output: undefined }],
   ]);
@@ -349,7 +349,7 @@ describe("counter", () => {
   });
 
   refuses(counter, [
-    ["knows add, increment, read", operation("inc", [0, 1], 1)],
+    ["supports add, increment, read", operation("inc", [0, 1], 1)],
     ["the input of an add must be an integer", operation("add", [0, 1], 1.5)],
     ["the output of a read must be an integer", operation("read", [0, 1], null, null)],
     ["the output of an increment must be an integer, or null", operation("increment", [0, 1], null, "1")],
@@ -411,7 +411,7 @@ describe("mutex", () => {
   ]);
 
   refuses(mutex, [
-    ["knows acquire, release", operation("lock", [0, 1], null)],
+    ["supports acquire, release", operation("lock", [0, 1], null)],
     ["identifies the owner", operation("release", [0, 1], [1])],
   ]);
 });
@@ -545,7 +545,7 @@ describe("multi-register", () => {
   });
 
   refuses(multiRegister, [
-    ["knows txn, read, write", operation("get", [0, 1], "x")],
+    ["supports txn, read, write", operation("get", [0, 1], "x")],
     ["the input of a txn must be a list", operation("txn", [0, 1], 5)],
     ['but it contains ["append","x",1]', operation("txn", [0, 1], [["append", "x", 1]])],
     ['but it contains ["w","x"]', operation("txn", [0, 1], [["w", "x"]])],

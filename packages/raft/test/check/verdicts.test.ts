@@ -196,7 +196,7 @@ describe("versioned register", () => {
     ["{ value: string, revision", [read([0, 1], "a")]],
     ["{ expected: revision or 0", [operation("cas", [0, 1], [1, "a"], 2)]],
     ["its revision", [operation("write", [0, 1], "a", true)]],
-    ["knows read, write, cas", [operation("delete", [0, 1], null)]],
+    ["supports read, write, cas", [operation("delete", [0, 1], null)]],
   ])("explains an invalid operation: %s", (message, history) => {
     expect(() => checkHistory(history, versionedRegister)).toThrow(message);
   });

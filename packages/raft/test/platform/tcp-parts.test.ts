@@ -30,7 +30,7 @@ describe("addresses", () => {
     const listen = { host: "::", port: 80 };
     for (const code of ["EADDRINUSE", "EADDRNOTAVAIL", "EACCES", "ENOTFOUND", "EWHATEVER"]) {
       const text = listenErrorText(error(code), listen);
-      expect(text).toMatch(/^the address \[::\]:80 .+[;,:] .+$/);
+      expect(text).toMatch(/^(the address|cannot listen on) \[::\]:80:? .+[;,:] .+$/);
       expect(text).not.toContain("\n");
     }
   });

@@ -333,7 +333,7 @@ describe("a snapshot from the leader", () => {
     bench.hears("c", { ...piece, term: 2, content: null, data: data.subarray(0, half), done: false });
     bench.syncs.release();
     bench.clock.run();
-    expect(bench.events).toContainEqual({ type: "warning", message: expect.stringContaining("was refused") });
+    expect(bench.events).toContainEqual({ type: "warning", message: expect.stringContaining("was rejected") });
     bench.hears("c", { ...piece, term: 2, content: null, offset: half, data: data.subarray(half), done: true });
     expect(bench.values).toEqual([1, 2, 3, 4, 5]);
   });

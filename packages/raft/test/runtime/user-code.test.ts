@@ -89,7 +89,7 @@ test("an oversized snapshot chunk causes a warning, and the node continues witho
   const { events, host } = nodes.node("a");
   expect(host.state).toBe("running");
   expect(host.status()).toMatchObject({ snapshotIndex: 0, firstLogIndex: 1 });
-  expect(events).toContainEqual({ type: "warning", message: expect.stringContaining("at most 16777216 are possible") });
+  expect(events).toContainEqual({ type: "warning", message: expect.stringContaining("the limit is 16777216") });
 });
 
 /** What the caller of a command hears when `apply` does this with it. */

@@ -136,15 +136,15 @@ function explainRole({ role, previous, term, reason }: EventOf<"roleChanged">, n
 
 /** By the reason that the core gives. An unknown reason is shown as it is. */
 export const FOLLOWER_REASONS: ReadonlyMap<string, readonly [RuleId, string]> = new Map([
-  ["a higher term was heard", ["higherTerm", "It received a message from a higher term."]],
+  ["received a message with a higher term", ["higherTerm", "It received a message from a higher term."]],
   ["a peer is in a higher term", ["higherTerm", "A response to its pre-vote came from a higher term."]],
-  ["asked for a vote in a higher term", ["higherTerm", "A candidate in a higher term requested its vote."]],
-  ["a leader of this term was heard", ["follow", "It heard from the leader of its term."]],
-  ["a quorum refused", ["majority", "So many nodes denied their vote that it cannot win this term."]],
-  ["a quorum would not vote for it", ["preVote", "So many nodes denied their pre-vote that an election would fail."]],
-  ["voted for another", ["oneVote", "It gave its vote to another candidate."]],
-  ["no quorum answers", ["checkQuorum", "A majority has not responded for a whole election timeout."]],
-  ["it is no voter any more", ["removed", "It is not a voter in the committed configuration."]],
+  ["received a vote request with a higher term", ["higherTerm", "A candidate in a higher term requested its vote."]],
+  ["heard from the leader of this term", ["follow", "It heard from the leader of its term."]],
+  ["a quorum rejected its vote request", ["majority", "So many nodes denied their vote that it cannot win this term."]],
+  ["a quorum rejected its pre-vote request", ["preVote", "So many nodes denied their pre-vote that an election would fail."]],
+  ["voted for another candidate", ["oneVote", "It gave its vote to another candidate."]],
+  ["lost contact with a quorum", ["checkQuorum", "A majority has not responded for a whole election timeout."]],
+  ["it is no longer a voter", ["removed", "It is not a voter in the committed configuration."]],
 ]);
 
 function explainRefusal({ candidate: id, term, reason, preVote }: EventOf<"voteRefused">, node: Witness): Explanation {

@@ -88,7 +88,7 @@ function someNodes(found: ScannedDirectory): ScannedDirectory {
 
 function summaryLine(file: string, { head, last, snapshotBytes, entries, bytes }: BackupSummary): string {
   const parts = head.snapshot.index === 0 ? "no snapshot" : `a snapshot up to ${head.snapshot.index} (${snapshotBytes} bytes)`;
-  return `${file}: whole, ${bytes} bytes: ${parts} and ${entries} entries, up to ${last.index} of term ${last.term}; of ${head.name} in cluster ${hexadecimal(head.clusterId)}, taken ${head.takenAt}`;
+  return `${file}: intact, ${bytes} bytes: ${parts} and ${entries} entries, up to ${last.index} of term ${last.term}; from ` + `${head.name} in cluster ${hexadecimal(head.clusterId)}, taken ${head.takenAt}`;
 }
 
 async function backUpServer(command: Command<"backup">, host: OfflineHost): Promise<ExitCode> {
@@ -112,7 +112,7 @@ async function backUp(command: Command<"backup">, host: OfflineHost): Promise<Ex
   const lines = [summaryLine(file, backup)];
   if (leftOut !== null)
     lines.push(
-      `left out: ${entriesText(leftOut.first, leftOut.last)}, not known to be committed here; with --uncommitted it is taken as well`,
+      `omitted: ${entriesText(leftOut.first, leftOut.last)}, not known to be committed on this member; pass --uncommitted to include uncommitted entries`,
     );
   tell(host, command, lines, { ...backupFacts(file, backup), leftOut });
   return 0;
@@ -141,7 +141,7 @@ function startLines(cluster: ReturnType<typeof clusterOf>, directory: string, is
   return [
     "start it with:",
     `  quorate serve --name ${cluster.name} ${shared} --data ${directory}`,
-    "then add members, each with an empty directory, a name and addresses of its own:",
+    "then add members, each with an empty directory and its own name and addresses:",
     `  quorate serve --name NAME --join --peer-address HOST:PORT ${shared} --data DIRECTORY`,
     "  quorate member add HOST:PORT",
   ];
@@ -154,7 +154,7 @@ function openLines({ name, address, token }: ReturnType<typeof clusterOf>, direc
   return [
     "the data belongs to a custom state machine; open it in your program with:",
     `  openRaftNode({ id: ${text(name)}, directory: ${text(directory)}, ${shared} })`,
-    "then add members, each with an empty directory, a name and an address of its own:",
+    "then add members, each with an empty directory and its own name and address:",
     `  openRaftNode({ id: NAME, address: ADDRESS, directory: DIRECTORY, ${shared} })`,
     "  node.membership.add({ address: ADDRESS })",
   ];
@@ -211,7 +211,7 @@ async function recover(command: Command<"recover">, host: OfflineHost): Promise<
   const made = await recoverDirectory(directory, into, request, bump);
   const marked =
     made.unmarked === null
-      ? `${directory}: unchanged; a node does not start there any more (file do-not-start)`
+      ? `${directory}: unchanged, but marked so that no node starts there (file do-not-start)`
       : `${directory}: could not be marked (${made.unmarked}): make sure that no node starts there again`;
   const lines = [madeLine(into, made), ...(bump?.lines ?? []), marked, ...startLines(cluster, into, isCustom)];
   tell(host, command, lines, {
@@ -229,7 +229,7 @@ async function agreed(ask: OfflineHost["ask"]): Promise<boolean> {
       "nothing was done: cannot ask for confirmation without a terminal or with --json; pass --yes to proceed",
       2,
     );
-  return (await ask("type yes to go on: ")).trim() === "yes";
+  return (await ask("type yes to continue: ")).trim() === "yes";
 }
 
 function entriesText(first: number, last: number): string {
@@ -239,7 +239,7 @@ function entriesText(first: number, last: number): string {
 export function planLines(plan: RecoveryPlan, into: string): readonly string[] {
   const { last, snapshotIndex, knownCommitted, keptUnknown, unsure, dropped, leftBehind } = plan;
   const lines = [
-    `This makes a new cluster of one member in ${into} out of ${plan.from}.`,
+    `This creates a new single-member cluster in ${into} from ${plan.from}.`,
     "",
     `kept:         everything up to entry ${last.index} of term ${last.term}${snapshotIndex === 0 ? "" : ` (up to ${snapshotIndex} as a snapshot)`}`,
     `              known to be committed here: up to ${knownCommitted}`,
@@ -251,24 +251,24 @@ export function planLines(plan: RecoveryPlan, into: string): readonly string[] {
     );
   if (unsure !== null)
     lines.push(
-      `CAUTION:      ${entriesText(unsure.first, unsure.last)} may have been replaced by others, of which nothing is left; kept, because --drop-after says so`,
+      `CAUTION:      ${entriesText(unsure.first, unsure.last)} may have been overwritten by entries that are lost; kept because of --drop-after`,
     );
   if (dropped !== null)
     lines.push(
       `DROPPED:      ${dropped.last === null ? `whatever came after entry ${dropped.first - 1}` : entriesText(dropped.first, dropped.last)}, ${dropped.committed ? "of which some ARE KNOWN TO BE COMMITTED: acknowledged writes are lost" : "which may have been committed and acknowledged"}`,
     );
   lines.push(
-    `may be lost:  writes after entry ${last.index} that only the other members held, if there were any. If another directory is left,`,
-    "              compare the last entry (quorate log verify): take the one with the higher term, and of equal terms the higher index",
+    `may be lost:  any writes after entry ${last.index} that only the other members held. If another directory survives,`,
+    "              compare the last entries (quorate log verify): use the one with the higher term or, for equal terms, the higher index",
   );
   if (plan.blocked !== null)
-    lines.push(`CAUTION:      it was recovered before (${plan.blocked}): this makes yet another cluster`);
+    lines.push(`CAUTION:      it was recovered before (${plan.blocked}): this creates yet another cluster`);
   if (!plan.wasVoter)
     lines.push("CAUTION:      this member did not vote in the old cluster: it may lack what the voters had committed");
   if (leftBehind.length > 0)
     lines.push(
-      `left behind:  ${leftBehind.join(", ")}. If they come back they are strangers to the new cluster, and are refused; but do not`,
-      "              run them beside it: clients that reach them would see the old cluster. Add them again with empty directories",
+      `left behind:  ${leftBehind.join(", ")}. If they come back, the new cluster rejects them. Do not keep them`,
+      "              running: clients that reach them would see the old cluster. Add them again with empty directories",
     );
   lines.push(`cluster id:   ${plan.oldClusterId} becomes ${plan.newClusterId}`, "");
   return lines;

@@ -68,8 +68,8 @@ export function startElection(state: RaftState, reason: string, leadershipTransf
   // Campaigning is a vote for oneself, which a promised lease forbids.
   invariant(
     leadershipTransfer || boundByLease(state, state.id) === null,
-    "a promised lease is kept",
-    () => `campaigns at ${state.now}, promised until ${campaignsFrom(state)}`,
+    "a node does not campaign during a lease that it granted",
+    () => `campaigned at ${state.now}, but the lease lasts until ${campaignsFrom(state)}`,
   );
   enterTerm(state, state.currentTerm + 1, state.id);
   setRole(state, "candidate", reason);
@@ -96,7 +96,7 @@ export function handleTimeoutNow(state: RaftState, from: MemberId, message: Time
   if (state.leaderId !== from) return ignore(state, from, message, "notExpected");
   // The local configuration may be newer than the one that the leader used to choose this server.
   if (!isVoter(configurationOf(state), state.id)) return ignore(state, from, message, "notVoter");
-  startElection(state, "the leader hands over to it", true);
+  startElection(state, "the leader transferred leadership to it", true);
 }
 
 /** Called when a batch completed: a candidate's own vote counts from the moment it is durable. */
@@ -118,9 +118,9 @@ function countVotes(state: RaftState): void {
   const outcome = voteOutcome(configurationOf(state), state.votes);
   const isElection = state.role === "candidate";
   if (outcome === "won" && isElection) becomeLeader(state);
-  else if (outcome === "won") startElection(state, "a quorum would vote for it", false);
+  else if (outcome === "won") startElection(state, "a quorum granted its pre-vote", false);
   else if (outcome === "lost")
-    becomeFollower(state, state.currentTerm, null, isElection ? "a quorum refused" : STEP_DOWN.preVoteLost);
+    becomeFollower(state, state.currentTerm, null, isElection ? "a quorum rejected its vote request" : STEP_DOWN.preVoteLost);
 }
 
 /**

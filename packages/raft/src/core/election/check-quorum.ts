@@ -27,7 +27,7 @@ export function checkQuorum(state: RaftState): void {
   const heard = quorumAnsweredUntil(state, leadership);
   if (state.now - heard >= state.options.electionTimeoutMicros) {
     emit(state, { type: "quorumLost", term: state.currentTerm });
-    becomeFollower(state, state.currentTerm, null, "no quorum answers");
+    becomeFollower(state, state.currentTerm, null, "lost contact with a quorum");
     return;
   }
   leadership.quorumCheckAt = heard + state.options.electionTimeoutMicros;

@@ -33,7 +33,7 @@ export function endQuiescence(state: RaftState): void {
 
 /** Sets the term and vote together. This is the only place where currentTerm changes. */
 export function enterTerm(state: RaftState, term: Term, votedFor: MemberId | null): void {
-  invariant(term > state.currentTerm, "currentTerm never falls", `${state.currentTerm} to ${term}`);
+  invariant(term > state.currentTerm, "currentTerm never decreases", `${state.currentTerm} to ${term}`);
   emit(state, { type: "termChanged", term, previous: state.currentTerm });
   state.currentTerm = term;
   state.votedFor = votedFor;
@@ -100,7 +100,7 @@ export function noteLeaderOfTerm(state: RaftState, leader: MemberId): void {
 /** The current leader was heard: AppendEntries, Heartbeat or InstallSnapshot of the current term. */
 export function heardLeader(state: RaftState, leader: MemberId): void {
   noteLeaderOfTerm(state, leader);
-  if (state.role !== "follower") becomeFollower(state, state.currentTerm, leader, "a leader of this term was heard");
+  if (state.role !== "follower") becomeFollower(state, state.currentTerm, leader, "heard from the leader of this term");
   else setLeader(state, leader);
   state.leaderGone = null;
   state.dismissed = false;

@@ -94,7 +94,7 @@ export function handleRequestVote(state: RaftState, from: MemberId, message: Req
 
 function grantVote(state: RaftState, candidate: MemberId): void {
   // A pre-candidate has not voted yet, so it abandons its campaign. A candidate or leader has already voted for itself.
-  if (state.role === "preCandidate") becomeFollower(state, state.currentTerm, null, "voted for another");
+  if (state.role === "preCandidate") becomeFollower(state, state.currentTerm, null, "voted for another candidate");
   invariant(state.role === "follower", "only a follower votes", state.role);
   if (state.votedFor === null) {
     state.votedFor = candidate;

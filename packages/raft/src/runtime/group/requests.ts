@@ -132,7 +132,7 @@ export function submitRead<Machine extends StateMachine>(
   const isThere = running !== null && !running.host.isBusy;
   if (isThere && atLeast !== null && atLeast <= running.raft.lastApplied) return settleNow(settle, null, running.host.machine);
   if (reads.count >= options.maxPendingReads)
-    return settleNow(settle, notExecuted("overloaded", `${reads.count} reads wait already (maxPendingReads): try again shortly`));
+    return settleNow(settle, notExecuted("overloaded", `${reads.count} reads are already pending (maxPendingReads): try again shortly`));
   const read: Read = {
     expiresAt: deadline(node, timeoutMs),
     settled: false,
@@ -262,7 +262,7 @@ function checkChange(wanted: WantedChange): RaftError | null {
       checkReachable("address", address, `of ${name ?? "the new member"}`);
       checkName("name", name ?? address);
       if (incarnation !== undefined && !/^[0-9a-f]{16}$/.test(incarnation))
-        return invalid(`incarnation is "${incarnation.slice(0, 40)}": it has sixteen hexadecimal digits, as status() shows it`);
+        return invalid(`incarnation is "${incarnation.slice(0, 40)}": it must be 16 hexadecimal digits, as shown by status()`);
     }
     return null;
   } catch (error) {
@@ -287,7 +287,7 @@ function expireUndriven(node: Group, at: Micros): void {
 
 /** The error for a read that was not confirmed before its deadline. */
 export function readTimedOut(obstacle: string | null): RaftError {
-  return notExecuted("timeout", `timeoutMs went by before the read could be answered. ${obstacle ?? WHO_IS_UP}`);
+  return notExecuted("timeout", `timeoutMs elapsed before the read could be served. ${obstacle ?? WHO_IS_UP}`);
 }
 
 /** Why this node cannot accept requests, or null if it can. */
@@ -322,11 +322,11 @@ export function refuseSize({ options }: Group, command: Uint8Array): RaftError |
 function refuseMore({ options, proposals, running }: Group, command: Uint8Array, caller: string): RaftError | null {
   const lag = running === null ? 0 : running.raft.commitIndex - running.raft.lastApplied;
   if (lag > options.maxApplyLag) {
-    const message = `the state machine is ${lag} entries behind what is committed (maxApplyLag): try again shortly`;
+    const message = `the state machine is ${lag} entries behind the commit index (maxApplyLag): try again shortly`;
     return notExecuted("overloaded", message, null, undefined, "applyLag");
   }
   if (proposals.count >= options.maxPendingProposals)
-    return notExecuted("overloaded", `${proposals.count} commands wait already (maxPendingProposals): try again shortly`);
+    return notExecuted("overloaded", `${proposals.count} commands are already pending (maxPendingProposals): try again shortly`);
   if (proposals.count > 0 && proposals.bytes + command.length > options.maxPendingBytes)
     return notExecuted(
       "overloaded",
@@ -339,13 +339,13 @@ function refuseMore({ options, proposals, running }: Group, command: Uint8Array,
   if (count === 0 || leavesRoom) return null;
   return notExecuted(
     "overloaded",
-    `${count} commands (${bytes} bytes) of this caller wait already, as many as are left to all others: try again shortly`,
+    `${count} commands (${bytes} bytes) of this caller are already pending, which is its share of the capacity: try again shortly`,
   );
 }
 
 export function checkCaller(caller: string): RaftError | null {
   if (typeof caller === "string" && caller.length <= MAX_CALLER_LENGTH) return null;
-  return invalid(`caller has ${String(caller).length} characters: it is a text of at most ${MAX_CALLER_LENGTH}`);
+  return invalid(`caller has ${String(caller).length} characters: it must be a string of at most ${MAX_CALLER_LENGTH} characters`);
 }
 
 export function checkTimeout(timeoutMs: number | undefined): RaftError | null {
@@ -361,7 +361,7 @@ function checkAtLeast(consistency: Consistency, atLeast: Index): RaftError | nul
 
 function checkIndex(field: string, index: Index): RaftError | null {
   if (Number.isSafeInteger(index) && index >= 0) return null;
-  return invalid(`${field} is ${index}: it must be an index, a whole number from 0`);
+  return invalid(`${field} is ${index}: it must be a log index, a non-negative integer`);
 }
 
 export function deadline({ clock }: Group, timeoutMs: number | undefined): number {

@@ -46,10 +46,10 @@ export interface StorageOptions extends DirectoryOptions, Omit<StoredGroup, "num
 
 /** How the warnings about a directory end, by which the simulator recognizes them. */
 export const STORAGE_WARNINGS = {
-  snapshotPutAside: "it was put aside and an older state is used",
-  segmentLeftBehind: "it was left behind",
-  logLost: "part of the log is lost: this member neither votes nor leads until the others have repaired it",
-  tornWrite: "the last write to the log was never finished and was discarded; it had not been acknowledged",
+  snapshotPutAside: "the file was put aside, and an older state is used",
+  segmentLeftBehind: "the damaged part was skipped",
+  logLost: "part of the log is lost: this member cannot vote or lead until the other members have repaired it",
+  tornWrite: "the last write to the log was torn and was discarded; it had not been acknowledged",
 } as const;
 
 /** The recovered state of a group that does not appear in the log. */
@@ -129,7 +129,7 @@ function* openLocked(
   const foreign = foreignOwner({ clusterId, name, incarnation: options.incarnation ?? owner.incarnation }, owner);
   if (foreign !== null)
     throw new StructuredError(
-      `${disk.location} ${foreign}. Nothing was changed; check the directory, the founders and the cluster token; and, with leases, the election timeout`,
+      `${disk.location} ${foreign}. Nothing was changed; check the directory, the initial members, the cluster token and, if leases are enabled, the election timeout`,
       hexadecimal(owner.clusterId) === hexadecimal(clusterId)
         ? {}
         : { reason: "otherCluster", value: hexadecimal(owner.clusterId) },
@@ -138,7 +138,7 @@ function* openLocked(
     throw new Error(`${disk.location} holds a log but no identity: this node's identity and votes are unknown. ${REMEDY}`);
   if (found !== null && found.boot > 0 && segments === 0)
     throw new Error(
-      `${disk.location} was started ${found.boot} times, but its log is gone, and with it the votes it gave. ${REMEDY}`,
+      `${disk.location} was started ${found.boot} times, but its log is missing, so its votes are unknown. ${REMEDY}`,
     );
   if (found === null && options.refusalOfNew != null) throw options.refusalOfNew;
   // Boot 0 means that the node has never promised anything, so a missing log is not a loss.
@@ -190,17 +190,17 @@ function* openLocked(
       for (const [group, error] of refusals)
         if (what.length > 0 && all.get(group)?.recovering !== undefined)
           throw new Error(
-            `${disk.location} is damaged (${what.join("; ")}), and group ${group} can't be opened: ${error.message}`,
+            `${disk.location} is damaged (${what.join("; ")}), and group ${group} cannot be opened: ${error.message}`,
           );
       for (const found of groups.values()) {
         const { number } = found.group;
         const wrong = checkGroup(found, all.get(number), identity, what);
         if (wrong === null) continue;
         if (number === own.number) throw new Error(`${disk.location}${wrong.what}. Nothing was changed. ${wrong.remedy}`);
-        const kept = `${locationOf(disk.location, number)}, and in ${disk.location}/${LOG_FOLDER} the files that end in .aside`;
+        const kept = `${locationOf(disk.location, number)}, and the files in ${disk.location}/${LOG_FOLDER} that end in .aside`;
         refusals.set(
           number,
-          new Error(`group ${number} in ${disk.location}${wrong.what}. What there is of it is kept: ${kept}. ${wrong.remedy}`),
+          new Error(`group ${number} in ${disk.location}${wrong.what}. Its remaining data is kept in ${kept}. ${wrong.remedy}`),
         );
         givenUp.add(number);
       }
@@ -313,13 +313,13 @@ function checkGroup(
   // Only durable log entries are applied, but a received snapshot may be newer than the log and reach the state machine first.
   if (inMachine > Math.max(logEnd, inFile))
     return {
-      what: `: the state machine has applied everything up to ${inMachine}, but the log ends at ${logEnd}: it has lost its end`,
-      remedy: "Remove this member from the cluster, keep both aside, and add the member again with empty ones",
+      what: `: the state machine has applied entries up to ${inMachine}, but the log ends at ${logEnd}: the end of the log is lost`,
+      remedy: "Remove this member from the cluster, move its data directory and the state machine's storage aside, and add the member again with both empty",
     };
   if (recovered?.recovering === undefined) return null;
   const beyond = group.beyondRepair?.({ recovered, snapshot: reached, founders, incarnation }) ?? null;
   if (beyond === null) return null;
-  const found = damage.length === 0 ? "part of its log was lost before" : damage.join("; ");
+  const found = damage.length === 0 ? "part of its log was lost earlier" : damage.join("; ");
   return { what: ` is damaged (${found}), and ${beyond.why}`, remedy: beyond.remedy };
 }
 

@@ -74,7 +74,7 @@ describe("the scan reports what is lost, and continues after it", () => {
     const scanned = scan(copy);
     expect(scanned.findings.map(({ what }) => what)).toEqual([
       expect.stringMatching(/^its header cannot be read; .*so it was synced/),
-      "entry 3 is nowhere",
+      "entry 3 is missing",
       "entries 1 to 2 may have been overwritten by records that cannot be read",
     ]);
     expect(indexes(scanned)).toBe("1:1 2:1 4:2 5:2");

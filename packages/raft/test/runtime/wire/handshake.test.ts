@@ -231,7 +231,7 @@ describe("invalid input", () => {
   test("the body may be exactly 4 KiB, but no larger", () => {
     expect(read(envelope(1, 1, 1, new Uint8Array(4080)))).toMatchObject({ isFollowed: false });
     expect(read(bytesOf(envelope(1, 1, 1, new Uint8Array(4080)), Uint8Array.of(0)))).toMatchObject({ isFollowed: true });
-    expect(read(envelope(1, 1, 1, new Uint8Array(4081)))).toContain("at most 4080");
+    expect(read(envelope(1, 1, 1, new Uint8Array(4081)))).toContain("the limit is 4080");
   });
 
   test("invalid version ranges and nonzero reserved fields are rejected", () => {

@@ -155,10 +155,10 @@ export const ELECTION: readonly Mutant[] = [
     id: "EL27",
     title: "granted pre-votes are taken over as votes",
     file: "core/election/campaign.ts",
-    find: `  else if (outcome === "won") startElection(state, "a quorum would vote for it", false);`,
+    find: `  else if (outcome === "won") startElection(state, "a quorum granted its pre-vote", false);`,
     replace: `  else if (outcome === "won") {
     const { votes } = state;
-    startElection(state, "a quorum would vote for it", false);
+    startElection(state, "a quorum granted its pre-vote", false);
     for (const [id, granted] of votes) if (id !== state.id) state.votes.set(id, granted);
   }`,
     difficulty: "medium",
