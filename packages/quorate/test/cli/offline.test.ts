@@ -234,7 +234,7 @@ describe("backup and restore", () => {
     const taken = await quorate("backup", path("b"), file, "--uncommitted");
     expect(taken).toMatchObject({ code: 0, errors: "" });
     expect(taken.out).toMatch(
-      /one\.backup: whole, \d+ bytes: a snapshot up to \d+ \(\d+ bytes\) and \d+ entries, up to \d+ of term \d+; of b in cluster/,
+      /one\.backup: intact, \d+ bytes: a snapshot up to \d+ \(\d+ bytes\) and \d+ entries, up to \d+ of term \d+; from b in cluster/,
     );
     expect(await quorate("backup", path("b"), file)).toMatchObject({
       code: 1,
@@ -255,7 +255,7 @@ describe("backup and restore", () => {
     const online = await quorate("backup", `127.0.0.1:${ports[9]}`, path("online.backup"));
     expect(online).toMatchObject({ code: 0, errors: "" });
     expect(online.out).toMatch(
-      /online\.backup: whole, \d+ bytes: a snapshot up to (\d+) \(\d+ bytes\) and 0 entries, up to \1 of term/,
+      /online\.backup: intact, \d+ bytes: a snapshot up to (\d+) \(\d+ bytes\) and 0 entries, up to \1 of term/,
     );
     const endpoints = `127.0.0.1:${ports[11]},127.0.0.1:${ports[9]}`;
     expect(await quorate("backup", "--endpoints", endpoints, path("second.backup"))).toMatchObject({ code: 0, errors: "" });

@@ -234,7 +234,7 @@ describe("quorate serve", () => {
     stop("SIGTERM");
     await done;
     expect(lines.slice(2, -2)).toEqual([
-      "a joins: waits until a leader adds it (quorate member add 127.0.0.1:2380)",
+      "a joining: waiting for a leader to add it (quorate member add 127.0.0.1:2380)",
       "a is a learner now: it receives the log and does not vote",
       "a is a voter now",
     ]);
@@ -251,7 +251,7 @@ describe("quorate serve", () => {
     stop("SIGTERM");
     await done;
     expect(lines.slice(2, -2)).toEqual([
-      "a founds the cluster: waits until b is up as well, this first time all at once",
+      "a is bootstrapping the cluster: waiting until b is up; the first start needs all initial members",
       "a the cluster is bootstrapped: a, b",
       "a warning: the end",
     ]);

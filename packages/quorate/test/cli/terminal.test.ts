@@ -10,7 +10,7 @@ describe("ask", () => {
     ["Ctrl-D", "\x04", ""],
   ])("%s", async (_, keys, answer) => {
     const [input, output] = [new PassThrough(), new PassThrough()];
-    const answered = ask("type yes to go on: ", input, output);
+    const answered = ask("type yes to continue: ", input, output);
     input.write(keys);
     expect(await answered).toBe(answer);
   });

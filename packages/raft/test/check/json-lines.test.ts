@@ -71,8 +71,16 @@ describe("parsing", () => {
     ["f is 1: it must be a string", 1, lines({ ...invoke, f: 1 })],
     ["f is missing", 1, lines({ ...invoke, f: undefined })],
     ["key is {}: it must be", 1, lines({ ...invoke, key: {} })],
-    ["value is nested more than 200 levels deep", 1, lines(invoke).replace('"value":1', `"value":${"[".repeat(300)}${"]".repeat(300)}`)],
-    ["value contains 9007199254740992, an integer too large", 1, lines(invoke).replace('"value":1', '"value":[9007199254740993]')],
+    [
+      "value is nested more than 200 levels deep",
+      1,
+      lines(invoke).replace('"value":1', `"value":${"[".repeat(300)}${"]".repeat(300)}`),
+    ],
+    [
+      "value contains 9007199254740992, an integer too large",
+      1,
+      lines(invoke).replace('"value":1', '"value":[9007199254740993]'),
+    ],
     ['time is "10": it must be a finite number', 1, lines({ ...invoke, time: "10" })],
     ["time must be present on every line or on none", 3, `${lines(invoke)}\n\n${lines({ ...ok, time: undefined })}`],
     ["time must be present on every line or on none", 2, lines({ ...invoke, time: undefined }, ok)],

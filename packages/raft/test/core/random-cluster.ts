@@ -573,7 +573,7 @@ export class RandomCluster {
         if (event.type === "quiescent") this.counters.rests += 1;
         if (event.type === "logTruncated") this.counters.truncations += 1;
         if (event.type === "snapshotResumed" && event.after === "newLeader") this.counters.snapshotsInherited += 1;
-        if (event.type === "roleChanged" && event.reason.includes("hands over")) this.counters.transfers += 1;
+        if (event.type === "roleChanged" && event.reason.includes("transferred leadership")) this.counters.transfers += 1;
         if (event.type === "configurationCommitted") this.counters.configurationsCommitted += 1;
         if (event.type === "configurationChanged" && event.index < node.inForce.index) this.counters.configurationsTruncated += 1;
         if (event.type === "configurationChanged") node.inForce = event;

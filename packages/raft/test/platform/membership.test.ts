@@ -248,7 +248,7 @@ test("an invalid request gets an error that names the field", async () => {
   await expect(membership.add({ address: "nowhere" })).rejects.toMatchObject({ code: "invalidArgument" });
   await expect(membership.remove("a", { timeoutMs: -1 })).rejects.toMatchObject({ code: "invalidArgument" });
   await expect(membership.remove("a", { expectedIndex: -1 })).rejects.toThrow(/expectedIndex is -1/);
-  await expect(membership.add({ address: "h:1", incarnation: "xyz" })).rejects.toThrow(/sixteen hexadecimal digits/);
+  await expect(membership.add({ address: "h:1", incarnation: "xyz" })).rejects.toThrow(/must be 16 hexadecimal digits/);
   // Not founded yet.
   await expect(membership.remove("b")).rejects.toMatchObject({ code: "notLeader", outcome: "not-executed" });
 });

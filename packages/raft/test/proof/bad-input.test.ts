@@ -121,7 +121,7 @@ test("a directory of another cluster is rejected", async () => {
     const error = await refused({ clusterToken: "another" });
     expect(error.code).toBe("dataDirectory");
     expect(error.message).toMatch(
-      /^\S+\/data belongs to cluster [0-9a-f]{32}, but this node belongs to [0-9a-f]{32}\. Nothing was changed; check the directory, the founders and the cluster token; and, with leases, the election timeout$/,
+      /^\S+\/data belongs to cluster [0-9a-f]{32}, but this node belongs to [0-9a-f]{32}\. Nothing was changed; check the directory, the initial members, the cluster token and, if leases are enabled, the election timeout$/,
     );
   });
 });
@@ -137,7 +137,7 @@ test("a directory of another node in the same cluster is rejected", async () => 
     const error = await refused({ cluster, id: "b" });
     expect(error.code).toBe("dataDirectory");
     expect(error.message).toMatch(
-      /^\S+\/data belongs to node a, this is b\. Nothing was changed; check the directory, the founders and the cluster token; and, with leases, the election timeout$/,
+      /^\S+\/data belongs to node a, but this node is b\. Nothing was changed; check the directory, the initial members, the cluster token and, if leases are enabled, the election timeout$/,
     );
   });
 });
@@ -196,7 +196,7 @@ test("a directory without its identity or its log is rejected", async () => {
   await unchanged(directory, async () => {
     const error = await refused({});
     expect(error.code).toBe("dataDirectory");
-    expect(error.message).toMatch(/was started 1 times, but its log is gone, and with it the votes it gave\. Remove this member/);
+    expect(error.message).toMatch(/was started 1 times, but its log is missing, so its votes are unknown\. Remove this member/);
   });
 });
 

@@ -66,7 +66,7 @@ test("a flipped bit in the middle of one member's log is repaired while the clus
   cluster.member(leader).send("load 8");
   await cluster.member(leader).waitForLine((line) => line === '{"type":"loading"}', "that it writes");
   await cluster.restart(victim);
-  expect((await cluster.status(victim)).warnings.join()).toMatch(/its content cannot be read; it was left behind/);
+  expect((await cluster.status(victim)).warnings.join()).toMatch(/its content cannot be read; the damaged part was skipped/);
   await isWhole(cluster, victim);
   const loaded = await cluster.ask<{ acknowledged: number; open: number }>(leader, "stop", "loaded");
   expect(loaded.acknowledged).toBeGreaterThan(0);
@@ -83,7 +83,7 @@ test("a flipped bit in the middle of one member's log is repaired while the clus
   cluster.member(victim).kill("SIGKILL");
   await cluster.member(victim).ended;
   await cluster.restart(victim);
-  expect((await cluster.status(victim)).warnings.filter((warning) => /left behind|is lost/.test(warning))).toEqual([]);
+  expect((await cluster.status(victim)).warnings.filter((warning) => /was skipped|is lost/.test(warning))).toEqual([]);
   await cluster.leader(left);
   await cluster.closeAll(left);
 });

@@ -292,7 +292,7 @@ describe("storage that does not match this node is rejected and left unchanged",
     write(bench, [1]);
     const early = log.copy();
     write(bench, [2, 3]);
-    refused(early, disk, "it has lost its end");
+    refused(early, disk, "the end of the log is lost");
   });
 
   test("a missing machine with a compacted log", () => {

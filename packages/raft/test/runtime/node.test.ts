@@ -241,7 +241,7 @@ describe("a node's snapshots", () => {
 test("a node whose log is missing does not start, because its votes are lost too", () => {
   const disk = written(3);
   for (const path of [...disk.files.keys()]) if (path.endsWith(".segment")) disk.files.delete(path);
-  expect(() => new NodeBench(disk)).toThrow(/its log is gone/);
+  expect(() => new NodeBench(disk)).toThrow(/its log is missing/);
 });
 
 describe("a snapshot from the leader", () => {

@@ -58,7 +58,7 @@ const late: Readonly<Record<string, Request>> = {
 test.each(Object.entries(late))("the stack of a timeout in %s names the line that awaits it", async (name, request) => {
   const { bench, node } = open(["a", "b", "c"]);
   const stack = await stackOf(request(node), () => bench.clock.advance(100));
-  expect(stack).toMatch(/^RaftError: timeoutMs went by/);
+  expect(stack).toMatch(/^RaftError: timeoutMs elapsed/);
   expect(stack).toMatch(lineIn(name));
 });
 

@@ -88,7 +88,10 @@ function someNodes(found: ScannedDirectory): ScannedDirectory {
 
 function summaryLine(file: string, { head, last, snapshotBytes, entries, bytes }: BackupSummary): string {
   const parts = head.snapshot.index === 0 ? "no snapshot" : `a snapshot up to ${head.snapshot.index} (${snapshotBytes} bytes)`;
-  return `${file}: intact, ${bytes} bytes: ${parts} and ${entries} entries, up to ${last.index} of term ${last.term}; from ` + `${head.name} in cluster ${hexadecimal(head.clusterId)}, taken ${head.takenAt}`;
+  return (
+    `${file}: intact, ${bytes} bytes: ${parts} and ${entries} entries, up to ${last.index} of term ${last.term}; from ` +
+    `${head.name} in cluster ${hexadecimal(head.clusterId)}, taken ${head.takenAt}`
+  );
 }
 
 async function backUpServer(command: Command<"backup">, host: OfflineHost): Promise<ExitCode> {

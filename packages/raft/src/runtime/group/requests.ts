@@ -132,7 +132,10 @@ export function submitRead<Machine extends StateMachine>(
   const isThere = running !== null && !running.host.isBusy;
   if (isThere && atLeast !== null && atLeast <= running.raft.lastApplied) return settleNow(settle, null, running.host.machine);
   if (reads.count >= options.maxPendingReads)
-    return settleNow(settle, notExecuted("overloaded", `${reads.count} reads are already pending (maxPendingReads): try again shortly`));
+    return settleNow(
+      settle,
+      notExecuted("overloaded", `${reads.count} reads are already pending (maxPendingReads): try again shortly`),
+    );
   const read: Read = {
     expiresAt: deadline(node, timeoutMs),
     settled: false,
@@ -345,7 +348,9 @@ function refuseMore({ options, proposals, running }: Group, command: Uint8Array,
 
 export function checkCaller(caller: string): RaftError | null {
   if (typeof caller === "string" && caller.length <= MAX_CALLER_LENGTH) return null;
-  return invalid(`caller has ${String(caller).length} characters: it must be a string of at most ${MAX_CALLER_LENGTH} characters`);
+  return invalid(
+    `caller has ${String(caller).length} characters: it must be a string of at most ${MAX_CALLER_LENGTH} characters`,
+  );
 }
 
 export function checkTimeout(timeoutMs: number | undefined): RaftError | null {

@@ -314,7 +314,8 @@ function checkGroup(
   if (inMachine > Math.max(logEnd, inFile))
     return {
       what: `: the state machine has applied entries up to ${inMachine}, but the log ends at ${logEnd}: the end of the log is lost`,
-      remedy: "Remove this member from the cluster, move its data directory and the state machine's storage aside, and add the member again with both empty",
+      remedy:
+        "Remove this member from the cluster, move its data directory and the state machine's storage aside, and add the member again with both empty",
     };
   if (recovered?.recovering === undefined) return null;
   const beyond = group.beyondRepair?.({ recovered, snapshot: reached, founders, incarnation }) ?? null;

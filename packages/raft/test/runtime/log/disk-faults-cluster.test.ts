@@ -412,7 +412,7 @@ function tornTails(seed: number): { readonly torn: number; readonly lost: number
     cluster.nodes
       .get(name)
       ?.host.status()
-      .warnings.some((each) => each.includes("never finished")),
+      .warnings.some((each) => each.includes("torn")),
   );
   for (const name of NAMES) expect(recovering(cluster, name)).toBeNull();
   const there = new Set(cluster.operationsOf(after));

@@ -15,8 +15,7 @@ import { BytesDisk } from "./bytes-disk.js";
 import { entry, OWNER, open, state } from "./log-bench.js";
 import { type Past, pastOf, SECOND, VirtualCluster } from "./virtual-cluster.js";
 
-const REMEDY =
-  /Remove this member from the cluster, move its directory aside, and add the member again with an empty directory/;
+const REMEDY = /Remove this member from the cluster, move its directory aside, and add the member again with an empty directory/;
 
 function files(disk: BytesDisk, suffix: string): string[] {
   return [...disk.files.keys()].filter((path) => path.endsWith(suffix)).sort();
@@ -108,7 +107,9 @@ describe("a single member with a corrupt log refuses to start if data is lost, a
       const damaged = disk.copy();
       flip(damaged, segment, (records(damaged.bytesOf(segment), type)[1] ?? 0) + 70);
       const cluster = honoured({ disk: damaged, acknowledged });
-      expect(cluster.nodes.get("a")?.host.status().warnings.join()).toMatch(/its content cannot be read; it was left behind/);
+      expect(cluster.nodes.get("a")?.host.status().warnings.join()).toMatch(
+        /its content cannot be read; the damaged part was skipped/,
+      );
       expect(cluster.nodes.get("a")?.host.status().recovering).toBeNull();
       // The damage is behind it: the next start has nothing to say.
       cluster.write("a", 3);
@@ -139,7 +140,7 @@ describe("a single member with a corrupt log refuses to start if data is lost, a
     refused(none, /holds a log but no identity/);
     const log = disk.copy();
     for (const path of files(log, ".segment")) log.files.delete(path);
-    refused(log, /was started 2 times, but its log is gone, and with it the votes it gave/);
+    refused(log, /was started 2 times, but its log is missing, so its votes are unknown/);
   });
 
   test("a log whose records are intact but inconsistent is rejected with an explanation, and does not crash the process", () => {
@@ -164,7 +165,7 @@ describe("snapshots", () => {
     flip(disk, last(snapshots), 4096 + 50);
     const cluster = honoured({ disk, acknowledged: past.acknowledged });
     expect(cluster.nodes.get("a")?.host.status().warnings.join()).toMatch(
-      /snapshot .* it was put aside and an older state is used/,
+      /snapshot .* the file was put aside, and an older state is used/,
     );
     expect(files(disk, ".damaged")).toEqual([`${last(snapshots)}.damaged`]);
     cluster.write("a", 20);

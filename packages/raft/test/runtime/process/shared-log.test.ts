@@ -69,7 +69,7 @@ function opens(world: VirtualHosts): void {
   world.until("it is open", () => world.at("a").opened || world.at("a").refusal !== null);
   expect(world.at("a").refusal).toBeNull();
   expect(world.at("a").host.find("lost")?.refusal).toMatch(
-    /^group \d+ in \/a is damaged \(.+\), and there is no other member to repair it from\. What there is of it is kept: /,
+    /^group \d+ in \/a is damaged \(.+\), and there is no other member to repair it from\. Its remaining data is kept in /,
   );
 }
 
@@ -170,7 +170,7 @@ it("a log is left unchanged if it is corrupt in a group whose machine cannot be 
   isBroken = true;
   world.start("a");
   world.until("it is refused", () => world.at("a").opened || world.at("a").refusal !== null);
-  expect(world.at("a").refusal?.message).toMatch(/is damaged \(.+\), and group \d+ can't be opened: .*its database is locked/);
+  expect(world.at("a").refusal?.message).toMatch(/is damaged \(.+\), and group \d+ cannot be opened: .*its database is locked/);
   const after = [...virtualDisk.files]
     .filter(([path]) => path.endsWith(".segment"))
     .map(([path, bytes]) => [path, crc32c(bytes)]);

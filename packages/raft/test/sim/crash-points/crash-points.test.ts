@@ -141,7 +141,7 @@ describe("the crash tests catch a build that", () => {
   test("does not sync the log's directory", () => {
     expect(log(doesNotSyncFolder("log"))).toMatch(/no change of names: .*was called durable/);
     expect(firstError(nodeCase({ seed: 1, operations: 200, wrap: doesNotSyncFolder("log") }))).toMatch(
-      /its log is gone|was durable/,
+      /its log is missing|was durable/,
     );
   });
 
