@@ -91,7 +91,8 @@ test("a locked directory and another cluster's directory have their own reasons"
   const { options } = await base();
   const node = await openRaftNode({ ...options, name: "a" });
   const { clusterId } = node.status();
-  const locked = await errorOf(openRaftNode({ ...options, name: "a" })).finally(() => node.close());
+  const locked = await errorOf(openRaftNode({ ...options, name: "a" }));
+  await node.close();
   expect(locked).toMatchObject({ code: "dataDirectory", reason: "directoryLocked" });
   const foreign = await errorOf(openRaftNode({ ...options, name: "a", clusterToken: "other" }));
   expect(foreign).toMatchObject({ code: "dataDirectory", reason: "otherCluster", value: clusterId });

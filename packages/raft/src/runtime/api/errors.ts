@@ -102,7 +102,8 @@ export class RaftError extends StructuredError {
 
   /** @internal Returns a copy for an entry point that has other names for the options. */
   renamed(rename: OptionNamer): RaftError {
-    const detail = { ...this, cause: this.cause, option: this.option === undefined ? undefined : rename(this.option) };
-    return new RaftError(this.code, (name) => this.messageWith((option) => name(rename(option))), detail);
+    const { outcome, retry, leader, cause, reason, option, value } = this;
+    const detail = { outcome, retry, leader, cause, reason, value, option: option === undefined ? undefined : rename(option) };
+    return new RaftError(this.code, (name) => this.messageWith((each) => name(rename(each))), detail);
   }
 }

@@ -149,7 +149,8 @@ export const MAX_FOUNDERS = 15;
 export function checkCluster(cluster: readonly Founder[]): void {
   const example = '{ name: "a", address: "10.0.0.1:7400" }';
   const wrong = (problem: string): Error => invalidPart("cluster", "", cluster, problem);
-  if (!Array.isArray(cluster as unknown))
+  const given: unknown = cluster;
+  if (!Array.isArray(given))
     throw wrong(`is ${cluster === undefined ? "missing" : shown(cluster)}: list the initial members, each as ${example}`);
   const stray = cluster.findIndex((founder: unknown) => typeof founder !== "object" || founder === null);
   if (stray >= 0) throw wrong(`lists ${shown(cluster[stray])}: write each initial member as ${example}`);
