@@ -27,7 +27,7 @@ export interface BatchListener {
 }
 
 /** Why a command produced no entry of its own. */
-type Failure = { readonly message: string; readonly code?: RefusalCode };
+export type Failure = { readonly message: string; readonly code?: RefusalCode };
 
 export class CommandBatch {
   readonly #applied: Applied;

@@ -1,12 +1,17 @@
 /** Decides what each of a leader's batches contains: a change of the state's version, or due timers followed by commands. */
 import type { Batch, LeaderContext, MachineLeader } from "../../runtime/api/executor.js";
 import { describeThrown } from "../errors.js";
+import { splitCommand } from "../messages.js";
 import type { StateTree } from "../state-tree.js";
-import { CommandBatch } from "./command-batch.js";
+import { InvalidValue } from "../values.js";
+import { CommandBatch, type Failure } from "./command-batch.js";
 import { PART_HEADER_BYTES, type Part } from "./entries.js";
+import type { Item } from "./ledger.js";
 import { locationOf } from "./location.js";
 import type { Applied } from "./machine.js";
 import { migrateCopy, migrateDraft, statePieces } from "./migration.js";
+import type { Migration } from "./options.js";
+import { Stalls } from "./stalls.js";
 import { TimerQueue } from "./timer-queue.js";
 
 /** The machine's own entries in one batch are limited, so that commands and heartbeats get their turn. */
@@ -23,6 +28,7 @@ export class Leader implements MachineLeader {
   readonly #applied: Applied;
   readonly #context: LeaderContext;
   readonly #timers: TimerQueue;
+  readonly #stalls: Stalls;
   /** The whole new state that is being logged. */
   #rewrite: Rewrite | null = null;
   /** Set when a version change has failed. The next leader, which may run fixed code, tries again. */
@@ -34,9 +40,11 @@ export class Leader implements MachineLeader {
     this.#applied = applied;
     this.#context = context;
     this.#timers = new TimerQueue(applied.timers);
+    this.#stalls = new Stalls(applied.stalls, context.electionTimeoutMs);
   }
 
   idleMs(): number {
+    this.#stalls.review(this.#applied.header.stamp);
     if (this.#applied.refusal !== null) return Number.POSITIVE_INFINITY;
     if (this.#rewrite !== null || this.#mayChangeVersion()) return 0;
     const now = Date.now();
@@ -45,6 +53,7 @@ export class Leader implements MachineLeader {
 
   begin(): Batch {
     const { refusal, header } = this.#applied;
+    this.#stalls.review(header.stamp);
     const batch = new CommandBatch(this.#applied, this.#context, {
       failed: (message) => this.#warn(message),
       hint: () => this.#hint(),
@@ -88,7 +97,7 @@ export class Leader implements MachineLeader {
     const version = isPristine ? definition.versioning.version : header.version + 1;
     try {
       if (this.#rewrite === null && header.version > 0) {
-        const changes = migrateDraft(definition.codec, tree, definition.versioning.migrations.get(version));
+        const changes = migrateDraft(definition.codec, tree, this.#migration(version));
         const entry = changes === null ? null : batch.migration(version, changes);
         if (entry !== null) return void (yield entry);
       }
@@ -106,16 +115,26 @@ export class Leader implements MachineLeader {
     }
   }
 
+  #migration(version: number): Migration {
+    const { definition, header } = this.#applied;
+    const work = `migrations[${version}]`;
+    return (state) => {
+      const objection = this.#stalls.objection(work);
+      if (objection !== null) throw new InvalidValue(objection);
+      return this.#stalls.measure(work, header.stamp, () => definition.versioning.migrations.get(version)?.(state));
+    };
+  }
+
   /**
    * A conversion logs the whole state too, so that afterwards it no longer matters with which code a member replayed the commands
    * before it.
    */
   *#rewriteState(version: number): Rewrite {
     const { header, definition, isPristine } = this.#applied;
-    const { codec, versioning } = definition;
+    const { codec } = definition;
     const purpose = header.version > 0 ? "migration" : isPristine ? "initial state" : "conversion";
     let tree: StateTree = this.#applied.tree;
-    if (purpose === "migration") tree = yield* migrateCopy(codec, tree, versioning.migrations.get(version));
+    if (purpose === "migration") tree = yield* migrateCopy(codec, tree, this.#migration(version));
     let isFirst = true;
     let previous: Uint8Array | null = null;
     for (const bytes of statePieces(codec, tree, Math.min(MAX_PART_BYTES, this.#context.maxEntryBytes - PART_HEADER_BYTES))) {
@@ -136,7 +155,7 @@ export class Leader implements MachineLeader {
     for (let count = 0, bytes = 0; count < OWN_ENTRIES && bytes < OWN_BYTES; count += 1) {
       const timer = this.#timers.takeDue(now);
       if (timer === null) return;
-      const outcome = batch.fire(timer);
+      const outcome = this.#fire(batch, timer);
       const entry = outcome instanceof Uint8Array ? outcome : null;
       if (outcome !== null && !(outcome instanceof Uint8Array)) {
         this.#timerFailure = { id: timer.id, message: `a timer is being retried, because ${outcome.message}` };
@@ -145,6 +164,12 @@ export class Leader implements MachineLeader {
       bytes += entry?.length ?? 0;
       yield entry;
     }
+  }
+
+  #fire(batch: CommandBatch, timer: Item): Uint8Array | Failure | null {
+    const work = `the command ${splitCommand(timer.message)?.name}`;
+    const message = this.#stalls.objection(work);
+    return message === null ? this.#stalls.measure(work, this.#applied.header.stamp, () => batch.fire(timer)) : { message };
   }
 
   // ---- Reporting ----

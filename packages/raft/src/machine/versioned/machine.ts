@@ -15,6 +15,7 @@ import { decodeChanges, decodeEffects, decodePart, type Effects, isPartEntry, ty
 import { Leader } from "./leader.js";
 import { Ledger } from "./ledger.js";
 import { type Header, IncomingState, isVersionedSnapshot, RecordReader, writeSnapshot } from "./snapshot.js";
+import type { Stall } from "./stalls.js";
 
 /** The applied state, as the leader's work sees it. */
 export interface Applied {
@@ -26,6 +27,8 @@ export interface Applied {
   /** True until the state has been logged, or an unversioned command has run. */
   readonly isPristine: boolean;
   readonly refusal: string | null;
+  /** Not replicated: the work that has cost this member its leadership. */
+  readonly stalls: Map<string, Stall>;
 }
 
 const STALE_BASE = "the state changed before this command's changes were applied, so they were discarded: try again";
@@ -38,6 +41,7 @@ export class VersionedMachine<State extends object> extends Machine<State> imple
   timers = new Ledger();
   events = new Ledger();
   isPristine = true;
+  readonly stalls = new Map<string, Stall>();
   #incoming: IncomingState | null = null;
   /** Null before the first chunk of a snapshot. */
   #restoring: RecordReader | "classic" | null = null;

@@ -17,7 +17,7 @@ import { RecordReader, stateRecords } from "./snapshot.js";
 const MAX_DRAFT_ACCESSES = 20_000;
 
 /** Returns null if the migration is too large for a draft. */
-export function migrateDraft(codec: MachineCodec, tree: StateTree, migration: Migration | undefined): DraftChange[] | null {
+export function migrateDraft(codec: MachineCodec, tree: StateTree, migration: Migration): DraftChange[] | null {
   let accesses = 0;
   const onAccess = (): void => {
     accesses += 1;
@@ -35,7 +35,7 @@ export function migrateDraft(codec: MachineCodec, tree: StateTree, migration: Mi
 }
 
 /** Returns the migrated copy. Yields between the slices that it copies. */
-export function* migrateCopy(codec: MachineCodec, tree: StateTree, migration: Migration | undefined): Generator<null, StateTree> {
+export function* migrateCopy(codec: MachineCodec, tree: StateTree, migration: Migration): Generator<null, StateTree> {
   const reader = new RecordReader(codec, "copy");
   for (const record of stateRecords(codec, tree.capture(), false)) {
     reader.push(record, false);
@@ -46,8 +46,8 @@ export function* migrateCopy(codec: MachineCodec, tree: StateTree, migration: Mi
   return new StateTree(root, false);
 }
 
-function run(migration: Migration | undefined, state: object): void {
-  const result = migration?.(state);
+function run(migration: Migration, state: object): void {
+  const result = migration(state);
   if (isPromise(result)) throw new InvalidValue("it returned a promise, but migrations must be synchronous");
   if (kindOf(result) === null || result === state) return;
   // `(state) => (state.list = [])` returns a member of the state. Any other container is a new state, which would be ignored.

@@ -55,6 +55,7 @@ export interface Executor {
 export interface LeaderContext {
   readonly name: string;
   readonly maxEntryBytes: number;
+  readonly electionTimeoutMs: number;
   /** The members of the latest configuration. `code` is null unless the member is connected and has announced it. */
   members(): readonly { readonly name: string; readonly code: CodeVersion | null }[];
   nextUint32(): number;

@@ -125,6 +125,7 @@ export class Execution {
     return this.#executor.lead({
       name: group.options.id,
       maxEntryBytes: group.options.maxEntryBytes,
+      electionTimeoutMs: group.options.electionTimeoutMs,
       members: () => raft.configuration.members.map(({ id, name }) => ({ name, code: versions.of(id) })),
       nextUint32: () => group.hostProcess.random.nextUint32(),
       warn: (message) => group.warning(message),
