@@ -296,6 +296,41 @@ describe("timers and events", () => {
     await expect(leader.client.set("two", 60_000)).rejects.toThrow("1 timers are pending (limits.timers)");
   });
 
+  test("at limits.timers, a recurring timer still fires, and a command can replace a timer", async () => {
+    vi.useFakeTimers();
+    const clock = defineMachine({
+      version: 1,
+      initial: { ticks: 0, timer: 0 },
+      limits: { timers: 1 },
+      commands: {
+        tick(state) {
+          state.ticks += 1;
+          this.cancelTimer(state.timer);
+          state.timer = this.after(10, "tick");
+        },
+      },
+    });
+    const leader = new LocalLeader(clock);
+    await leader.client.tick();
+    vi.advanceTimersByTime(10);
+    await leader.client.tick();
+    expect(leader.machine.state.ticks).toBe(3);
+    expect(leader.executor.status().timers).toBe(1);
+  });
+
+  test("a new leader queues many timers in several steps, and misses none that change meanwhile", async () => {
+    vi.useFakeTimers();
+    const definition = alarms();
+    const set = (name: string, delayMs: number): Uint8Array => definition.prepare("set", name, delayMs).command;
+    const first = new LocalLeader(definition);
+    first.run([set("second", 20), ...new Array<Uint8Array>(20_000).fill(set("later", 1000)), set("first", 10), set("never", 10)]);
+    vi.advanceTimersByTime(20);
+    const leader = new LocalLeader(definition, first.machine);
+    leader.apply(leader.batch([set("third", 0), definition.prepare("cancel", 20_003).command]));
+    expect(leader.machine.state.rung).toEqual([]);
+    expect(leader.settle().machine.state.rung).toEqual(["first", "second", "third"]);
+  });
+
   test("an event that stays unhandled causes a warning", async () => {
     vi.useFakeTimers();
     const leader = new LocalLeader(alarms());

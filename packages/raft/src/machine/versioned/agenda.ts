@@ -40,13 +40,22 @@ export class Agenda {
   scope(before: readonly Step[]): CommandScope & { readonly steps: readonly Step[] } {
     const steps = [...before];
     const own = nothingAdded();
-    let ended: Set<number> | undefined;
+    const ended = new Set<number>();
+    // A command may always replace the timers that it ends. Otherwise, recurring timers that reach a limit could never fire again.
+    const freed = nothingAdded();
+    const end = (id: number): void => {
+      ended.add(id);
+      freed.timers.count += 1;
+      freed.timers.bytes += this.#applied.timers.items.get(id)?.message.length ?? 0;
+    };
+    for (const step of before) if (step.kind === "remove") end(step.id);
     const add = (ledger: LedgerName, delayMs: number, message: Uint8Array): number => {
       const { items, bytes, nextId } = this.#applied[ledger];
       const earlier = this.#added[ledger].count + own[ledger].count;
-      if (items.size + earlier >= this.#applied.definition.versioning.limits[ledger])
+      if (own[ledger].count >= freed[ledger].count && items.size + earlier >= this.#applied.definition.versioning.limits[ledger])
         throw new BacklogFull(`${items.size + earlier} ${ledger} are pending (limits.${ledger}): try again later`);
-      if (bytes + this.#added[ledger].bytes + own[ledger].bytes + message.length > MAX_LEDGER_BYTES)
+      const ownBytes = own[ledger].bytes + message.length;
+      if (ownBytes > freed[ledger].bytes && bytes + this.#added[ledger].bytes + ownBytes > MAX_LEDGER_BYTES)
         throw new BacklogFull(`the pending ${ledger} would take more than 256 MiB: try again later`);
       count(own[ledger], message);
       steps.push({ kind: "add", ledger, at: Math.max(0, Math.ceil(Date.now() + delayMs)), message });
@@ -58,9 +67,8 @@ export class Agenda {
       addTimer: (delayMs, command) => add("timers", delayMs, command),
       addEvent: (message) => void add("events", 0, message),
       cancelTimer: (id) => {
-        ended ??= new Set(before.flatMap((step) => (step.kind === "remove" ? [step.id] : [])));
         if (!this.hasTimer(id, own.timers.count) || ended.has(id)) return false;
-        ended.add(id);
+        end(id);
         steps.push({ kind: "remove", ledger: "timers", id });
         return true;
       },

@@ -11,29 +11,39 @@ const MIN_RETRY_MS = 1000;
 const MAX_RETRY_MS = 300_000;
 /** The number of canceled timers that the queue may hold in any case. */
 const SLACK = 1024;
+/** Queuing a million timers at once would block a new leader for about an election timeout. */
+const LOADED_PER_REFRESH = 16_384;
 
 export class TimerQueue {
   readonly #ledger: Ledger;
   /** A binary min-heap. Canceled timers stay in it until they reach the top. */
   #heap: Queued[] = [];
+  /** The timers that have yet to be queued while the queue is being built. The iterator also sees later changes to the ledger. */
+  #loading: Iterator<Item, undefined> | null;
   #nextId = 1;
   /** The timers that the last batch took. Those that are still in the ledger afterwards have failed. */
   #taken: Item[] = [];
 
   constructor(ledger: Ledger) {
     this.#ledger = ledger;
+    this.#loading = ledger.items.values();
   }
 
-  /** Updates the queue from the ledger, and returns the earliest deadline. Call it only between batches. */
+  /** Updates the queue from the ledger, and returns when it next has work. Call it only between batches. */
   refresh(now: number): number {
     const { items, nextId } = this.#ledger;
     // Waiting for as long as the timer is overdue doubles the delay with each attempt.
     for (const timer of this.#taken.splice(0))
       if (items.has(timer.id)) this.#push({ at: now + Math.min(Math.max(now - timer.at, MIN_RETRY_MS), MAX_RETRY_MS), timer });
     if (this.#heap.length > 2 * items.size + SLACK) {
-      const kept = this.#heap.filter(({ timer }) => items.has(timer.id));
       this.#heap = [];
-      for (const queued of kept) this.#push(queued);
+      this.#loading = items.values();
+    }
+    for (let count = 0; this.#loading !== null; count += 1) {
+      if (count === LOADED_PER_REFRESH) return now;
+      const timer = this.#loading.next().value;
+      if (timer !== undefined) this.#push({ at: timer.at, timer });
+      else [this.#loading, this.#nextId] = [null, nextId];
     }
     for (const timer of this.#ledger.from(this.#nextId)) this.#push({ at: timer.at, timer });
     this.#nextId = nextId;
@@ -44,7 +54,7 @@ export class TimerQueue {
   /** Removes and returns the earliest timer, if it is due. */
   takeDue(now: number): Item | null {
     const first = this.#heap[0];
-    if (first === undefined || first.at > now) return null;
+    if (this.#loading !== null || first === undefined || first.at > now) return null;
     this.#pop();
     this.#taken.push(first.timer);
     return first.timer;
