@@ -105,6 +105,24 @@ describe("commands", () => {
     expect(leader.machine.state).toEqual({ count: 1, list: [] });
   });
 
+  test("an error whose message cannot be read fails alone", async () => {
+    class Faulty extends Error {
+      override get message(): string {
+        throw new Error("a bug in the error's class");
+      }
+    }
+    const faulty = defineMachine({
+      version: 1,
+      initial: {},
+      commands: {
+        fail() {
+          throw new Faulty();
+        },
+      },
+    });
+    await expect(new LocalLeader(faulty).client.fail()).rejects.toThrow("the command fail failed and changed nothing");
+  });
+
   test("a long error message is shortened to fit an entry", async () => {
     const loud = defineMachine({
       version: 1,

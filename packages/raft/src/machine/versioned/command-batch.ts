@@ -6,7 +6,7 @@ import type { LeaderContext } from "../../runtime/api/executor.js";
 import { shown } from "../../runtime/api/given-options.js";
 import { NOT_A_COMMAND, RETURNED_PROMISE } from "../defined-machine.js";
 import { Draft, type DraftChange } from "../draft.js";
-import { describeThrown, Rejection } from "../errors.js";
+import { Rejection } from "../errors.js";
 import { encodeFailure, encodeRefusal, encodeRejection, encodeResult, type RefusalCode, splitCommand } from "../messages.js";
 import { Overlay, type Overlays } from "../overlay.js";
 import { decode } from "../round-trip.js";
@@ -14,7 +14,7 @@ import { InvalidValue, isPromise } from "../values.js";
 import { Agenda, BacklogFull } from "./agenda.js";
 import { decodeAcknowledgement, encodeChanges, encodeEffects, encodePart, type Link, type Part, type Step } from "./entries.js";
 import type { Item } from "./ledger.js";
-import { locationOf } from "./location.js";
+import { describeFailure } from "./location.js";
 import type { Applied } from "./machine.js";
 
 const EMPTY = new Uint8Array(0);
@@ -103,7 +103,7 @@ export class CommandBatch {
       result = definition.within(scope, () => handler(draft.view, ...(decode(codec, split.args) as unknown[])));
     } catch (error) {
       if (error instanceof BacklogFull) return { ...failed(error.message), code: "overloaded" };
-      if (!(error instanceof Rejection)) return failed(`${describeThrown(error)}${locationOf(error)}${this.#listener.hint()}`);
+      if (!(error instanceof Rejection)) return failed(`${describeFailure(error)}${this.#listener.hint()}`);
       rejection = error;
     }
     try {
@@ -115,7 +115,7 @@ export class CommandBatch {
         entry = this.#entry(name, encodeResult(codec, result), changes, scope.steps);
       }
     } catch (error) {
-      return failed(describeThrown(error));
+      return failed(error instanceof InvalidValue ? error.message : describeFailure(error));
     }
     return entry instanceof Uint8Array ? entry : failed(entry.message);
   }

@@ -1,13 +1,12 @@
 /** Decides what each of a leader's batches contains: a change of the state's version, or due timers followed by commands. */
 import type { Batch, LeaderContext, MachineLeader } from "../../runtime/api/executor.js";
-import { describeThrown } from "../errors.js";
 import { splitCommand } from "../messages.js";
 import type { StateTree } from "../state-tree.js";
 import { InvalidValue } from "../values.js";
 import { CommandBatch, type Failure } from "./command-batch.js";
 import { PART_HEADER_BYTES, type Part } from "./entries.js";
 import type { Item } from "./ledger.js";
-import { locationOf } from "./location.js";
+import { describeFailure } from "./location.js";
 import type { Applied } from "./machine.js";
 import { migrateCopy, migrateDraft, statePieces } from "./migration.js";
 import type { Migration } from "./options.js";
@@ -110,7 +109,7 @@ export class Leader implements MachineLeader {
       }
     } catch (error) {
       this.#rewrite = null;
-      this.#versionFailure = `the migration to version ${version} failed and changed nothing: ${describeThrown(error)}${locationOf(error)}. Deploy a fixed migration, or roll back`;
+      this.#versionFailure = `the migration to version ${version} failed and changed nothing: ${describeFailure(error)}. Deploy a fixed migration, or roll back`;
       this.#context.warn(this.#versionFailure);
     }
   }

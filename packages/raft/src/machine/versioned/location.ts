@@ -1,10 +1,20 @@
 /** Finds the line of the user's code in which an error occurred. */
+import { describeThrown } from "../errors.js";
 
 /** The library's own folder, as it appears in a stack trace. It is taken from one, so that source maps affect both alike. */
 const LIBRARY = /([^ (]*)[\\/]machine[\\/]versioned[\\/]location\.[jt]s/.exec(new Error().stack ?? "")?.[1];
 
+/** Describes an error and its location. It never throws, because a retry of the same command would stop each leader in turn. */
+export function describeFailure(error: unknown): string {
+  try {
+    return `${describeThrown(error)}${locationOf(error)}`;
+  } catch {
+    return "it threw an error whose name, message or stack cannot be read";
+  }
+}
+
 /** Returns text to append to the error's description, which is empty if the stack trace names no such line. */
-export function locationOf(error: unknown): string {
+function locationOf(error: unknown): string {
   const stack = error instanceof Error && typeof error.stack === "string" ? error.stack : "";
   const isUsers = (line: string): boolean =>
     /^ {4}at .*:\d+:\d+\)?$/.test(line) &&
