@@ -2,7 +2,7 @@
  * The state at one moment, which can be read in small slices while commands continue to change it. It is copy-on-write: before a
  * container changes for the first time, the capture keeps the list of its members.
  */
-import { writableLeaf } from "./read-only.js";
+import { unguarded, writableLeaf } from "./read-only.js";
 import type { Member } from "./round-trip.js";
 import { checkDepth, isObject, type Kind, kindOf, setOwn } from "./values.js";
 
@@ -76,7 +76,10 @@ export class Capture {
     // Do not list a large container only to count its members.
     const count = known === undefined ? sizeOf(value, kind) : (known.keys ?? known.values ?? []).length;
     if (this.#weight + count > SLICE_WEIGHT) return this.#tooLarge();
-    const { keys, values } = known ?? contentsOf(value);
+    const contents = known ?? contentsOf(value);
+    const { keys, values } = contents;
+    // Listing a large object takes long, so keep the list for its slices.
+    if ((keys?.length ?? 0) > SLICE_WEIGHT) this.#preserved.set(value, contents);
     const copy = emptyLike(value);
     for (let index = 0; index < (keys ?? values ?? []).length; index += 1) {
       const member = this.#copy(values?.[index], depth + 1);
@@ -114,8 +117,10 @@ function contentsOf(container: object): Contents {
   if (container instanceof Map) return { keys: Array.from(container.keys()), values: Array.from(container.values()) };
   if (container instanceof Set) return { keys: Array.from(container), values: null };
   if (Array.isArray(container)) return { keys: null, values: Array.from(container) };
-  const keys = Object.keys(container);
-  return { keys, values: keys.map((key) => (container as Record<string, unknown>)[key]) };
+  // Listing the keys through a proxy is several times slower.
+  const object = unguarded(container) as Record<string, unknown>;
+  const keys = Object.keys(object);
+  return { keys, values: keys.map((key) => object[key]) };
 }
 
 function weightOf(value: unknown): number {

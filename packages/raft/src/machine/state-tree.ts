@@ -14,6 +14,9 @@ export interface Change {
   readonly length: number;
 }
 
+/** A member that serves no reads would otherwise freeze everything that has changed since its last snapshot in one step. */
+const MAX_THAWED = 16_384;
+
 export class StateTree {
   /** Holds the root, which can then be replaced like any other container. */
   readonly #top: { root: object };
@@ -31,11 +34,13 @@ export class StateTree {
   }
 
   get root(): object {
-    if (this.#thawed.size > 0) {
-      for (const container of this.#thawed) Object.freeze(container);
-      this.#thawed.clear();
-    }
+    if (this.#thawed.size > 0) this.#freeze();
     return this.#top.root;
+  }
+
+  #freeze(): void {
+    for (const container of this.#thawed) Object.freeze(container);
+    this.#thawed.clear();
   }
 
   /** The root for a draft, which needs no protection. */
@@ -45,6 +50,7 @@ export class StateTree {
 
   /** Takes ownership of the change's values. `isLarge` announces that many more changes will add to the container. */
   apply({ path, deleted, members, length }: Change, isLarge = false): void {
+    if (this.#thawed.size >= MAX_THAWED) this.#freeze();
     let parent: object = this.#top;
     let key: unknown = "root";
     for (const next of path) {

@@ -4,6 +4,9 @@ import { randomUUID } from "node:crypto";
 import { inspect } from "node:util";
 import { afterEach, beforeEach, describe, expect, expectTypeOf, test, vi } from "vitest";
 import { CommandError, defineMachine, describeCommand, Rejection } from "../../src/index.js";
+import { classicSnapshot } from "../../src/machine/classic-snapshot.js";
+import { defaultCodec } from "../../src/machine/codec.js";
+import { StateTree } from "../../src/machine/state-tree.js";
 import { encodeAcknowledgement } from "../../src/machine/versioned/entries.js";
 import { LocalLeader, localClient, replayed, restored } from "./local.js";
 
@@ -583,6 +586,20 @@ describe("large snapshots", () => {
       initial,
     );
     deepStrictEqual([...restored(definition, machine).snapshot()], [...machine.snapshot()]);
+  });
+
+  test("the keys of a large object are listed once", () => {
+    const ownKeys = vi.fn(Reflect.ownKeys);
+    const tree = new StateTree({ nested: { object: new Proxy(initial.object, { ownKeys }) } }, false);
+    expect([...classicSnapshot(tree, defaultCodec)].length).toBeGreaterThan(3);
+    expect(ownKeys).toHaveBeenCalledTimes(1);
+  });
+
+  test("changed containers are frozen as changes are applied, and not all when a snapshot starts", () => {
+    const root = new Map(Array.from({ length: 20_000 }, (_, key) => [key, { n: 0 }]));
+    const tree = new StateTree(root, true);
+    for (const key of root.keys()) tree.apply({ path: [key], deleted: [], members: [["n", 1]], length: 0 });
+    expect([...root.values()].filter((value) => !Object.isFrozen(value)).length).toBeLessThan(16_384);
   });
 });
 
