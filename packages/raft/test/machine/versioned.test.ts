@@ -521,6 +521,11 @@ describe("conversion", () => {
     expect(leader.leader.warnings()).toEqual([expect.stringContaining("waiting for b to allow version 1")]);
   });
 
+  test("with holdAtVersion 0, a snapshot from before the first command is readable without version", () => {
+    const held = defineMachine({ version: 1, holdAtVersion: 0, initial: { count: 0 }, commands });
+    expect(restored(classic, held()).state).toEqual({ count: 0 });
+  });
+
   test("a member that is down delays a conversion, but not a new cluster", () => {
     const context = { members: () => [{ name: "b", code: null }] };
     expect(new LocalLeader(versioned, replayed(versioned, [add(1)]), context).settle().log).toEqual([]);

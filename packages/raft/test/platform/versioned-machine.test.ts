@@ -8,6 +8,7 @@ import {
   type DefinedMachine,
   defineMachine,
   type EventContext,
+  importDirectory,
   openRaftNode,
   type RaftNode,
   type RaftNodeOptions,
@@ -53,7 +54,7 @@ async function startCluster(size: number, tuning: Partial<RaftNodeOptions> = {})
     await lead(opened[0] as Node<State>);
     return opened as [Node<State>, Node<State>, Node<State>];
   };
-  return { deploy, deployAll, deaf };
+  return { deploy, deployAll, deaf, directory, cluster };
 }
 
 async function lead(node: RaftNode): Promise<void> {
@@ -214,6 +215,17 @@ describe("deploys", () => {
     expect(await versioned.client(converted, PATIENT).add(1)).toBe(3);
     await expect(deploy("c", classic)).rejects.toThrow("deploy the definition with version");
   });
+});
+
+test("a cluster that is imported from a versioned machine starts with that machine's initial state and version", async () => {
+  const { deployAll, directory, cluster } = await startCluster(3, { clusterToken: "imported" });
+  const imported = defineMachine({ version: 2, initial: { count: 41 }, commands: { noop() {} } });
+  for (const { name } of cluster)
+    await importDirectory(join(directory, name), { name, cluster, token: "imported" }, async () => imported());
+  const machine = counter({ version: 2 });
+  const [, b] = await deployAll(machine);
+  expect(await machine.client(b, PATIENT).add(1)).toBe(42);
+  expect(b.status().machine?.stateVersion).toBe(2);
 });
 
 describe("watch", () => {

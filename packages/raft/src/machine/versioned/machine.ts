@@ -148,7 +148,7 @@ export class VersionedMachine<State extends object> extends Machine<State> imple
 
   override snapshot(): Iterable<Uint8Array> {
     // Until a conversion has started, unversioned members must be able to restore the snapshot.
-    if (this.header.stamp === 0 && !this.isPristine) return super.snapshot();
+    if (this.header.stamp === 0 && (!this.isPristine || this.code.allowed === 0)) return super.snapshot();
     const { header, timers, events } = this;
     const state = this.isPristine ? null : this.tree.capture();
     return writeSnapshot(this.codec, { header, state, timers, events, parts: this.#incoming?.parts ?? [] });

@@ -1,6 +1,7 @@
 /** Moves state between a node's files and an in-memory state machine, so that it can be converted to and from other formats. */
 import { ByteReader, ByteWriter } from "../../core/bytes.js";
 import { NO_POSITION } from "../../core/types.js";
+import { executorOf } from "../api/executor.js";
 import type { Founder } from "../api/node-options.js";
 import { checkAddress, checkName, MAX_FOUNDERS } from "../api/options.js";
 import type { StateMachine } from "../api/state-machine.js";
@@ -64,6 +65,7 @@ export function* importState(
     const machine = yield* load();
     if (machine.durable !== undefined)
       throw new Refusal("the state machine has durable storage: only an in-memory state machine can be imported");
+    adoptInitialState(machine);
     const host = new MachineHost(machine, new SessionTable());
     const report = (bytes: number): void => onProgress({ activity: "hashing", path: target.location, bytes, totalBytes: null });
     const isAlone = cluster.length === 1;
@@ -79,6 +81,27 @@ export function* importState(
     const state = { snapshot: null, entries: [], last: NO_POSITION, term: 0, replacement: host.freeze() };
     return { ...owner, end: yield* makeFresh(target, clock, first, state) };
   });
+}
+
+/**
+ * A versioned machine's snapshots omit `initial` until a leader has logged it, so the cluster would start with the `initial` of its own
+ * definition. This does the leader's part, without randomness, because the members' snapshots must be equal.
+ */
+function adoptInitialState(machine: StateMachine): void {
+  const executor = executorOf(machine);
+  if (executor == null) return;
+  const leader = executor.lead({
+    name: "",
+    maxEntryBytes: Number.POSITIVE_INFINITY,
+    electionTimeoutMs: Number.POSITIVE_INFINITY,
+    members: () => [],
+    nextUint32: () => 0,
+    warn(message) {
+      throw new Refusal(message);
+    },
+  });
+  while (executor.status().stateVersion === 0 && leader.idleMs() <= 0)
+    machine.apply([...leader.begin().own].flatMap((data) => (data === null ? [] : [{ index: 0, term: 0, data }])));
 }
 
 function ownEntry({ name, cluster }: InitialMember): Founder {
