@@ -344,7 +344,8 @@ describe("timers and events", () => {
     const definition = alarms();
     const set = (name: string, delayMs: number): Uint8Array => definition.prepare("set", name, delayMs).command;
     const first = new LocalLeader(definition);
-    first.run([set("second", 20), ...new Array<Uint8Array>(20_000).fill(set("later", 1000)), set("first", 10), set("never", 10)]);
+    const later = Array.from({ length: 20_000 }, () => set("later", 1000));
+    first.run([set("second", 20), ...later, set("first", 10), set("never", 10)]);
     vi.advanceTimersByTime(20);
     const leader = new LocalLeader(definition, first.machine);
     leader.apply(leader.batch([set("third", 0), definition.prepare("cancel", 20_003).command]));
@@ -455,7 +456,7 @@ describe("migrations", () => {
 });
 
 describe("work that blocks the leader for an election timeout", () => {
-  const block = vi.fn(() => void vi.advanceTimersByTime(1500));
+  const block = vi.fn<() => void>(() => void vi.advanceTimersByTime(1500));
   const slow = (version: number) =>
     defineMachine({
       version,
@@ -594,7 +595,7 @@ describe("large snapshots", () => {
   });
 
   test("the keys of a large object are listed once", () => {
-    const ownKeys = vi.fn(Reflect.ownKeys);
+    const ownKeys = vi.fn<typeof Reflect.ownKeys>(Reflect.ownKeys);
     const tree = new StateTree({ nested: { object: new Proxy(initial.object, { ownKeys }) } }, false);
     expect([...classicSnapshot(tree, defaultCodec)].length).toBeGreaterThan(3);
     expect(ownKeys).toHaveBeenCalledTimes(1);
