@@ -280,7 +280,7 @@ describe("invalid input gives a one-line error, exit code 2 and no verdict", () 
     [
       GOOD,
       ["-", "--model", "queue"],
-      'standard input: f is "write"; the model queue knows enqueue, dequeue (process 0: write "é" -> null [1, 2])',
+      'standard input: f is "write"; the model queue supports enqueue, dequeue (process 0: write "é" -> null [1, 2])',
     ],
   ])("%j %j", async (text, words, sentence) => {
     const said = await say(words, text);

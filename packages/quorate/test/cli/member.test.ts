@@ -401,8 +401,8 @@ describe("the output of quorate member", () => {
       "waits for e to start (quorate serve --join); d catches up",
     ],
     [
-      progress({ waitingFor: ["d:1"], obstacles: ["d at d:1 can't join: …; delete it, and start the node again"] }),
-      "d at d:1 can't join: …; delete it, and start the node again",
+      progress({ waitingFor: ["d:1"], obstacles: ["d at d:1 cannot join: …; delete the directory, and restart the node"] }),
+      "d at d:1 cannot join: …; delete the directory, and restart the node",
     ],
     [progress({ joint: true }), "old and new voters decide together (configuration 9)"],
     [progress({ committed: false }), "configuration 9 waits for a majority"],

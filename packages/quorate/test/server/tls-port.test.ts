@@ -176,7 +176,7 @@ describe.skipIf(!hasOpenssl)("a port that requires client certificates", () => {
       [undefined, "provide one (quorate and etcdctl: --cert client.crt --key client.key)"],
       [folder.authority("theirs").issue("stranger"), "this client's certificate is not signed by a trusted CA"],
       [ours.issue("late", { isExpired: true }), "this client's certificate has expired"],
-      [server, "this client's certificate is not for this use"],
+      [server, "this client's certificate has the wrong key usage"],
     ];
     for (const [stranger, why] of strangers)
       expect(await range(url, stranger)).toMatchObject({

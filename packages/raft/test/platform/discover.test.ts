@@ -58,12 +58,12 @@ describe("lookups", () => {
   });
 
   test.each<[unknown, string]>([
-    ["", "give"],
-    ["app-peers", "give"],
-    [[], "give"],
-    [7, "give"],
+    ["", 'use "dns:'],
+    ["app-peers", 'use "dns:'],
+    [[], 'use "dns:'],
+    [7, 'use "dns:'],
     ["dns:app-peers", "append the peer port"],
-    ["dns:app-peers:99999", "give"],
+    ["dns:app-peers:99999", 'use "dns:'],
     ["dns://resolver/app:2380", "give its IP address"],
     [["one:1", "two"], "host:port"],
   ])("%j is rejected at once", (discover, message) => {

@@ -515,7 +515,7 @@ describe("log ownership and format", () => {
   test("a log of another cluster, node or incarnation is rejected", () => {
     const { disk } = threeBatches();
     expect(() => open(disk.copy(), { ...OWNER, clusterId: new Uint8Array(16) })).toThrow(/belongs to cluster 07070707/);
-    expect(() => open(disk.copy(), { ...OWNER, name: "b" })).toThrow(/belongs to node a, this is b/);
+    expect(() => open(disk.copy(), { ...OWNER, name: "b" })).toThrow(/belongs to node a, but this node is b/);
     expect(() => open(disk.copy(), { ...OWNER, incarnation: 1n })).toThrow(/another incarnation of node a/);
   });
 

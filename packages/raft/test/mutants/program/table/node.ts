@@ -7,7 +7,7 @@ export const NODE: readonly Mutant[] = [
     title: "a command that the lost leader had is reported as not executed",
     file: "runtime/group/proposals.ts",
     find: `unknownOutcome("leadershipLost", "the leader was lost while this command was in flight; it may still be executed"),`,
-    replace: `notExecuted("notLeader", "the leader was lost while it had this command"),`,
+    replace: `notExecuted("notLeader", "the leader was lost while this command was in flight"),`,
     difficulty: "medium",
     kind: "safety",
     fromRuleAlone: true,
