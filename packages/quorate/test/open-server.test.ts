@@ -116,7 +116,7 @@ test.each<[string, Partial<ServerOptions>, string]>([
     { listenClient: undefined, clientListen: "127.0.0.1:0" } as object,
     'openServer has no option clientListen (it is "127.0.0.1:0"): did you mean listenClient?',
   ],
-  ["no name", { name: undefined } as object, 'name is missing: set it to this node\'s name in cluster, such as "a"'],
+  ["no name", { name: undefined }, 'name is missing: set it to this node\'s name in cluster, such as "a"'],
   ["a number out of range", { electionTimeoutMs: 1 }, "electionTimeoutMs is 1: it must be a whole number from 10"],
 ])("%s is refused before anything is touched", async (_, wrong, sentence) => {
   const refused = openServer({ ...(await alone()), directory: join(folder, "never"), ...wrong });
