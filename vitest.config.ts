@@ -1,56 +1,74 @@
-import { readFileSync } from "node:fs";
-import { dirname, resolve } from "node:path";
-import { defaultServerConditions, type Plugin } from "vite";
+import { existsSync, readdirSync, readFileSync } from "node:fs";
+import { dirname, relative, resolve } from "node:path";
+import { createFilter, defaultServerConditions, type Plugin } from "vite";
 import { defineConfig } from "vitest/config";
 import { CountReporter } from "./scripts/count-reporter.ts";
 
 /** Slow files, which `npm test` leaves out. They run with `TESTS=all`, as in `.ci/run`, or when they are named on the command line. */
 const LONG = [
   "examples/test/{bank,feature-flags,many-groups,nightly-job,on-disk,payment,seats,simulate}.test.ts",
+  "packages/console/test/console/{cluster,login,page}.test.ts",
+  "packages/console/test/playground/**",
+  "packages/quorate/test/cli/{auth,member,etcd/limits,etcd/membership}.test.ts",
   "packages/quorate/test/cli/{auth-processes,check,hold,offline,processes,simulate,standard-output,supervisor}.test.ts",
   "packages/quorate/test/cli/{custom-machine,etcd/processes}.test.ts",
   "packages/quorate/test/client/{docs,failover,failures,held,login,watch}.test.ts",
-  "packages/console/test/console/{cluster,login,page}.test.ts",
-  "packages/console/test/playground/**",
-  "packages/quorate/test/embedded/{directories,discovery,docs,node-cluster,placements,pm2,shutdown,thread}.test.ts",
+  "packages/quorate/test/client/{exactly-once,lock,lock-keys,open-store,pause,reconnect}.test.ts",
   "packages/quorate/test/deploy/**",
   "packages/quorate/test/discovery/{deployments,takeover}.test.ts",
+  "packages/quorate/test/embedded/{directories,discovery,docs,node-cluster,placements,pm2,shutdown,thread}.test.ts",
   "packages/quorate/test/migration/**",
   "packages/quorate/test/open-server.test.ts",
   "packages/quorate/test/proof/**",
   "packages/quorate/test/server/auth/{cluster,credentials,reset}.test.ts",
   "packages/quorate/test/server/clients-{etcd3,etcdctl,etcdctl-holding,tls}.test.ts",
   "packages/quorate/test/server/{auth-beside-etcd,beside-etcd,connection-limit,fuzz,grpc-busy-connection,overwriting}.test.ts",
-  "packages/quorate/test/server/{peer-urls,space,tls-port,waiting}.test.ts",
+  "packages/quorate/test/server/{auth/indirect,console/cluster,deadlines,grpc-limits,leases,locks,member-changes}.test.ts",
   "packages/quorate/test/server/{gateway,watch}/beside-etcd.test.ts",
   "packages/quorate/test/server/{gateway/limits,range-stream}.test.ts",
+  "packages/quorate/test/server/{peer-urls,space,tls-port,waiting}.test.ts",
   "packages/quorate/test/sim/**",
   "packages/quorate/test/testing/{cluster,leftovers}.test.ts",
   "packages/quorate/test/transport/floods.test.ts",
+  "packages/quorate/test/{embedded/host-process,faults/seeds}.test.ts",
   "packages/raft/test/architecture/consumer.test.ts",
   "packages/raft/test/check/{budget,html,objects,random}.test.ts",
   "packages/raft/test/mutants/command.test.ts",
   "packages/raft/test/platform/{recover,tls-node}.test.ts",
   "packages/raft/test/proof/{fifty-starts,killed-leader,order,repair,sigstop,stalled-disk,strace}.test.ts",
-  "packages/raft/test/runtime/{bounds,snapshot-rests}.test.ts",
   "packages/raft/test/runtime/discovery/{copies,replicas}.test.ts",
   "packages/raft/test/runtime/group/sessions/table-random.test.ts",
   "packages/raft/test/runtime/log/{disk-faults-cluster,disk-faults-log,log,log-damaged,log-history,log-reader}.test.ts",
   "packages/raft/test/runtime/offline/{disaster,recover-damaged}.test.ts",
   "packages/raft/test/runtime/process/other-names.test.ts",
+  "packages/raft/test/runtime/{bounds,snapshot-rests}.test.ts",
+  "packages/raft/test/runtime/{durable,log/repair-interrupted,offline/repeated,raft-host}.test.ts",
+  "packages/raft/test/sim/versioned/**",
   "packages/raft/test/sim/{crash-points,deployment,groups,reference}/**",
   "packages/raft/test/sim/{determinism,leases,long-commands,pauses,power,power-more,programs,request-numbers}.test.ts",
+  "packages/raft/test/{core/random-cluster,platform/membership,platform/ownership,platform/tls}.test.ts",
 ];
 /** These files leave no global state, sockets or processes behind, so they share workers and load each module only once. */
 const PURE = [
   "packages/raft/test/{architecture,check,core,machine,runtime,sim}/**/*.test.ts",
   "packages/quorate/test/{protocol,store}/**/*.test.ts",
 ];
+/** Quick tests in these folders open sockets, but close them again. They share workers too, unless they change global state. */
+const SHARED = ["cli", "released", "server", "transport"].map((folder) => `packages/quorate/test/${folder}`);
+const CHANGES_GLOBALS = /\bvi\.|\bprocess\.(on|once|chdir|env\[.*\] =)|setPauseChecks|client\/(warnings|ways|scripted-cluster)/;
 const ALL = ["packages/*/test/**/*.test.ts", "examples/**/*.test.ts", "bench/**/*.test.ts"];
 const isAll = process.env["TESTS"] === "all" || process.argv.some((word) => word.endsWith(".test.ts"));
 /** Space-separated patterns of further files to leave out. Vitest's own `--exclude` does not apply to projects. */
 const EXCEPT = process.env["TESTS_EXCEPT"]?.match(/\S+/g) ?? [];
 const EXCLUDED = ["**/node_modules/**", "**/dist/**", ...EXCEPT, ...(isAll ? [] : LONG)];
+
+const isLong = createFilter(LONG, null, { resolve: false });
+const sharedFiles = SHARED.map((folder) => resolve(import.meta.dirname, folder))
+  .filter((folder) => existsSync(folder))
+  .flatMap((folder) => readdirSync(folder, { recursive: true, encoding: "utf8" }).map((file) => resolve(folder, file)))
+  .filter((path) => path.endsWith(".test.ts") && !CHANGES_GLOBALS.test(readFileSync(path, "utf8")))
+  .map((path) => relative(import.meta.dirname, path).replaceAll("\\", "/"))
+  .filter((path) => !isLong(path));
 
 /**
  * By default tests load the TypeScript sources, so `npx vitest` never runs against a stale build. `npm test` and `npm run suite` have
@@ -84,8 +102,8 @@ export default defineConfig({
   ssr: { resolve: { conditions } },
   test: {
     projects: [
-      { extends: true, test: { name: "pure", include: PURE, exclude: EXCLUDED, isolate: false } },
-      { extends: true, test: { name: "real", include: ALL, exclude: [...EXCLUDED, ...PURE] } },
+      { extends: true, test: { name: "pure", include: [...PURE, ...sharedFiles], exclude: EXCLUDED, isolate: false } },
+      { extends: true, test: { name: "real", include: ALL, exclude: [...EXCLUDED, ...PURE, ...sharedFiles] } },
     ],
     server: { deps },
     pool: "forks",
