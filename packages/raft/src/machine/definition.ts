@@ -7,7 +7,6 @@ import type {
   EventHandlers,
   EventHandling,
   HandleOptions,
-  UnversionedCommands,
   VersionedCommands,
   VersioningOptions,
 } from "./versioned/types.js";
@@ -36,7 +35,7 @@ export interface MachineOptions<State, Commands, Events = Record<never, never>, 
   readonly initial: State;
   /** Synchronous functions. A command that throws changes nothing. Without `version`, they must also be deterministic. */
   readonly commands: Commands &
-    ([Version] extends [number] ? VersionedCommands<Commands, Events> : UnversionedCommands<Commands>) &
+    ([Version] extends [number] ? VersionedCommands<Commands, Events> : ThisType<Commands>) &
     ThisType<EarlyContext<State, Events>>;
   /**
    * Encodes arguments, results and snapshots. The default supports the values of JSON, and also undefined, NaN, Infinity, -0,

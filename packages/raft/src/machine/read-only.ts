@@ -20,6 +20,7 @@ function refusing(methods: readonly string[]): PropertyDescriptorMap {
 
 const MAP_WRITES = refusing(["set", "delete", "clear"]);
 const SET_WRITES = refusing(["add", "delete", "clear"]);
+const BYTE_WRITES = refusing(["copyWithin", "fill", "reverse", "set", "sort"]);
 const DATE_WRITES = refusing(Object.getOwnPropertyNames(Date.prototype).filter((name) => name.startsWith("set")));
 const READ_ONLY_DATE = Object.create(Date.prototype, DATE_WRITES) as object;
 const GUARD: ProxyHandler<object> = {
@@ -34,13 +35,14 @@ const guardedObjects = new WeakMap<object, object>();
 /** Leaves of a state that only a custom codec can copy. */
 const customLeaves = new WeakSet<object>();
 
-/** Protects a value that nothing else refers to, and everything in it. Bytes and the leaves of a custom codec stay writable. */
+/** Protects a value that nothing else refers to, and everything in it. Single bytes and a custom codec's leaves stay writable. */
 export function makeReadOnly(value: unknown): void {
   if (!isObject(value)) return;
   const kind = kindOf(value);
   if (kind === null) {
     if (Reflect.getPrototypeOf(value) === Date.prototype) Object.freeze(Object.setPrototypeOf(value, READ_ONLY_DATE));
-    else if (!(value instanceof Uint8Array)) customLeaves.add(value);
+    else if (value instanceof Uint8Array) Object.defineProperties(value, BYTE_WRITES);
+    else customLeaves.add(value);
     return;
   }
   if (kind === "map") Object.defineProperties(value, MAP_WRITES);

@@ -3,11 +3,19 @@ import { deepStrictEqual } from "node:assert";
 import { randomUUID } from "node:crypto";
 import { inspect } from "node:util";
 import { afterEach, beforeEach, describe, expect, expectTypeOf, test, vi } from "vitest";
-import { CommandError, defineMachine, describeCommand, Rejection } from "../../src/index.js";
+import {
+  CommandError,
+  defineMachine,
+  describeCommand,
+  type MachineCommands,
+  type MachineOptions,
+  Rejection,
+} from "../../src/index.js";
 import { classicSnapshot } from "../../src/machine/classic-snapshot.js";
 import { defaultCodec } from "../../src/machine/codec.js";
 import { StateTree } from "../../src/machine/state-tree.js";
 import { encodeAcknowledgement } from "../../src/machine/versioned/entries.js";
+import { executorOf } from "../../src/runtime/api/executor.js";
 import { LocalLeader, localClient, replayed, restored } from "./local.js";
 
 afterEach(() => {
@@ -198,6 +206,7 @@ describe("queries", () => {
     ["sets a property", (state) => Object.assign(state.map.get("a") as object, { n: 2 })],
     ["clears a map", (state) => state.map.clear()],
     ["adds to a set", (state) => state.set.add(2)],
+    ["fills bytes", (state) => state.data.fill(7)[0]],
     ["sets a date", (state) => state.at.setTime(9)],
     ["deletes from a large object", (state) => Reflect.deleteProperty(state.big, "key1")],
   ])("a query that %s gets its result, and leaves the state unchanged", async (_, query) => {
@@ -613,8 +622,8 @@ describe("definitions", () => {
   const commands = { noop() {} };
 
   test.each<[object, string]>([
-    [{ version: 0 }, "version is 0: it must be a whole number from 1 to 10000"],
-    [{ version: "1" }, 'version is "1"'],
+    [{ version: 0, holdAtVersion: 0 }, "version is 0: it must be a whole number from 1 to 10000"],
+    [{ migrations: {} }, "version is undefined"],
     [{ version: 1, migrations: { 2() {} } }, 'migrations has the key "2", and version is 1'],
     [{ version: 2, migrations: { async 2() {} } }, "it must be a synchronous function"],
     [{ version: 2, migrations: [() => undefined] }, "migrations is a list of 1"],
@@ -625,13 +634,31 @@ describe("definitions", () => {
     expect(() => defineMachine({ initial: {}, commands, ...options })).toThrow(message);
   });
 
-  test("migrations without version cause a warning", () => {
+  test("a version that earlier releases ignored causes a warning, and leaves the machine unversioned", () => {
     const warn = vi.spyOn(process, "emitWarning").mockImplementation(() => undefined);
-    defineMachine({ initial: {}, commands, migrations: {} });
+    const stray: object = { version: "1.2.3" };
+    expect(executorOf(defineMachine({ initial: {}, commands, ...stray })())).toBeNull();
     expect(warn).toHaveBeenCalledWith(
-      expect.stringContaining("ignores migrations, because version is not set"),
+      expect.stringContaining('ignores version ("1.2.3"), so the machine is not'),
       "QuorateWarning",
     );
+  });
+
+  test("a generic function can extend an unversioned definition, whose commands can call each other", async () => {
+    const withPing = <State extends object, Commands extends MachineCommands<State>>(options: MachineOptions<State, Commands>) =>
+      defineMachine({ ...options, commands: { ...options.commands, ping: () => "pong" } });
+    const machine = withPing({
+      initial: { count: 0 },
+      commands: {
+        add: (state, by: number) => (state.count += by),
+        addTwice(state, by: number): number {
+          this.add(state, by);
+          return this.add(state, by);
+        },
+      },
+    });
+    const { client } = localClient(machine);
+    expect([await client.ping(), await client.addTwice(2)]).toEqual(["pong", 4]);
   });
 
   test("the compiler checks commands, timers and events", () => {

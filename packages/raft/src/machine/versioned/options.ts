@@ -22,11 +22,14 @@ const MAX_LIMIT = 10_000_000;
 /** Returns null for a definition without `version`. */
 export function checkVersioning(options: VersioningOptions<never, unknown> & { readonly version?: unknown }): Versioning | null {
   const { migrations = {}, limits = {} } = options;
-  if (options.version === undefined) {
-    // Released versions ignored unknown options, so these cannot be errors.
+  if (!isWhole(options.version, 1, MAX_VERSION) && options.migrations === undefined && options.holdAtVersion === undefined) {
+    // Released versions ignored unknown options, such as the `version` of a spread package.json, so these cannot be errors.
     for (const [name, value] of Object.entries(options))
-      if (value !== undefined && /^(versions?|verison|migrations|holdAtVersion|events)$/i.test(name))
-        process.emitWarning(`defineMachine ignores ${name}, because version is not set: add version: 1`, "QuorateWarning");
+      if (value !== undefined && /^(versions?|verison|events)$/i.test(name))
+        process.emitWarning(
+          `defineMachine ignores ${name} (${shown(value)}), so the machine is not versioned: set version to a whole number from 1 to ${MAX_VERSION}`,
+          "QuorateWarning",
+        );
     return null;
   }
   checkOptionNames("defineMachine", options, NAMES, "{ version }");
@@ -59,7 +62,11 @@ function checkMigrations(given: unknown, version: number): ReadonlyMap<number, M
   return migrations;
 }
 
+function isWhole(value: unknown, lowest: number, highest: number): value is number {
+  return typeof value === "number" && Number.isInteger(value) && value >= lowest && value <= highest;
+}
+
 export function checkWhole(name: string, value: unknown, lowest: number, highest: number): number {
-  if (typeof value === "number" && Number.isInteger(value) && value >= lowest && value <= highest) return value;
+  if (isWhole(value, lowest, highest)) return value;
   throw invalid(`${name} is ${shown(value)}: it must be a whole number from ${lowest} to ${highest}`);
 }

@@ -64,8 +64,6 @@ export type VersionedCommands<Commands, Events> = string extends keyof Commands
       Commands & Omit<CommandContext<Commands, Events>, keyof Commands>
     >;
 
-export type UnversionedCommands<Commands> = string extends keyof Commands ? unknown : ThisType<Commands>;
-
 /**
  * The type of `this` in the expressions from which the compiler infers a command's result. It must not mention the commands, whose
  * type is not known at that point.

@@ -1,0 +1,23 @@
+/** Log entries and a snapshot of format 1. Later code must read them, so never regenerate the file. */
+import { readFileSync } from "node:fs";
+import { expect, test } from "vitest";
+import { defineMachine } from "../../src/index.js";
+import { executorOf } from "../../src/runtime/api/executor.js";
+import { replayed, restored } from "./local.js";
+
+const stored = JSON.parse(readFileSync(new URL("versioned-format.json", import.meta.url), "utf8")) as Record<string, string[]>;
+const bytesOf = (name: string): Uint8Array[] => (stored[name] ?? []).map((text) => new Uint8Array(Buffer.from(text, "base64")));
+const definition = defineMachine({ version: 2, initial: {}, commands: { noop() {} } });
+
+test.each([
+  ["log", () => replayed(definition, bytesOf("log"))],
+  ["snapshot", () => restored(definition, bytesOf("snapshot"))],
+])("a stored %s opens with its state, version, timers and events", (_, open) => {
+  const machine = open();
+  expect(machine.read((state) => state)).toEqual({
+    seats: new Map([["A1", { at: new Date(5) }]]),
+    list: [1],
+    waitlist: new Set(["ada"]),
+  });
+  expect(executorOf(machine)?.status()).toEqual({ version: 2, stateVersion: 2, timers: 1, events: 1 });
+});
