@@ -98,7 +98,7 @@ function difference(before: unknown, after: unknown, depth: number): Difference 
   const kind = kindOf(before);
   const [members, restored] = [entriesOf(before), entriesOf(after)];
   for (const [index, [key, member]] of members.entries()) {
-    if (isObject(key)) return (path) => `${path} has an object as a key or member, which cannot be looked up again: use an ID`;
+    if (isObject(key)) return (path) => `${path} has an object as a Map key or Set member, which could not be looked up after decoding: use an ID`;
     const [restoredKey, restoredMember] = restored[index] ?? [];
     const found =
       index < restored.length && Object.is(key, restoredKey)
@@ -119,5 +119,5 @@ function bytesOf({ buffer, byteOffset, byteLength }: ArrayBufferView): Buffer {
 }
 
 export function hasGaps(path: string): string {
-  return `${path} is an array with gaps: add and remove elements with push and splice, or use a Map`;
+  return `${path} is a sparse array: add and remove elements with push and splice, or use a Map`;
 }

@@ -12,7 +12,7 @@ import { VersionedMachine } from "./versioned/machine.js";
 
 export type WatchedNode<State = unknown> = Pick<RaftNode<DefinedMachine<State>>, "propose" | "read" | "status">;
 
-const NOT_LOGGED = Symbol("the initial state is not logged yet");
+const NOT_LOGGED = Symbol("the initial state has not been logged yet");
 /** How long one wait for an entry lasts. A wait that nobody needs any more ends after this time. */
 const WAIT_MS = 1000;
 

@@ -34,23 +34,23 @@ export class AdminRequests<Machine extends StateMachine> {
     const { instance } = at;
     if (instance === null || !instance.opened || instance.failed) return;
     const target = to?.name ?? null;
-    report(`${at.name} is asked to move leadership to ${target ?? "the best"}`);
+    report(`${at.name} is asked to transfer leadership to ${target ?? "the best candidate"}`);
     coverage.note("transferAsked");
     let settled = false;
     submitTransfer(instance.host, target, timeoutMicros / 1000, (error, leader) => {
-      if (settled) complain(`the request to move leadership at ${at.name} was settled twice`);
+      if (settled) complain(`the leadership transfer request at ${at.name} was settled twice`);
       settled = true;
       if (leader === null) {
         coverage.note(error?.code === "transferFailed" || error?.code === "timeout" ? "transferFailed" : "transferRefused");
       } else {
-        if (target !== null && leader !== target) complain(`${leader} leads, and leadership was to move to ${target}`);
+        if (target !== null && leader !== target) complain(`${leader} became the leader, but the transfer target was ${target}`);
         coverage.note("transferAnswered");
       }
     });
     const look = (wasLate: boolean): void => {
       if (settled || at.instance !== instance) return;
       const late = !instance.clock.isPaused;
-      if (late && wasLate) complain(`the request to move leadership at ${at.name} was not settled by its deadline`);
+      if (late && wasLate) complain(`the leadership transfer request at ${at.name} was not settled by its deadline`);
       this.#options.scheduler.schedule(GRACE_MICROS, () => look(late));
     };
     this.#options.scheduler.schedule(2 * timeoutMicros + GRACE_MICROS, () => look(false));
@@ -58,7 +58,7 @@ export class AdminRequests<Machine extends StateMachine> {
 
   stepDown({ name, instance }: Member<Machine>): void {
     if (instance === null || instance.failed || instance.host.running?.raft.role !== "leader") return;
-    this.#options.report(`${name} is told to step down`);
+    this.#options.report(`${name} is asked to step down`);
     this.#options.coverage.note("toldToStepDown");
     instance.clock.asNode(() => instance.host.stepDown());
   }

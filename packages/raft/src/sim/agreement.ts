@@ -77,7 +77,7 @@ export function compareStates<Machine extends StateMachine>(
     sessions ??= digest;
     if (digest !== sessions) fail(`the session table of ${member.name} differs from another node's after the same log`);
     if (machine.place !== applyOrder.order.length)
-      fail(`${member.name} holds ${machine.place} commands of ${applyOrder.order.length}`);
+      fail(`${member.name} has applied ${machine.place} of ${applyOrder.order.length} commands`);
     machine.compareState();
   }
 }

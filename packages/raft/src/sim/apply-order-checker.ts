@@ -108,7 +108,7 @@ export class ApplyOrderChecker<Machine extends StateMachine> {
 
   /** Reports a read in the middle of a batch. Batches must appear atomic. */
   sawPart(name: string): never {
-    return this.#complain(`the state of ${name} was looked at, or replaced, between two slices of a command`);
+    return this.#complain(`the state of ${name} was read or replaced between two slices of a command`);
   }
 
   /** The place of an operation in the order, or -1 if no node has applied it. */
@@ -125,9 +125,9 @@ export class ApplyOrderChecker<Machine extends StateMachine> {
     if (known === undefined) {
       const before = this.order[place - 1];
       if (before === undefined ? place !== 0 : before.index >= entry.index)
-        this.#complain(`${name} applied index ${entry.index} after index ${before?.index ?? "nothing"} of another node`);
+        this.#complain(`${name} applied index ${entry.index} out of order, after another node applied index ${before?.index ?? "nothing"}`);
       if (this.#placeOf.has(operation))
-        this.#complain(`operation ${operation} is in the log twice, again at index ${entry.index}`);
+        this.#complain(`operation ${operation} is in the log twice, the second time at index ${entry.index}`);
       // An earlier place is possible: the session of a previous command in the batch may have expired.
       if (place > (this.#computedFor.get(digest) ?? place))
         this.#complain(
@@ -150,11 +150,11 @@ export class ApplyOrderChecker<Machine extends StateMachine> {
     }
     if (known.index !== entry.index || known.term !== entry.term || known.digest !== digest) {
       this.#complain(
-        `${name} applied operation ${operation} at index ${entry.index} of term ${entry.term}, another node operation ${known.operation} at index ${known.index} of term ${known.term}`,
+        `${name} applied operation ${operation} at index ${entry.index} of term ${entry.term}, but another node applied ` + `operation ${known.operation} at index ${known.index} of term ${known.term}`,
       );
     }
     if (known.resultDigest !== resultDigest)
-      this.#complain(`${name} answered operation ${operation} at index ${entry.index} differently from another node`);
+      this.#complain(`${name} returned a different result than another node for operation ${operation} at index ${entry.index}`);
     return known.chain;
   }
 
@@ -167,7 +167,7 @@ export class ApplyOrderChecker<Machine extends StateMachine> {
   restored(name: string, place: number, appliedIndex: Index, chain: number): void {
     const last = this.order[place - 1];
     if (place === 0 ? chain !== 0 : last === undefined || last.chain !== chain || last.index !== appliedIndex)
-      this.#complain(`${name} restored a snapshot of ${place} commands up to index ${appliedIndex} that never was`);
+      this.#complain(`${name} restored a snapshot of ${place} commands up to index ${appliedIndex}, a state that never existed`);
   }
 
   /** Checks that every node has the same state after the same number of commands. */
@@ -188,7 +188,7 @@ export class ApplyOrderChecker<Machine extends StateMachine> {
     for (const [place, { index, term, command, resultDigest, operation }] of this.order.entries()) {
       const [result] = machine.apply([{ index, term, data: command }]);
       if (crc32c(result ?? EMPTY) !== resultDigest)
-        this.#complain(`operation ${operation}, applied alone after all before it, gives another answer than the nodes gave`);
+        this.#complain(`operation ${operation} returns a different result when it is replayed on its own than it did on the nodes`);
       look(place + 1, machine);
     }
   }

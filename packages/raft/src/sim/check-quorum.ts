@@ -66,7 +66,7 @@ export function watchCheckQuorum({ coverage, complain, now, electionMicros }: Ch
         coverage.note("onlyLearnersAnswer");
       if (silentFor > PATIENCE * timeout)
         complain(
-          `${name} still leads in term ${raft.currentTerm}, and no majority of the voters was heard for ${silentFor / 1000} ms`,
+          `${name} is still the leader in term ${raft.currentTerm}, but has not heard from a majority of the voters for ${silentFor / 1000} ms`,
         );
     },
   };

@@ -32,6 +32,6 @@ export function traceCheck(
   return (record) => {
     trace?.(record);
     const refusal = reference.accept(record);
-    if (refusal !== null) complain(`the reference refuses a step: ${refusal}`);
+    if (refusal !== null) complain(`the reference model rejects a step: ${refusal}`);
   };
 }

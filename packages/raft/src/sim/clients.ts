@@ -136,9 +136,9 @@ export class Clients<Machine extends StateMachine, State> {
     });
     applyOrder.onFirst = (operation) => {
       const digest = this.#asked.get(operation);
-      if (digest === undefined) complain(`operation ${operation} was applied, and nobody asked for it`);
+      if (digest === undefined) complain(`operation ${operation} was applied, but no client requested it`);
       if (this.#notExecuted.has(operation))
-        complain(`operation ${operation} was applied, and a client was told that it was not executed`);
+        complain(`operation ${operation} was applied, but a client was told that it was not executed`);
     };
   }
 
@@ -195,7 +195,7 @@ export class Clients<Machine extends StateMachine, State> {
     const { applyOrder, complain } = this.#options;
     this.#notExecuted.add(number);
     if (applyOrder.placeOf(number) >= 0)
-      complain(`operation ${number} was applied, and a client is told that it was not executed (${reason})`);
+      complain(`operation ${number} was applied, but a client is told that it was not executed (${reason})`);
   }
 
   /**
@@ -208,7 +208,7 @@ export class Clients<Machine extends StateMachine, State> {
     for (const [operation, index] of this.acknowledged) {
       const place = applyOrder.placeOf(operation);
       if (place < 0 || applyOrder.order[place]?.index !== index)
-        complain(`operation ${operation} was acknowledged at index ${index} and is not there`);
+        complain(`operation ${operation} was acknowledged at index ${index}, but is missing`);
     }
     const reads = [...this.#reads].sort((a, b) => a.place - b.place);
     let next = 0;
@@ -218,7 +218,7 @@ export class Clients<Machine extends StateMachine, State> {
         if (read === undefined) continue;
         const output = textOf(read.query(machine));
         if (output !== read.output)
-          complain(`${read.describe()} was answered ${read.output} after ${place} commands, which give ${output}`);
+          complain(`${read.describe()} returned ${read.output} after ${place} commands, but the expected result is ${output}`);
       }
     });
     if (next < reads.length) complain("a read saw more commands than any node applied");
@@ -348,11 +348,11 @@ export class Clients<Machine extends StateMachine, State> {
       done: ({ index, result }) => {
         const place = applyOrder.placeOf(number);
         if (applyOrder.order[place]?.index !== index)
-          complain(`operation ${number} was acknowledged at index ${index}, and is not what was applied there`);
+          complain(`operation ${number} was acknowledged at index ${index}, but another operation was applied at that index`);
         if (crc32c(result) !== applyOrder.order[place]?.resultDigest)
-          complain(`the client of operation ${number} was given another answer than the state machines gave`);
+          complain(`the client of operation ${number} received a different result than the state machines returned`);
         if (place < floor)
-          complain(`operation ${number} has place ${place}, and a client that was answered before it began had seen ${floor}`);
+          complain(`operation ${number} was applied at position ${place}, but a request that completed before it began had already seen position ${floor}`);
         this.acknowledged.set(number, index);
         this.#seen = Math.max(this.#seen, place + 1);
         client.lastIndex = index;
@@ -375,7 +375,7 @@ export class Clients<Machine extends StateMachine, State> {
       },
       executed: () => {
         if (applyOrder.placeOf(number) < 0)
-          complain(`operation ${number} was never applied, and a client is told that it was executed`);
+          complain(`operation ${number} was never applied, but a client is told that it was executed`);
       },
     };
   }
@@ -408,7 +408,7 @@ export class Clients<Machine extends StateMachine, State> {
       if (consistency === "linearizable" || consistency === "lease") {
         if (place < floor)
           complain(
-            `a read at ${node.name} saw ${place} commands, and a client that was answered before it began had seen ${floor}`,
+            `a read at ${node.name} saw ${place} commands, but a request that completed before it began had already seen ${floor}`,
           );
         this.#seen = Math.max(this.#seen, place);
         this.reads += 1;
@@ -437,7 +437,7 @@ export class Clients<Machine extends StateMachine, State> {
 
   #checkAtLeast(node: ReachableNode<Machine>, appliedIndex: Index, index: Index): void {
     if (appliedIndex < index && (node.host.running?.raft.lastApplied ?? 0) < index)
-      this.#options.complain(`a read of at least index ${index} at ${node.name} saw ${appliedIndex} only`);
+      this.#options.complain(`a read of at least index ${index} at ${node.name} saw only index ${appliedIndex}`);
   }
 
   // ---- History ----

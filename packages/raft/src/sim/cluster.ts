@@ -235,7 +235,7 @@ export class Cluster<Machine extends StateMachine> {
       const isRecovering = (host.running?.raft.recovering ?? null) !== null;
       if (isRecovering) {
         if (!member.damaged && !member.repaired)
-          this.#options.complain(`${member.name} says that part of its log is lost, and nothing is damaged`);
+          this.#options.complain(`${member.name} reports that part of its log is lost, but nothing was damaged`);
         member.damaged = true;
         coverage.note("damageRecovering");
       } else if (member.damagedSinceStart) {
@@ -291,7 +291,7 @@ export class Cluster<Machine extends StateMachine> {
 
   /** The node was removed. Its directory is deleted, and it waits with an empty disk until it is added again. */
   retire(member: Member<Machine>): void {
-    this.#options.report(`${member.name} has left, and stands by with an empty disk`);
+    this.#options.report(`${member.name} has left the cluster, and is waiting with an empty disk`);
     this.#end(member, true);
     member.virtualDisk.wipe();
     member.stateMachineDisk.wipe();
@@ -323,7 +323,7 @@ export class Cluster<Machine extends StateMachine> {
     } else if (event.type === "removed") {
       const { instance } = member;
       if (this.committedConfiguration?.members.some(({ id }) => id === raft.id) === true)
-        this.#options.complain(`${member.name} says that it was removed, and is a member by the newest committed configuration`);
+        this.#options.complain(`${member.name} reports that it was removed, but the latest committed configuration lists it`);
       scheduler.schedule(1, () => {
         if (member.instance === instance) this.retire(member);
       });
@@ -385,7 +385,7 @@ export class Cluster<Machine extends StateMachine> {
   #refused(member: Member<Machine>, instance: NodeInstance<Machine>, reason: string): void {
     const { coverage, complain, report, scheduler } = this.#options;
     if (this.#options.stoppedByOldCode?.(member) === true || instance.hadDiskFault) {
-      report(`${member.name} can't open its directory: ${reason}`);
+      report(`${member.name} cannot open its directory: ${reason}`);
       this.kill(member);
       member.virtualDisk.repair();
       this.startAfter(member, RESTART_MICROS);
@@ -468,7 +468,7 @@ export class Cluster<Machine extends StateMachine> {
       ...inner,
       send: (peer, channel, payload) => {
         const decoded = decodePayload(payload);
-        if (!decoded.ok) return complain(`${member.name} sent a payload that can't be read: ${decoded.reason}`);
+        if (!decoded.ok) return complain(`${member.name} sent a payload that cannot be decoded: ${decoded.reason}`);
         if (decoded.kind !== "message") return inner.send(peer, channel, payload);
         const { message } = decoded;
         if (!inner.sendNoted(peer, channel, payload, { from: member.name, message })) return false;

@@ -34,12 +34,12 @@ export function damageDisk(virtualDisk: VirtualDisk, { how, where, place }: Dama
     if (source === target) return null;
     const piece = bytes.slice(source, source + BLOCK_BYTES);
     virtualDisk.damage(path, (content) => content.set(piece.subarray(0, content.length - target), target));
-    return `what belongs to byte ${source} of ${path} was written to byte ${target} too`;
+    return `the data for byte ${source} of ${path} was also written to byte ${target}`;
   }
   const length = how === "zeros" ? SECTOR_BYTES : BLOCK_BYTES;
   if (isZero(bytes, start, start + length)) return null;
   virtualDisk.damage(path, (content) => content.fill(0, start, start + length));
-  return `${length} bytes of ${path} from byte ${start} on ${how === "zeros" ? "are zeros now" : "were never written"}`;
+  return `${length} bytes of ${path} from byte ${start} on ${how === "zeros" ? "were zeroed" : "were never written"}`;
 }
 
 /** Flips one bit in one of the newest commands of the log, usually the last one. */

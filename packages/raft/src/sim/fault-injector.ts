@@ -193,7 +193,7 @@ export class FaultInjector<Machine extends StateMachine> {
     const others = cluster.members.filter(({ place }) => sides[place] === 1 && place !== member.place);
     if (others.length === 0) return;
     const names = others.map(({ name }) => name).join(", ");
-    report(`${member.name} refuses connections of ${names}, for ${Math.round(lasts / 1000)} ms`);
+    report(`${member.name} refuses connections from ${names}, for ${Math.round(lasts / 1000)} ms`);
     coverage.note("connectionsRefused");
     const heals = others.map((other) => network.refuse(other.address, member.address));
     this.#healLinks(lasts, heals, []);
@@ -237,7 +237,7 @@ export class FaultInjector<Machine extends StateMachine> {
   #takeDown(member: Member<Machine>, power: boolean, down: Micros): void {
     if (member.instance === null || this.#over) return;
     const { cluster, random, coverage, report } = this.#options;
-    report(`${member.name} ${power ? "loses its power" : "is killed"}, for ${Math.round(down / 1000)} ms`);
+    report(`${member.name} ${power ? "loses power" : "is killed"}, for ${Math.round(down / 1000)} ms`);
     coverage.note(power ? "powerLost" : "killed");
     if (power) cluster.losePower(member, random);
     else cluster.kill(member);
@@ -247,7 +247,7 @@ export class FaultInjector<Machine extends StateMachine> {
   #blackout(down: readonly Micros[]): void {
     if (this.#over) return;
     const { cluster, random, coverage, report } = this.#options;
-    report("all nodes lose their power");
+    report("all nodes lose power");
     coverage.note("blackout");
     for (const member of cluster.members) {
       cluster.losePower(member, random);
@@ -281,7 +281,7 @@ export class FaultInjector<Machine extends StateMachine> {
     const { instance } = member;
     if (instance === null || instance.clock.isPaused) return;
     const { report, coverage, electionMicros } = this.#options;
-    report(`${member.name} stands still for ${Math.round(lasts / 1000)} ms`);
+    report(`${member.name} is paused for ${Math.round(lasts / 1000)} ms`);
     if (lasts >= electionMicros) coverage.note("pausedLong");
     instance.clock.pause();
     this.#healAfter(lasts, () => instance.clock.resume());
@@ -300,7 +300,7 @@ export class FaultInjector<Machine extends StateMachine> {
     const { cluster, random, report } = this.#options;
     if (!cluster.founded || !this.#mayLose(member) || member.outOfService !== null) return;
     if (incident.how === "garbledLoss") {
-      report(`${member.name} loses its power, and what was being written is rubbish`);
+      report(`${member.name} loses power, and its writes in flight are corrupted`);
       member.damaged = true;
       member.damagedSinceStart = true;
       cluster.losePower(member, random, true);
@@ -348,7 +348,7 @@ export class FaultInjector<Machine extends StateMachine> {
   #delayAnswers({ node, extra, mutedAfter, lasts }: Extract<Incident, { kind: "lateAnswers" }>): void {
     const { cluster, network, report, coverage } = this.#options;
     const member = cluster.members.find((each) => cluster.raftOf(each)?.role === "leader") ?? cluster.member(node);
-    report(`what ${member.name} is sent arrives ${Math.round(extra / 1000)} ms late`);
+    report(`messages to ${member.name} are delayed by ${Math.round(extra / 1000)} ms`);
     coverage.note("answersLate");
     const others = cluster.members.filter((other) => other !== member);
     const slow = (by: Micros): void => {
@@ -375,7 +375,7 @@ export class FaultInjector<Machine extends StateMachine> {
     if (leader === undefined || follower === undefined) return;
     // Not within the current step.
     this.#later(1, () => {
-      report(`${to} has a part of a snapshot of ${from}`);
+      report(`${to} has received part of a snapshot from ${from}`);
       if (incident.how === "kill") return this.#takeDown(leader, false, incident.lasts);
       if (incident.how === "cut") return this.#isolate(leader, true, true, incident.lasts);
       report(`the connections between ${from} and ${to} are reset`);
@@ -388,7 +388,7 @@ export class FaultInjector<Machine extends StateMachine> {
   /** Isolates a node in one or both directions. An isolated leader keeps appending entries that will be overwritten. */
   #isolate(member: Member<Machine>, deaf: boolean, mute: boolean, lasts: Micros): void {
     const { cluster, network, report, coverage } = this.#options;
-    const how = deaf && mute ? "is cut off" : deaf ? "hears nobody" : "is heard by nobody";
+    const how = deaf && mute ? "is cut off" : deaf ? "cannot receive messages" : "cannot send messages";
     report(`${member.name} ${how} for ${Math.round(lasts / 1000)} ms`);
     if (deaf !== mute) coverage.note("oneWayCut");
     const heals: (() => void)[] = [];
@@ -406,7 +406,7 @@ export class FaultInjector<Machine extends StateMachine> {
     if (left === undefined || right === undefined || left.length === 0 || right.length === 0) return;
     const names = (members: readonly Member<Machine>[]): string => members.map(({ name }) => name).join(", ");
     report(
-      `${names(left)} | ${names(right)}: ${oneWay ? "nothing passes from left to right" : "cut apart"} for ${Math.round(lasts / 1000)} ms`,
+      `${names(left)} | ${names(right)}: ${oneWay ? "nothing passes from left to right" : "partitioned"} for ${Math.round(lasts / 1000)} ms`,
     );
     if (oneWay) coverage.note("oneWayCut");
     const most = Math.max(left.length, right.length);
@@ -428,7 +428,7 @@ export class FaultInjector<Machine extends StateMachine> {
     const others = cluster.members.filter((member) => member !== bridge);
     const [left, right] = [0, 1].map((side) => others.filter(({ place }) => sides[place] === side));
     if (left === undefined || right === undefined || left.length === 0 || right.length === 0) return;
-    report(`only ${bridge.name} can still reach everybody, for ${Math.round(lasts / 1000)} ms`);
+    report(`only ${bridge.name} can still reach all nodes, for ${Math.round(lasts / 1000)} ms`);
     coverage.note("bridge");
     const heals = left.flatMap((one) =>
       right.flatMap((other) => [network.cut(one.address, other.address), network.cut(other.address, one.address)]),

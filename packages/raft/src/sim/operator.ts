@@ -219,7 +219,7 @@ function nonEmpty(wanted: Extract<WantedChange, { kind: "members" }>): WantedCha
 }
 
 function describe(wanted: WantedChange): string {
-  if (wanted.kind !== "members") return `${wanted.kind} a change of the members`;
+  if (wanted.kind !== "members") return `${wanted.kind} a membership change`;
   const { add = [], addLearners = [], promote = [], demote = [], remove = [] } = wanted;
   const named = (what: string, names: readonly string[]): string[] => (names.length === 0 ? [] : [`${what} ${names.join(", ")}`]);
   const of = (members: readonly { readonly name?: string; readonly address: string }[]): string[] =>

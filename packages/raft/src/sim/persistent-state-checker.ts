@@ -65,15 +65,15 @@ export class PersistentStateChecker {
   opened(name: string, raft: Raft | null): void {
     const { term, vote, acknowledged } = this.#of(name);
     if (raft === null) {
-      if (term > 0) this.#complain(`${name} took part in term ${term} and has forgotten that it was ever founded`);
+      if (term > 0) this.#complain(`${name} took part in term ${term}, but has lost its bootstrap record`);
       return;
     }
     if (raft.currentTerm < term)
-      this.#complain(`${name} has sent messages of term ${term}, and comes back in term ${raft.currentTerm}`);
+      this.#complain(`${name} sent messages in term ${term}, but restarts in term ${raft.currentTerm}`);
     if (vote !== null && raft.currentTerm === vote.term) {
       const votedFor = raft.votedFor === null ? null : memberName(raft.votedFor);
       if (votedFor !== vote.candidate)
-        this.#complain(`${name} voted for ${vote.candidate} in term ${vote.term}, and comes back with a vote for ${votedFor}`);
+        this.#complain(`${name} voted for ${vote.candidate} in term ${vote.term}, but restarts with a vote for ${votedFor}`);
     }
     // The node knows that it has lost entries, and the Leader Completeness check covers those. Its term and vote must still be
     // intact.
@@ -90,15 +90,15 @@ export class PersistentStateChecker {
     }
     if (raft.lastLogIndex < acknowledged.index)
       this.#complain(
-        `${name} acknowledged index ${acknowledged.index}, and comes back with a log that ends at ${raft.lastLogIndex}`,
+        `${name} acknowledged index ${acknowledged.index}, but restarts with a log that ends at ${raft.lastLogIndex}`,
       );
     const there = raft.termAt(acknowledged.index);
     if (there !== null && there !== acknowledged.term)
       this.#complain(
-        `${name} acknowledged index ${acknowledged.index} of term ${acknowledged.term}, and comes back with term ${there} there`,
+        `${name} acknowledged index ${acknowledged.index} of term ${acknowledged.term}, but restarts with term ${there} at that index`,
       );
     if (there === null && acknowledged.index > raft.snapshot.lastIncludedIndex)
-      this.#complain(`${name} acknowledged index ${acknowledged.index}, and comes back without it`);
+      this.#complain(`${name} acknowledged index ${acknowledged.index}, but restarts without it`);
   }
 
   #of(name: string): SentState {
@@ -122,7 +122,7 @@ export class PersistentStateChecker {
       // The entry was acknowledged in one term and truncated in the next, within one step. The response was correct when it was
       // created.
       if (inTerm < raft.currentTerm) return;
-      this.#complain(`${name} acknowledges index ${index}, but only ${raft.durableIndex} is durable there`);
+      this.#complain(`${name} acknowledges index ${index}, but its log is durable only up to ${raft.durableIndex}`);
     }
     const term = raft.termAt(index);
     if (term !== null) state.acknowledged = { index, term };

@@ -127,7 +127,7 @@ export class RaftRules {
     switch (event.type) {
       case "roleChanged":
         if (event.role !== "follower" && raft.recovering !== null)
-          this.#complain(`${name} is ${event.role} in term ${event.term}, and part of its log is lost`);
+          this.#complain(`${name} is ${event.role} in term ${event.term}, although part of its log is lost`);
         if (event.role === "leader") this.#elected(name, raft, event.term);
         break;
       case "entriesAppended":
@@ -138,7 +138,7 @@ export class RaftRules {
         view.wholeFrom = event.lastIndex;
         break;
       case "voteCast":
-        if (raft.recovering !== null) this.#complain(`${name} votes in term ${event.term}, and part of its log is lost`);
+        if (raft.recovering !== null) this.#complain(`${name} votes in term ${event.term}, although part of its log is lost`);
         if (view.votedIn === event.term && view.votedFor !== null && view.votedFor !== event.candidate)
           this.#complain(`${name} voted for ${view.votedFor} and for ${event.candidate} in term ${event.term}`);
         view.votedIn = event.term;
@@ -154,18 +154,18 @@ export class RaftRules {
         break;
       case "durableRegressed":
         return this.#complain(
-          `${event.peer} acknowledged ${event.matchIndex} to ${name} and now holds ${event.durableIndex} only`,
+          `${event.peer} acknowledged index ${event.matchIndex} to ${name}, but its log now ends at ${event.durableIndex}`,
         );
       case "diskWentBack":
         return this.#complain(
           `${name} has forgotten what it acknowledged up to ${event.acknowledged}; its log ends at ${event.lastIndex}`,
         );
       case "appliedDiffers":
-        return this.#complain(`${name} finds that ${event.name} applied something else from ${event.first} to ${event.last}`);
+        return this.#complain(`${name} finds that ${event.name} applied different entries from ${event.first} to ${event.last}`);
       case "diverged":
         return this.#complain(`${name} finds that the results at ${event.index} differ between ${event.sides.join(" and ")}`);
       case "invariantViolated":
-        return this.#complain(`${name} found a broken invariant (${event.invariant}): ${event.detail}`);
+        return this.#complain(`${name} found an invariant violation (${event.invariant}): ${event.detail}`);
       default:
         break;
     }
@@ -240,7 +240,7 @@ export class RaftRules {
     const there = raft.termAt(index);
     if (there !== committed.term)
       this.#complain(
-        `${name} was elected in term ${term} and holds ${there === null ? "nothing" : `term ${there}`} at index ${index}, where term ${committed.term} is committed`,
+        `${name} was elected in term ${term}, but has ${there === null ? "nothing" : `term ${there}`} at index ${index}, where an entry of term ${committed.term} is committed`,
       );
   }
 
@@ -256,7 +256,7 @@ export class RaftRules {
       if (known === undefined) {
         if (previousTerm !== null) this.#entries.set(key, { digest, previousTerm });
       } else if (known.digest !== digest || (previousTerm !== null && known.previousTerm !== previousTerm)) {
-        this.#complain(`${name} holds another entry than others at index ${index} of term ${entry.term}`);
+        this.#complain(`${name} has a different entry than other nodes at index ${index} of term ${entry.term}`);
       }
     }
   }
@@ -264,11 +264,11 @@ export class RaftRules {
   #leaderCommitted(name: string, raft: Raft, configuration: Configuration, index: Index): void {
     const term = raft.termAt(index);
     if (term !== null && term !== raft.currentTerm)
-      this.#complain(`${name} leads in term ${raft.currentTerm} and committed index ${index} of term ${term} by counting`);
+      this.#complain(`${name} is the leader in term ${raft.currentTerm} and committed index ${index} of term ${term} by counting replicas`);
     const durable = quorumValue(configuration, (id) => this.#durableAt(id, index, term) ?? 0);
     if (durable < index)
       this.#complain(
-        `${name} committed index ${index} of term ${term}, which is durable on ${configuration.voters.filter((id) => this.#durableAt(id, index, term) !== null).length} of ${configuration.voters.length} voters only`,
+        `${name} committed index ${index} of term ${term}, which is durable on only ${configuration.voters.filter((id) => this.#durableAt(id, index, term) !== null).length} of ${configuration.voters.length} voters`,
       );
   }
 
@@ -313,7 +313,7 @@ export class RaftRules {
     // Truncated, or replaced by a snapshot: no configuration was appended after the one before.
     if (index <= before.index || index <= raft.logStart.index) return;
     if (before.configuration.voters.length > 0 && !quorumsMeet(before.configuration, now.configuration))
-      this.#complain(`${name} has a configuration at ${index} whose quorums need not meet those of the one before it`);
+      this.#complain(`${name} has a configuration at ${index} whose quorums may not overlap with those of the previous one`);
     if (raft.role === "leader" && raft.termAt(index) === raft.currentTerm && before.index > raft.commitIndex)
       this.#complain(`${name} has appended a configuration at ${index} while the one at ${before.index} is not committed`);
   }

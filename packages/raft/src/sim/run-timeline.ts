@@ -31,7 +31,7 @@ export class RunTimeline {
   /** Adds lines for the nodes' events. */
   readonly observer: Observer = {
     started: (name, raft) => {
-      if (raft.currentTerm > 0) this.#note(`${name} starts again in term ${raft.currentTerm}, with ${raft.lastLogIndex} entries`);
+      if (raft.currentTerm > 0) this.#note(`${name} restarts in term ${raft.currentTerm}, with ${raft.lastLogIndex} entries`);
     },
     event: (name, event) => {
       const text = wordsFor(event);
@@ -65,7 +65,7 @@ export class RunTimeline {
 function wordsFor(event: NodeEvent): string | null {
   switch (event.type) {
     case "roleChanged":
-      if (event.role === "leader") return `leads in term ${event.term}`;
+      if (event.role === "leader") return `becomes leader in term ${event.term}`;
       return event.previous === "leader" ? `steps down: ${event.reason}` : null;
     case "logTruncated":
       return `truncates its log from ${event.from} to ${event.previousLast}`;

@@ -215,7 +215,7 @@ export class SessionClient<Machine extends StateMachine> {
     const answer = { index: result.index, digest: crc32c(result.result) };
     const before = asked.answer;
     if (before !== null && (before.index !== answer.index || before.digest !== answer.digest))
-      complain(`a command of session ${this.#id} was answered at index ${before.index} and again, otherwise, at ${answer.index}`);
+      complain(`a command of session ${this.#id} returned one result at index ${before.index} and a different one at ${answer.index}`);
     asked.answer = answer;
     if (asked.settled) return;
     asked.settled = true;
@@ -250,7 +250,7 @@ export class SessionClient<Machine extends StateMachine> {
     const unused = scheduler.now() - this.#usedAt;
     if (clocksAreFair && unused * FASTEST_CLOCK < plan.expireAfterMs * 1000)
       complain(
-        `session ${this.#id} has expired ${unused / 1000} ms after it was used; it may be unused for ${plan.expireAfterMs} ms`,
+        `session ${this.#id} expired ${unused / 1000} ms after its last use, but may be idle for ${plan.expireAfterMs} ms`,
       );
     this.#forget();
     this.#giveUp(burst);

@@ -169,7 +169,7 @@ function checkWorkload(workload: Definitions & { readonly operation: unknown }):
   const needed = "{ name, stateMachine, operation }";
   checkOptionNames("the workload", workload, WORKLOAD_NAMES, needed);
   if (typeof workload.operation !== "function")
-    throw invalid("the workload has no function operation: it says what a client does next");
+    throw invalid("the workload has no operation function, which chooses what a client does next");
   const { deploys = [] } = workload;
   if (!Array.isArray(deploys) || deploys.some((each) => typeof each !== "function"))
     throw invalid(`deploys is ${shown(deploys)}: it must be a list of definitions, such as [seatsV2]`);
@@ -181,5 +181,5 @@ function checkWorkload(workload: Definitions & { readonly operation: unknown }):
 
 function checkWhole(name: string, value: number, lowest: number): void {
   if (!Number.isSafeInteger(value) || value < lowest)
-    throw new RangeError(`${name} is ${value}: it must be a whole number from ${lowest} on`);
+    throw new RangeError(`${name} is ${value}: it must be a whole number of at least ${lowest}`);
 }

@@ -211,7 +211,7 @@ export class VirtualDisk {
         early: DiskErrorCode | null,
         atOnce: boolean,
       ): void => {
-        if (busy) throw new Error(`${path}: a ${kind} was asked for while another write or sync is under way`);
+        if (busy) throw new Error(`${path}: a ${kind} was requested while another write or sync is in flight`);
         busy = true;
         later(
           kind,

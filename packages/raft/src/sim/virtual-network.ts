@@ -235,8 +235,8 @@ export class VirtualNetwork<Note = never> {
     const again = (reason: string, refused: boolean): void =>
       this.#redial(from, peer.name, channel, () => from.handler?.closed(peer.name, channel, reason, refused));
     if (to === undefined || !to.alive || this.#refusals.has(pairOf(from.address, peer.address)))
-      return again("nobody listens there", true);
-    if (this.isCut(from.address, peer.address) || this.isCut(peer.address, from.address)) return again("no answer", false);
+      return again("connection refused", true);
+    if (this.isCut(from.address, peer.address) || this.isCut(peer.address, from.address)) return again("no response", false);
     if (to.handler?.acceptsPeers?.() === false) return again("it closed the connection", false);
     const hello = from.hello();
     if (hello === undefined) return;
@@ -265,7 +265,7 @@ export class VirtualNetwork<Note = never> {
     this.#later(from, 10 * REDIAL_MICROS, () => {
       if (!connection.open && from.dialled.get(key) === connection) {
         from.dialled.delete(key);
-        again("no answer", false);
+        again("no response", false);
       }
     });
   }
@@ -295,7 +295,7 @@ export class VirtualNetwork<Note = never> {
     if (!from.alive || from.dialled.get(key) !== connection) return;
     const isOther = hello !== undefined && hello.name !== peer && peer !== to.address;
     const objection: Objection | null = isOther
-      ? { kind: "refuse", reason: `it calls itself ${hello.name}` }
+      ? { kind: "refuse", reason: `it identifies itself as ${hello.name}` }
       : hello === undefined
         ? refusal
         : from.objectionTo(hello, to.address);
@@ -323,10 +323,10 @@ export class VirtualNetwork<Note = never> {
       if (!isOver && from.alive) done(error, response);
       isOver = true;
     };
-    this.#later(from, 10 * REDIAL_MICROS, () => finish(new Error("no answer"), null));
+    this.#later(from, 10 * REDIAL_MICROS, () => finish(new Error("no response"), null));
     const to = this.#listening.get(address);
     if (to === undefined && this.isCut(from.address, address)) return;
-    if (to === undefined) return this.#later(from, this.#delay(), () => finish(new ProbeRefused("nobody listens there"), null));
+    if (to === undefined) return this.#later(from, this.#delay(), () => finish(new ProbeRefused("connection refused"), null));
     this.#later(to, this.#delay(), () => {
       if (!to.alive || this.isCut(from.address, address)) return;
       serve(to, (response) => {

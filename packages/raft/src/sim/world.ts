@@ -353,14 +353,14 @@ export class World<Machine extends StateMachine, State> {
     for (const member of this.#cluster.inService) {
       if (healed.core.includes(member) || healed.away.has(member)) continue;
       healed.core = [...healed.core, member];
-      this.#report(`${member.name} was added again, and counts too`);
+      this.#report(`${member.name} was added again, so it must converge too`);
       grown = true;
     }
     for (const [member, back] of healed.away) {
       if (this.#suffices(healed.core)) break;
       healed.away.delete(member);
       healed.core = [...healed.core, member];
-      this.#report(`${member.name} is needed for a change of the members, and is healed too`);
+      this.#report(`${member.name} is needed for a membership change, so it is healed too`);
       back();
       this.#cluster.startAfter(member, SECOND / 10);
       grown = true;
@@ -370,12 +370,12 @@ export class World<Machine extends StateMachine, State> {
 
   /** Cuts the power to all nodes at once. Every acknowledged write must survive. */
   #losePowerEverywhere(): void {
-    this.#report("all nodes lose their power for the last time");
+    this.#report("all nodes lose power for the last time");
     for (const member of this.#cluster.inService) {
       this.#cluster.losePower(member, this.#random);
       this.#cluster.startAfter(member, this.#random.between(1, SECOND));
     }
-    this.#waitFor("equal states after the last loss of power", () => agree(this.#cluster, this.#cluster.inService, true));
+    this.#waitFor("equal states after the last power failure", () => agree(this.#cluster, this.#cluster.inService, true));
     compareStates(this.#cluster, this.#applyOrder, (complaint) => this.#fail(complaint));
   }
 

@@ -59,7 +59,7 @@ export class VersionedDefinition {
       },
       after: (delayMs: unknown, name: string, ...args: unknown[]): number => {
         if (typeof delayMs !== "number" || !(delayMs <= MAX_DELAY_MS))
-          throw new RangeError(`the delay of a timer is ${shown(delayMs)}: it must be milliseconds, up to 100 years`);
+          throw new RangeError(`the delay of a timer is ${shown(delayMs)}: it must be a number of milliseconds, up to 100 years`);
         if (!this.commands.has(name)) throw new TypeError(`a timer cannot run ${shown(name)}: there is no such command`);
         // A deadline that has passed gives a negative delay, and such a timer is simply due.
         return scope("after").addTimer(Math.max(0, delayMs), encodeCommand(this.codec, name, args));

@@ -189,7 +189,7 @@ function describeEffects({ result, changes, steps }: Effects): string {
   const described = steps.map((step) => {
     if (step.kind === "version") return `migrates to version ${step.version}`;
     if (step.kind === "add") return step.ledger === "timers" ? "sets a timer" : "emits an event";
-    return step.ledger === "timers" ? "ends a timer" : "acknowledges an event";
+    return step.ledger === "timers" ? "removes a timer" : "acknowledges an event";
   });
   const changed = changes.length === 0 ? [] : [`${changes.length} bytes of changes`];
   return outcome ?? ([...changed, ...new Set(described)].join(", ") || "no changes");

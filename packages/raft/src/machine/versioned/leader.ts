@@ -176,7 +176,7 @@ export class Leader implements MachineLeader {
   warnings(): readonly string[] {
     const { header, timers } = this.#applied;
     const waitingFor = header.version === 0 ? this.waitingFor() : [];
-    const unconverted = `the state is not converted yet, so every member still runs every command: waiting for ${waitingFor.join(", ")} to allow version 1`;
+    const unconverted = `the state has not been converted yet, so every member still runs every command: waiting for ${waitingFor.join(", ")} to allow version 1`;
     const timer = this.#timerFailure;
     return [
       ...(waitingFor.length > 0 ? [unconverted] : []),

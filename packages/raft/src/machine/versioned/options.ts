@@ -53,7 +53,7 @@ function checkMigrations(given: unknown, version: number): ReadonlyMap<number, M
   for (const [key, migration] of Object.entries(given as object) as [string, unknown][]) {
     if (!/^[1-9]\d*$/.test(key) || Number(key) < 2 || Number(key) > version)
       throw invalid(
-        `migrations has the key ${shown(key)}, and version is ${version}: a key is the version that the migration produces, from 2 up to version`,
+        `migrations has the key ${shown(key)}, but version is ${version}: each key must be the version that its migration produces, from 2 up to version`,
       );
     if (typeof migration !== "function" || Symbol.toStringTag in migration)
       throw invalid(`migrations[${key}] is ${shown(migration)}: it must be a synchronous function`);

@@ -239,10 +239,10 @@ export class Driver<Machine extends StateMachine> implements GroupLogHandler {
 
   onError(error: DiskError, fatal: boolean): void {
     if (fatal) {
-      this.#parts.fail(`the log can't be written: ${error.message}`);
+      this.#parts.fail(`the log cannot be written: ${error.message}`);
       return;
     }
-    const message = `the log can't be written and waits for space: ${error.message}`;
+    const message = `the log cannot be written until space is freed: ${error.message}`;
     if (this.#outOfSpace === null) this.#parts.publish({ type: "warning", message });
     this.#outOfSpace = message;
     this.tell((raft, now) => raft.stepDown(now, STEP_DOWN.noSpace, true));
@@ -314,7 +314,7 @@ export class Driver<Machine extends StateMachine> implements GroupLogHandler {
     for (const event of output.events) {
       this.#parts.publish(event);
       if (event.type === "invariantViolated") {
-        this.#parts.fail(`an invariant is broken (${event.invariant}): ${event.detail}`);
+        this.#parts.fail(`invariant violated (${event.invariant}): ${event.detail}`);
         return;
       }
       if (event.type === "leaderChanged") {

@@ -231,7 +231,7 @@ function sync(content: Content): void {
 export function describeEffect(state: DiskState, effect: Effect): string {
   const nameOf = (file: number): string => {
     for (const [path, content] of state.names) if (content.file === file) return path;
-    return `a file without a name (number ${file})`;
+    return `an unlinked file (number ${file})`;
   };
   switch (effect.kind) {
     case "write":
@@ -243,7 +243,7 @@ export function describeEffect(state: DiskState, effect: Effect): string {
     case "rename":
       return `rename of ${effect.from} to ${effect.to}`;
     case "syncDirectory":
-      return `sync of the folder "${effect.path}"`;
+      return `sync of the directory "${effect.path}"`;
     default:
       return `${effect.kind} ${effect.path}`;
   }

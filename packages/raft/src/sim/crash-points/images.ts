@@ -71,14 +71,14 @@ function* nameChoices(changes: readonly NameChange[]): Generator<{ keeps: string
     yield { keeps: "", changes };
     return;
   }
-  yield { keeps: "no change of names", changes: [] };
-  yield { keeps: "all changes of names", changes };
+  yield { keeps: "no directory changes", changes: [] };
+  yield { keeps: "all directory changes", changes };
   const folders = new Set(changes.map(({ folder }) => folder));
   for (const folder of folders) {
     const inside = changes.filter((change) => change.folder === folder);
     for (let count = 0; count <= inside.length; count += 1) {
       const kept = inside.slice(0, count);
-      const what = `the first ${count} of ${inside.length} changes of names in "${folder}"`;
+      const what = `the first ${count} of ${inside.length} directory changes in "${folder}"`;
       yield { keeps: `${what} and none elsewhere`, changes: kept };
       if (folders.size > 1)
         yield {
@@ -114,10 +114,10 @@ function* contentOutcomes(
     yield { keeps: "everything", bytesOf: kept };
     return;
   }
-  yield { keeps: "nothing that was not synced", bytesOf: lost };
+  yield { keeps: "no unsynced data", bytesOf: lost };
   yield { keeps: "everything", bytesOf: kept };
   if (visible.some(([, { bytes, durable }]) => bytes.length > durable.length))
-    yield { keeps: "of what was not synced only the sizes", bytesOf: sizesOnly };
+    yield { keeps: "the file sizes, but no unsynced data", bytesOf: sizesOnly };
   const read = visible.filter(([path]) => !unread(path));
   const sectors = read.flatMap(([path, content]) => changedSectors(content).map((sector) => ({ path, content, sector })));
   // With one or two sectors, these images would repeat others.
@@ -130,7 +130,7 @@ function* contentOutcomes(
   if (sectors.length > 2)
     for (const { path, content, sector } of sectors)
       yield {
-        keeps: `of what was not synced only sector ${sector} of ${path}`,
+        keeps: `no unsynced data except sector ${sector} of ${path}`,
         bytesOf: withOne(content, withSectorOnly(content, sector), lost),
       };
   if (lastWrite === null) return;

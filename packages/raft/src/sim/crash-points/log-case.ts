@@ -81,7 +81,7 @@ function recover(disk: Disk): LogFound {
   const { log, groups, damage } = runSync(() =>
     openLog({ disk, clock: STOPPED_CLOCK, owner: LOG_OWNER, segmentBytes: SEGMENT_BYTES }),
   );
-  if (damage.length > 0) throw new Error(`damage is found where nothing but a crash was: ${damage.join("; ")}`);
+  if (damage.length > 0) throw new Error(`a crash alone was reported as damage: ${damage.join("; ")}`);
   const group = groups.get(GROUP) ?? EMPTY_LOG;
   const term = Math.max(1, group.hardState.currentTerm);
   const next: PersistBatch = {
@@ -101,7 +101,7 @@ function recover(disk: Disk): LogFound {
     },
   };
   log.forGroup(GROUP, handler).append(next);
-  if (!isDurable) throw new Error("the first batch after the start does not become durable");
+  if (!isDurable) throw new Error("the first batch after the restart does not become durable");
   return { group, next };
 }
 
@@ -119,8 +119,8 @@ function findError(group: RecoveredGroup, { states, low, high, released }: Expec
   if (matching(group, states, low, high, released) !== null) return null;
   const earlier = matching(group, states, 0, low - 1, released);
   const durable = describeLog(states[low] ?? EMPTY_LOG);
-  if (earlier !== null) return `the log after batch ${earlier} is found, and batch ${low} was called durable (${durable})`;
-  return `what is found was never the log (${describeLog(group)}); called durable was ${durable}`;
+  if (earlier !== null) return `recovered the log as of batch ${earlier}, but batch ${low} was reported durable (${durable})`;
+  return `the recovered log never existed (${describeLog(group)}); the log reported durable was ${durable}`;
 }
 
 const SHAPES = [

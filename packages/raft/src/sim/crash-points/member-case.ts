@@ -113,29 +113,29 @@ function recover(disk: Disk): MemberFound {
 }
 
 function findError(found: MemberFound, expected: ExpectedMember): string | null {
-  if (found.boot <= expected.boot) return `it starts as boot ${found.boot}, and boot ${expected.boot} was said already`;
-  if (!found.takesPart && expected.term > 0) return `it took part in term ${expected.term} and has forgotten that it was founded`;
-  if (found.term < expected.term) return `it comes back in term ${found.term}, and has sent messages of term ${expected.term}`;
+  if (found.boot <= expected.boot) return `it starts as boot ${found.boot}, but had already announced boot ${expected.boot}`;
+  if (!found.takesPart && expected.term > 0) return `it took part in term ${expected.term}, but has lost its bootstrap record`;
+  if (found.term < expected.term) return `it restarts in term ${found.term}, but had sent messages in term ${expected.term}`;
   const { vote } = expected;
   const votedFor = found.vote === null ? null : memberName(found.vote);
   if (vote !== null && found.term === vote.term && votedFor !== vote.candidate)
-    return `it voted for ${vote.candidate} in term ${vote.term}, and comes back with a vote for ${votedFor}`;
+    return `it voted for ${vote.candidate} in term ${vote.term}, but restarts with a vote for ${votedFor}`;
   const { index, term } = expected.acknowledged;
-  if (found.lastIndex < index) return `it acknowledged index ${index}, and its log ends at ${found.lastIndex}`;
+  if (found.lastIndex < index) return `it acknowledged index ${index}, but its log ends at ${found.lastIndex}`;
   const there = found.termAt(index);
-  if (there === null && index > found.snapshotIndex) return `it acknowledged index ${index}, and comes back without it`;
+  if (there === null && index > found.snapshotIndex) return `it acknowledged index ${index}, but restarts without it`;
   if (there !== null && there !== term)
-    return `it acknowledged index ${index} of term ${term}, and comes back with term ${there} there`;
+    return `it acknowledged index ${index} of term ${term}, but restarts with term ${there} at that index`;
   return null;
 }
 
 function findInvention({ entries, operations }: MemberFound, history: ClusterHistory): string | null {
   const strange = entries.find((entry) => history.made.get(`${entry.index}:${entry.term}`) !== digestOf(entry));
-  if (strange !== undefined) return `entry ${strange.index} of term ${strange.term} is found, which no leader made`;
+  if (strange !== undefined) return `found entry ${strange.index} of term ${strange.term}, which no leader created`;
   const place = operations.findIndex((operation, at) => history.order[at] !== operation);
   return place === -1
     ? null
-    : `operation ${operations[place]} is applied in place ${place}, the cluster has ${history.order[place]} there`;
+    : `operation ${operations[place]} is applied at position ${place}, where the cluster applied ${history.order[place]}`;
 }
 
 function digestOf({ type, data }: Entry): string {
@@ -317,7 +317,7 @@ class ClusterHistory {
       const applied = FOUNDERS.map((name) => this.#nodes.get(name)?.host.running?.raft.lastApplied ?? 0);
       return applied.every((index) => index === Math.max(...applied));
     };
-    if (!this.#run(equal, 20 * SECOND)) throw new Error("they are not equal within 20 s");
+    if (!this.#run(equal, 20 * SECOND)) throw new Error("the members do not converge within 20 s");
   }
 
   #restart(name: string): void {

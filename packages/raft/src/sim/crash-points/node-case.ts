@@ -90,7 +90,7 @@ function recover(disk: Disk): NodeFound {
   // In an unused directory, the core starts a moment after the node has opened.
   scheduler.runUntil(() => host.running !== null, SECOND);
   const raft = host.running?.raft;
-  if (raft === undefined) throw new Error("it does not take part");
+  if (raft === undefined) throw new Error("it does not start as a member");
   const { currentTerm, votedFor, lastLogIndex, snapshot } = raft;
   const termsThere = new Map<Index, Term | null>();
   for (let index = raft.logStart.index; index <= lastLogIndex; index += 1) termsThere.set(index, raft.termAt(index));
@@ -118,15 +118,15 @@ function recover(disk: Disk): NodeFound {
 }
 
 function findError(found: NodeFound, expected: ExpectedNode): string | null {
-  if (found.boot <= expected.boot) return `it starts as boot ${found.boot}, and boot ${expected.boot} was there already`;
-  if (found.term < expected.term) return `it comes back in term ${found.term}, term ${expected.term} was durable`;
+  if (found.boot <= expected.boot) return `it starts as boot ${found.boot}, but boot ${expected.boot} had already been used`;
+  if (found.term < expected.term) return `it restarts in term ${found.term}, but term ${expected.term} was durable`;
   if (found.term === expected.term && found.vote !== expected.vote)
-    return `it comes back with a vote for ${found.vote} in term ${found.term}, the durable one was for ${expected.vote}`;
+    return `it restarts with a vote for ${found.vote} in term ${found.term}, but the durable vote was for ${expected.vote}`;
   const { index, term } = expected.durable;
-  if (found.lastIndex < index) return `its log ends at ${found.lastIndex}, entry ${index} was durable`;
+  if (found.lastIndex < index) return `its log ends at ${found.lastIndex}, but entry ${index} was durable`;
   const there = found.termAt(index);
-  if (there === null && index > found.snapshotIndex) return `entry ${index} was durable and is gone`;
-  if (there !== null && there !== term) return `entry ${index} has term ${there}, the durable one had ${term}`;
+  if (there === null && index > found.snapshotIndex) return `entry ${index} was durable, but is missing`;
+  if (there !== null && there !== term) return `entry ${index} has term ${there}, but the durable entry had term ${term}`;
   return findWrongOperation(found, expected);
 }
 
@@ -134,19 +134,19 @@ function findWrongOperation({ operations, chain }: NodeFound, expected: Expected
   const place = new Map(operations.map((operation, at) => [operation, at]));
   if (place.size !== operations.length) return "an operation is applied twice";
   const unknown = operations.find((operation) => operation < 1 || operation > expected.asked);
-  if (unknown !== undefined) return `operation ${unknown} is applied, and nobody asked for it`;
+  if (unknown !== undefined) return `operation ${unknown} is applied, but no client requested it`;
   let before = -1;
   for (const operation of expected.acknowledged.slice(0, expected.acknowledgedCount)) {
     const at = place.get(operation);
     if (at === undefined) return `operation ${operation} was acknowledged and is lost`;
-    if (at < before) return `operation ${operation} is applied in another order than it was acknowledged in`;
+    if (at < before) return `operation ${operation} is applied in a different order than it was acknowledged`;
     before = at;
   }
   const checksum = operations.reduce((sum, operation) => {
     const command = commandOf(operation);
     return crc32c(command, 0, command.length, sum);
   }, 0);
-  return chain === checksum ? null : "the state is not what the operations make";
+  return chain === checksum ? null : "the state does not match the applied operations";
 }
 
 // ---- The workload ----

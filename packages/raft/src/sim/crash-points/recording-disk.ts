@@ -92,7 +92,7 @@ export class RecordingDisk<Expected> implements Recording<Expected> {
       const { file } = content;
       let busy = false;
       const exclusively = (operation: "write" | "sync", body: () => null, done: DiskCallback): void => {
-        if (busy) throw new Error(`${path}: a ${operation} was asked for while another write or sync is under way`);
+        if (busy) throw new Error(`${path}: a ${operation} was requested while another write or sync is in flight`);
         busy = true;
         operate(operation, path, body, (error) => {
           busy = false;

@@ -5,7 +5,7 @@ import { runTask, type Task } from "../../runtime/task.js";
 /** Returns the task's result. Throws if the task fails or does not finish at once. */
 export function runSync<T>(body: () => Task<T>): T {
   const outcome: { error: Error | null; result: { readonly value: T } | null } = {
-    error: new Error("the task did not finish at once"),
+    error: new Error("the task did not finish synchronously"),
     result: null,
   };
   runTask(body, (error, value) => {

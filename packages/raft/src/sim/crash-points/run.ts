@@ -135,7 +135,7 @@ function checkDisk<Expected, Found>(
   try {
     found = recover(disk.mount());
   } catch (error) {
-    throw new Complaint(`${words}: it is not opened: ${error instanceof Error ? error.message : String(error)}`);
+    throw new Complaint(`${words}: it fails to open: ${error instanceof Error ? error.message : String(error)}`);
   }
   const complaint = judge(found, expected);
   if (complaint !== null) throw new Complaint(`${words}: ${complaint}`);

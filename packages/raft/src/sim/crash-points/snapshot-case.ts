@@ -88,24 +88,24 @@ function recover(disk: Disk): SnapshotFound {
 }
 
 function findError({ newest, damaged, loaded }: SnapshotFound, { complete, begun }: ExpectedSnapshots): string | null {
-  if (damaged.length > 0) return `damage is found where nothing but a crash was: ${damaged.join("; ")}`;
+  if (damaged.length > 0) return `a crash alone was reported as damage: ${damaged.join("; ")}`;
   for (const [index, pieces] of loaded) {
     if (typeof pieces === "string") return `the snapshot at ${index} does not load: ${pieces}`;
     const expected = begun.get(index)?.pieces;
-    if (expected === undefined) return `a snapshot at ${index} is found that nobody began`;
+    if (expected === undefined) return `found a snapshot at ${index} that was never started`;
     if (
       pieces.length !== expected.length ||
       pieces.some((piece, place) => !isSameBytes(piece, expected[place] ?? new Uint8Array(0)))
     )
-      return `the snapshot at ${index} holds something else than what was written`;
+      return `the snapshot at ${index} differs from what was written`;
   }
-  for (const index of complete) if (!loaded.has(index)) return `the snapshot at ${index} was reported and is gone`;
+  for (const index of complete) if (!loaded.has(index)) return `the snapshot at ${index} was reported complete, but is missing`;
   const newestComplete = Math.max(0, ...complete);
   if ((newest?.lastIncludedIndex ?? 0) < newestComplete)
-    return `the newest snapshot found is at ${newest?.lastIncludedIndex ?? 0}, one at ${newestComplete} was reported`;
+    return `the newest snapshot found is at ${newest?.lastIncludedIndex ?? 0}, but one at ${newestComplete} was reported complete`;
   const expected = begun.get(newest?.lastIncludedIndex ?? 0)?.metadata;
   if (newest !== null && (expected === undefined || !isSameMetadata(newest, expected)))
-    return `the snapshot at ${newest.lastIncludedIndex} has other metadata than were written`;
+    return `the metadata of the snapshot at ${newest.lastIncludedIndex} differs from what was written`;
   return null;
 }
 

@@ -81,7 +81,7 @@ export function openNode(place: NodeSetup): VirtualNode {
   // A node must never mistake the effects of a crash for corruption.
   const { segmentLeftBehind, logLost } = STORAGE_WARNINGS;
   const damage = node.host.status().warnings.filter((warning) => warning.endsWith(segmentLeftBehind) || warning === logLost);
-  if (damage.length > 0) throw new Error(`damage is found where nothing but a crash was: ${damage.join("; ")}`);
+  if (damage.length > 0) throw new Error(`a crash alone was reported as damage: ${damage.join("; ")}`);
   return node;
 }
 

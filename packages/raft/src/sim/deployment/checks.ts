@@ -84,7 +84,7 @@ export class DeploymentChecks implements FleetObserver {
 
   trace(record: TraceRecord): void {
     const refusal = this.#reference.accept(record);
-    if (refusal !== null) this.complain(`the reference refuses a step: ${refusal}`);
+    if (refusal !== null) this.complain(`the reference model rejects a step: ${refusal}`);
   }
 
   ready(pod: Pod): void {
@@ -132,7 +132,7 @@ export class DeploymentChecks implements FleetObserver {
   #checkPromotion(id: MemberId, now: Micros): void {
     const added = this.#added.get(id);
     if (added === undefined) return;
-    if (now - added.at < this.#policy.stabilizationMs * 1000) this.complain(`${id} is promoted before it can have been stable`);
+    if (now - added.at < this.#policy.stabilizationMs * 1000) this.complain(`${id} is promoted before the stabilization time has elapsed`);
     if ((this.#pods.get(id)?.raft?.lastLogIndex ?? 0) < added.committed)
       this.complain(`${id} is promoted before it has caught up`);
   }

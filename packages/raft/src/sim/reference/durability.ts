@@ -75,7 +75,7 @@ function checkStamp(cluster: Cluster, server: Server, { index, term, stamp }: Tr
 
 export function persisted(cluster: Cluster, server: Server, ticket: number): void {
   if (ticket > server.lastTicket)
-    refuse("durableInOrder", `${server.id} takes batch ${ticket} for durable, but has written at most ${server.lastTicket}`);
+    refuse("durableInOrder", `${server.id} treats batch ${ticket} as durable, but has written at most ${server.lastTicket}`);
   while ((server.batches[0]?.ticket ?? ticket + 1) <= ticket) {
     const batch = server.batches.shift();
     if (batch === undefined) break;
@@ -98,7 +98,7 @@ export function entriesDurable(server: Server, { durableIndex }: TracedEvent<"en
   if (durableIndex > server.durableIndex)
     refuse(
       "durableInOrder",
-      `${server.id} takes its log for durable up to ${durableIndex}, but it is durable up to ${server.durableIndex}`,
+      `${server.id} treats its log as durable up to ${durableIndex}, but it is durable only up to ${server.durableIndex}`,
     );
 }
 
@@ -137,7 +137,7 @@ function logOf(cluster: Cluster, { node, logStart, entries, snapshot }: StartRec
     if (facts !== null && facts.previousTerm !== log.lastTerm)
       refuse(
         "logMatching",
-        `the log of ${node} has ${show(entry)} after ${show(log.last)}, but it was made after term ${facts.previousTerm}`,
+        `the log of ${node} has ${show(entry)} after ${show(log.last)}, but that entry was created after one of term ${facts.previousTerm}`,
       );
     log.append(entry.index, entry.term);
   }
@@ -157,7 +157,7 @@ function checkFresh(cluster: Cluster, record: StartRecord): void {
   if (configuration.voters.length === 0) return;
   if (founding === undefined) cluster.configurations.push({ index: 0, configuration });
   else if (founding.index === 0 && !sameConfiguration(founding.configuration, configuration))
-    refuse("freshStart", `${node} starts with a founding configuration that differs from the others'`);
+    refuse("freshStart", `${node} starts with an initial configuration that differs from the others'`);
 }
 
 /** The restored term must have been durable or submitted to the disk, and the restored vote must be the one cast in that term. */
@@ -171,7 +171,7 @@ function checkHardState(cluster: Cluster, server: Server, record: StartRecord): 
   if (durable !== undefined && votedFor !== durable)
     refuse(
       "restartKeeps",
-      `${id} restarts with a vote for ${votedFor ?? "nobody"} in term ${currentTerm}; that for ${durable} was durable`,
+      `${id} restarts with a vote for ${votedFor ?? "nobody"} in term ${currentTerm}, but its vote for ${durable} was durable`,
     );
   if (votedFor !== null && votedFor !== facts.votes.get(id))
     refuse("restartInventsNothing", `${id} restarts with a vote for ${votedFor} in term ${currentTerm}, which it has not cast`);

@@ -151,7 +151,7 @@ export function send(cluster: Cluster, server: Server, to: MemberId, message: Tr
 }
 
 export function receive(cluster: Cluster, server: Server, from: MemberId, message: TraceMessage): void {
-  if (from === server.id) refuse("networkInvents", `${from} hears itself`);
+  if (from === server.id) refuse("networkInvents", `${from} receives a message from itself`);
   const { type, term } = message;
   if (type !== "RequestPreVote") server.heardTerm = Math.max(server.heardTerm, term);
   const isPromise = type === "RequestPreVoteResponse" && message.voteGranted;

@@ -49,7 +49,7 @@ function checkConfirmed(leadership: Leadership, asked: AskedRead, readIndex: Ind
   if (readIndex < first || readIndex > commitIndex)
     refuse(
       "readOwnTerm",
-      `${what}: ${id} answers ${readIndex}; its own entries begin at ${first}, it has committed ${commitIndex}`,
+      `${what}: ${id} returns read index ${readIndex}, but its own entries begin at ${first} and it has committed ${commitIndex}`,
     );
   if (!alone && confirmedRound <= asked.round)
     refuse(
@@ -61,7 +61,7 @@ function checkConfirmed(leadership: Leadership, asked: AskedRead, readIndex: Ind
 
 function checkFresh({ committed }: AskedRead, readIndex: Index, what: string): void {
   if (readIndex < committed)
-    refuse("readFresh", `${what} is answered at ${readIndex}, but ${committed} was committed before the request`);
+    refuse("readFresh", `${what} is served at ${readIndex}, but ${committed} was committed before the request`);
 }
 
 /**
@@ -69,15 +69,15 @@ function checkFresh({ committed }: AskedRead, readIndex: Index, what: string): v
  * throughout, and knows of every committed entry.
  */
 function checkLease(leadership: Leadership | null, asked: AskedRead, readIndex: Index, what: string): void {
-  if (leadership === null) refuse("readLease", `${what} is answered from a lease by a server that is not the leader`);
+  if (leadership === null) refuse("readLease", `${what} is served from a lease by a server that is not the leader`);
   const { id, first, commitIndex, told } = leadership;
   if (readIndex < first || readIndex > commitIndex)
     refuse(
       "readOwnTerm",
-      `${what}: ${id} answers ${readIndex}; its own entries begin at ${first}, it has committed ${commitIndex}`,
+      `${what}: ${id} returns read index ${readIndex}, but its own entries begin at ${first} and it has committed ${commitIndex}`,
     );
   if (told.size > 0)
-    refuse("readLease", `${what} is answered from a lease, but leadership was being transferred to ${[...told].join(", ")}`);
+    refuse("readLease", `${what} is served from a lease, but leadership was being transferred to ${[...told].join(", ")}`);
   checkFresh(asked, readIndex, what);
 }
 
@@ -91,11 +91,11 @@ export function readConfirmed(cluster: Cluster, server: Server, { id, readIndex,
   } else if (answer === undefined) {
     const leadership = ownLeadership(cluster, server);
     if (leadership === null || asked.term !== server.term)
-      refuse("readAnswer", `${what} is confirmed, but no leader has answered it`);
+      refuse("readAnswer", `${what} is confirmed, but no leader has responded to it`);
     checkConfirmed(leadership, asked, readIndex, what);
   } else {
     if (!answer.readIndexes.includes(readIndex))
-      refuse("readAnswer", `${what} is confirmed at ${readIndex}; the leader answered ${answer.readIndexes.join(", ")}`);
+      refuse("readAnswer", `${what} is confirmed at ${readIndex}, but the leader returned ${answer.readIndexes.join(", ")}`);
     checkFresh(asked, readIndex, what);
     termState(cluster, answer.term).leadership?.answers.delete(`${server.id}/${id}`);
   }
@@ -119,7 +119,7 @@ export const sendReadResponse: MessageCheck<"ReadIndexResponse"> = (cluster, ser
   if (readIndex !== null) {
     const leadership = currentLeadershipOf(cluster, term, server);
     if (request?.asked.term !== term)
-      refuse("readAnswer", `${server.id} answers read ${requestId} of ${to} in term ${term} without a request`);
+      refuse("readAnswer", `${server.id} responds to read ${requestId} of ${to} in term ${term} without a request`);
     checkConfirmed(leadership, request.asked, readIndex, `read ${requestId} of ${to}`);
     leadership.answers.set(key, [...(leadership.answers.get(key) ?? []), readIndex]);
   }

@@ -86,7 +86,7 @@ function checkDiscard(server: Server, { earlierLogs, absent, promisedTerm }: Rep
   if (!isAbsent)
     refuse(
       "discardMajority",
-      `${id} discards ${first}/${names.at(-1)} and what follows; said in terms after ${promisedTerm}: ${JSON.stringify(
+      `${id} discards ${first}/${names.at(-1)} and all later entries; reported missing in terms after ${promisedTerm}: ` + `${JSON.stringify(
         [...absent].map(([name, said]) => [name, ...said]),
       )}`,
     );
@@ -122,7 +122,7 @@ export const sendEntryStatusResponse: MessageCheck<"EntryStatusResponse"> = (clu
     refuse("repairByLeader", `${id} reports that its log of term ${message.term} ends at ${lastLogIndex}`);
   if (entry !== null) {
     if (entry.index !== index || entry.term !== entryTerm)
-      refuse("entryStatus", `${id} gives ${show(entry)} for ${nameOf(message)}`);
+      refuse("entryStatus", `${id} returns ${show(entry)} for ${nameOf(message)}`);
     cluster.knownEntries.see(entry);
   }
   const hadIt = server.asked.get(`${to}/${message.requestId}`) ?? false;

@@ -195,7 +195,7 @@ export const sendHeartbeatResponse: MessageCheck<"HeartbeatResponse"> = (cluster
   // Round 0 means none. It is also used to tell an old leader that its term is over.
   const heard = server.inboxes.get(term)?.round ?? 0;
   if (readRound > heard)
-    refuse("readRound", `${server.id} answers round ${readRound} of term ${term}, but has received round ${heard}`);
+    refuse("readRound", `${server.id} responds to round ${readRound} of term ${term}, but has received round ${heard}`);
   const { sentRounds } = termState(cluster, term);
   sentRounds.set(server.id, Math.max(sentRounds.get(server.id) ?? 0, readRound));
 };
@@ -222,7 +222,7 @@ export function receiveAck(cluster: Cluster, server: Server, from: MemberId, ter
 export const receiveHeartbeatResponse: MessageCheck<"HeartbeatResponse"> = (cluster, server, from, message) => {
   const { sentRounds, leadership } = termState(cluster, message.term);
   if (message.readRound > (sentRounds.get(from) ?? 0))
-    refuse("networkInvents", `${server.id} receives an answer to round ${message.readRound} that ${from} never sent`);
+    refuse("networkInvents", `${server.id} receives a response to round ${message.readRound} that ${from} never sent`);
   if (leadership?.server !== server) return;
   leadership.confirmed.set(from, Math.max(leadership.confirmed.get(from) ?? 0, message.readRound));
   confirmRounds(server, leadership);
