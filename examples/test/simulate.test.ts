@@ -17,7 +17,7 @@ test("a machine with incomplete snapshots is caught, shrunk, described in at mos
   if (failure === null) return expect.fail("the forgetful machine was not caught");
   console.log(failure.timeline.join("\n"));
   expect(failure.timeline.length).toBeLessThanOrEqual(10);
-  expect(failure.timeline.at(-1)).toMatch(/differ|another answer|two customers/);
+  expect(failure.timeline.at(-1)).toMatch(/differ|two customers/);
   const again = runPlan(failure.plan, workload);
   expect(again).toBeInstanceOf(Finding);
   expect(again).toMatchObject({ at: failure.at });

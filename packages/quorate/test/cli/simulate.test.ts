@@ -39,7 +39,7 @@ it("a finding is described in at most ten lines, saved, and replayed with the sa
   const [, story = ""] = out.split("making it small …\n\n");
   const lines = (story.split("\n\n")[0] ?? "").split("\n");
   expect(lines.length).toBeLessThanOrEqual(10);
-  expect(lines.at(-1)).toMatch(/WRONG: .*(differently|differs)/);
+  expect(lines.at(-1)).toMatch(/WRONG: .*(different result|differs)/);
   const [, seed = ""] = /--seed (\d+)/.exec(out) ?? [];
   const file = join(folder, `seed-${seed}.plan.json`);
   expect(existsSync(file)).toBe(true);

@@ -104,7 +104,9 @@ function checkCommands(given: unknown): readonly (readonly [string, Handler])[] 
   for (const [name, command] of entries) {
     if (typeof command !== "function") throw invalid(`commands.${name} is ${shown(command)}: it must be a function`);
     if (Symbol.toStringTag in command)
-      throw invalid(`commands.${name} is async or a generator: commands must be synchronous, so do asynchronous work before you call the command`);
+      throw invalid(
+        `commands.${name} is async or a generator: commands must be synchronous, so do asynchronous work before you call the command`,
+      );
     if (RESERVED.includes(name)) throw invalid(`commands.${name} has a reserved name: rename it`);
     if (Buffer.byteLength(name) > MAX_NAME_BYTES || /\p{Surrogate}/u.test(name))
       throw invalid(`the command name ${shown(name)} must be at most ${MAX_NAME_BYTES} bytes of valid Unicode`);

@@ -149,6 +149,7 @@ export class Machine<State extends object> implements DefinedMachine<State> {
 
 /** Returns the result of a query, unless it is a promise. */
 export function synchronous<Result>(result: Result): Result {
-  if (isPromise(result)) throw new TypeError("the query returned a promise: it must be synchronous, because the state can change while it waits");
+  if (isPromise(result))
+    throw new TypeError("the query returned a promise: it must be synchronous, because the state can change while it waits");
   return result;
 }

@@ -98,7 +98,8 @@ function difference(before: unknown, after: unknown, depth: number): Difference 
   const kind = kindOf(before);
   const [members, restored] = [entriesOf(before), entriesOf(after)];
   for (const [index, [key, member]] of members.entries()) {
-    if (isObject(key)) return (path) => `${path} has an object as a Map key or Set member, which could not be looked up after decoding: use an ID`;
+    if (isObject(key))
+      return (path) => `${path} has an object as a Map key or Set member, which could not be looked up after decoding: use an ID`;
     const [restoredKey, restoredMember] = restored[index] ?? [];
     const found =
       index < restored.length && Object.is(key, restoredKey)

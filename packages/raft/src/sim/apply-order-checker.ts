@@ -125,7 +125,9 @@ export class ApplyOrderChecker<Machine extends StateMachine> {
     if (known === undefined) {
       const before = this.order[place - 1];
       if (before === undefined ? place !== 0 : before.index >= entry.index)
-        this.#complain(`${name} applied index ${entry.index} out of order, after another node applied index ${before?.index ?? "nothing"}`);
+        this.#complain(
+          `${name} applied index ${entry.index} out of order, after another node applied index ${before?.index ?? "nothing"}`,
+        );
       if (this.#placeOf.has(operation))
         this.#complain(`operation ${operation} is in the log twice, the second time at index ${entry.index}`);
       // An earlier place is possible: the session of a previous command in the batch may have expired.
@@ -150,7 +152,8 @@ export class ApplyOrderChecker<Machine extends StateMachine> {
     }
     if (known.index !== entry.index || known.term !== entry.term || known.digest !== digest) {
       this.#complain(
-        `${name} applied operation ${operation} at index ${entry.index} of term ${entry.term}, but another node applied ` + `operation ${known.operation} at index ${known.index} of term ${known.term}`,
+        `${name} applied operation ${operation} at index ${entry.index} of term ${entry.term}, but another node applied ` +
+          `operation ${known.operation} at index ${known.index} of term ${known.term}`,
       );
     }
     if (known.resultDigest !== resultDigest)
@@ -188,7 +191,9 @@ export class ApplyOrderChecker<Machine extends StateMachine> {
     for (const [place, { index, term, command, resultDigest, operation }] of this.order.entries()) {
       const [result] = machine.apply([{ index, term, data: command }]);
       if (crc32c(result ?? EMPTY) !== resultDigest)
-        this.#complain(`operation ${operation} returns a different result when it is replayed on its own than it did on the nodes`);
+        this.#complain(
+          `operation ${operation} returns a different result when it is replayed on its own than it did on the nodes`,
+        );
       look(place + 1, machine);
     }
   }

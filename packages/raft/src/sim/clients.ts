@@ -352,7 +352,9 @@ export class Clients<Machine extends StateMachine, State> {
         if (crc32c(result) !== applyOrder.order[place]?.resultDigest)
           complain(`the client of operation ${number} received a different result than the state machines returned`);
         if (place < floor)
-          complain(`operation ${number} was applied at position ${place}, but a request that completed before it began had already seen position ${floor}`);
+          complain(
+            `operation ${number} was applied at position ${place}, but a request that completed before it began had already seen position ${floor}`,
+          );
         this.acknowledged.set(number, index);
         this.#seen = Math.max(this.#seen, place + 1);
         client.lastIndex = index;

@@ -264,7 +264,9 @@ export class RaftRules {
   #leaderCommitted(name: string, raft: Raft, configuration: Configuration, index: Index): void {
     const term = raft.termAt(index);
     if (term !== null && term !== raft.currentTerm)
-      this.#complain(`${name} is the leader in term ${raft.currentTerm} and committed index ${index} of term ${term} by counting replicas`);
+      this.#complain(
+        `${name} is the leader in term ${raft.currentTerm} and committed index ${index} of term ${term} by counting replicas`,
+      );
     const durable = quorumValue(configuration, (id) => this.#durableAt(id, index, term) ?? 0);
     if (durable < index)
       this.#complain(

@@ -215,7 +215,9 @@ export class SessionClient<Machine extends StateMachine> {
     const answer = { index: result.index, digest: crc32c(result.result) };
     const before = asked.answer;
     if (before !== null && (before.index !== answer.index || before.digest !== answer.digest))
-      complain(`a command of session ${this.#id} returned one result at index ${before.index} and a different one at ${answer.index}`);
+      complain(
+        `a command of session ${this.#id} returned one result at index ${before.index} and a different one at ${answer.index}`,
+      );
     asked.answer = answer;
     if (asked.settled) return;
     asked.settled = true;

@@ -624,7 +624,7 @@ describe("definitions", () => {
   test.each<[object, string]>([
     [{ version: 0, holdAtVersion: 0 }, "version is 0: it must be a whole number from 1 to 10000"],
     [{ migrations: {} }, "version is undefined"],
-    [{ version: 1, migrations: { 2() {} } }, 'migrations has the key "2", and version is 1'],
+    [{ version: 1, migrations: { 2() {} } }, 'migrations has the key "2", but version is 1'],
     [{ version: 2, migrations: { async 2() {} } }, "it must be a synchronous function"],
     [{ version: 2, migrations: [() => undefined] }, "migrations is a list of 1"],
     [{ version: 2, migration: {} }, "did you mean migrations?"],

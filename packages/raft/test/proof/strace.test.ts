@@ -137,7 +137,7 @@ describe.skipIf(missing !== null)("under strace", () => {
       () => "the follower to fail",
     );
     const line = await failing.waitForLine((each) => each.startsWith('{"type":"failed"'), "that it has failed");
-    expect(line).toMatch(/the log can't be written: fdatasync \S+\/c\/log\/\S+: EIO the disk reported an I\/O error/);
+    expect(line).toMatch(/the log cannot be written: fdatasync \S+\/c\/log\/\S+: EIO the disk reported an I\/O error/);
     expect(await failing.ended).toEqual({ code: 4, signal: null });
     for (let more = 0; more < 20; more += 1) {
       expect((await cluster.add("b", 1)).ok).toBe(true);

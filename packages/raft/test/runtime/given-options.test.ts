@@ -129,7 +129,7 @@ test("the simulator validates its workload in the same way", () => {
   const run = (wrong: object) => () => simulate({ workload: { ...workload, ...wrong }, seeds: 1 });
   expect(run({ stateMachine: new Counter() })).toThrow("stateMachine is an instance of Counter");
   expect(run({ stateMachine: () => ({ apply() {} }) })).toThrow("without snapshot and restore");
-  expect(run({ operation: undefined })).toThrow("the workload has no function operation");
+  expect(run({ operation: undefined })).toThrow("the workload has no operation function");
   expect(() => simulate({ workload, seeds: 1, firstseed: 5 } as never)).toThrow("did you mean firstSeed?");
   expect(() => simulate(undefined as never)).toThrow("simulate was given no options");
 });

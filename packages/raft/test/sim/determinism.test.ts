@@ -55,6 +55,6 @@ describe("a canary that reads the real clock is caught", () => {
       }
     }
     const workload = { ...registers, stateMachine: () => new Timed() } as Workload<Registers>;
-    expect(hashOf(8, workload)).toMatch(/differs from another node's|another answer/);
+    expect(hashOf(8, workload)).toMatch(/differs from another node's|different result/);
   });
 });

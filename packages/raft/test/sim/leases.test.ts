@@ -47,7 +47,9 @@ test("with clock drift beyond the bound, a stale read is found within eight runs
   const found = runs(8, (seed) => cutOffLeader(seed, "outside")).filter((run) => run instanceof Finding);
   expect(found.length).toBeGreaterThan(0);
   for (const { complaint } of found)
-    expect(complaint).toMatch(/a client that was answered before it began had seen|the reference refuses a step: readFresh/);
+    expect(complaint).toMatch(
+      /a request that completed before it began had already seen|the reference model rejects a step: readFresh/,
+    );
 });
 
 test("late responses do not extend a lease, so no read is stale", () => {

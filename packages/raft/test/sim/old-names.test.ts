@@ -52,5 +52,5 @@ test("`owed`, `told`, `tellPlan` and `story` work like `eventually`, `report`, `
   expect(failure.story).toEqual(failure.timeline);
   const told: string[] = [];
   new World({ plan, workload: registers, told: (_at, text) => told.push(text) }).run();
-  expect(told).toContain("all nodes lose their power for the last time");
+  expect(told).toContain("all nodes lose power for the last time");
 });

@@ -20,7 +20,7 @@ const raft = startCore({
 
 test("acknowledged entries are durable", () => {
   expect(() => newChecker().sent("a", "b", acknowledgement(6, 4), raft)).toThrow(
-    "a acknowledges index 4, but only 3 is durable there",
+    "a acknowledges index 4, but its log is durable only up to 3",
   );
   expect(() => newChecker().sent("a", "b", acknowledgement(6, 3), raft)).not.toThrow();
 });
@@ -33,7 +33,7 @@ test("acknowledged entries survive a restart", () => {
   const checker = newChecker();
   checker.sent("a", "b", acknowledgement(6, 3), raft);
   const shorter = startCore({ hardState: { currentTerm: 6, votedFor: null, commitIndex: 0 }, entries: [command(1, 5)] });
-  expect(() => checker.opened("a", shorter)).toThrow("a acknowledged index 3, and comes back with a log that ends at 1");
+  expect(() => checker.opened("a", shorter)).toThrow("a acknowledged index 3, but restarts with a log that ends at 1");
 });
 
 test.each([
@@ -49,5 +49,5 @@ test.each([
   });
   const open = (): void => checker.opened("a", restarted);
   if (snapshotTerm > 6) expect(open).not.toThrow();
-  else expect(open).toThrow("a acknowledged index 3, and comes back with a log that ends at 2");
+  else expect(open).toThrow("a acknowledged index 3, but restarts with a log that ends at 2");
 });

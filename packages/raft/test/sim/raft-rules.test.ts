@@ -49,7 +49,9 @@ describe("leader completeness", () => {
 
   test("is required of the leader of a later term", () => {
     expect(electedIn(3, [2])).toEqual([]);
-    expect(electedIn(3, [])).toEqual(["a#1 was elected in term 3 and holds nothing at index 1, where term 2 is committed"]);
+    expect(electedIn(3, [])).toEqual([
+      "a#1 was elected in term 3, but has nothing at index 1, where an entry of term 2 is committed",
+    ]);
     expect(electedIn(3, [1])).toHaveLength(1);
   });
 
@@ -105,9 +107,9 @@ test("a node that has lost part of its log neither votes nor leads", () => {
   const lost: Raft = Object.assign(coreWith("a#1", 1, [1], 0), { recovering: { lost: null, answers: [] } });
   rules.started("a#1", lost);
   expect(() => rules.event("a#1", { type: "voteCast", candidate: "b#1", term: 1 })).toThrow(
-    /votes in term 1, and part of its log/,
+    /votes in term 1, although part of its log/,
   );
   expect(() =>
     rules.event("a#1", { type: "roleChanged", role: "preCandidate", previous: "follower", term: 1, reason: "" }),
-  ).toThrow(/is preCandidate in term 1, and part of its log is lost/);
+  ).toThrow(/is preCandidate in term 1, although part of its log is lost/);
 });

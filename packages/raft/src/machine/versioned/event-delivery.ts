@@ -55,7 +55,9 @@ export class EventDelivery implements EventHandling {
     this.#handlers = checkHandlers(handlers);
     this.#options = checkOptions(options);
     if (handledNodes.has(node))
-      throw invalid("handle was already called for this node: pass all handlers in one call, or first close the result of the earlier call");
+      throw invalid(
+        "handle was already called for this node: pass all handlers in one call, or first close the result of the earlier call",
+      );
     handledNodes.add(node);
     void this.#follow();
   }

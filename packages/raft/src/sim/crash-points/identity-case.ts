@@ -74,7 +74,9 @@ export function identityCase({
     judge: (found, { low, high }) => {
       const boot = bootOf(found);
       if (boot < low || boot > high) return `found boot ${boot}, but expected ${low} to ${high}`;
-      return describe(found) === describe(boot < 0 ? null : identityOf(boot)) ? null : `found a mix of old and new data: ${describe(found)}`;
+      return describe(found) === describe(boot < 0 ? null : identityOf(boot))
+        ? null
+        : `found a mix of old and new data: ${describe(found)}`;
     },
     whileRecovering: ({ low }, found) => ({ low, high: bootOf(found) + 1 }),
     afterRecovery: (_ledger, found) => ({ low: bootOf(found) + 1, high: bootOf(found) + 1 }),

@@ -132,7 +132,8 @@ export class DeploymentChecks implements FleetObserver {
   #checkPromotion(id: MemberId, now: Micros): void {
     const added = this.#added.get(id);
     if (added === undefined) return;
-    if (now - added.at < this.#policy.stabilizationMs * 1000) this.complain(`${id} is promoted before the stabilization time has elapsed`);
+    if (now - added.at < this.#policy.stabilizationMs * 1000)
+      this.complain(`${id} is promoted before the stabilization time has elapsed`);
     if ((this.#pods.get(id)?.raft?.lastLogIndex ?? 0) < added.committed)
       this.complain(`${id} is promoted before it has caught up`);
   }

@@ -33,7 +33,8 @@ export function termChanged(cluster: Cluster, server: Server, { term, previous }
   if (previous !== server.term || term <= previous)
     refuse("termRises", `${server.id} goes from term ${previous} to ${term}, but was in ${server.term}`);
   if (term > server.heardTerm) {
-    if (term !== previous + 1) refuse("termHasReason", `${server.id} enters term ${term} without having received a message with that term`);
+    if (term !== previous + 1)
+      refuse("termHasReason", `${server.id} enters term ${term} without having received a message with that term`);
     // A recovering server may start a new term to ask about lost entries, without campaigning.
     server.mustCampaign = server.repair === null;
   }

@@ -86,9 +86,8 @@ function checkDiscard(server: Server, { earlierLogs, absent, promisedTerm }: Rep
   if (!isAbsent)
     refuse(
       "discardMajority",
-      `${id} discards ${first}/${names.at(-1)} and all later entries; reported missing in terms after ${promisedTerm}: ` + `${JSON.stringify(
-        [...absent].map(([name, said]) => [name, ...said]),
-      )}`,
+      `${id} discards ${first}/${names.at(-1)} and all later entries; reported missing in terms after ${promisedTerm}: ` +
+        `${JSON.stringify([...absent].map(([name, said]) => [name, ...said]))}`,
     );
 }
 

@@ -35,8 +35,10 @@ export const RULES = {
   recoveringIsSilent:
     "a server that has lost part of its log neither votes nor leads until it is repaired (FAST 2018, dissertation 3.8)",
   entryStatus: "a server returns the entry that was requested, and never denies having one that it may have had (FAST 2018)",
-  discardMajority: "a lost entry is discarded only if too few servers may have it, or may still receive it, to form a quorum (FAST 2018)",
-  repairByLeader: "a server is repaired once it has stored the leader's log up to where that log ended when the server asked (Raft 5.4)",
+  discardMajority:
+    "a lost entry is discarded only if too few servers may have it, or may still receive it, to form a quorum (FAST 2018)",
+  repairByLeader:
+    "a server is repaired once it has stored the leader's log up to where that log ended when the server asked (Raft 5.4)",
   repairKeeps: "a repaired server has every committed entry that was durable there (Raft 5.4, figure 3)",
   // ---- Replication ----
   leaderAppendOnly: "a leader only appends to its log, and only entries of its own term (Raft 5.3, figure 3)",
@@ -65,7 +67,8 @@ export const RULES = {
   // ---- Snapshots ----
   snapshotCommitted: "a snapshot covers applied entries and has the configuration in force at its end (Raft 7, figure 13)",
   snapshotFromLeader: "a server installs only a complete snapshot from leaders, and only beyond what it has committed (Raft 7)",
-  snapshotSuffix: "entries after a snapshot are kept if the log matches its last entry; otherwise the log is discarded (Raft figure 13)",
+  snapshotSuffix:
+    "entries after a snapshot are kept if the log matches its last entry; otherwise the log is discarded (Raft figure 13)",
   snapshotAck: "a snapshot is acknowledged when everything it covers is durable (Raft 7)",
   compactBelow: "only entries that a durable snapshot covers are compacted (Raft 7)",
   // ---- Reads ----

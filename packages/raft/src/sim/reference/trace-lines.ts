@@ -53,7 +53,8 @@ function parseLine(content: string, line: number): unknown {
 function checkHeader(value: unknown, line: number): void {
   const { format, version } = isObject(value) ? value : {};
   if (format !== FORMAT) throw new TraceError(line, `the first line must be the header, ${TRACE_HEADER}`);
-  if (version !== VERSION) throw new TraceError(line, `format version ${String(version)} is not supported; the supported version is ${VERSION}`);
+  if (version !== VERSION)
+    throw new TraceError(line, `format version ${String(version)} is not supported; the supported version is ${VERSION}`);
 }
 
 function asRecord(value: unknown, line: number): TraceRecord {

@@ -245,7 +245,7 @@ describe("disk errors at run time", () => {
       };
       const settled = cluster.propose("a");
       cluster.pass(SECOND);
-      expect(node.failure).toMatch(new RegExp(`the log can't be written: .*${code}`));
+      expect(node.failure).toMatch(new RegExp(`the log cannot be written: .*${code}`));
       expect(settled.outcome?.error).toMatchObject({ code: "failed", outcome: "unknown" });
       const { length } = disk.operations;
       cluster.pass(10 * SECOND);
@@ -272,7 +272,7 @@ describe("disk errors at run time", () => {
     expect(cluster.acknowledged.length).toBe(3);
     expect(cluster.operationsOf("a").length).toBe(3);
     const warnings = (cluster.events.get("a") ?? []).filter((event) => event.type === "warning");
-    expect(warnings.map((event) => event.type === "warning" && event.message).join()).toMatch(/waits for space: .*ENOSPC/);
+    expect(warnings.map((event) => event.type === "warning" && event.message).join()).toMatch(/until space is freed: .*ENOSPC/);
     disk.before = () => null;
     cluster.untilLeader();
     cluster.write("a", 3);

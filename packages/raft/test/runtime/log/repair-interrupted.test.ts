@@ -37,7 +37,7 @@ function* lossesOf({
     const what = describeEffect(state, effect);
     applyEffect(state, effect);
     for (const { keeps, image } of imagesOf(state, { tears: 0 }))
-      if (/^(everything|nothing that was not synced)(, (?!the first)|$)/.test(keeps)) yield { when: `${what}: ${keeps}`, image };
+      if (/^(everything|no unsynced data)(, (?!the first)|$)/.test(keeps)) yield { when: `${what}: ${keeps}`, image };
   }
 }
 

@@ -118,16 +118,16 @@ describe("the crash tests catch a build that", () => {
     firstError(snapshotCase({ seed: 1, operations: 200, wrap }));
 
   test("does not sync the batches of the log", () => {
-    expect(log(doesNotSyncBatches)).toMatch(/^the log, seed 1: a crash after effect \d+ .*batch \d+ was called durable/);
+    expect(log(doesNotSyncBatches)).toMatch(/^the log, seed 1: a crash after effect \d+ .*batch \d+ was reported durable/);
     expect(firstError(nodeCase({ seed: 1, operations: 200, wrap: doesNotSyncBatches }))).toMatch(/durable|acknowledged/);
     expect(firstError(memberCase({ seed: 1, operations: 250, wrap: doesNotSyncBatches }))).toMatch(
-      /comes back|acknowledged|voted|has forgotten/,
+      /restarts|acknowledged|voted|has lost its bootstrap record/,
     );
   });
 
   test("reports a batch as durable before it is synced", () => {
     expect(log(answersBeforeItSyncs)).toMatch(
-      /^the log, seed 1: a crash after effect \d+ .*(was called durable|it is not opened)/,
+      /^the log, seed 1: a crash after effect \d+ .*(was reported durable|it fails to open)/,
     );
     expect(firstError(memberCase({ seed: 1, operations: 250, wrap: answersBeforeItSyncs }))).toMatch(
       /^a member of three, seed 1: a crash after/,
@@ -135,11 +135,11 @@ describe("the crash tests catch a build that", () => {
   });
 
   test("renames a segment before its content is synced", () => {
-    expect(log(namesBeforeItSyncs("log"))).toMatch(/\(rename of log\/prepared\.tmp .*it is not opened: .* is damaged/);
+    expect(log(namesBeforeItSyncs("log"))).toMatch(/\(rename of log\/prepared\.tmp .*it fails to open: .* is damaged/);
   });
 
   test("does not sync the log's directory", () => {
-    expect(log(doesNotSyncFolder("log"))).toMatch(/no change of names: .*was called durable/);
+    expect(log(doesNotSyncFolder("log"))).toMatch(/no directory changes: .*was reported durable/);
     expect(firstError(nodeCase({ seed: 1, operations: 200, wrap: doesNotSyncFolder("log") }))).toMatch(
       /its log is missing|was durable/,
     );
@@ -150,17 +150,17 @@ describe("the crash tests catch a build that", () => {
   });
 
   test("does not sync the identity's directory", () => {
-    expect(firstError(identityCase({ operations: 60, wrap: doesNotSyncFolder("") }))).toMatch(/boot -1 is found, between 0 and/);
+    expect(firstError(identityCase({ operations: 60, wrap: doesNotSyncFolder("") }))).toMatch(/boot -1, but expected 0 to/);
     expect(firstError(nodeCase({ seed: 1, operations: 200, wrap: doesNotSyncFolder("") }))).toMatch(
       /holds a log but no identity/,
     );
   });
 
   test("renames a snapshot before its content is synced", () => {
-    expect(snapshots(namesBeforeItSyncs("snapshots"))).toMatch(/damage is found where nothing but a crash was/);
+    expect(snapshots(namesBeforeItSyncs("snapshots"))).toMatch(/a crash alone was reported as damage/);
   });
 
   test("does not sync the snapshot directory", () => {
-    expect(snapshots(doesNotSyncFolder("snapshots"))).toMatch(/the snapshot at \d+ was reported and is gone/);
+    expect(snapshots(doesNotSyncFolder("snapshots"))).toMatch(/the snapshot at \d+ was reported complete, but is missing/);
   });
 });

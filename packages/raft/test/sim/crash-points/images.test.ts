@@ -47,14 +47,14 @@ describe("file content after a crash", () => {
     const state = after(...durable, { kind: "write", file: 0, position: 0, data: bytes(3 * SECTOR, 2) });
     state.lastWrite = null;
     expect(pictures(state)).toEqual([
-      "nothing that was not synced: | f 1536×1",
+      "no unsynced data: | f 1536×1",
       "everything: | f 1536×2",
       "everything but sector 0 of f: | f 512×1 1024×2",
       "everything but sector 1 of f: | f 512×2 512×1 512×2",
       "everything but sector 2 of f: | f 1024×2 512×1",
-      "of what was not synced only sector 0 of f: | f 512×2 1024×1",
-      "of what was not synced only sector 1 of f: | f 512×1 512×2 512×1",
-      "of what was not synced only sector 2 of f: | f 1024×1 512×2",
+      "no unsynced data except sector 0 of f: | f 512×2 1024×1",
+      "no unsynced data except sector 1 of f: | f 512×1 512×2 512×1",
+      "no unsynced data except sector 2 of f: | f 1024×1 512×2",
     ]);
   });
 
@@ -62,9 +62,9 @@ describe("file content after a crash", () => {
     const state = after(...durable, { kind: "write", file: 0, position: 3 * SECTOR, data: bytes(SECTOR + 10, 2) });
     state.lastWrite = null;
     expect(pictures(state)).toEqual([
-      "nothing that was not synced: | f 1536×1",
+      "no unsynced data: | f 1536×1",
       "everything: | f 1536×1 522×2",
-      "of what was not synced only the sizes: | f 1536×1 522×0",
+      "the file sizes, but no unsynced data: | f 1536×1 522×0",
       "everything but sector 3 of f: | f 1536×1 512×0 10×2",
       "everything but sector 4 of f: | f 1536×1 512×2",
     ]);
@@ -73,7 +73,7 @@ describe("file content after a crash", () => {
   test("a write is torn at every byte that makes a difference", () => {
     const state = after(...durable, { kind: "write", file: 0, position: 100, data: Uint8Array.of(1, 2, 3, 1, 4, 1, 1) });
     expect(pictures(state)).toEqual([
-      "nothing that was not synced: | f 1536×1",
+      "no unsynced data: | f 1536×1",
       "everything: | f 101×1 1×2 1×3 1×1 1×4 1431×1",
       "everything, and 2 of 7 bytes of the write at 100 of f: | f 101×1 1×2 1434×1",
       "everything, and 3 of 7 bytes of the write at 100 of f: | f 101×1 1×2 1×3 1433×1",
@@ -111,10 +111,10 @@ describe("directory entries after a crash", () => {
       { kind: "remove", path: "f" },
     );
     expect(pictures(state)).toEqual([
-      "everything, no change of names: | f 1536×1",
-      "everything, all changes of names: | g empty",
-      'everything, the first 1 of 3 changes of names in "" and none elsewhere: | f 1536×1 | new empty',
-      'everything, the first 2 of 3 changes of names in "" and none elsewhere: | f 1536×1 | g empty',
+      "everything, no directory changes: | f 1536×1",
+      "everything, all directory changes: | g empty",
+      'everything, the first 1 of 3 directory changes in "" and none elsewhere: | f 1536×1 | new empty',
+      'everything, the first 2 of 3 directory changes in "" and none elsewhere: | f 1536×1 | g empty',
     ]);
   });
 
@@ -126,13 +126,13 @@ describe("directory entries after a crash", () => {
       { kind: "rename", from: "new", to: "f" },
     );
     expect(pictures(state)).toEqual([
-      "everything, no change of names: | f 1536×1",
-      "nothing that was not synced, all changes of names: | f empty",
-      "everything, all changes of names: | f 512×5",
-      "of what was not synced only the sizes, all changes of names: | f 512×0",
-      'nothing that was not synced, the first 1 of 2 changes of names in "" and none elsewhere: | f 1536×1 | new empty',
-      'everything, the first 1 of 2 changes of names in "" and none elsewhere: | f 1536×1 | new 512×5',
-      'of what was not synced only the sizes, the first 1 of 2 changes of names in "" and none elsewhere: | f 1536×1 | new 512×0',
+      "everything, no directory changes: | f 1536×1",
+      "no unsynced data, all directory changes: | f empty",
+      "everything, all directory changes: | f 512×5",
+      "the file sizes, but no unsynced data, all directory changes: | f 512×0",
+      'no unsynced data, the first 1 of 2 directory changes in "" and none elsewhere: | f 1536×1 | new empty',
+      'everything, the first 1 of 2 directory changes in "" and none elsewhere: | f 1536×1 | new 512×5',
+      'the file sizes, but no unsynced data, the first 1 of 2 directory changes in "" and none elsewhere: | f 1536×1 | new 512×0',
     ]);
   });
 
@@ -153,6 +153,6 @@ describe("directory entries after a crash", () => {
 
   test("an unsynced removal brings back the file's content", () => {
     const state = after(...durable, { kind: "remove", path: "f" });
-    expect(pictures(state)).toEqual(["everything, no change of names: | f 1536×1", "everything, all changes of names:"]);
+    expect(pictures(state)).toEqual(["everything, no directory changes: | f 1536×1", "everything, all directory changes:"]);
   });
 });

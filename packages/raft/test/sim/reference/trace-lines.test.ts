@@ -26,7 +26,7 @@ describe("a trace as JSON lines", () => {
     ["", 1, "there is no header"],
     ["nonsense", 1, "not JSON"],
     ['{"type":"stop","node":"a"}', 1, "the first line must be the header"],
-    ['{"format":"quorate-raft-trace","version":2}', 1, "version 2 of the format is unknown"],
+    ['{"format":"quorate-raft-trace","version":2}', 1, "format version 2 is not supported; the supported version"],
     [`${TRACE_HEADER}\n[]`, 2, "must be an object"],
     [`${TRACE_HEADER}\n{"type":"stopped","node":"a"}`, 2, 'type "stopped" is unknown'],
     [`${TRACE_HEADER}\n{"type":"constructor","node":"a"}`, 2, 'type "constructor" is unknown'],

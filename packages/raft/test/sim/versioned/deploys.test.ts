@@ -121,7 +121,7 @@ test("a changed rule makes an unversioned machine diverge, but not a versioned o
     const workload = { name: "changed", stateMachine, deploys: [changed], operation: () => changed.operation("add") };
     return explainPlan(drawPlan(1, CALM), workload).timeline.at(-1);
   };
-  expect(complaintOf(undefined)).toMatch(/WRONG: .*(differently|another answer)/);
+  expect(complaintOf(undefined)).toMatch(/WRONG: .*different result/);
   expect(complaintOf(1)).toMatch(/^nothing is wrong/);
 });
 
