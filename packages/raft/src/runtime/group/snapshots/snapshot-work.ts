@@ -221,9 +221,7 @@ export function createSnapshotWork<Machine extends StateMachine>(parts: Snapshot
       failedAt = clock.now();
       writing.abort();
       ended(error);
-      group.warning(
-        `a snapshot at ${index} could not be written: ${error.message}; the log is kept, and the snapshot will be retried`,
-      );
+      group.warning(`a snapshot at ${index} could not be written: ${error.message}; keeping the log and retrying later`);
     };
     let written = 0;
     const finish = (): void =>
