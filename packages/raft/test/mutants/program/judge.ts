@@ -77,7 +77,7 @@ async function fateOf(mutant: Mutant, runs: readonly TierRun[], sandbox: Sandbox
     if (fate !== null) return fate;
   }
   for (const run of runs) {
-    if (!run.reached.has(mutant.file)) continue;
+    if (!run.reached.has(mutant.file) || run.tier.files?.test(mutant.file) === false) continue;
     for (const entries of inOrder(run, mutant.file)) {
       const fate = await fateIn(run, sandbox, entries);
       if (fate !== null) return fate;

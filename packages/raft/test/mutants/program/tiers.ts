@@ -16,6 +16,8 @@ export interface Tier {
   readonly what: string;
   /** Where its imports begin, below the package. */
   readonly entries: (packageFolder: string) => readonly string[];
+  /** Limits the tier to the bugs in these files, so that a costly tier can come first. */
+  readonly files?: RegExp;
   /** Its entries are files of tests, and each can run alone. */
   readonly entriesAreTests: boolean;
   /** Runs these entries. */
@@ -38,6 +40,17 @@ export interface Verdict {
 }
 
 export const TIERS: readonly Tier[] = [
+  {
+    ...vitest(
+      "versioned",
+      "versioned machines in the simulator, under faults and rolling deploys",
+      ["sim/versioned/seeds.test.ts"],
+      { deadlineMs: 300_000 },
+    ),
+    files: /^(machine\/versioned\/|runtime\/group\/(execution|code-versions)\.ts)/,
+    seeds: 12,
+    env: (seeds) => ({ VERSIONED_SEEDS: String(seeds) }),
+  },
   vitest("machine", "tests of defineMachine", ["machine"], { deadlineMs: 120_000 }),
   // Without the golden scripts: those are rewritten with `--update`, so a rule must not rest on them alone.
   vitest("core", "tests of the core, without its golden scripts", ["core"], {

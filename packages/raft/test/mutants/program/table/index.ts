@@ -18,6 +18,7 @@ import { REPLICATION } from "./replication.js";
 import { SECRET } from "./secret.js";
 import { SESSIONS } from "./sessions.js";
 import { SNAPSHOT } from "./snapshot.js";
+import { VERSIONED } from "./versioned.js";
 
 export const MUTANTS: readonly Mutant[] = [
   ...ELECTION,
@@ -37,5 +38,6 @@ export const MUTANTS: readonly Mutant[] = [
   ...GROUPS,
   ...DISCOVERY,
   ...MACHINE,
+  ...VERSIONED,
   ...SECRET,
 ];
