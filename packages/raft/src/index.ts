@@ -32,7 +32,6 @@ export {
   type BackupSummary,
   backUpDirectory,
   checkBackup,
-  type DataSample,
   type DirectoryBackup,
   type Finding,
   type InitialMember,
@@ -51,7 +50,6 @@ export {
   restoreDirectory,
   type ScannedDirectory,
   type StateRewrite,
-  sampleData,
   writeBackupFile,
 } from "./offline.js";
 export { askClusterId } from "./platform/ask-cluster-id.js";

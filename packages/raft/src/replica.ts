@@ -64,7 +64,7 @@ const REPLICA_METRICS: readonly Metric<ReplicaStatus>[] = [
   ],
 ];
 
-/** Throws the RaftError that `openReplica` would reject with because of its options. It opens nothing. */
+/** @internal Throws the RaftError that `openReplica` would reject with because of its options. It opens nothing. */
 export function validateReplicaOptions(given: ReplicaOptions): void {
   const { options, rethrow } = resolveAliases<ReplicaOptions>(given, PEER_ALIASES, () => undefined);
   try {

@@ -1,5 +1,5 @@
 /** The two flags for the option `autoCompaction`, named as in etcd. */
-import { invalidValue } from "@quorate/raft/runtime";
+import { invalidValue } from "@quorate/raft/internal";
 import type { Command } from "commander";
 import { parseDuration } from "../server/options/duration.js";
 import type { ServerOptions } from "../server/options/table.js";

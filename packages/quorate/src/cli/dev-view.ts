@@ -2,7 +2,7 @@
  * What `quorate dev` shows, as a pure function of its state. On a terminal the whole view is redrawn in place. In a pipe or a
  * file only changed lines are printed.
  */
-import { roleWord } from "@quorate/raft/log";
+import { roleWord } from "@quorate/raft/internal";
 import type { EventLevel, StatusReport } from "./report.js";
 import { foldLine } from "./table.js";
 

@@ -3,7 +3,7 @@
  * option or argument is invalid (nothing was changed), 3 if `serve`'s node was removed from its cluster, and 4 if the output
  * could not be written, regardless of any other result.
  */
-import { DiskError, type OptionNamer, StructuredError, type Wording } from "@quorate/raft/runtime";
+import { DiskError, type OptionNamer, StructuredError, type Wording } from "@quorate/raft/internal";
 import { isTokenMissing } from "../client/auth/rejections.js";
 import { CallError } from "../client/channel.js";
 import { authAdvice, StoreError } from "../client/errors.js";

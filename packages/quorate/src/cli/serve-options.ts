@@ -2,7 +2,7 @@
  * Turns the flags of `quorate serve` into the server's options. Most flags come from the option table and need no code here. This
  * file has the flags that do not correspond to exactly one option, and the rules that only the command line enforces.
  */
-import { conflictingOptions, type Founder, invalid, invalidOption, isEveryAddress, type Wording } from "@quorate/raft/runtime";
+import { conflictingOptions, type Founder, invalid, invalidOption, isEveryAddress, type Wording } from "@quorate/raft/internal";
 import type { Command } from "commander";
 import { withoutPeerSchemes } from "../server/options/peer-addresses.js";
 import { DEFAULT_LISTEN_CLIENT, type ServerOptions } from "../server/options/table.js";

@@ -4,7 +4,7 @@
  */
 import { hostname } from "node:os";
 import type { NodeEvent, NodeStatus, ReplicaExtras } from "@quorate/raft";
-import { describeEvent, type EventLine, RepeatedWarnings, roleWord } from "@quorate/raft/log";
+import { describeEvent, type EventLine, RepeatedWarnings, roleWord } from "@quorate/raft/internal";
 import { refuseEtcdDirectory } from "./etcd/etcd-directory.js";
 import { CommandFailure, type ExitCode } from "./failure.js";
 import type { Report, StatusReport } from "./report.js";

@@ -2,7 +2,7 @@
  * Server addresses. The normalized form is host:port for plaintext and https://host:port for TLS. Users may also write http://,
  * and may omit https:// if they pass TLS options.
  */
-import { type HostAndPort, parseAddress as parseHostAndPort } from "@quorate/raft/runtime";
+import { type HostAndPort, parseAddress as parseHostAndPort } from "@quorate/raft/internal";
 
 export interface ParsedAddress extends HostAndPort {
   readonly isSecure: boolean;

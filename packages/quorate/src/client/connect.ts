@@ -1,5 +1,5 @@
 /** Connects a store to a remote Quorate or etcd cluster. */
-import { checkOptionNames } from "@quorate/raft/runtime";
+import { checkOptionNames } from "@quorate/raft/internal";
 import { normalizeAddress, parseAddress } from "./address.js";
 import { withLogin } from "./auth/login-channel.js";
 import { type ConnectAuthOptions, readAuthOptions } from "./auth/options.js";

@@ -3,15 +3,8 @@
  * "unknown", only a read can tell), and `retry` says whether the same request may succeed later ("now") or not ("never").
  */
 import { inspect, types } from "node:util";
-import {
-  type ErrorSubject,
-  type Outcome,
-  RaftError,
-  type RaftErrorCode,
-  type Retry,
-  StructuredError,
-  type Wording,
-} from "@quorate/raft/runtime";
+import { type ErrorSubject, StructuredError, type Wording } from "@quorate/raft/internal";
+import { type Outcome, RaftError, type RaftErrorCode, type Retry } from "@quorate/raft/runtime";
 import { isPermissionDenied, isTokenMissing } from "./auth/rejections.js";
 import type { CallError } from "./channel.js";
 import { verdictOf } from "./outcomes.js";

@@ -3,7 +3,7 @@
  * store would wait for the cluster. All methods reject with a CallError, or with a ProtobufError for a malformed response.
  */
 import type { DescMessage, DescMethodServerStreaming, DescMethodUnary, MessageInitShape, MessageShape } from "@bufbuild/protobuf";
-import type { TlsCredentials } from "@quorate/raft/tls";
+import type { TlsCredentials } from "@quorate/raft/internal";
 import { decode, encode, pathOf } from "../protocol/rpc.js";
 import { type LoginChannel, withLogin } from "./auth/login-channel.js";
 import type { ConnectAuthOptions } from "./auth/options.js";

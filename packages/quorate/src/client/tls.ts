@@ -1,8 +1,7 @@
 /** Client-side TLS: the trusted CAs and the client certificate. */
 import { isIP } from "node:net";
 import type { ConnectionOptions } from "node:tls";
-import { checkOptionNames } from "@quorate/raft/runtime";
-import { checkServerName, TlsCredentials } from "@quorate/raft/tls";
+import { checkOptionNames, checkServerName, TlsCredentials } from "@quorate/raft/internal";
 import { parseAddress } from "./address.js";
 import type { Log } from "./log.js";
 

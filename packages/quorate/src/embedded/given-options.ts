@@ -3,7 +3,7 @@
  * resemble options that Quorate has added since they were written. Such keys get a warning instead of an error.
  */
 import { inspect } from "node:util";
-import { checkOptionNames } from "@quorate/raft/runtime";
+import { checkOptionNames } from "@quorate/raft/internal";
 import { fromRaftError, StoreError } from "../client/index.js";
 import { foreignOption, SERVER_OPTIONS, STRICT_OPTION_NAMES, warningIfInvalid } from "../server/index.js";
 import type { StoreOptions } from "./options.js";

@@ -7,7 +7,7 @@ import { once } from "node:events";
 import { chmodSync, lstatSync, mkdirSync, realpathSync, rmSync } from "node:fs";
 import { connect, createServer, type Socket } from "node:net";
 import { join } from "node:path";
-import { shortPathTo } from "@quorate/raft/directory-lock";
+import { shortPathTo } from "@quorate/raft/internal";
 import { StoreError } from "../client/index.js";
 
 /** `grpc` serves the etcd API, `control` serves control/protocol.ts, and `owner` is described in ownership.ts. */

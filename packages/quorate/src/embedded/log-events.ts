@@ -1,5 +1,5 @@
 /** Sends the member's events to the application's logger. */
-import { EventLog } from "@quorate/raft/log";
+import { EventLog } from "@quorate/raft/internal";
 import type { Logger } from "../client/index.js";
 import type { QuorateServer } from "../server/index.js";
 

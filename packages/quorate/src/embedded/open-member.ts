@@ -1,6 +1,6 @@
 /** Opens the server of an embedded store in the current thread, and explains failures in terms of the options of `openStore`. */
 import type { ReplicaExtras } from "@quorate/raft";
-import { clusterIdOf, hexadecimal, parseCluster } from "@quorate/raft/runtime";
+import { clusterIdOf, hexadecimal, parseCluster } from "@quorate/raft/internal";
 import { fromRaftError, type Log, StoreError } from "../client/index.js";
 import { checkServerOptions, openServer, type QuorateServer, type ServerOptions } from "../server/index.js";
 import { logEvents } from "./log-events.js";

@@ -11,7 +11,7 @@
  */
 import type { Socket } from "node:net";
 import { setTimeout } from "node:timers/promises";
-import { lockDirectory } from "@quorate/raft/directory-lock";
+import { lockDirectory } from "@quorate/raft/internal";
 import { connectLocally, listenLocally, socketFolder, socketFolderError } from "./local-socket.js";
 
 const RETRY_MS = 20;

@@ -2,7 +2,7 @@
 import { createPrivateKey, createPublicKey, createSecretKey, type KeyObject } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { inspect } from "node:util";
-import { invalid } from "@quorate/raft/runtime";
+import { invalid } from "@quorate/raft/internal";
 import { type AuthSettings, DEFAULT_AUTH_SETTINGS, type JwtKeys } from "../api/index.js";
 import type { AuthOptions, JwtOptions } from "./auth-options.js";
 

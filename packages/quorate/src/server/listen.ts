@@ -2,7 +2,8 @@
 import { lstatSync, rmSync } from "node:fs";
 import type { RequestListener } from "node:http";
 import { connect } from "node:net";
-import { formatAddress, RaftError, type Wording } from "@quorate/raft/runtime";
+import { formatAddress, type Wording } from "@quorate/raft/internal";
+import { RaftError } from "@quorate/raft/runtime";
 import type { HttpRoute } from "../transport/http/route.js";
 import { httpRouter } from "../transport/http/router.js";
 import type { AddressOptions, ClientPort } from "../transport/port/client-port.js";

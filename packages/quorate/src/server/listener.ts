@@ -1,5 +1,5 @@
 /** The description of an address on which a server listens for clients. */
-import type { HostAndPort } from "@quorate/raft/runtime";
+import type { HostAndPort } from "@quorate/raft/internal";
 import { isObject } from "./options/types.js";
 
 /** The kinds of connection that an address accepts. */

@@ -41,7 +41,7 @@ export class HistoryError extends Error {
   }
 }
 
-/** One operation as one line of text. */
+/** @internal One operation as one line of text. */
 export function describeOperation(operation: Operation): string {
   const { process: client, f, key, input, output, call } = operation;
   const target = key === null ? "" : ` ${JSON.stringify(key)}`;

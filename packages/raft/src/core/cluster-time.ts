@@ -24,7 +24,7 @@ export function stamped(state: RaftState, leadership: Leadership, requests: read
   return requests.map((request) => reader.raw(STAMP_BYTES + request.length));
 }
 
-/** Splits a session entry into its stamp and its request. Null if the entry has no valid stamp. */
+/** @internal Splits a session entry into its stamp and its request. Null if the entry has no valid stamp. */
 export function readStamp(data: Uint8Array): { readonly ledFor: Micros; readonly request: Uint8Array } | null {
   if (data.length < STAMP_BYTES) return null;
   const reader = new ByteReader(data);

@@ -8,7 +8,7 @@ import type { LeaseRefusal } from "./reads/lease.js";
 import type { Progress } from "./replication/progress.js";
 import type { Index, LogPosition, MemberId, Role, Term } from "./types.js";
 
-/** The reasons in `roleChanged` events that the simulator counts. */
+/** @internal The reasons in `roleChanged` events that the simulator counts. */
 export const STEP_DOWN = {
   peerAhead: "a peer is in a higher term",
   voteRequested: "received a vote request with a higher term",
@@ -147,5 +147,5 @@ export type RaftEvent =
   | { readonly type: "messageIgnored"; readonly from: MemberId; readonly message: MessageType; readonly reason: IgnoreReason }
   | { readonly type: "invariantViolated"; readonly invariant: string; readonly detail: string };
 
-/** The names of the events. */
+/** @internal The names of the events. */
 export type RaftEventType = RaftEvent["type"];

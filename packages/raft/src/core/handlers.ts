@@ -81,7 +81,7 @@ const everyRole: Row = {
   TimeoutNow: notAsked,
 };
 
-/** What each role does with each message. */
+/** @internal What each role does with each message. */
 export const TABLE: { readonly [R in Role]: Row } = {
   follower: { ...everyRole, TimeoutNow: handleTimeoutNow },
   preCandidate: { ...everyRole, RequestPreVoteResponse: handleRequestPreVoteResponse },

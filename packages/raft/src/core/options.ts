@@ -78,12 +78,12 @@ const RANGES: { readonly [Name in keyof RaftOptions]: readonly [lowest: number, 
   priority: [0, 1, 100],
 };
 
-/** The defaults of a core. */
+/** @internal The defaults of a core. */
 export const DEFAULT_OPTIONS = Object.fromEntries(
   Object.entries(RANGES).map(([name, [, usual]]) => [name, usual]),
 ) as unknown as RaftOptions;
 
-/** Fills in defaults and checks. Throws a RangeError that names the field, the value and the range. */
+/** @internal Fills in defaults and checks. Throws a RangeError that names the field, the value and the range. */
 export function checkOptions(given: Partial<RaftOptions>): RaftOptions {
   const options: RaftOptions = { ...DEFAULT_OPTIONS, ...given };
   for (const name of Object.keys(RANGES) as (keyof RaftOptions)[]) {

@@ -77,7 +77,7 @@ export interface HardState {
 /** The four roles (Raft section 5.1; the pre-candidate is dissertation section 9.6). A learner is a follower by role. */
 export type Role = "follower" | "preCandidate" | "candidate" | "leader";
 
-/** The position before the first entry. */
+/** @internal The position before the first entry. */
 export const NO_POSITION: LogPosition = { index: 0, term: 0 };
-/** No bytes. */
+/** @internal No bytes. */
 export const EMPTY_BYTES: Uint8Array = new Uint8Array(0);

@@ -20,7 +20,7 @@ export function encodeUtf8(text: string): Uint8Array | null {
   return Uint8Array.from(bytes);
 }
 
-/** Encodes a string as UTF-8. Like `TextEncoder`, it replaces an unpaired surrogate with U+FFFD. */
+/** @internal Encodes a string as UTF-8. Like `TextEncoder`, it replaces an unpaired surrogate with U+FFFD. */
 export function encodeUtf8Lossy(text: string): Uint8Array {
   return encodeUtf8(text) ?? encodeUtf8Lossy(text.replace(/\p{Surrogate}/gu, "\ufffd"));
 }
@@ -35,7 +35,7 @@ function encodeAscii(text: string): Uint8Array | null {
   return bytes;
 }
 
-/** Decodes UTF-8. Returns null for an overlong or truncated sequence, a surrogate, or a code point beyond U+10FFFF. */
+/** @internal Decodes UTF-8. Returns null for an overlong or truncated sequence, a surrogate, or a code point beyond U+10FFFF. */
 export function decodeUtf8(bytes: Uint8Array): string | null {
   let text = "";
   for (let at = 0; at < bytes.length; ) {

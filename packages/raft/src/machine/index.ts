@@ -4,7 +4,6 @@ export { defineMachine } from "./define-machine.js";
 export type { DefinedMachine } from "./defined-machine.js";
 export type * from "./definition.js";
 export { CommandError, Rejection } from "./errors.js";
-export { describeCommand } from "./versioned/entries.js";
 export type {
   CommandContext,
   EventContext,

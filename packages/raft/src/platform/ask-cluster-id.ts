@@ -10,6 +10,7 @@ const CLUSTER_ID_BYTES = 16;
 /**
  * Asks the member at a peer address for its cluster ID, for use as `OpenExtras.clusterId`. The caller authenticates like a peer.
  * Rejects with the reason if the member is unreachable or refuses.
+ * @internal
  */
 export function askClusterId(address: string, security: Pick<RaftNodeOptions, "tls" | "secret"> = {}): Promise<string> {
   return new Promise((resolve, reject) => {

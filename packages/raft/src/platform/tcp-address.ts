@@ -4,7 +4,10 @@ import { formatAddress, type HostAndPort } from "../runtime/api/address.js";
 
 export { formatAddress, type HostAndPort, parseAddress } from "../runtime/api/address.js";
 
-/** Without a host, Node.js listens on "::" and falls back to 0.0.0.0 if the machine has no IPv6. With that host, it would fail. */
+/**
+ * Without a host, Node.js listens on "::" and falls back to 0.0.0.0 if the machine has no IPv6. With that host, it would fail.
+ * @internal
+ */
 export function listenOptions({ host, port }: HostAndPort): ListenOptions {
   return host === "::" ? { port } : { host, port };
 }

@@ -29,7 +29,10 @@ function buildTables(): Int32Array {
 // The code below is inlined by hand. Until V8 has optimized it, as in a new or idle process, helper calls for each byte would
 // account for half of all function calls made for a small command.
 
-/** The checksum of `bytes[start, end)` as an unsigned 32-bit integer; `seed` is the checksum of what came before it, signed or not. */
+/**
+ * The checksum of `bytes[start, end)` as an unsigned 32-bit integer; `seed` is the checksum of what came before it, signed or not.
+ * @internal
+ */
 export function crc32c(bytes: Uint8Array, start = 0, end = bytes.length, seed = 0): number {
   if (end - start >= LONG_BYTES)
     return crc32cOfView(new DataView(bytes.buffer, bytes.byteOffset, bytes.length), start, end, seed | 0) >>> 0;

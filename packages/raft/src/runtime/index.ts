@@ -6,15 +6,14 @@
 import { createNodeApi } from "./facade/node-api.js";
 import { createHostApi } from "./facade/raft-host.js";
 
-export * from "./api/address.js";
 export { withChecksums } from "./api/checksums.js";
 export * from "./api/errors.js";
 export type { MachineStatus } from "./api/executor.js";
-export { checkOptionNames, conflictingOptions, invalid, invalidOption, invalidValue, shown } from "./api/given-options.js";
-export { type MemberOptions, type PeerOptions, parseCluster } from "./api/member-options.js";
+export { checkOptionNames, invalid } from "./api/given-options.js";
+export type { MemberOptions, PeerOptions } from "./api/member-options.js";
 export type * from "./api/node.js";
 export type * from "./api/node-options.js";
-export { checkAddress, checkCluster, checkName, checkNodeOptions, type NodeOptions, NUMERIC_OPTIONS } from "./api/options.js";
+export { checkAddress, checkName, checkNodeOptions, type NodeOptions } from "./api/options.js";
 export { isEveryAddress } from "./api/reachable-address.js";
 export type { CommittedEntry, DurableStorage, KeptRecord, StateMachine } from "./api/state-machine.js";
 export * from "./api/structured-error.js";

@@ -16,15 +16,15 @@
 /** An asynchronous operation, which calls its callback once with an error or a result. */
 export type Operation = (done: (error: Error | null, result: unknown) => void) => void;
 
-/** A piece of work made of operations, with a result of type T. */
+/** @internal A piece of work made of operations, with a result of type T. */
 export type Task<T> = Generator<Operation, T, unknown>;
 
-/** Runs one operation that has a result. Throws its error inside the task. */
+/** @internal Runs one operation that has a result. Throws its error inside the task. */
 export function* call<T>(start: (done: (error: Error | null, result: T | null) => void) => void): Task<T> {
   return (yield start) as T;
 }
 
-/** Runs one operation without a result. Throws its error inside the task. */
+/** @internal Runs one operation without a result. Throws its error inside the task. */
 export function* perform(start: (done: (error: Error | null) => void) => void): Task<void> {
   yield start as Operation;
 }
@@ -37,6 +37,7 @@ interface Completed {
 /**
  * Runs a task to completion. `finished` is called once, with its result or with any error, including one thrown while creating
  * the task.
+ * @internal
  */
 export function runTask<T>(body: () => Task<T>, finished: (error: Error | null, result: T | null) => void): void {
   let task: Task<T>;

@@ -27,7 +27,7 @@ import type { Scheduler } from "./scheduler.js";
 import { SessionClient, type SessionWrite } from "./session-client.js";
 import type { ClientOperation, ClientView, ReadOperation, Workload, WriteOperation } from "./workload.js";
 
-/** A node that a client can talk to, until its process ends. */
+/** @internal A node that a client can talk to, until its process ends. */
 export interface ReachableNode<Machine extends StateMachine> {
   readonly name: string;
   readonly host: NodeHost<CheckedMachine<Machine>>;
@@ -38,7 +38,7 @@ export interface ReachableNode<Machine extends StateMachine> {
   readonly isOver: () => boolean;
 }
 
-/** What the simulated clients need. */
+/** @internal What the simulated clients need. */
 export interface ClientsOptions<Machine extends StateMachine, State> {
   readonly seed: number;
   readonly plan: PlannedClients;

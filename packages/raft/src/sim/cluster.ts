@@ -44,7 +44,7 @@ export interface Observer {
   wiped?(name: string): void;
 }
 
-/** A message in flight, as the checks see it. */
+/** @internal A message in flight, as the checks see it. */
 export interface Note {
   readonly from: string;
   readonly message: Message;

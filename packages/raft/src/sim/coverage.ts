@@ -180,7 +180,7 @@ export const SITUATIONS = {
 /** The name of a rare situation. */
 export type Situation = keyof typeof SITUATIONS;
 
-/** Counts how often each rare situation occurred. */
+/** @internal Counts how often each rare situation occurred. */
 export class Coverage {
   readonly #counts = new Map<Situation, number>();
 

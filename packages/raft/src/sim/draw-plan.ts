@@ -26,7 +26,7 @@ export interface PlanLimits {
   readonly standby?: number;
 }
 
-/** Generates the plan of a run from its seed. */
+/** @internal Generates the plan of a run from its seed. */
 export function drawPlan(seed: number, limits: PlanLimits = {}): Plan {
   const random = new SeededRandom(seed, 1);
   const nodes = limits.nodes ?? random.pick([1, 2, 3, 3, 3, 3, 3, 3, 4, 5, 5, 5, 5, 6, 7]) ?? 3;

@@ -13,7 +13,7 @@ const SWAP = 2;
 const KEYS = 4;
 const PIECE_KEYS = 2;
 
-/** A state machine of numbered registers. */
+/** @internal A state machine of numbered registers. */
 export class Registers implements StateMachine {
   readonly values = new Map<number, number>();
 
@@ -76,7 +76,7 @@ function command(kind: number, key: number, expected: number, value: number, fil
   return writer.finish();
 }
 
-/** The simulator's default workload. */
+/** @internal The simulator's default workload. */
 export const registers: Workload<Registers, RegisterState> = {
   name: "registers",
   stateMachine: () => new Registers(),
@@ -99,7 +99,7 @@ export const registers: Workload<Registers, RegisterState> = {
   },
 };
 
-/** The default workload with a deliberate bug in its snapshots. Use it to see what a failure report looks like. */
+/** @internal The default workload with a deliberate bug in its snapshots. Use it to see what a failure report looks like. */
 export const forgetfulRegisters: Workload<Registers, RegisterState> = {
   ...registers,
   name: "forgetful-registers",

@@ -13,7 +13,7 @@ interface Planned {
 
 export type Cancel = () => void;
 
-/** A scheduler with virtual time, which jumps straight to the next event. */
+/** @internal A scheduler with virtual time, which jumps straight to the next event. */
 export class Scheduler {
   #heap: Planned[] = [];
   #now: Micros = 0;

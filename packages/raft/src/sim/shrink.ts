@@ -8,7 +8,7 @@ import type { Incident, Plan } from "./plan.js";
 import { FAIR_WEATHER } from "./virtual-network.js";
 import type { Finding } from "./world.js";
 
-/** The smallest plan that still fails in the same way. */
+/** @internal The smallest plan that still fails in the same way. */
 export interface Shrunk {
   readonly plan: Plan;
   readonly finding: Finding;
@@ -18,7 +18,7 @@ export interface Shrunk {
 
 const DEFAULT_RUNS = 300;
 
-/** `fails` runs a plan and returns what it found, or null. */
+/** @internal `fails` runs a plan and returns what it found, or null. */
 export function shrink(
   plan: Plan,
   finding: Finding,

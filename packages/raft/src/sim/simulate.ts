@@ -118,7 +118,7 @@ export function runPlan<Machine extends StateMachine, State>(
   }
 }
 
-/** Shrinks the plan of a finding, and describes what happens in it. */
+/** @internal Shrinks the plan of a finding, and describes what happens in it. */
 export function explainFinding<Machine extends StateMachine, State>(
   finding: Finding,
   workload: Workload<Machine, State>,

@@ -18,7 +18,7 @@ interface Timer {
 
 const MILLION = 1_000_000;
 
-/** The clock of one simulated node, with a rate of its own. */
+/** @internal The clock of one simulated node, with a rate of its own. */
 export class VirtualClock implements Clock {
   readonly #scheduler: Scheduler;
   readonly #origin: Micros;

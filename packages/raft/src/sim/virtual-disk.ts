@@ -39,7 +39,7 @@ const BY_PATH: ReadonlySet<OperationKind> = new Set(["open", "makeDirectory", "r
 /** In simulated clusters, a disk whose syncs are this fast also completes operations synchronously. */
 export const QUICK_SYNC_MICROS = 500;
 
-/** Options of the virtual disk. */
+/** @internal Options of the virtual disk. */
 export interface VirtualDiskOptions {
   readonly scheduler: Scheduler;
   /** Determines how long operations take, and the partial effects of failed ones. */
@@ -55,7 +55,7 @@ export interface VirtualDiskOptions {
   readonly canDetach?: boolean;
 }
 
-/** The currently injected faults. Each count decreases when its fault occurs. */
+/** @internal The currently injected faults. Each count decreases when its fault occurs. */
 export interface DiskFaults {
   failingSyncs: number;
   failingWrites: number;
@@ -76,7 +76,7 @@ const NO_FAULTS: DiskFaults = {
   extraSyncMicros: 0,
 };
 
-/** The disk of one simulated node. It tracks which data is durable and which a power loss can discard. */
+/** @internal The disk of one simulated node. It tracks which data is durable and which a power loss can discard. */
 export class VirtualDisk {
   readonly #options: VirtualDiskOptions;
   /** The names as processes see them, and as they are durable. */

@@ -34,7 +34,7 @@ export interface NetworkWeather {
   readonly maxQueueBytes: number;
 }
 
-/** A network that loses nothing. */
+/** @internal A network that loses nothing. */
 export const FAIR_WEATHER: NetworkWeather = {
   delayLow: 50,
   delayHigh: 2000,
@@ -44,7 +44,7 @@ export const FAIR_WEATHER: NetworkWeather = {
   maxQueueBytes: 8 * 1024 * 1024,
 };
 
-/** Options of the virtual network. */
+/** @internal Options of the virtual network. */
 export interface VirtualNetworkOptions {
   readonly scheduler: Scheduler;
   readonly random: SeededRandom;
@@ -57,6 +57,7 @@ export type NetworkIncident = "lost" | "duplicated" | "reordered" | "stalled" | 
 /**
  * A transport that attaches a note to each payload for observers. A payload with a null note is never individually lost,
  * duplicated or reordered.
+ * @internal
  */
 export interface WatchedTransport<Note> extends Transport {
   sendNoted(peer: string, channel: Channel, payload: Uint8Array, note: Note | null): boolean;
@@ -65,7 +66,7 @@ export interface WatchedTransport<Note> extends Transport {
 const CHANNELS: readonly Channel[] = ["main", "bulk"];
 const REDIAL_MICROS = 50_000;
 
-/** The network of a simulated cluster. */
+/** @internal The network of a simulated cluster. */
 export class VirtualNetwork<Note = never> {
   readonly #options: VirtualNetworkOptions;
   #weather: NetworkWeather;

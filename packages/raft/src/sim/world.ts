@@ -55,7 +55,7 @@ const FASTEST_CLOCK = 50_000;
 const CALM_WRITES = 10;
 const MODEL_STEPS = 2_000_000;
 
-/** Options of a world. */
+/** @internal Options of a world. */
 export interface WorldOptions<Machine extends StateMachine, State> {
   readonly plan: Plan;
   readonly workload: Workload<Machine, State>;
@@ -112,7 +112,7 @@ export class Finding extends Error {
   }
 }
 
-/** A simulated cluster that executes one plan. */
+/** @internal A simulated cluster that executes one plan. */
 export class World<Machine extends StateMachine, State> {
   readonly #plan: Plan;
   readonly #workload: Workload<Machine, State>;

@@ -85,7 +85,7 @@ export const DOORS: ReadonlyMap<string, Folder> = new Map<string, Folder>([
   ["@quorate/raft/sim", "raft/sim"],
   ["@quorate/raft/check", "raft/check"],
   ["@quorate/raft/directory-lock", "raft/platform"],
-  ["@quorate/raft/log", "raft/platform"],
+  ["@quorate/raft/internal", "raft/platform"],
   ["@quorate/raft/tls", "raft/platform"],
 ]);
 

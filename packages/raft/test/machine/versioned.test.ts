@@ -3,18 +3,11 @@ import { deepStrictEqual } from "node:assert";
 import { randomUUID } from "node:crypto";
 import { inspect } from "node:util";
 import { afterEach, beforeEach, describe, expect, expectTypeOf, test, vi } from "vitest";
-import {
-  CommandError,
-  defineMachine,
-  describeCommand,
-  type MachineCommands,
-  type MachineOptions,
-  Rejection,
-} from "../../src/index.js";
+import { CommandError, defineMachine, type MachineCommands, type MachineOptions, Rejection } from "../../src/index.js";
 import { classicSnapshot } from "../../src/machine/classic-snapshot.js";
 import { defaultCodec } from "../../src/machine/codec.js";
 import { StateTree } from "../../src/machine/state-tree.js";
-import { encodeAcknowledgement } from "../../src/machine/versioned/entries.js";
+import { describeCommand, encodeAcknowledgement } from "../../src/machine/versioned/entries.js";
 import { executorOf } from "../../src/runtime/api/executor.js";
 import { LocalLeader, localClient, replayed, restored } from "./local.js";
 

@@ -8,7 +8,7 @@
  */
 
 import { type MemberStatus, type NodeStatus, RaftError } from "@quorate/raft";
-import { parseAddress } from "@quorate/raft/runtime";
+import { parseAddress } from "@quorate/raft/internal";
 import type {
   MemberAddRequest,
   MemberPromoteRequest,

@@ -1,5 +1,5 @@
 /** Obtains the password that `quorate user add` or `user passwd` sets. */
-import { textOf } from "@quorate/raft/tls";
+import { textOf } from "@quorate/raft/internal";
 import { usage } from "../failure.js";
 import { type AskPassword, passwordIn, readPasswordFile } from "./login-options.js";
 import type { NewPassword } from "./settings.js";

@@ -6,7 +6,7 @@ import { readFileSync, renameSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { isDeepStrictEqual } from "node:util";
 import { askClusterId, inspectDirectory, type ScannedDirectory } from "@quorate/raft";
-import { awaitsFounders, clusterIdOf, hexadecimal } from "@quorate/raft/runtime";
+import { awaitsFounders, clusterIdOf, hexadecimal } from "@quorate/raft/internal";
 import { z } from "zod";
 import { PEER_AUTO_TLS_KEY } from "../../server/index.js";
 import type { Member } from "../values.js";

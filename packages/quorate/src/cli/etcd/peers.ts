@@ -1,7 +1,7 @@
 /** Turns etcd's peer URLs and --initial-cluster into the names and addresses that a Raft node uses. */
 import { createHash } from "node:crypto";
 import { networkInterfaces } from "node:os";
-import { isEveryAddress } from "@quorate/raft/runtime";
+import { isEveryAddress } from "@quorate/raft/internal";
 import { type Member, shown } from "../values.js";
 import { type GivenFlags, misconfigured } from "./given.js";
 import { type EtcdUrl, parseUrl, tcpAddressOf, urlsOf } from "./urls.js";

@@ -1,5 +1,5 @@
 /** Parses the URLs in etcd's flags, and turns the client URLs into listeners. */
-import { type HostAndPort, parseAddress } from "@quorate/raft/runtime";
+import { type HostAndPort, parseAddress } from "@quorate/raft/internal";
 import type { Listener } from "../../server/index.js";
 import { isAddress } from "../../server/options/types.js";
 import { CLIENT_URL_LIMIT_BYTES, CLIENT_URLS_LIMIT } from "../../store/commands.js";

@@ -1,6 +1,6 @@
 /** Sends the HTTP requests of `quorate member` with a token, and logs in again if a node rejects it. */
 import { text } from "node:stream/consumers";
-import type { TlsCredentials } from "@quorate/raft/tls";
+import type { TlsCredentials } from "@quorate/raft/internal";
 import { MAX_TOKENS } from "../../client/auth/login-channel.js";
 import type { HttpResponse } from "../../client/http-request.js";
 import {

@@ -1,7 +1,7 @@
 /** Formats log entries as human-readable text. */
-import { describeCommand } from "@quorate/raft";
+
 import { type Configuration, decodeConfiguration } from "@quorate/raft/core";
-import { decodeSessionEntry } from "@quorate/raft/runtime";
+import { decodeSessionEntry, describeCommand } from "@quorate/raft/internal";
 import { ProtobufError } from "../../protocol/index.js";
 import { commandText, quoted } from "../../store/index.js";
 import { printable } from "../table.js";

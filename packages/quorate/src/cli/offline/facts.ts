@@ -1,6 +1,6 @@
 /** What the commands for stopped nodes print with `--json`: one object each. Ids are hexadecimal strings. */
 import type { BackupSummary, ScannedDirectory } from "@quorate/raft";
-import { hexadecimal, incarnationText, worstOf } from "@quorate/raft/runtime";
+import { hexadecimal, incarnationText, worstOf } from "@quorate/raft/internal";
 
 export type Facts = Readonly<Record<string, unknown>>;
 

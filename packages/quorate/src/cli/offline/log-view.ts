@@ -1,6 +1,6 @@
 /** What `quorate log inspect` and `quorate log verify` print. */
 import type { Finding, ScannedDirectory } from "@quorate/raft";
-import { hexadecimal, incarnationText, worstOf } from "@quorate/raft/runtime";
+import { hexadecimal, incarnationText, worstOf } from "@quorate/raft/internal";
 import type { ExitCode } from "../failure.js";
 import type { EntryRange } from "./commands.js";
 import { configurationText, entryText } from "./entry-text.js";

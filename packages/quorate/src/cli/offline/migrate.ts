@@ -1,7 +1,7 @@
 /** Runs `import` and `export`. */
 import { rm } from "node:fs/promises";
 import { type DirectoryBackup, importDirectory, loadBackup, loadDirectory, writeBackupFile } from "@quorate/raft";
-import { checkName, hexadecimal, incarnationText } from "@quorate/raft/runtime";
+import { checkName, hexadecimal, incarnationText } from "@quorate/raft/internal";
 import { etcdSnapshotChunks } from "../../api/maintenance/etcd-snapshot.js";
 import { availableMemory, type MemoryPlan, planMemory } from "../../server/memory/plan.js";
 import { contentsOf, exportingToEtcd, type StoreContents } from "../../store/etcd-snapshot/index.js";

@@ -13,7 +13,7 @@ import {
   type ScannedDirectory,
   writeBackupFile,
 } from "@quorate/raft";
-import { checkName, hexadecimal, incarnationText } from "@quorate/raft/runtime";
+import { checkName, hexadecimal, incarnationText } from "@quorate/raft/internal";
 import { CommandFailure, type ExitCode, isExpected, messageOf } from "../failure.js";
 import type { NewClusterArgs, OfflineCommand } from "./commands.js";
 import { blobsOf, download } from "./download.js";

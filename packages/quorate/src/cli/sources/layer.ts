@@ -1,5 +1,5 @@
 /** The values that one source, the environment or a config file, gives to the options of a command. */
-import { editDistance } from "@quorate/raft/runtime";
+import { editDistance } from "@quorate/raft/internal";
 import type { Command, Option } from "commander";
 
 export interface Setting {

@@ -1,8 +1,7 @@
 /** Reads the small text files that options refer to. */
 import { createReadStream } from "node:fs";
 import { buffer } from "node:stream/consumers";
-import { invalidOption } from "@quorate/raft/runtime";
-import { textOf } from "@quorate/raft/tls";
+import { invalidOption, textOf } from "@quorate/raft/internal";
 import { shown } from "../values.js";
 
 const MAX_FILE_BYTES = 1024 * 1024;

@@ -1,6 +1,6 @@
 /** Descriptions of connection failures, phrased to follow "host:port: ". */
 
-import { NO_TLS, tlsErrorText, UNTRUSTED } from "@quorate/raft/tls";
+import { NO_TLS, tlsErrorText, UNTRUSTED } from "@quorate/raft/internal";
 
 const CLOSED = "the connection was closed without a response";
 const RESET = "the connection was reset";

@@ -2,7 +2,7 @@
 import dns from "node:dns";
 import { connect as connectPlain, type LookupFunction, type Socket } from "node:net";
 import { connect as connectSecure } from "node:tls";
-import type { TlsCredentials } from "@quorate/raft/tls";
+import type { TlsCredentials } from "@quorate/raft/internal";
 import type { ParsedAddress } from "../address.js";
 import { secureOptions } from "../tls.js";
 

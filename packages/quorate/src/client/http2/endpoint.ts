@@ -5,7 +5,7 @@
  * live connection, for example because its member is partitioned, the endpoint replaces the connection.
  */
 import type { Socket } from "node:net";
-import type { TlsCredentials } from "@quorate/raft/tls";
+import type { TlsCredentials } from "@quorate/raft/internal";
 import { parseAddress, urlOf } from "../address.js";
 import { CallCode, CallError, HttpError, type StreamListener } from "../channel.js";
 import { type Log, PROCESS_LOG } from "../log.js";

@@ -2,7 +2,7 @@
  * A channel to a remote cluster. It sends writes to the leader if it is known, and balances other calls over the responsive servers. Each call goes to one server; retries are handled
  * in calls.ts.
  */
-import type { TlsCredentials } from "@quorate/raft/tls";
+import type { TlsCredentials } from "@quorate/raft/internal";
 import { CallCode, CallError, type CallOptions, type Channel, type StreamListener } from "../channel.js";
 import type { Log } from "../log.js";
 import type { Http2Call } from "./call.js";

@@ -6,7 +6,8 @@
  * only gain fields.
  */
 import { type NodeStatus, RaftError, type RaftErrorCode } from "@quorate/raft";
-import type { ErrorSubject, Outcome, Retry } from "@quorate/raft/runtime";
+import type { ErrorSubject } from "@quorate/raft/internal";
+import type { Outcome, Retry } from "@quorate/raft/runtime";
 import { StoreError, type StoreErrorCode } from "../../client/index.js";
 import type { Readiness } from "../../server/index.js";
 

@@ -4,7 +4,7 @@
  */
 import { hostname, networkInterfaces } from "node:os";
 import { setTimeout } from "node:timers/promises";
-import { parseAddress } from "@quorate/raft/runtime";
+import { parseAddress } from "@quorate/raft/internal";
 import { PeerProbe } from "../metrics/peer-probe.js";
 import type { ReportClient } from "./report-client.js";
 import { HISTORY_SECONDS, SampleHistory } from "./samples.js";

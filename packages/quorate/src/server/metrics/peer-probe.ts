@@ -3,7 +3,7 @@
  * waits for the member to close its side. It uses no peer protocol message, so it works between all versions.
  */
 import { connect } from "node:net";
-import { parseAddress } from "@quorate/raft/runtime";
+import { parseAddress } from "@quorate/raft/internal";
 
 const TIMEOUT_MS = 5000;
 

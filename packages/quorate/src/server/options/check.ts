@@ -11,7 +11,7 @@ import {
   invalidValue,
   isEveryAddress,
   parseAddress,
-} from "@quorate/raft/runtime";
+} from "@quorate/raft/internal";
 import { authSettingsOf } from "../auth-settings.js";
 import { availableMemory, planMemory } from "../memory/plan.js";
 import { checkTlsOptions, schemeOf } from "../tls/options.js";

@@ -1,6 +1,7 @@
 /** Derives the options of the Raft node from the server's options and its memory plan. */
 import type { RaftNodeOptions } from "@quorate/raft";
-import { invalidValue, RaftError } from "@quorate/raft/runtime";
+import { invalidValue } from "@quorate/raft/internal";
+import { RaftError } from "@quorate/raft/runtime";
 import { KvMachine, type KvMachineOptions } from "../../store/index.js";
 import { type MemoryPlan, SESSION_LIMITS } from "../memory/plan.js";
 import { maxMessageBytesOf } from "./limits.js";

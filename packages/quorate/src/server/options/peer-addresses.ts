@@ -1,5 +1,5 @@
 /** Brings the peer addresses in the server's options into the form that the Raft node takes. */
-import { type Founder, invalidOption, parseCluster } from "@quorate/raft/runtime";
+import { type Founder, invalidOption, parseCluster } from "@quorate/raft/internal";
 import { schemeMismatch, splitPeerUrl } from "../../api/cluster/peer-url.js";
 import type { ServerOptions } from "./table.js";
 

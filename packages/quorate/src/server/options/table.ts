@@ -3,7 +3,7 @@
  * flag of `quorate serve` with its variable and config key, and the entry in docs/reference/server-options.md.
  */
 import type { Discover, Founder, PeerTlsOptions } from "@quorate/raft";
-import { NUMERIC_OPTIONS } from "@quorate/raft/runtime";
+import { NUMERIC_OPTIONS } from "@quorate/raft/internal";
 import { DEFAULT_BEHAVIOR } from "../../api/behavior.js";
 import type { AutoCompaction } from "../../api/index.js";
 import { HIGHEST_MAX_TXN_OPS } from "../../protocol/kv/checks.js";

@@ -1,5 +1,5 @@
 /** The types that an option can have. A type parses the text of a flag, and validates the value that a program passes. */
-import { checkOptionNames, invalidOption, invalidValue, parseAddress, shown } from "@quorate/raft/runtime";
+import { checkOptionNames, invalidOption, invalidValue, parseAddress, shown } from "@quorate/raft/internal";
 import { splitPeerUrl } from "../../api/cluster/peer-url.js";
 import { parseDuration } from "./duration.js";
 

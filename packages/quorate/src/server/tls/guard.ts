@@ -3,8 +3,14 @@
  * settings.
  */
 import type { Socket } from "node:net";
-import { invalidOption } from "@quorate/raft/runtime";
-import { NO_CERTIFICATE, TLS_FIRST_BYTE, TlsAcceptor, type TlsCredentials, WarningLimiter } from "@quorate/raft/tls";
+import {
+  invalidOption,
+  NO_CERTIFICATE,
+  TLS_FIRST_BYTE,
+  TlsAcceptor,
+  type TlsCredentials,
+  WarningLimiter,
+} from "@quorate/raft/internal";
 import type { Routes } from "../../transport/grpc/router.js";
 import { GrpcCode, GrpcError } from "../../transport/grpc/status.js";
 import type { PortGuard, Protocol, ProtocolServers } from "../../transport/port/client-port.js";

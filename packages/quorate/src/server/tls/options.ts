@@ -7,8 +7,8 @@ import {
   type HostAndPort,
   invalidOption,
   isEveryAddress,
-} from "@quorate/raft/runtime";
-import { TlsCredentials } from "@quorate/raft/tls";
+  TlsCredentials,
+} from "@quorate/raft/internal";
 import type { ServerOptions } from "../options/table.js";
 
 /** TLS between a server and its clients. */

@@ -6,7 +6,7 @@
 import { createServer as createHttpServer, type Server as HttpServer, type RequestListener } from "node:http";
 import { createServer, type ListenOptions, type Server, type Socket } from "node:net";
 import type { Duplex } from "node:stream";
-import { isLoopbackByName, listenOptions } from "@quorate/raft/tls";
+import { isLoopbackByName, listenOptions } from "@quorate/raft/internal";
 import { recordCertificate } from "../caller.js";
 import { isGrpc } from "../grpc/request.js";
 import type { GrpcServer } from "../grpc/server.js";

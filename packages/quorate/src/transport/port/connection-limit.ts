@@ -4,7 +4,7 @@
  */
 import { readFileSync } from "node:fs";
 import type { Duplex } from "node:stream";
-import { WarningLimiter } from "@quorate/raft/tls";
+import { WarningLimiter } from "@quorate/raft/internal";
 
 /** How many connections may be open beyond the limit. */
 export const RESERVED_CONNECTIONS = 64;

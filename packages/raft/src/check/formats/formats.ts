@@ -9,7 +9,7 @@ import { quoted } from "./pairing.js";
 /** The format of a history file. docs/guides/checker.md describes each format. */
 export type HistoryFormat = "jsonl" | "edn" | "jepsen-log";
 
-/** The names of the formats. */
+/** @internal The names of the formats. */
 export const HISTORY_FORMATS: readonly HistoryFormat[] = ["jsonl", "edn", "jepsen-log"];
 
 const LOG_EVENT = /\s:(invoke|ok|fail|info)\s/;
@@ -82,6 +82,7 @@ function parseAs(format: HistoryFormat | null, text: string, options: HistoryFor
 
 /**
  * Detects the format from the start of the text, or a Jepsen log from any line with an event. Returns null if no format matches.
+ * @internal
  */
 export function guessFormat(text: string): HistoryFormat | null {
   const begin = /^[\s,]*/.exec(text)?.[0].length ?? 0;

@@ -32,7 +32,7 @@ export interface JepsenOptions extends PairingOptions {
 
 const TYPES: readonly string[] = ["invoke", "ok", "fail", "info"];
 
-/** Throws a `HistoryError` that names the line. */
+/** @internal Throws a `HistoryError` that names the line. */
 export function parseJepsenEdn(text: string, options: JepsenOptions = {}): Operation[] {
   const events: HistoryEvent[] = [];
   let place = 0;
@@ -51,7 +51,7 @@ export function parseJepsenEdn(text: string, options: JepsenOptions = {}): Opera
   return pairEvents(splitKeys(events, options.keyed), options);
 }
 
-/** Throws a `HistoryError` that names the line. */
+/** @internal Throws a `HistoryError` that names the line. */
 export function parseJepsenLog(text: string, options: JepsenOptions = {}): Operation[] {
   const events: HistoryEvent[] = [];
   for (const [at, content] of withPlainLineEnds(text).split("\n").entries()) {

@@ -25,7 +25,7 @@ import { type EventType, type HistoryEvent, type PairingOptions, pairEvents, quo
 /** An event whose time may be missing. */
 type Event = Omit<HistoryEvent, "time"> & { readonly time: number | undefined };
 
-/** The operations in the order of their invocations. Throws a `HistoryError` that names the line. */
+/** @internal The operations in the order of their invocations. Throws a `HistoryError` that names the line. */
 export function parseJsonLines(text: string, options: PairingOptions = {}): Operation[] {
   return pairEvents(readEvents(withPlainLineEnds(text)), options);
 }
@@ -46,6 +46,7 @@ function* readEvents(text: string): Generator<HistoryEvent> {
 /**
  * The inverse of `parseJsonLines`. Throws a `HistoryError` if a process has overlapping operations, which this format cannot
  * express.
+ * @internal
  */
 export function printJsonLines(operations: readonly Operation[]): string {
   const events: { readonly time: number; readonly line: string }[] = [];

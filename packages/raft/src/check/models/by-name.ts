@@ -22,10 +22,10 @@ const WITH_INITIAL = new Map<string, (options: ModelOptions) => Model<unknown>>(
 
 const OTHERS = new Map<string, Model<unknown>>([versionedRegister, set, queue, mutex].map((model) => [model.name, model]));
 
-/** The names that `modelByName` knows. */
+/** @internal The names that `modelByName` knows. */
 export const MODEL_NAMES: readonly string[] = [...WITH_INITIAL.keys(), ...OTHERS.keys()];
 
-/** Throws a `HistoryError` if there is no such model, or it does not accept the initial value. */
+/** @internal Throws a `HistoryError` if there is no such model, or it does not accept the initial value. */
 export function modelByName(name: string, options: ModelOptions = {}): Model<unknown> {
   const make = WITH_INITIAL.get(name);
   if (make !== undefined) return make(options);

@@ -15,13 +15,13 @@ import { HistoryError, type Operation } from "../history.js";
 import { type Model, type Simplified, unknownFunction } from "./model.js";
 import { type Footprint, simplifyByObservation } from "./observation.js";
 
-/** A value and the revision of its write. */
+/** @internal A value and the revision of its write. */
 export interface Versioned {
   readonly value: string;
   readonly revision: number;
 }
 
-/** The input of a `cas`: it succeeds if the register has the expected revision. */
+/** @internal The input of a `cas`: it succeeds if the register has the expected revision. */
 export interface VersionedSwap {
   readonly expected: number;
   readonly value: string;

@@ -24,10 +24,10 @@ export interface StagedChange {
   readonly demote: readonly MemberId[];
 }
 
-/** The ID suffix of a member that has not connected yet. A real ID ends in the member's incarnation. */
+/** @internal The ID suffix of a member that has not connected yet. A real ID ends in the member's incarnation. */
 export const UNHEARD = "#0000000000000000";
 
-/** Whether the id stands for a member that has not started yet and is known by its address alone. */
+/** @internal Whether the id stands for a member that has not started yet and is known by its address alone. */
 export function isPlaceholder(id: MemberId): boolean {
   return id.endsWith(UNHEARD);
 }
@@ -48,7 +48,7 @@ export interface Configuration {
   readonly staged: StagedChange | null;
 }
 
-/** The configuration of a node that has not learned the membership yet. Such a node neither votes nor campaigns. */
+/** @internal The configuration of a node that has not learned the membership yet. Such a node neither votes nor campaigns. */
 export const NO_CONFIGURATION: Configuration = {
   voters: [],
   votersOutgoing: [],

@@ -6,27 +6,27 @@
 import type { MemberId } from "../types.js";
 import type { Configuration } from "./configuration.js";
 
-/** How many of `size` voters make a majority. */
+/** @internal How many of `size` voters make a majority. */
 export function majority(size: number): number {
   return Math.floor(size / 2) + 1;
 }
 
-/** Whether the member votes, by the old or the new configuration. */
+/** @internal Whether the member votes, by the old or the new configuration. */
 export function isVoter(configuration: Configuration, id: MemberId): boolean {
   return configuration.voters.includes(id) || configuration.votersOutgoing.includes(id);
 }
 
-/** Whether the member receives the log without a vote. */
+/** @internal Whether the member receives the log without a vote. */
 export function isLearner(configuration: Configuration, id: MemberId): boolean {
   return configuration.learners.includes(id);
 }
 
-/** Whether the configuration has outgoing voters. */
+/** @internal Whether the configuration has outgoing voters. */
 export function isJoint(configuration: Configuration): boolean {
   return configuration.votersOutgoing.length > 0;
 }
 
-/** Everyone who gets the log: voters of both sets and learners, each once, sorted. */
+/** @internal Everyone who gets the log: voters of both sets and learners, each once, sorted. */
 export function replicationTargets(configuration: Configuration): readonly MemberId[] {
   return [...new Set([...configuration.voters, ...configuration.votersOutgoing, ...configuration.learners])].sort();
 }
@@ -34,6 +34,7 @@ export function replicationTargets(configuration: Configuration): readonly Membe
 /**
  * The highest value that a quorum has reached, such as a matchIndex, a read round or a time of last contact. 0 if there are no
  * voters.
+ * @internal
  */
 export function quorumValue(configuration: Configuration, valueAt: (id: MemberId) => number): number {
   const incoming = majorityValue(configuration.voters, valueAt);
@@ -48,16 +49,16 @@ function majorityValue(voters: readonly MemberId[], valueAt: (id: MemberId) => n
   return values[majority(voters.length) - 1] ?? 0;
 }
 
-/** The outcome of an election, given the votes so far. */
+/** @internal The outcome of an election, given the votes so far. */
 export type VoteOutcome = "won" | "lost" | "pending";
 
-/** The state of an election, given the answers so far (true: granted). */
+/** @internal The state of an election, given the answers so far (true: granted). */
 export function voteOutcome(configuration: Configuration, answers: ReadonlyMap<MemberId, boolean>): VoteOutcome {
   if (quorumValue(configuration, (id) => (answers.get(id) === true ? 1 : 0)) === 1) return "won";
   return quorumValue(configuration, (id) => (answers.get(id) === false ? 0 : 1)) === 1 ? "pending" : "lost";
 }
 
-/** Whether this member is a quorum by itself. Learners do not count. */
+/** @internal Whether this member is a quorum by itself. Learners do not count. */
 export function isSoleVoter({ voters, votersOutgoing }: Configuration, id: MemberId): boolean {
   return voters.length > 0 && [...voters, ...votersOutgoing].every((voter) => voter === id);
 }

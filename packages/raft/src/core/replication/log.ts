@@ -22,7 +22,7 @@ interface TicketRun {
 /** The number of entries packed at a time. */
 const PACKED_TOGETHER = 256;
 
-/** The in-memory log, which also tracks which entries are durable. */
+/** @internal The in-memory log, which also tracks which entries are durable. */
 export class RaftLog {
   #start: LogPosition;
   /** The oldest entries, which have been applied. */

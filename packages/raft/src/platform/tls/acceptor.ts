@@ -22,7 +22,7 @@ export interface AcceptorOptions {
   readonly protocols?: readonly string[];
 }
 
-/** Callbacks for the possible results of accepting a connection. */
+/** @internal Callbacks for the possible results of accepting a connection. */
 export interface Accepted {
   /**
    * The TLS handshake completed, and `inner` is the TLS socket. If `objection` is not null, it explains why the caller's
@@ -35,10 +35,10 @@ export interface Accepted {
   failed(reason: string): void;
 }
 
-/** The objection to a caller without a certificate, if one is required. */
+/** @internal The objection to a caller without a certificate, if one is required. */
 export const NO_CERTIFICATE = "it presented no certificate";
 
-/** Negotiates TLS on connections that were accepted elsewhere. */
+/** @internal Negotiates TLS on connections that were accepted elsewhere. */
 export class TlsAcceptor {
   readonly #credentials: TlsCredentials;
   readonly #asksForCertificate: boolean;

@@ -37,7 +37,7 @@ const LOOK_EVERY_MS = 1000;
 /** Warnings are repeated daily, because a certificate may expire weeks later, while logs are often kept only for days. */
 const REPEAT_AFTER_MS = 86_400_000;
 
-/** A certificate, its key and the trusted certificate authorities (CAs), reloaded when their files change. */
+/** @internal A certificate, its key and the trusted certificate authorities (CAs), reloaded when their files change. */
 export class TlsCredentials {
   readonly #files: RestrictedTlsFiles;
   readonly #options: CredentialsOptions & { readonly field: string; readonly isMember: boolean; readonly patienceMs: number };

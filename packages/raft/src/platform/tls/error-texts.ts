@@ -3,7 +3,7 @@ import { X509Certificate } from "node:crypto";
 import { isIP } from "node:net";
 import type { PeerCertificate } from "node:tls";
 
-/** The message for a certificate from an untrusted CA. It is exported so that each caller can append its own remedy. */
+/** @internal The message for a certificate from an untrusted CA. It is exported so that each caller can append its own remedy. */
 export const UNTRUSTED = "its certificate is not signed by a trusted CA";
 const REFUSED = "it rejected this side's certificate, or received none: provide one signed by a CA that it trusts";
 
@@ -35,13 +35,13 @@ const WORDS: Readonly<Record<string, string>> = {
 /** A crash, a restart, a timeout, a proxy and a rejected certificate all look like this, so the message suggests no cause. */
 export const HANDSHAKE_CUT = "the connection was closed during the TLS handshake";
 
-/** The message for a remote side that does not use TLS. */
+/** @internal The message for a remote side that does not use TLS. */
 export const NO_TLS = "it does not speak TLS";
 /** OpenSSL reports these errors when it parses a plaintext server's response as a TLS record. */
 const NOT_TLS =
   /WRONG_VERSION_NUMBER|PACKET_LENGTH_TOO_LONG|HTTP_REQUEST|RECORD_LAYER_FAILURE|wrong version number|packet length too long/;
 
-/** Describes a TLS error. Returns null if the error is unrelated to TLS. */
+/** @internal Describes a TLS error. Returns null if the error is unrelated to TLS. */
 export function tlsErrorText(error: Error): string | null {
   const code = "code" in error && typeof error.code === "string" ? error.code : "";
   // The message already names the host and the certificate.
@@ -57,6 +57,7 @@ const WRONG_NAME = "ERR_TLS_CERT_ALTNAME_INVALID";
 /**
  * Checks that a server's certificate lists the dialed host name or IP address as a subject alternative name. As in etcd and other
  * Go programs, the common name is ignored.
+ * @internal
  */
 export function checkServerName(host: string, { raw }: PeerCertificate): Error | undefined {
   const wrong = otherNames(host, new X509Certificate(raw));

@@ -9,7 +9,7 @@ import { invalid, invalidOption, invalidValue, shown } from "../../runtime/api/g
 import type { TlsPolicy } from "../../runtime/api/node-options.js";
 import { certificatesIn, privateKeyIn } from "./pem.js";
 
-/** The paths of the PEM files for TLS. */
+/** @internal The paths of the PEM files for TLS. */
 export interface TlsFiles {
   /** A PEM file with this side's certificate and any intermediate certificates. */
   readonly certFile?: string;
@@ -23,7 +23,7 @@ export interface TlsFiles {
 export type RestrictedTlsFiles = TlsFiles & { readonly policy?: TlsPolicy };
 
 export const FILE_OPTIONS = ["certFile", "keyFile", "trustedCaFile"] as const;
-/** The options that name a file. */
+/** @internal The options that name a file. */
 export type FileOption = (typeof FILE_OPTIONS)[number];
 
 /** The contents of the files, with null for a file that was not specified. */

@@ -1,7 +1,4 @@
-/**
- * @quorate/raft/tls: reloadable certificates, and TLS negotiation on sockets that were already accepted. The `quorate` server and
- * client use this module. To enable TLS on a node, you only need the `tls` option of `openRaftNode`.
- */
+/** @quorate/raft/tls: internal helpers, kept for programs that import them from here. A node needs only the `tls` option. */
 
 export { listenOptions } from "../tcp-address.js";
 export { isLoopbackByName } from "../tcp-loopback-name.js";

@@ -14,7 +14,7 @@ const CERTIFICATE_LABELS = new Set(["CERTIFICATE", "X509 CERTIFICATE"]);
 /** Matches binary (DER) data, which starts with an ASN.1 SEQUENCE tag. */
 const BINARY = /^0.*[\0\uFFFD]/s;
 
-/** Decodes a text file as UTF-8, or as UTF-16 if it has that byte order mark. */
+/** @internal Decodes a text file as UTF-8, or as UTF-16 if it has that byte order mark. */
 export function textOf(bytes: Uint8Array): string {
   const [first, second] = bytes;
   const encoding = first === 0xff && second === 0xfe ? "utf-16le" : first === 0xfe && second === 0xff ? "utf-16be" : "utf-8";

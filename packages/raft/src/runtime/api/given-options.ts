@@ -2,12 +2,12 @@
 import { RaftError } from "./errors.js";
 import { type ErrorReason, type ErrorSubject, StructuredError, type Wording, worded } from "./structured-error.js";
 
-/** Creates the error for an invalid option or argument. */
+/** @internal Creates the error for an invalid option or argument. */
 export function invalid(message: string | Wording, subject: ErrorSubject = {}): RaftError {
   return new RaftError("invalidArgument", message, { outcome: "not-executed", retry: "never", ...subject });
 }
 
-/** Creates an error whose message starts with the option's name, and continues with `problem`. */
+/** @internal Creates an error whose message starts with the option's name, and continues with `problem`. */
 export function invalidOption(
   option: string,
   value: unknown,
@@ -19,12 +19,12 @@ export function invalidOption(
   return invalid(wording, { reason, option, value });
 }
 
-/** Creates the error "option is value: rule". */
+/** @internal Creates the error "option is value: rule". */
 export function invalidValue(option: string, value: unknown, rule: string | Wording): RaftError {
   return invalidOption(option, value, (name) => `is ${shown(value)}: ${worded(rule, name)}`);
 }
 
-/** Creates the error "option and other are both set: remedy". */
+/** @internal Creates the error "option and other are both set: remedy". */
 export function conflictingOptions(option: string, other: string, remedy: string | Wording): RaftError {
   const problem: Wording = (name) => `and ${name(other)} are both set: ${worded(remedy, name)}`;
   return invalidOption(option, undefined, problem, "conflictingOptions");
@@ -37,7 +37,7 @@ export function asOpeningError(code: "dataDirectory" | "address", error: Error):
   return new RaftError(code, error.message, { outcome: "not-executed", retry: "never", cause: error, reason, value });
 }
 
-/** Describes any value briefly, for use in an error message. */
+/** @internal Describes any value briefly, for use in an error message. */
 export function shown(value: unknown): string {
   if (typeof value === "string") return `"${value.length > 80 ? `${value.slice(0, 80)}…` : value}"`;
   if (typeof value === "function") return value.name === "" ? "a function" : `the function ${value.name}`;
@@ -57,6 +57,7 @@ export function classOf(value: object): string | null {
  * Throws if `given` is not an object, or has a key that looks like a misspelling of an option that was not set. A misspelled
  * option would silently keep its default. Other unknown keys are allowed, because programs often spread a whole configuration
  * object into the options.
+ * @internal
  */
 export function checkOptionNames(call: string, given: unknown, known: readonly string[], needed: string): void {
   if (typeof given !== "object" || given === null || Array.isArray(given))
@@ -93,7 +94,7 @@ function wordsOf(name: string): readonly string[] {
   return name.split(/(?=[A-Z])/).map((word) => word.toLowerCase());
 }
 
-/** The Levenshtein distance between two strings. */
+/** @internal The Levenshtein distance between two strings. */
 export function editDistance(one: string, other: string): number {
   let row = Array.from({ length: other.length + 1 }, (_, place) => place);
   for (const [line, letter] of Array.from(one).entries()) {

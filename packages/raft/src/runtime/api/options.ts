@@ -13,7 +13,7 @@ import type { Wording } from "./structured-error.js";
 
 const MEBIBYTE = 1024 * 1024;
 
-/** The default, minimum and maximum of each numeric option. */
+/** @internal The default, minimum and maximum of each numeric option. */
 export const NUMERIC_OPTIONS = {
   heartbeatIntervalMs: [100, 5, 60_000],
   electionTimeoutMs: [1000, 10, 600_000],
@@ -123,7 +123,10 @@ function checkText(field: string, value: unknown, part = ""): void {
   throw invalidPart(field, part, value, `is missing${wanted === undefined ? "" : `: ${wanted}`}`);
 }
 
-/** Throws a RaftError unless `name` is a valid member name. `part` follows `field` in the message, as in "cluster: name". */
+/**
+ * Throws a RaftError unless `name` is a valid member name. `part` follows `field` in the message, as in "cluster: name".
+ * @internal
+ */
 export function checkName(field: string, name: string, part = ""): void {
   checkText(field, name, part);
   const length = utf8Length(field, name, part);
@@ -134,7 +137,7 @@ export function checkName(field: string, name: string, part = ""): void {
 /** The longest address that an encoded configuration can hold. */
 const MAX_ADDRESS_BYTES = 256;
 
-/** Throws a RaftError unless `address` is a valid `host:port`. An IPv6 host must be in brackets. */
+/** @internal Throws a RaftError unless `address` is a valid `host:port`. An IPv6 host must be in brackets. */
 export function checkAddress(field: string, address: string, part = ""): void {
   checkText(field, address, part);
   const wrong = (rule: string): Error => invalidPart(field, part, address, `is ${shown(address)}: ${rule}`);
@@ -145,7 +148,7 @@ export function checkAddress(field: string, address: string, part = ""): void {
 
 export const MAX_FOUNDERS = 15;
 
-/** Throws a RaftError unless `cluster` is a valid list of initial members. */
+/** @internal Throws a RaftError unless `cluster` is a valid list of initial members. */
 export function checkCluster(cluster: readonly Founder[]): void {
   const example = '{ name: "a", address: "10.0.0.1:7400" }';
   const wrong = (problem: string): Error => invalidPart("cluster", "", cluster, problem);
@@ -167,7 +170,7 @@ export function checkCluster(cluster: readonly Founder[]): void {
   }
 }
 
-/** Validates options and fills in defaults. `call` is the name of the public function, for error messages. */
+/** @internal Validates options and fills in defaults. `call` is the name of the public function, for error messages. */
 export function checkNodeOptions(options: RaftNodeOptions, call = "openRaftNode"): NodeOptions {
   checkOptionNames(call, options, OPTION_NAMES, NEEDED);
   checkName("id", options.id);

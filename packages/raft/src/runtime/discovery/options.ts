@@ -78,7 +78,7 @@ const DAY_MS = 86_400_000;
 
 const NEEDED = '{ directory: "data", discover: "dns:app-peers:2380", secret, stateMachine: () => new Counter() }';
 
-/** The validated options of a replica. */
+/** @internal The validated options of a replica. */
 export interface ReplicaSettings {
   /** Describes the options that were ignored. */
   readonly warnings: readonly string[];
@@ -98,7 +98,7 @@ export interface ReplicaSettings {
   readonly node: Omit<NodeOptions, "id" | "address">;
 }
 
-/** Validates the options of a replica and fills in defaults. Throws a RaftError. */
+/** @internal Validates the options of a replica and fills in defaults. Throws a RaftError. */
 export function checkReplicaOptions(options: ReplicaOptions, defaultName = "replica"): ReplicaSettings {
   checkOptionNames("openReplica", options, [...OPTION_NAMES, ...NAMES], NEEDED);
   const { name = defaultName, address = null, discover: _discover, ...rest } = options;

@@ -17,7 +17,7 @@ import type { MembershipChange } from "../../core/membership/membership-change.j
 import { isJoint, majority } from "../../core/membership/quorum.js";
 import type { MemberId } from "../../core/types.js";
 
-/** What the leader knows about one member. Each duration is null unless the member is in that state now. */
+/** @internal What the leader knows about one member. Each duration is null unless the member is in that state now. */
 export interface MemberHealth {
   /** How long the member has been responsive and caught up without interruption. */
   readonly healthyMs: number | null;
@@ -27,7 +27,7 @@ export interface MemberHealth {
   readonly leavingMs: number | null;
 }
 
-/** The leader's view of its cluster. */
+/** @internal The leader's view of its cluster. */
 export interface ClusterView {
   /** The latest configuration, which must be committed. */
   readonly configuration: Configuration;
@@ -40,7 +40,7 @@ export interface ClusterView {
   readonly leader?: MemberId;
 }
 
-/** The settings of the membership policy. */
+/** @internal The settings of the membership policy. */
 export interface MembershipPolicy {
   /** The desired number of voters. */
   readonly voters: number;
@@ -65,6 +65,7 @@ const SUBSTITUTE_PATIENCE = 1.5;
  * const policy = { voters: 3, minVoters: 1, stabilizationMs: 2000, replaceAfterMs: 10_000 };
  * const change = planMembership({ configuration, health, candidates }, policy);
  * ```
+ * @internal
  */
 export function planMembership(view: ClusterView, policy: MembershipPolicy): MembershipChange | null {
   const { configuration } = view;

@@ -28,7 +28,10 @@ import { Relocation } from "./relocation.js";
 import { openReplicaFile, type ReplicaState, writeReplicaFile } from "./replica-file.js";
 import { DiscoveredWhereabouts } from "./whereabouts.js";
 
-/** The I/O of a replica. Its transport is created later than the other ports, because its address may have to be discovered. */
+/**
+ * The I/O of a replica. Its transport is created later than the other ports, because its address may have to be discovered.
+ * @internal
+ */
 export interface ReplicaPorts extends Omit<Ports, "transport"> {
   readonly lookup: Lookup;
   /** Finds an address in the list that belongs to this machine and is not in use. The result is null if there is none. */
@@ -54,7 +57,7 @@ export interface ReplicaStatus {
   readonly bootstrapped: boolean;
 }
 
-/** The callbacks of a replica. */
+/** @internal The callbacks of a replica. */
 export interface ReplicaListener<Machine extends StateMachine> {
   /** The node was created, and is about to open. */
   created?(node: NodeHost<Machine>): void;
@@ -71,7 +74,7 @@ export interface ReplicaListener<Machine extends StateMachine> {
 const TICKS = 4;
 const LEAVING_TICKS = 20;
 
-/** A replica, with callbacks in place of promises. */
+/** @internal A replica, with callbacks in place of promises. */
 export class ReplicaHost<Machine extends StateMachine> {
   readonly #settings: ReplicaSettings;
   readonly #ports: ReplicaPorts;

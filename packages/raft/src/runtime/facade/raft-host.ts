@@ -82,7 +82,7 @@ export interface RaftHost<Machine extends StateMachine = StateMachine> extends A
   close(options?: CloseOptions): Promise<void>;
 }
 
-/** Creates a host without opening it. Throws a RaftError if an option is invalid. */
+/** @internal Creates a host without opening it. Throws a RaftError if an option is invalid. */
 export function createGroupHost<Machine extends StateMachine>(
   options: RaftHostOptions<Machine>,
   makePorts: () => Ports,
@@ -115,7 +115,7 @@ export function createGroupHost<Machine extends StateMachine>(
   );
 }
 
-/** Wraps a `GroupHost` in the promise-based `RaftHost` interface. */
+/** @internal Wraps a `GroupHost` in the promise-based `RaftHost` interface. */
 export function createHostApi<Machine extends StateMachine>(host: GroupHost<Machine>): RaftHost<Machine> {
   const root = createNodeApi(host.root);
   const nodes = new WeakMap<Group<Machine>, RaftNode<Machine>>();

@@ -32,7 +32,7 @@ export interface LostLog {
   readonly incarnation: bigint;
 }
 
-/** One group's storage within a data directory. */
+/** @internal One group's storage within a data directory. */
 export interface NodeStorage {
   /** The storage's location, for error messages. */
   readonly location: string;

@@ -20,7 +20,7 @@ export interface Finding {
 
 const DEGREES: readonly Degree[] = ["note", "torn", "doubtful", "damage"];
 
-/** The highest severity among the findings, or `note` if there are none. */
+/** @internal The highest severity among the findings, or `note` if there are none. */
 export function worstOf(findings: readonly Finding[]): Degree {
   return DEGREES[Math.max(0, ...findings.map(({ degree }) => DEGREES.indexOf(degree)))] ?? "note";
 }

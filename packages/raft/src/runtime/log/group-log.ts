@@ -9,7 +9,7 @@ import type { DiskError } from "../ports.js";
 /** The number of the only group in a single-group process, and of the first group otherwise. */
 export const GROUP = 0;
 
-/** A group's log as recovered at startup. */
+/** @internal A group's log as recovered at startup. */
 export interface RecoveredGroup {
   readonly hardState: HardState;
   /** The position before the first entry: entries begin at `start.index + 1`. Its term is known. */
@@ -25,7 +25,7 @@ export interface RecoveringLog {
   readonly remaining: readonly LogItem[] | null;
 }
 
-/** The durable log of one group. */
+/** @internal The durable log of one group. */
 export interface GroupLog {
   /**
    * Queues a batch, and reports it through `onDurable`. With `mayBlock`, a fast disk may be synced on the main thread, so that a
@@ -39,7 +39,7 @@ export interface GroupLog {
   readonly oldestUnfinishedSince: Micros | null;
 }
 
-/** Callbacks from the log to a group's driver. They may be called before `append` returns. */
+/** @internal Callbacks from the log to a group's driver. They may be called before `append` returns. */
 export interface GroupLogHandler {
   /** Every batch up to and including this ticket is durable. */
   onDurable(ticket: number): void;

@@ -25,7 +25,7 @@ import { lookingAt, newestWhole, type ScannedDirectory, scanDirectory } from "./
 
 const READ_BYTES = 1024 * 1024;
 
-/** Options for `backUpDirectory`. */
+/** @internal Options for `backUpDirectory`. */
 export interface BackupOptions {
   /** Also includes entries that are not known to be committed. */
   readonly uncommitted: boolean;
@@ -38,7 +38,7 @@ export interface DirectoryBackup extends BackupSummary {
   readonly leftOut: { readonly first: Index; readonly last: Index } | null;
 }
 
-/** Writes a backup to a new file, which gets its final name only after it has been synced and verified. */
+/** @internal Writes a backup to a new file, which gets its final name only after it has been synced and verified. */
 export function* backUpDirectory(disk: Disk, target: Disk, path: string, options: BackupOptions): Task<DirectoryBackup> {
   return yield* lookingAt(disk, function* () {
     const { owner, state, leftOut } = yield* stateInDirectory(disk, options);
@@ -85,7 +85,7 @@ function checkWhole(found: ScannedDirectory, committed: Index, { uncommitted }: 
   );
 }
 
-/** Writes the bytes from `fill` to a temporary file, syncs and verifies it, and then renames it to `path`. */
+/** @internal Writes the bytes from `fill` to a temporary file, syncs and verifies it, and then renames it to `path`. */
 export function* writeBackup(
   target: Disk,
   path: string,
@@ -111,7 +111,7 @@ export function* writeBackup(
   }
 }
 
-/** Reads and verifies a whole backup. */
+/** @internal Reads and verifies a whole backup. */
 export function* readBackup(disk: Disk, path: string, content: BackupContent = {}): Task<BackupSummary> {
   const reader = new BackupReader(content);
   const checked = <T>(body: () => T): T => {
@@ -132,7 +132,7 @@ function* eachPart(disk: Disk, path: string, each: (bytes: Uint8Array) => Task<v
   });
 }
 
-/** Restores a backup into an empty or missing directory, as the only member of a new cluster. */
+/** @internal Restores a backup into an empty or missing directory, as the only member of a new cluster. */
 export function* restoreBackup(
   source: Disk,
   path: string,

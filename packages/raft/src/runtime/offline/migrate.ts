@@ -29,13 +29,13 @@ export interface InitialMember {
   readonly token: string;
 }
 
-/** Replays a backup into a new in-memory state machine. */
+/** @internal Replays a backup into a new in-memory state machine. */
 export function* loadBackup<Machine extends StateMachine>(disk: Disk, path: string, stateMachine: () => Machine): Task<Machine> {
   const { state } = yield* stateInBackup(disk, path);
   return (yield* replayed(state, stateMachine)).machine;
 }
 
-/** Replays what a backup of a directory would contain into a new in-memory state machine. */
+/** @internal Replays what a backup of a directory would contain into a new in-memory state machine. */
 export function* loadDirectory<Machine extends StateMachine>(
   disk: Disk,
   stateMachine: () => Machine,
@@ -51,6 +51,7 @@ export function* loadDirectory<Machine extends StateMachine>(
  * Creates a member's directory with the loaded state as its first snapshot.
  *
  * Several members are imported separately, and form their cluster when they first meet (../process/imported.ts).
+ * @internal
  */
 export function* importState(
   target: Disk,

@@ -13,7 +13,7 @@ export interface OfflineProgress {
 
 type Report = (progress: OfflineProgress) => void;
 
-/** An error that `report` throws fails that read or write, so the operation cleans up as it does after a disk error. */
+/** @internal An error that `report` throws fails that read or write, so the operation cleans up as it does after a disk error. */
 export function withProgress(disk: Disk, clock: Clock, report: Report): Disk {
   return {
     ...disk,

@@ -138,7 +138,7 @@ function droppedOf(
   return { first: dropAfter + 1, last, committed: dropAfter < Math.max(knownCommitted, found.hardState.commitIndex) };
 }
 
-/** Scans a directory and plans its recovery, without modifying anything. */
+/** @internal Scans a directory and plans its recovery, without modifying anything. */
 export function* lookForRecovery(disk: Disk, request: RecoveryRequest): Task<RecoveryPlan> {
   return yield* lookingAt(disk, function* () {
     return planRecovery(yield* scanDirectory(disk), request);
@@ -155,6 +155,7 @@ export interface RecoveryMade extends NewClusterMade {
 /**
  * Recovers `disk` into `target`. The only change to the old directory is a `do-not-start` marker. After a crash, a retry starts
  * over and produces the same result.
+ * @internal
  */
 export function* recoverDirectory(
   disk: Disk,

@@ -64,7 +64,10 @@ export interface ScannedDirectory {
   readonly blocked: string | null;
 }
 
-/** Scans a data directory. `keeps` selects the entries whose data is loaded. Configuration entries are always loaded. */
+/**
+ * Scans a data directory. `keeps` selects the entries whose data is loaded. Configuration entries are always loaded.
+ * @internal
+ */
 export function* scanDirectory(disk: Disk, keeps: (index: Index) => boolean = () => false): Task<ScannedDirectory> {
   const findings: Finding[] = [];
   const damaged = (place: string, what: string): void => void findings.push({ degree: "damage", place, what });
@@ -186,6 +189,7 @@ function configurationsOf(
 /**
  * Runs `body` while holding the lock of an existing directory, so that no node can start there. If the directory is read-only,
  * `body` runs without the lock.
+ * @internal
  */
 export function* lookingAt<T>(disk: Disk, body: () => Task<T>): Task<T> {
   // List the directory first to fail if it is missing, because taking the lock would create it.

@@ -41,7 +41,7 @@ export interface DirectoryOptions extends Omit<Ports, "transport"> {
   readonly beforeChanges?: (done: (error: Error | null) => void) => void;
 }
 
-/** The options for opening a node's storage. */
+/** @internal The options for opening a node's storage. */
 export interface StorageOptions extends DirectoryOptions, Omit<StoredGroup, "number"> {}
 
 /** How the warnings about a directory end, by which the simulator recognizes them. */
@@ -70,7 +70,7 @@ export interface Directory {
   forgetGroup(group: number): void;
 }
 
-/** Opens the directory of a single-group node. */
+/** @internal Opens the directory of a single-group node. */
 export function* openStorage(options: StorageOptions): Task<NodeStorage> {
   const directory = yield* openDirectory(options, { ...options, number: GROUP });
   return directory.storageOf(GROUP);

@@ -39,7 +39,7 @@ export interface GroupHostOptions<Machine extends StateMachine> {
   readonly maxGroups: number;
 }
 
-/** The local replica of a group. */
+/** @internal The local replica of a group. */
 export interface HostedGroup<Machine extends StateMachine> {
   readonly record: GroupRecord;
   readonly node: Group<Machine>;
@@ -50,7 +50,7 @@ export interface HostedGroup<Machine extends StateMachine> {
 
 type SettleGroup<Machine extends StateMachine> = Settle<HostedGroup<Machine>>;
 
-/** A process that hosts multiple groups, with a callback interface. */
+/** @internal A process that hosts multiple groups, with a callback interface. */
 export class GroupHost<Machine extends StateMachine> {
   readonly #options: GroupHostOptions<Machine>;
   readonly #ports: Ports;

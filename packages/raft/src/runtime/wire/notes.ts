@@ -7,7 +7,7 @@ export interface FounderRecord {
   readonly incarnation: bigint;
 }
 
-/** The message that founders exchange on every new connection, and whenever their records change. */
+/** @internal The message that founders exchange on every new connection, and whenever their records change. */
 export interface FoundingNotice {
   /** Sorted by name; complete when it has all founders. */
   readonly records: readonly FounderRecord[];

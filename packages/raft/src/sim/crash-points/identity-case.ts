@@ -15,7 +15,7 @@ export interface ExpectedIdentity {
   readonly high: number;
 }
 
-/** Options of `identityCase`. */
+/** @internal Options of `identityCase`. */
 export interface IdentityCaseOptions {
   readonly operations: number;
   readonly wrap?: (disk: Disk) => Disk;
@@ -43,7 +43,7 @@ const describe = (identity: Identity | null): string =>
         typeof value === "bigint" ? value.toString() : value,
       );
 
-/** The identity of a node is replaced again and again. */
+/** @internal The identity of a node is replaced again and again. */
 export function identityCase({
   operations,
   wrap = (disk) => disk,

@@ -41,7 +41,7 @@ export interface LogFound {
   readonly next: PersistBatch;
 }
 
-/** Options of `logCase`. */
+/** @internal Options of `logCase`. */
 export interface LogCaseOptions {
   readonly seed: number;
   /** The workload ends after this many disk operations. */
@@ -50,13 +50,13 @@ export interface LogCaseOptions {
   readonly wrap?: (disk: Disk) => Disk;
 }
 
-/** The result of `logCase`. */
+/** @internal The result of `logCase`. */
 export interface LogCase extends CrashCase<ExpectedLog, LogFound> {
   /** How often each kind of batch and restart occurred. */
   readonly shapes: ReadonlyMap<string, number>;
 }
 
-/** A log with batches of every shape, restarts and released segments. */
+/** @internal A log with batches of every shape, restarts and released segments. */
 export function logCase(options: LogCaseOptions): LogCase {
   const workload = new LogWorkload(options);
   workload.run();

@@ -43,7 +43,7 @@ export interface MemberFound {
   readonly operations: readonly number[];
 }
 
-/** Options of `memberCase`. */
+/** @internal Options of `memberCase`. */
 export interface MemberCaseOptions {
   readonly seed: number;
   readonly operations: number;
@@ -52,7 +52,7 @@ export interface MemberCaseOptions {
   readonly wrap?: (disk: Disk) => Disk;
 }
 
-/** The result of `memberCase`. */
+/** @internal The result of `memberCase`. */
 export interface MemberCase extends CrashCase<ExpectedMember, MemberFound> {
   /** How often the member emitted each type of event. */
   readonly happened: ReadonlyMap<string, number>;
@@ -60,7 +60,7 @@ export interface MemberCase extends CrashCase<ExpectedMember, MemberFound> {
 
 const NOTHING: ExpectedMember = { boot: 0, term: 0, vote: null, acknowledged: { index: 0, term: 0 } };
 
-/** One member of three, which votes, leads, is partitioned and receives snapshots. */
+/** @internal One member of three, which votes, leads, is partitioned and receives snapshots. */
 export function memberCase(options: MemberCaseOptions): MemberCase {
   const history = new ClusterHistory(options);
   history.run();

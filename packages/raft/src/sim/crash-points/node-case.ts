@@ -45,7 +45,7 @@ export interface NodeFound {
   readonly end: Pick<ExpectedNode, "term" | "vote" | "durable">;
 }
 
-/** Options of `nodeCase`. */
+/** @internal Options of `nodeCase`. */
 export interface NodeCaseOptions {
   readonly seed: number;
   readonly operations: number;
@@ -62,7 +62,7 @@ const NOTHING: ExpectedNode = {
   asked: 0,
 };
 
-/** A single-node cluster, with snapshots, compaction and kills. */
+/** @internal A single-node cluster, with snapshots, compaction and kills. */
 export function nodeCase(options: NodeCaseOptions): CrashCase<ExpectedNode, NodeFound> {
   return {
     name: `a single node, seed ${options.seed}`,

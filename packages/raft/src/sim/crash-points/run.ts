@@ -11,7 +11,7 @@ import { applyEffect, copyOf, type DiskState, describeEffect, stateOf } from "./
 import { imagesOf } from "./images.js";
 import { type Expectation, type Recording, RecordingDisk } from "./recording-disk.js";
 
-/** A recorded workload, and what must hold after a crash at any point of it. */
+/** @internal A recorded workload, and what must hold after a crash at any point of it. */
 export interface CrashCase<Expected, Found> {
   readonly name: string;
   readonly recording: Recording<Expected>;
@@ -29,7 +29,7 @@ export interface CrashCase<Expected, Found> {
   readonly unread?: (path: string) => boolean;
 }
 
-/** How thoroughly the crash points are tried. */
+/** @internal How thoroughly the crash points are tried. */
 export interface CrashPlan {
   /** The number of points at which each write is torn. Infinity tears it at every byte that makes a difference. */
   readonly tears: number;
@@ -44,7 +44,7 @@ export interface CrashPlan {
   readonly secondTears: number;
 }
 
-/** Statistics of a crash-point run. */
+/** @internal Statistics of a crash-point run. */
 export interface CrashReport {
   readonly name: string;
   /** Disk operations of the workload, of every kind. */
@@ -62,7 +62,7 @@ export interface CrashReport {
 
 class Complaint extends Error {}
 
-/** Crashes a workload after each effect on the disk, and checks every disk that the crash may leave. */
+/** @internal Crashes a workload after each effect on the disk, and checks every disk that the crash may leave. */
 export function runCrashPoints<Expected, Found>(of: CrashCase<Expected, Found>, plan: CrashPlan): CrashReport {
   const { name, recording } = of;
   const { operations } = recording;

@@ -36,14 +36,14 @@ export interface SnapshotFound {
   readonly loaded: ReadonlyMap<number, readonly Uint8Array[] | string>;
 }
 
-/** Options of `snapshotCase`. */
+/** @internal Options of `snapshotCase`. */
 export interface SnapshotCaseOptions {
   readonly seed: number;
   readonly operations: number;
   readonly wrap?: (disk: Disk) => Disk;
 }
 
-/** Snapshots that are taken, received, given up and deleted. */
+/** @internal Snapshots that are taken, received, given up and deleted. */
 export function snapshotCase(options: SnapshotCaseOptions): CrashCase<ExpectedSnapshots, SnapshotFound> {
   return {
     name: `the snapshots, seed ${options.seed}`,

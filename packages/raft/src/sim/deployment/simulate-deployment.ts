@@ -15,7 +15,7 @@ import { Mistakes } from "./mistakes.js";
 import { Platform } from "./platform.js";
 import { Writers } from "./writers.js";
 
-/** The result of `simulateDeployment`. */
+/** @internal The result of `simulateDeployment`. */
 export interface DeploymentReport {
   /** The invariant that was violated, or null if the run passed. */
   readonly violation: string | null;
@@ -34,6 +34,7 @@ export interface DeploymentReport {
  * ```ts
  * const { violation, log } = simulateDeployment(42);
  * ```
+ * @internal
  */
 export function simulateDeployment(seed: number): DeploymentReport {
   return new DeploymentRun(seed).run();

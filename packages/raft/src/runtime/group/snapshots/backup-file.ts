@@ -49,7 +49,7 @@ const backupHead = struct<BackupHead>({
 const LENGTH_UNIT = 512;
 const LENGTH_REST = 32;
 
-/** Encodes a backup. */
+/** @internal Encodes a backup. */
 export class BackupWriter {
   #checksum = 0;
   #frames = 0;
@@ -119,7 +119,7 @@ export interface BackupContent {
   readonly entry?: (entry: Entry) => void;
 }
 
-/** Reads and validates a backup from chunks of any size. Throws a DecodeError at the first problem. */
+/** @internal Reads and validates a backup from chunks of any size. Throws a DecodeError at the first problem. */
 export class BackupReader {
   readonly #content: BackupContent;
   readonly #body = new BodyReader();

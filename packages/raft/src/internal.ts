@@ -1,0 +1,41 @@
+/**
+ * @quorate/raft/internal: what the `quorate` package needs besides the public API. The two packages are released together, so this
+ * entry point can change in any release.
+ */
+export { describeCommand } from "./machine/versioned/entries.js";
+export { sampleData } from "./offline.js";
+export { lockDirectory, shortPathTo } from "./platform/directory-lock.js";
+export { describeEvent, type EventLine, roleWord } from "./platform/log/event-lines.js";
+export { EventLog } from "./platform/log/event-log.js";
+export { RepeatedWarnings } from "./platform/log/repeated-warnings.js";
+export { listenOptions } from "./platform/tcp-address.js";
+export { isLoopbackByName } from "./platform/tcp-loopback-name.js";
+export { WarningLimiter } from "./platform/tcp-warnings.js";
+export { NO_CERTIFICATE, TlsAcceptor } from "./platform/tls/acceptor.js";
+export { TlsCredentials } from "./platform/tls/credentials.js";
+export { checkServerName, NO_TLS, tlsErrorText, UNTRUSTED } from "./platform/tls/error-texts.js";
+export { TLS_FIRST_BYTE } from "./platform/tls/handshakes.js";
+export { textOf } from "./platform/tls/pem.js";
+export { formatAddress, type HostAndPort, parseAddress } from "./runtime/api/address.js";
+export {
+  checkOptionNames,
+  conflictingOptions,
+  editDistance,
+  invalid,
+  invalidOption,
+  invalidValue,
+  shown,
+} from "./runtime/api/given-options.js";
+export { parseCluster } from "./runtime/api/member-options.js";
+export type { Founder } from "./runtime/api/node-options.js";
+export { checkAddress, checkName, NUMERIC_OPTIONS } from "./runtime/api/options.js";
+export { isEveryAddress } from "./runtime/api/reachable-address.js";
+export { checkSecret } from "./runtime/api/secret.js";
+export { type ErrorSubject, type OptionNamer, StructuredError, type Wording } from "./runtime/api/structured-error.js";
+export { clusterIdOf, hexadecimal } from "./runtime/cluster-id.js";
+export { decodeSessionEntry } from "./runtime/group/sessions/request.js";
+export { worstOf } from "./runtime/log/finding.js";
+export { incarnationText } from "./runtime/member-id.js";
+export { DiskError } from "./runtime/ports.js";
+export { BLOCK_PATH } from "./runtime/process/block.js";
+export { awaitsFounders } from "./runtime/process/imported.js";
