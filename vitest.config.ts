@@ -31,9 +31,9 @@ const LONG = [
   "packages/quorate/test/testing/{cluster,leftovers}.test.ts",
   "packages/quorate/test/transport/floods.test.ts",
   "packages/quorate/test/{embedded/host-process,faults/seeds}.test.ts",
-  "packages/raft/test/architecture/consumer.test.ts",
+  "test/architecture/consumer.test.ts",
   "packages/raft/test/check/{budget,html,objects,random}.test.ts",
-  "packages/raft/test/mutants/command.test.ts",
+  "test/mutants/command.test.ts",
   "packages/raft/test/platform/{recover,tls-node}.test.ts",
   "packages/raft/test/proof/{fifty-starts,killed-leader,order,repair,sigstop,stalled-disk,strace}.test.ts",
   "packages/raft/test/runtime/discovery/{copies,replicas}.test.ts",
@@ -50,13 +50,14 @@ const LONG = [
 ];
 /** These files leave no global state, sockets or processes behind, so they share workers and load each module only once. */
 const PURE = [
-  "packages/raft/test/{architecture,check,core,machine,runtime,sim}/**/*.test.ts",
+  "test/architecture/**/*.test.ts",
+  "packages/raft/test/{check,core,machine,runtime,sim}/**/*.test.ts",
   "packages/quorate/test/{protocol,store}/**/*.test.ts",
 ];
 /** Quick tests in these folders open sockets, but close them again. They share workers too, unless they change global state. */
 const SHARED = ["cli", "released", "server", "transport"].map((folder) => `packages/quorate/test/${folder}`);
 const CHANGES_GLOBALS = /\bvi\.|\bprocess\.(on|once|chdir|env\[.*\] =)|setPauseChecks|client\/(warnings|ways|scripted-cluster)/;
-const ALL = ["packages/*/test/**/*.test.ts", "examples/**/*.test.ts", "bench/**/*.test.ts"];
+const ALL = ["test/**/*.test.ts", "packages/*/test/**/*.test.ts", "examples/**/*.test.ts", "bench/**/*.test.ts"];
 const isAll = process.env["TESTS"] === "all" || process.argv.some((word) => word.endsWith(".test.ts"));
 /** Space-separated patterns of further files to leave out. Vitest's own `--exclude` does not apply to projects. */
 const EXCEPT = process.env["TESTS_EXCEPT"]?.match(/\S+/g) ?? [];

@@ -4,7 +4,8 @@ import { rmSync } from "node:fs";
 for (const folder of [
   "packages/raft",
   "packages/raft/test/proof/fixtures",
-  "packages/raft/test/mutants/program",
+  "test",
+  "test/mutants/program",
   "packages/quorate",
   "packages/test-support",
   "bench",

@@ -25,7 +25,7 @@ const ETCD_SERVER = "go.etcd.io/etcd/server/v3";
 
 /** @type {Readonly<Record<string, VitestSuite | ProgramSuite>>} */
 export const SUITES = {
-  architecture: { about: "import rules, package manifests, links and generated pages", files: [`${RAFT}/architecture`] },
+  architecture: { about: "import rules, package manifests, links and generated pages", files: ["test/architecture"] },
   power: {
     about: "simulated clusters lose power",
     files: [`${RAFT}/sim/power.test.ts`, `${RAFT}/sim/power-more.test.ts`],
@@ -186,5 +186,5 @@ export const SUITES = {
     about: "the tests that depend most on Node.js, for use with scripts/with-node.sh",
     files: [`${RAFT}/platform`, `${QUORATE}/transport`, `${QUORATE}/server`, `${QUORATE}/cli`, "examples"],
   },
-  mutants: { about: "seeded bugs, each of which a test must catch", program: `${RAFT}/mutants/program/dist/main.js` },
+  mutants: { about: "seeded bugs, each of which a test must catch", program: "test/mutants/program/dist/main.js" },
 };

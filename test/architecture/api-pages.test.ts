@@ -1,0 +1,29 @@
+/** The API reference says what the types and their comments say. `npm run docs:api` is this test with `--update`. */
+import { readdirSync } from "node:fs";
+import { fileURLToPath } from "node:url";
+import { expect, test } from "vitest";
+import { apiPages, unclassified, undocumented, withoutExample } from "./api-pages.js";
+import { ROOT } from "./layout.js";
+
+const FOLDER = new URL("docs/api/", ROOT);
+const pages = apiPages();
+
+test.each([...pages.keys()])("docs/api/%s is up to date; if not, run `npm run docs:api`", async (name) => {
+  await expect(pages.get(name)).toMatchFileSnapshot(fileURLToPath(new URL(name, FOLDER)));
+});
+
+test("there are no other pages", () => {
+  expect(readdirSync(FOLDER).sort()).toEqual([...pages.keys()].sort());
+});
+
+test("every export is documented", () => {
+  expect(undocumented()).toEqual([]);
+});
+
+test("every export is listed in api-contents.ts, is a type that a listed name uses, or is marked @internal", () => {
+  expect(unclassified()).toEqual([]);
+});
+
+test("every everyday call has an example", () => {
+  expect(withoutExample()).toEqual([]);
+});

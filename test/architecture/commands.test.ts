@@ -1,0 +1,52 @@
+/** Every npm script, suite and benchmark that the documentation tells a reader to run must exist. */
+import { execFileSync } from "node:child_process";
+import { fileURLToPath } from "node:url";
+import { expect, test } from "vitest";
+import { ROOT, readJson, readText } from "./layout.js";
+import { listFiles } from "./repository-files.js";
+
+const scripts = Object.keys((readJson("package.json") as { readonly scripts: object }).scripts);
+
+/** The names that a runner lists when it is called without arguments. */
+function namesOf(runner: string): string[] {
+  const listing = execFileSync(process.execPath, [fileURLToPath(new URL(`scripts/${runner}.mjs`, ROOT))], { encoding: "utf8" });
+  return [...listing.matchAll(/^ {2}(\S+)/gm)].map(([, name = ""]) => name);
+}
+
+const runners = new Map(["suite", "bench"].map((runner) => [runner, namesOf(runner)]));
+
+function unknownCommands(text: string): string[] {
+  return [...text.matchAll(/npm\s+run\s+(?:--silent\s+)?(\w[\w:-]*\w)(?: --silent)?(?:\s+--\s+([a-z][\w-]*))?/g)]
+    .filter(
+      ([, script = "", name]) =>
+        !scripts.includes(script) || (name !== undefined && runners.get(script)?.includes(name) === false),
+    )
+    .map(([command]) => command);
+}
+
+test("unknown scripts, suites and benchmarks are detected", () => {
+  const unknown = ["npm run nothing", "npm run test:nothing", "npm run suite -- nothing", "npm run bench -- nothing"];
+  const known = [
+    "npm run build",
+    "npm run suite -- kill --kills 2",
+    "npm run bench -- --only grpc",
+    "npm run bench:against -- main",
+  ];
+  expect(unknownCommands([...unknown, ...known].join("\n"))).toEqual(unknown);
+});
+
+test("every command in a Markdown file or in .ci/run exists", () => {
+  const paths = [...listFiles(/\.md$/), ".ci/run"];
+  expect(paths).toContain("README.md");
+  expect(paths.flatMap((path) => unknownCommands(readText(path)).map((command) => `${path}: ${command}`))).toEqual([]);
+});
+
+test("the test suites page describes every suite and benchmark", () => {
+  const rows = [...readText("docs/internals/test-suites.md").matchAll(/^\| `([\w-]+)/gm)].map(([, name]) => name);
+  expect([...runners.values()].flat().filter((name) => !rows.includes(name))).toEqual([]);
+});
+
+test("the scripts that released READMEs name still exist", () => {
+  const released = ["build", "simulate", "start", "test", "test:crash", "test:kill", "test:members", "test:watches"];
+  expect(scripts).toEqual(expect.arrayContaining(released));
+});

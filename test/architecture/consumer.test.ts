@@ -1,0 +1,56 @@
+/** What a program of somebody else's sees: the types as they are shipped, under the strictest settings, and the example in Getting started. */
+import { execFile } from "node:child_process";
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { fileURLToPath } from "node:url";
+import { promisify } from "node:util";
+import { afterAll, expect, test } from "vitest";
+
+const ROOT = fileURLToPath(new URL("../../", import.meta.url));
+// Below node_modules, so that @quorate/raft is found as an installed package is.
+const folder = mkdtempSync(join(ROOT, "node_modules", ".consumer-"));
+afterAll(() => rmSync(folder, { recursive: true, force: true }));
+
+/** What the compiler complains of. */
+async function complaints(name: string, text: string, types: readonly string[]): Promise<string> {
+  const project = join(folder, `${name}.json`);
+  writeFileSync(join(folder, `${name}.mts`), text);
+  const compilerOptions = {
+    strict: true,
+    exactOptionalPropertyTypes: true,
+    noUncheckedIndexedAccess: true,
+    module: "nodenext",
+    target: "es2022",
+    lib: ["es2022"],
+    types,
+    noEmit: true,
+  };
+  writeFileSync(project, JSON.stringify({ compilerOptions, files: [`${name}.mts`] }));
+  const compiler = join(ROOT, "node_modules", "typescript", "bin", "tsc");
+  return promisify(execFile)(process.execPath, [compiler, "-p", project]).then(
+    () => "",
+    (error: { readonly stdout: string }) => error.stdout,
+  );
+}
+
+test("the type declarations compile against ES2022, which has no AsyncDisposable", async () => {
+  const doors = ["", "/core", "/runtime", "/sim", "/check"];
+  const text = doors.map((door, place) => `export * as door${place} from "@quorate/raft${door}";\n`).join("");
+  expect(await complaints("doors", text, [])).toBe("");
+});
+
+test("quorate's type declarations depend only on Node's", async () => {
+  const text =
+    'import { openServer, type QuorateServer } from "quorate";\nexport const open: (name: string) => Promise<QuorateServer> =\n  (name) => openServer({ name, cluster: [], directory: "" });\n';
+  expect(await complaints("server", text, ["node"])).toBe("");
+  const testing =
+    'import { startCluster } from "quorate/testing";\nexport const endpoints = startCluster().then((cluster) => cluster.endpoints);\n';
+  expect(await complaints("testing", testing, ["node"])).toBe("");
+});
+
+test("the example in Getting started compiles unchanged", async () => {
+  const page = readFileSync(join(ROOT, "docs/guides/getting-started.md"), "utf8");
+  const example = /```ts\n(.*?)```/s.exec(page)?.[1] ?? "";
+  expect(example).toContain("openRaftNode");
+  expect(await complaints("readme", example, ["node"])).toBe("");
+});

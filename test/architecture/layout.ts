@@ -1,0 +1,145 @@
+/**
+ * The house as data: which folder may import which. Each list names what a folder imports directly; it may also import
+ * what stands further up the same way (a chain core, runtime, platform lets platform use core), but a way that is for
+ * types stays for types.
+ */
+import { existsSync, readdirSync, readFileSync } from "node:fs";
+
+export const ROOT = new URL("../../", import.meta.url);
+
+export const FOLDERS = [
+  "raft/core",
+  "raft/runtime",
+  "raft/platform",
+  "raft/machine",
+  "raft/check",
+  "raft/sim",
+  "raft",
+  "quorate/protocol",
+  "quorate/store",
+  "quorate/transport",
+  "quorate/api",
+  "quorate/server",
+  "quorate/client",
+  "quorate/embedded",
+  "quorate/cli",
+  "quorate/testing",
+  "quorate",
+] as const;
+
+/** A folder of a package's src; a package's name alone is what lies in src itself. */
+export type Folder = (typeof FOLDERS)[number];
+
+export interface Rule {
+  readonly imports: readonly Folder[];
+  /** Only with `import type`, apart from `PURE_FUNCTIONS`. */
+  readonly importsTypes?: readonly Folder[];
+  /** Whether it may import `node:…`. Those that may not also compile without Node's types and without the DOM's. */
+  readonly node?: true;
+}
+
+/** Functions of the library that a folder may import even if it is otherwise limited to types. */
+export const PURE_FUNCTIONS: ReadonlySet<string> = new Set(["crc32c", "decodeUtf8", "encodeUtf8Lossy", "withChecksums"]);
+
+export const RULES: Readonly<Record<Folder, Rule>> = {
+  "raft/core": { imports: [] },
+  "raft/runtime": { imports: ["raft/core"] },
+  "raft/platform": { imports: ["raft/runtime"], node: true },
+  "raft/machine": { imports: ["raft/runtime"], node: true },
+  raft: { imports: ["raft/platform", "raft/machine"] },
+  "raft/check": { imports: [] },
+  "raft/sim": { imports: ["raft/core", "raft/runtime", "raft/check"] },
+  "quorate/protocol": { imports: [], importsTypes: ["raft/core"] },
+  "quorate/store": { imports: ["quorate/protocol"], importsTypes: ["raft/core", "raft/runtime"] },
+  // Only for the helpers of `@quorate/raft/tls`.
+  "quorate/transport": { imports: ["raft/platform"], node: true },
+  "quorate/api": { imports: ["raft", "quorate/store", "quorate/transport"], node: true },
+  "quorate/server": { imports: ["quorate/api"], node: true },
+  "quorate/client": { imports: ["raft", "quorate/protocol"], node: true },
+  "quorate/embedded": { imports: ["quorate/server", "quorate/client"], node: true },
+  "quorate/cli": { imports: ["raft/sim", "raft/check", "quorate/server", "quorate/client"], node: true },
+  "quorate/testing": { imports: ["quorate/server", "quorate/client"], node: true },
+  quorate: { imports: ["quorate/embedded", "quorate/testing"], node: true },
+};
+
+/**
+ * The layers of the runtime. A file may import values and types only from its own part and from lower layers. The first match counts.
+ */
+export const RUNTIME_PARTS: readonly { readonly part: string; readonly layer: number; readonly files: RegExp }[] = [
+  { part: "the door", layer: 6, files: /^index\.ts$/ },
+  { part: "facade", layer: 5, files: /^facade\// },
+  { part: "offline", layer: 4, files: /^offline\// },
+  { part: "discovery", layer: 4, files: /^discovery\// },
+  { part: "process", layer: 3, files: /^process\// },
+  { part: "group", layer: 2, files: /^group\// },
+  { part: "log", layer: 1, files: /^log\// },
+  { part: "wire", layer: 1, files: /^wire\// },
+  { part: "options, errors and helpers", layer: 0, files: /^(api\/)?[^/]+\.ts$/ },
+];
+
+/** The doors of the packages: what an import of this specifier reaches. */
+export const ENTRY_FOLDERS: ReadonlyMap<string, Folder> = new Map<string, Folder>([
+  ["@quorate/raft", "raft"],
+  ["@quorate/raft/core", "raft/core"],
+  ["@quorate/raft/runtime", "raft/runtime"],
+  ["@quorate/raft/sim", "raft/sim"],
+  ["@quorate/raft/check", "raft/check"],
+  ["@quorate/raft/directory-lock", "raft/platform"],
+  ["@quorate/raft/internal", "raft/platform"],
+  ["@quorate/raft/tls", "raft/platform"],
+]);
+
+/** What a folder may import, and whether only the types of it. */
+export function reachable(folder: Folder): ReadonlyMap<Folder, "values" | "types"> {
+  const reached = new Map<Folder, "values" | "types">([[folder, "values"]]);
+  const walk = (from: Folder, typesOnly: boolean): void => {
+    const rule = RULES[from];
+    const follow = (to: Folder, types: boolean): void => {
+      const known = reached.get(to);
+      if (known === "values" || (known === "types" && types)) return;
+      reached.set(to, types ? "types" : "values");
+      walk(to, types);
+    };
+    for (const to of rule.imports) follow(to, typesOnly);
+    for (const to of rule.importsTypes ?? []) follow(to, true);
+  };
+  walk(folder, false);
+  return reached;
+}
+
+/** `packages/raft/src/core/log.ts` lies in `raft/core`; null for a folder that the house does not have. */
+export function folderOf(path: string): Folder | null {
+  const [, name, inside] = /^packages\/([^/]+)\/src\/(?:([^/]+)\/)?/.exec(path) ?? [];
+  const folder = inside === undefined ? name : `${name}/${inside}`;
+  return FOLDERS.find((each) => each === folder) ?? null;
+}
+
+/** Every TypeScript source of the packages: path from the root of the repository, and text. */
+export function readSources(): ReadonlyMap<string, string> {
+  const sources = new Map<string, string>();
+  for (const name of ["raft", "quorate"]) {
+    const folder = `packages/${name}/src/`;
+    for (const entry of readdirSync(new URL(folder, ROOT), { recursive: true, encoding: "utf8" }).sort()) {
+      if (!/\.[cm]?tsx?$/.test(entry)) continue;
+      sources.set(folder + entry, readFileSync(new URL(folder + entry, ROOT), "utf8"));
+    }
+  }
+  return sources;
+}
+
+export function readText(path: string): string {
+  return readFileSync(new URL(path, ROOT), "utf8");
+}
+
+export function readJson(path: string): unknown {
+  return JSON.parse(readText(path));
+}
+
+/** A tsconfig: JSON with whole-line comments. */
+export function readJsonWithComments(path: string): unknown {
+  return JSON.parse(readText(path).replaceAll(/^\s*\/\/.*$/gm, ""));
+}
+
+export function exists(path: string): boolean {
+  return existsSync(new URL(path, ROOT));
+}

@@ -1,0 +1,62 @@
+/** Links between files of this repository lead somewhere; and what we say that we have beside others, a test of ours shows. */
+import { existsSync, readdirSync, readFileSync } from "node:fs";
+import { dirname, join } from "node:path";
+import { fileURLToPath } from "node:url";
+import { expect, test } from "vitest";
+
+const ROOT = fileURLToPath(new URL("../../", import.meta.url));
+const PAGES = [
+  ...readdirSync(ROOT).filter((name) => name.endsWith(".md")),
+  ...readdirSync(join(ROOT, "docs"), { recursive: true, encoding: "utf8" })
+    .filter((name) => name.endsWith(".md"))
+    .map((name) => `docs/${name}`),
+];
+
+/** The files that a page leads to, from the root of the repository; addresses elsewhere are left out. */
+function linked(page: string, text = readFileSync(join(ROOT, page), "utf8")): readonly string[] {
+  return [...text.matchAll(/\]\(([^)#\s]+)(?:#[^)]*)?\)/g)]
+    .map(([, target = ""]) => target)
+    .filter((target) => !target.includes("://"))
+    .map((target) => join(dirname(page), target));
+}
+
+test.each(PAGES)("%s links only to files that exist", (page) => {
+  expect(linked(page).filter((target) => !existsSync(join(ROOT, target)))).toEqual([]);
+});
+
+/** As GitHub makes them of headings. */
+function anchors(page: string): readonly string[] {
+  const text = readFileSync(join(ROOT, page), "utf8").replace(/```.*?```/gs, "");
+  return [...text.matchAll(/^#+ +(.*)$/gm)].map(([, heading = ""]) =>
+    heading
+      .replace(/\[([^\]]*)\]\([^)]*\)/g, "$1")
+      .toLowerCase()
+      .replace(/[^\p{L}\p{N}_ -]/gu, "")
+      .replaceAll(" ", "-"),
+  );
+}
+
+test.each(PAGES)("%s links only to headings that exist", (page) => {
+  const text = readFileSync(join(ROOT, page), "utf8");
+  const wrong = [...text.matchAll(/\]\(([^)#\s:]*)#([^)\s]+)\)/g)].filter(([, target = "", anchor = ""]) => {
+    const other = target === "" ? page : join(dirname(page), target);
+    return other.endsWith(".md") && !anchors(other).includes(anchor);
+  });
+  expect(wrong.map(([link]) => link)).toEqual([]);
+});
+
+test("every claim in the comparison links to a test", () => {
+  const page = "docs/reference/comparison.md";
+  const text = readFileSync(join(ROOT, page), "utf8");
+  // Of tables that name the others in their head.
+  const tables = text.split("\n\n").filter((part) => part.startsWith("| | Quorate |"));
+  const ours = tables.flatMap((part) => part.split("\n").slice(2)).map((row) => row.split(" | ")[1] ?? "");
+  expect(ours.length).toBeGreaterThan(5);
+  for (const cell of ours) {
+    const isClaim = !/^\**(no\b|TypeScript)/.test(cell);
+    expect(
+      linked(page, cell).some((target) => target.includes("/test/")),
+      `"${cell}"`,
+    ).toBe(isClaim);
+  }
+});
