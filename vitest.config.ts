@@ -41,7 +41,7 @@ const LONG = [
   "packages/raft/test/runtime/log/{disk-faults-cluster,disk-faults-log,log,log-damaged,log-history,log-reader}.test.ts",
   "packages/raft/test/runtime/offline/{disaster,recover-damaged}.test.ts",
   "packages/raft/test/runtime/process/other-names.test.ts",
-  "packages/raft/test/runtime/{bounds,snapshot-rests}.test.ts",
+  "packages/raft/test/runtime/{bounds,snapshot-throttling}.test.ts",
   "packages/raft/test/runtime/{durable,log/repair-interrupted,offline/repeated,raft-host}.test.ts",
   "packages/raft/test/sim/versioned/**",
   "packages/raft/test/sim/{crash-points,deployment,groups,reference}/**",

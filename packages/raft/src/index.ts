@@ -186,7 +186,7 @@ function warnOfAlias(message: string): void {
 }
 
 function portsOf(options: Omit<RaftNodeOptions, "stateMachine">, { wrapPorts }: OpenExtras): Ports {
-  const own = options.address ?? options.cluster.find((founder) => founder.name === options.id)?.address ?? "";
+  const own = options.address ?? options.cluster.find((initialMember) => initialMember.name === options.id)?.address ?? "";
   const ports = {
     clock: createClock(),
     random: createRandom(),

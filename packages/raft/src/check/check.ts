@@ -67,7 +67,7 @@ export type CheckResult<State> = {
 const DEFAULT_MAX_STEPS = 100_000_000;
 const DEFAULT_MAX_MEMO_BYTES = 512 * 2 ** 20;
 const SMALLEST_MEMO_BYTES = 2 ** 20;
-const STEPS_A_TURN = 10_000;
+const STEPS_PER_TURN = 10_000;
 
 /**
  * Checks whether a history is linearizable with respect to a model.
@@ -91,7 +91,7 @@ export function checkHistory<State>(
     for (const group of running) {
       if (expired()) return conclude(model, groups, "time");
       if (left <= 0) return conclude(model, groups, "steps");
-      left -= group.takeTurn(Math.min(left, STEPS_A_TURN));
+      left -= group.takeTurn(Math.min(left, STEPS_PER_TURN));
       if (group.state === "not") return conclude(model, groups, null);
       if (group.state === "starved") {
         starved = true;

@@ -46,6 +46,6 @@ export function describeOperation(operation: Operation): string {
   const { process: client, f, key, input, output, call } = operation;
   const target = key === null ? "" : ` ${JSON.stringify(key)}`;
   const asked = input === null || input === undefined ? "" : ` ${JSON.stringify(input)}`;
-  const answered = operation.return === null ? "?" : (JSON.stringify(output) ?? "ok");
-  return `process ${client}: ${f}${target}${asked} -> ${answered} [${call}, ${operation.return ?? "open"}]`;
+  const responded = operation.return === null ? "?" : (JSON.stringify(output) ?? "ok");
+  return `process ${client}: ${f}${target}${asked} -> ${responded} [${call}, ${operation.return ?? "open"}]`;
 }

@@ -13,7 +13,7 @@ const HIGH = 2 ** 32;
  * V8 stores typed arrays up to this size on its heap. Taking a `subarray` moves the data off the heap, which is ten times slower
  * than copying it, so small messages and results are copied.
  */
-const MOST_HEAP_BYTES = 64;
+const MAX_HEAP_BYTES = 64;
 
 // Works byte by byte, because creating a DataView would cost more than processing a small message.
 
@@ -108,7 +108,7 @@ export class ByteWriter {
   finish(): Uint8Array {
     const bytes = this.#bytes;
     if (this.#length === bytes.length) return bytes;
-    return bytes.length <= MOST_HEAP_BYTES ? bytes.slice(0, this.#length) : bytes.subarray(0, this.#length);
+    return bytes.length <= MAX_HEAP_BYTES ? bytes.slice(0, this.#length) : bytes.subarray(0, this.#length);
   }
 }
 

@@ -20,7 +20,7 @@ import { handleProposeRequest } from "./replication/log-append.js";
 import type { Progress } from "./replication/progress.js";
 import { handleQuiesce, resetIdle } from "./replication/quiescence.js";
 import { handleInstallSnapshotResponse } from "./snapshot/sending.js";
-import { answerPiece, handleInstallSnapshot } from "./snapshot/snapshot.js";
+import { handleInstallSnapshot, respondToChunk } from "./snapshot/snapshot.js";
 import { ignore, type RaftState } from "./state.js";
 import type { MemberId, Role } from "./types.js";
 
@@ -150,6 +150,6 @@ function refuseLowerTerm(state: RaftState, from: MemberId, message: Message): vo
   const term = state.currentTerm;
   if (message.type === "AppendEntries") refuseEntries(state, from, message.prevLogIndex);
   else if (message.type === "Heartbeat") send(state, from, { type: "HeartbeatResponse", term, readRound: 0, grantsLease: false });
-  else if (message.type === "InstallSnapshot") answerPiece(state, from, message, "rejected", 0);
+  else if (message.type === "InstallSnapshot") respondToChunk(state, from, message, "rejected", 0);
   ignore(state, from, message, "staleTerm");
 }

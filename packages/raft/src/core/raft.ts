@@ -25,12 +25,12 @@ import { advanceCommit, recordApplied } from "./replication/commit.js";
 import { type ProposeOutcome, proposeCommands, respondToProposal } from "./replication/log-append.js";
 import type { Progress } from "./replication/progress.js";
 import { resetIdle, wakeBecauseOf } from "./replication/quiescence.js";
-import { interruptTransfer, pieceRead, reconnectTransfer } from "./snapshot/sending.js";
+import { chunkRead, interruptTransfer, reconnectTransfer } from "./snapshot/sending.js";
 import {
+  chunkWritten,
   compact,
   configurationAt,
-  pieceWritten,
-  repeatAnswer,
+  repeatResponse,
   snapshotInstalled,
   snapshotRejected,
   snapshotTaken,
@@ -231,7 +231,7 @@ export class Raft {
   /** Reports that a connection to this member has opened, so that pending work for it can resume immediately. */
   peerConnected(now: Micros, id: MemberId): void {
     this.#enter(now, (state) => {
-      repeatAnswer(state, id);
+      repeatResponse(state, id);
       voterReachable(state, id);
       const progress = state.leadership?.progress.get(id);
       if (progress === undefined) return;
@@ -292,14 +292,14 @@ export class Raft {
     });
   }
 
-  /** Completes a SnapshotReadRequest. `piece` is null if the read failed. */
-  snapshotChunkRead(now: Micros, to: MemberId, lastIncludedIndex: Index, offset: number, piece: SnapshotPieceRead | null): void {
-    this.#enter(now, (state) => pieceRead(state, to, lastIncludedIndex, offset, piece));
+  /** Completes a SnapshotReadRequest. `chunk` is null if the read failed. */
+  snapshotChunkRead(now: Micros, to: MemberId, lastIncludedIndex: Index, offset: number, chunk: SnapshotPieceRead | null): void {
+    this.#enter(now, (state) => chunkRead(state, to, lastIncludedIndex, offset, chunk));
   }
 
   /** Completes a SnapshotWriteRequest other than the last. Requests must be completed in order. */
   snapshotChunkWritten(now: Micros, lastIncludedIndex: Index, lastIncludedTerm: Term): void {
-    this.#enter(now, (state) => pieceWritten(state, lastIncludedIndex, lastIncludedTerm));
+    this.#enter(now, (state) => chunkWritten(state, lastIncludedIndex, lastIncludedTerm));
   }
 
   /**

@@ -27,7 +27,7 @@ const WORDS: Readonly<Record<Exclude<DiskErrorCode, "OTHER">, string>> = {
 const SYNCHRONOUS_WRITE_BYTES = 1024 * 1024;
 
 /** Node's read and write calls take signed 32-bit lengths. */
-const MOST_BYTES_A_CALL = 2 ** 30;
+const MAX_BYTES_PER_CALL = 2 ** 30;
 
 type SystemError = NodeJS.ErrnoException;
 
@@ -59,8 +59,8 @@ class RealFile implements DiskFile {
   read(position: number, length: number, callback: DiskResult<Uint8Array>): void {
     const bytes = new Uint8Array(length);
     const step = (at: number): void => {
-      const piece = bytes.subarray(at, at + MOST_BYTES_A_CALL);
-      fs.read(this.#descriptor, piece, 0, piece.length, position + at, (error, count) => {
+      const chunk = bytes.subarray(at, at + MAX_BYTES_PER_CALL);
+      fs.read(this.#descriptor, chunk, 0, chunk.length, position + at, (error, count) => {
         if (error !== null) callback(diskError(error, "read", this.path), null);
         else if (count > 0 && at + count < length) step(at + count);
         else callback(null, bytes.subarray(0, at + count));
@@ -78,8 +78,8 @@ class RealFile implements DiskFile {
       return callback(this.#attempt("write", write));
     }
     const step = (at: number): void => {
-      const piece = data.subarray(at, at + MOST_BYTES_A_CALL);
-      fs.write(this.#descriptor, piece, 0, piece.length, position + at, (error, count) => {
+      const chunk = data.subarray(at, at + MAX_BYTES_PER_CALL);
+      fs.write(this.#descriptor, chunk, 0, chunk.length, position + at, (error, count) => {
         if (error !== null) callback(diskError(error, "write", this.path));
         else if (at + count < data.length) step(at + count);
         else callback(null);

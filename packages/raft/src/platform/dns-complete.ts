@@ -6,8 +6,8 @@ import { queryAll, type RecordType } from "./dns-query.js";
 const BUDGET_MS = 1000;
 
 /**
- * `known` is the resolver's answer, and `names` are the names that it may have looked up. An answer that shares no record with
- * `known` is ignored: it is for another name, or the resolver had its answer from the hosts file. If no query succeeds, the result
+ * `known` is the resolver's answer, and `names` are the names that it may have looked up. A response that shares no record with
+ * `known` is ignored: it is for another name, or the resolver had its response from the hosts file. If no query succeeds, the result
  * is `known`, because most servers give complete answers anyway.
  */
 export async function completed(

@@ -34,7 +34,7 @@ export async function queryAll(server: string, name: string, type: RecordType): 
   const response = await overTcp(target, query).catch(() => overUdp(target, query));
   if (response.readUInt16BE(0) !== query.readUInt16BE(0) || (response.readUInt16BE(2) & IS_RESPONSE) === 0)
     throw new Error("the DNS response does not match the query");
-  return decodeAnswers(response, type);
+  return decodeResponses(response, type);
 }
 
 function overTcp(server: HostAndPort, query: Buffer): Promise<Buffer> {
@@ -81,18 +81,18 @@ function words(...values: readonly number[]): Buffer {
   return Buffer.from(values.flatMap((value) => [value >> 8, value & 0xff]));
 }
 
-/** Throws if the message is malformed. Records of other types, such as the CNAME that leads to the answer, are skipped. */
-function decodeAnswers(message: Buffer, type: RecordType): readonly string[] {
+/** Throws if the message is malformed. Records of other types, such as the CNAME that leads to the response, are skipped. */
+function decodeResponses(message: Buffer, type: RecordType): readonly string[] {
   let at = HEADER_BYTES;
   for (let questions = message.readUInt16BE(4); questions > 0; questions -= 1) at = decodeName(message, at).end + 4;
-  const answers: string[] = [];
+  const responses: string[] = [];
   for (let records = message.readUInt16BE(6); records > 0; records -= 1) {
     // The name is followed by the type (2 bytes), the class (2), the TTL (4), and the length of the data (2).
     const { end } = decodeName(message, at);
-    if (message.readUInt16BE(end) === TYPES[type]) answers.push(decodeData(message, end + 10, type));
+    if (message.readUInt16BE(end) === TYPES[type]) responses.push(decodeData(message, end + 10, type));
     at = end + 10 + message.readUInt16BE(end + 8);
   }
-  return answers;
+  return responses;
 }
 
 function decodeData(message: Buffer, start: number, type: RecordType): string {

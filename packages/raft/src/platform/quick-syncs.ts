@@ -4,7 +4,7 @@
  */
 
 /** A larger batch implies many callers, whose next commands can be read while the thread pool syncs. */
-const MOST_BYTES = 16 * 1024;
+const MAX_BYTES = 16 * 1024;
 const QUICK_MS = 2;
 /**
  * After a slow sync, all syncs use the thread pool for this long. On a busy machine, a thread that has used up its CPU share is
@@ -17,7 +17,7 @@ export class QuickSyncs {
   #from = Number.POSITIVE_INFINITY;
 
   allows(bytes: number, now: number): boolean {
-    return bytes <= MOST_BYTES && now >= this.#from;
+    return bytes <= MAX_BYTES && now >= this.#from;
   }
 
   /** Records the duration of a sync on any thread. */

@@ -13,20 +13,20 @@ export function joinFrames(payloads: readonly Uint8Array[]): Uint8Array[] {
   const copied = payloads.reduce((sum, payload) => sum + (isLarge(payload) ? 0 : payload.length), 0);
   const joined = Buffer.allocUnsafe(copied + payloads.length * FRAME_HEADER_BYTES);
   const view = new DataView(joined.buffer, joined.byteOffset);
-  const pieces: Uint8Array[] = [];
+  const chunks: Uint8Array[] = [];
   let start = 0;
   let at = 0;
   for (const payload of payloads) {
     writeFrameHeader(payload, view, at);
     at += FRAME_HEADER_BYTES;
     if (isLarge(payload)) {
-      pieces.push(joined.subarray(start, at), payload);
+      chunks.push(joined.subarray(start, at), payload);
       start = at;
     } else {
       joined.set(payload, at);
       at += payload.length;
     }
   }
-  if (at > start) pieces.push(joined.subarray(start));
-  return pieces;
+  if (at > start) chunks.push(joined.subarray(start));
+  return chunks;
 }

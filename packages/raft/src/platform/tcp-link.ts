@@ -9,8 +9,8 @@ import { DecodeError, decoding } from "../core/bytes.js";
 import type { Channel, PeerAddress, PeerHello } from "../runtime/ports.js";
 import { FRAME_HEADER_BYTES } from "../runtime/wire/frame.js";
 import {
-  decodeAnswer,
   decodeCopyRefusal,
+  decodeResponse,
   type Envelope,
   encodeOpening,
   HandshakeReader,
@@ -135,9 +135,9 @@ export class TcpLink {
   /** Starts the peer handshake, after the TLS handshake if there is one. */
   #begin(socket: Socket): void {
     const reader = new HandshakeReader();
-    socket.on("data", (chunk) => {
+    socket.on("data", (input) => {
       if (this.#socket !== socket) return;
-      const fault = this.#receipts === null ? this.#heard(reader, chunk) : this.#receipts.take(chunk);
+      const fault = this.#receipts === null ? this.#heard(reader, input) : this.#receipts.take(input);
       if (fault !== null) this.#fault(fault);
     });
     socket.write(encodeOpening(this.#channel, this.#context.hello()));
@@ -151,23 +151,23 @@ export class TcpLink {
       return null;
     }
     const copy = decodeCopyRefusal(envelope);
-    if (copy === null) return decodeAnswer(envelope);
+    if (copy === null) return decodeResponse(envelope);
     // Any other node at this address could be a copy itself, and must not be able to stop the original.
     if (copy.by === this.#peer.name) this.#context.handler.foundToBeCopy?.(copy.reason);
     throw new DecodeError(`it rejected this node: ${copy.reason}`);
   }
 
   /** Reads the handshake response. Returns an error message, or null if there is no error. */
-  #heard(reader: HandshakeReader, chunk: Uint8Array): string | null {
+  #heard(reader: HandshakeReader, input: Uint8Array): string | null {
     this.#context.noteRead();
     if (this.#state === "open") return "it sent unexpected data on a one-way connection";
-    const answer = decoding(() => {
-      const envelope = reader.push(chunk);
+    const response = decoding(() => {
+      const envelope = reader.push(input);
       if (envelope?.isFollowed === true) throw new DecodeError("it sent unexpected data after its handshake response");
       return envelope === null ? null : this.#helloIn(envelope, reader);
     });
-    if (!answer.ok) return answer.reason;
-    const hello = answer.value;
+    if (!response.ok) return response.reason;
+    const hello = response.value;
     if (hello === null) return null;
     const { name, address } = this.#peer;
     if (hello.name !== name && name !== address) {
@@ -231,13 +231,13 @@ export class TcpLink {
   flush(): void {
     if (this.#queue.length === 0 || this.#socket === null) return;
     this.#receipts?.wrote(this.#queuedBytes);
-    const pieces = joinFrames(this.#queue);
+    const chunks = joinFrames(this.#queue);
     this.#queue = [];
     this.#queuedBytes = 0;
-    const [first] = pieces;
-    if (pieces.length === 1 && first !== undefined) return void this.#socket.write(first);
+    const [first] = chunks;
+    if (chunks.length === 1 && first !== undefined) return void this.#socket.write(first);
     this.#socket.cork();
-    for (const piece of pieces) this.#socket.write(piece);
+    for (const chunk of chunks) this.#socket.write(chunk);
     this.#socket.uncork();
   }
 

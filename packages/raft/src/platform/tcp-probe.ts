@@ -2,7 +2,7 @@
 import { connect, type Socket } from "node:net";
 import { decoding } from "../core/bytes.js";
 import { ProbeRefused } from "../runtime/ports.js";
-import { decodeAnswer, encodeProbe, HandshakeReader, isProbe } from "../runtime/wire/handshake.js";
+import { decodeResponse, encodeProbe, HandshakeReader, isProbe } from "../runtime/wire/handshake.js";
 import { connectionErrorText, isRefusal, parseAddress } from "./tcp-address.js";
 import type { TcpSettings } from "./tcp-options.js";
 import type { PeerSecurity } from "./tls/peer-security.js";
@@ -48,7 +48,7 @@ export function sendProbe(
       const read = decoding(() => {
         const envelope = reader.push(chunk);
         // Throws the reason if the response is a refusal.
-        if (envelope !== null && !isProbe(envelope)) decodeAnswer(envelope);
+        if (envelope !== null && !isProbe(envelope)) decodeResponse(envelope);
         return envelope;
       });
       if (!read.ok) finish(read.reason);

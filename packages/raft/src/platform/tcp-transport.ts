@@ -38,8 +38,8 @@ interface Peer {
   readonly main: TcpLink;
   readonly bulk: TcpLink;
   /** Flushes since the peer last sent anything, with the times of the first and the last. */
-  unansweredFlushes: number;
-  unansweredSince: number;
+  flushesWithoutResponse: number;
+  awaitedSince: number;
   lastFlushAt: number;
 }
 
@@ -96,7 +96,7 @@ export class TcpTransport implements Transport {
       dialling: (address) => this.#listener?.expect(address),
       accepted: (hello) => this.#accepted(hello),
       heard: (name) => {
-        for (const peer of this.#peersCalled(name)) peer.unansweredFlushes = 0;
+        for (const peer of this.#peersCalled(name)) peer.flushesWithoutResponse = 0;
       },
       isPeer: (name) => this.#peersCalled(name).length > 0,
     };
@@ -134,8 +134,8 @@ export class TcpTransport implements Transport {
         address,
         main: new TcpLink(context, address, "main"),
         bulk: new TcpLink(context, address, "bulk"),
-        unansweredFlushes: 0,
-        unansweredSince: 0,
+        flushesWithoutResponse: 0,
+        awaitedSince: 0,
         lastFlushAt: 0,
       };
       this.#peers.set(address.name, peer);
@@ -214,14 +214,14 @@ export class TcpTransport implements Transport {
     if (hello !== null && hello.version >= RECEIPTS_SINCE_VERSION) return;
     const { silenceTimeoutMs } = this.#settings;
     const now = performance.now();
-    if (now - peer.lastFlushAt > silenceTimeoutMs * IDLE_PART) peer.unansweredFlushes = 0;
+    if (now - peer.lastFlushAt > silenceTimeoutMs * IDLE_PART) peer.flushesWithoutResponse = 0;
     peer.lastFlushAt = now;
-    if (peer.unansweredFlushes === 0) peer.unansweredSince = now;
-    peer.unansweredFlushes += 1;
-    const silence = now - peer.unansweredSince;
-    if (peer.unansweredFlushes <= SILENT_FLUSHES || silence < silenceTimeoutMs) return;
+    if (peer.flushesWithoutResponse === 0) peer.awaitedSince = now;
+    peer.flushesWithoutResponse += 1;
+    const silence = now - peer.awaitedSince;
+    if (peer.flushesWithoutResponse <= SILENT_FLUSHES || silence < silenceTimeoutMs) return;
     const reason = `${peer.address.name} has not responded to messages for ${Math.round(silence)} ms`;
-    peer.unansweredFlushes = 0;
+    peer.flushesWithoutResponse = 0;
     peer.main.reset(reason);
     peer.bulk.reset(reason);
   }

@@ -13,12 +13,12 @@ const MASK = (1n << 128n) - 1n;
 const USUAL_LEASE_MS = 1000;
 
 /** @internal `leaseMs` is the election timeout if leases are enabled. Otherwise it is 0, and nodes may use different timeouts. */
-export function clusterIdOf(founderNames: readonly string[], token: string, leaseMs = 0): Uint8Array {
+export function clusterIdOf(initialMemberNames: readonly string[], token: string, leaseMs = 0): Uint8Array {
   let hash = OFFSET_BASIS;
   const add = (unit: number): void => {
     for (const byte of [unit & 255, unit >> 8]) hash = ((hash ^ BigInt(byte)) * PRIME) & MASK;
   };
-  for (const text of [...[...founderNames].sort(), "", token]) {
+  for (const text of [...[...initialMemberNames].sort(), "", token]) {
     for (let at = 0; at < text.length; at += 1) add(text.charCodeAt(at));
     // Separate the names with a code unit that cannot occur in a text.
     add(0xffff);

@@ -6,7 +6,7 @@ import type { Micros } from "../core/types.js";
 import type { Clock } from "./ports.js";
 
 /** The resolution of timers. */
-const LEAST_MICROS = 1000;
+const MIN_MICROS = 1000;
 
 export class Pace {
   readonly #clock: Clock;
@@ -36,7 +36,7 @@ export class Pace {
     const now = this.#clock.now();
     this.#worked += now - this.#begun;
     this.#begun = now;
-    if (this.#worked < LEAST_MICROS || this.#isUrgent()) return next();
+    if (this.#worked < MIN_MICROS || this.#isUrgent()) return next();
     const goOn = (): void => {
       this.#wake = null;
       this.#worked = 0;

@@ -16,7 +16,7 @@
 /** An asynchronous operation, which calls its callback once with an error or a result. */
 export type Operation = (done: (error: Error | null, result: unknown) => void) => void;
 
-/** @internal A piece of work made of operations, with a result of type T. */
+/** @internal A chunk of work made of operations, with a result of type T. */
 export type Task<T> = Generator<Operation, T, unknown>;
 
 /** @internal Runs one operation that has a result. Throws its error inside the task. */

@@ -94,8 +94,8 @@ export function describeMember<Machine extends StateMachine>({ instance, outOfSe
 /** A checksum of the session table as a snapshot would hold it. */
 function digestOfSessions(table: SessionTable): number {
   let digest = 0;
-  const pieces = freezeSessions(table);
-  for (let next = pieces.next(); next.done !== true; next = pieces.next())
+  const chunks = freezeSessions(table);
+  for (let next = chunks.next(); next.done !== true; next = chunks.next())
     digest = crc32c(next.value, 0, next.value.length, digest);
   return digest;
 }

@@ -255,9 +255,9 @@ export class CheckedMachine<Machine extends StateMachine> implements StateMachin
     if (slices !== null) this.applyInSteps = (entries) => this.#applySliced(entries, slices);
     if (disk === null) return;
     const state = {
-      pieces: () => this.snapshot(),
-      fill: (pieces: readonly Uint8Array[]): void => {
-        for (const [place, piece] of pieces.entries()) this.#fill(piece, place === pieces.length - 1);
+      chunks: () => this.snapshot(),
+      fill: (chunks: readonly Uint8Array[]): void => {
+        for (const [place, chunk] of chunks.entries()) this.#fill(chunk, place === chunks.length - 1);
       },
       beginRestore: (): void => {
         this.#aside = new CheckedMachine(this.#name, this.#newInner, this.#applyOrder);
@@ -322,23 +322,23 @@ export class CheckedMachine<Machine extends StateMachine> implements StateMachin
     const first = head.finish();
     const { place } = this;
     this.#showState();
-    const pieces = this.inner.snapshot();
+    const chunks = this.inner.snapshot();
     const done = (digest: number): void => this.#applyOrder.sawState(this.#name, place, digest);
     return (function* () {
       yield first;
       let digest = 0;
-      for (const piece of pieces) {
-        digest = crc32c(piece, 0, piece.length, digest);
-        yield piece;
+      for (const chunk of chunks) {
+        digest = crc32c(chunk, 0, chunk.length, digest);
+        yield chunk;
       }
       done(digest);
     })();
   }
 
-  restore(piece: Uint8Array, last: boolean): void {
+  restore(chunk: Uint8Array, last: boolean): void {
     const aside = this.#aside;
-    if (aside === null) return this.#fill(piece, last);
-    aside.restore(piece, last);
+    if (aside === null) return this.#fill(chunk, last);
+    aside.restore(chunk, last);
     if (!last) return;
     this.#aside = null;
     if (this.#isBetweenSlices) this.#applyOrder.sawPart(this.#name);
@@ -348,17 +348,17 @@ export class CheckedMachine<Machine extends StateMachine> implements StateMachin
     this.chain = aside.chain;
   }
 
-  #fill(piece: Uint8Array, last: boolean): void {
+  #fill(chunk: Uint8Array, last: boolean): void {
     if (this.#hasHead) {
-      this.inner.restore(piece, last);
-      this.#digest = crc32c(piece, 0, piece.length, this.#digest);
+      this.inner.restore(chunk, last);
+      this.#digest = crc32c(chunk, 0, chunk.length, this.#digest);
     } else {
       this.#hasHead = true;
-      const reader = new ByteReader(piece);
+      const reader = new ByteReader(chunk);
       this.place = reader.u64();
       this.appliedIndex = reader.u64();
       this.chain = reader.u32();
-      // For a snapshot without pieces, StateMachine.restore is called once with an empty piece.
+      // For a snapshot without chunks, StateMachine.restore is called once with an empty chunk.
       if (last) this.inner.restore(EMPTY, true);
     }
     if (last) {
@@ -373,7 +373,7 @@ export class CheckedMachine<Machine extends StateMachine> implements StateMachin
   compareState(): void {
     this.#showState();
     let digest = 0;
-    for (const piece of this.inner.snapshot()) digest = crc32c(piece, 0, piece.length, digest);
+    for (const chunk of this.inner.snapshot()) digest = crc32c(chunk, 0, chunk.length, digest);
     this.#applyOrder.sawState(this.#name, this.place, digest);
   }
 

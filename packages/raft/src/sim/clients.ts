@@ -78,7 +78,7 @@ interface Pending<Machine extends StateMachine> {
 }
 
 /** What a read returned, and how many commands the state contained. */
-interface ReadAnswer {
+interface ReadResponse {
   readonly place: number;
   readonly appliedIndex: Index;
   readonly output: unknown;
@@ -390,7 +390,7 @@ export class Clients<Machine extends StateMachine, State> {
     const call = scheduler.now();
     const floor = this.#seen;
     const pending = this.#expect(client, node, again);
-    const query = (machine: CheckedMachine<Machine>): ReadAnswer | null => {
+    const query = (machine: CheckedMachine<Machine>): ReadResponse | null => {
       const executor = machine[EXECUTOR];
       if (executor != null && isOutdated(executor))
         complain(`${node.name} served a read, although its code is older than the state`);
@@ -399,14 +399,14 @@ export class Clients<Machine extends StateMachine, State> {
       return { place: machine.place, appliedIndex: machine.appliedIndex, output: read.query(machine.inner) };
     };
     if (node.host.running?.host.isBusy === true) coverage.note("readWaitedForSlices");
-    submitQuery(node.host, consistency, plan.timeoutMs, query, (error, answer) => {
+    submitQuery(node.host, consistency, plan.timeoutMs, query, (error, response) => {
       if (!this.#pending.delete(pending) || pending.givenUp) return;
-      if (answer === null) {
+      if (response === null) {
         coverage.note(error?.code === "overloaded" ? "overloaded" : "readRefused");
         return again();
       }
-      if (answer.value === null) return again();
-      const { place, output, appliedIndex } = answer.value;
+      if (response.value === null) return again();
+      const { place, output, appliedIndex } = response.value;
       if (consistency === "linearizable" || consistency === "lease") {
         if (place < floor)
           complain(

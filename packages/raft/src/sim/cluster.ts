@@ -135,10 +135,10 @@ export class Cluster<Machine extends StateMachine> {
 
   /** True once every initial member has a durable log. From then on, a majority is enough. */
   get founded(): boolean {
-    return this.#founders.every((member) => member.founded);
+    return this.#initialMembers.every((member) => member.founded);
   }
 
-  get #founders(): readonly Member<Machine>[] {
+  get #initialMembers(): readonly Member<Machine>[] {
     return this.members.slice(0, this.#options.plan.nodes);
   }
 
@@ -424,7 +424,7 @@ export class Cluster<Machine extends StateMachine> {
     const code = { deployed: member.deployed, surroundings: this.#surroundings(member, clock) };
     return {
       id: member.name,
-      cluster: this.#founders.map(({ name }) => ({ name, address: firstAddress(name) })),
+      cluster: this.#initialMembers.map(({ name }) => ({ name, address: firstAddress(name) })),
       address: member.address,
       join: member.joins,
       directory: member.name,

@@ -32,8 +32,8 @@ export function damageDisk(virtualDisk: VirtualDisk, { how, where, place }: Dama
     const source = random.below(Math.ceil(used / BLOCK_BYTES)) * BLOCK_BYTES;
     const target = at - (at % BLOCK_BYTES);
     if (source === target) return null;
-    const piece = bytes.slice(source, source + BLOCK_BYTES);
-    virtualDisk.damage(path, (content) => content.set(piece.subarray(0, content.length - target), target));
+    const chunk = bytes.slice(source, source + BLOCK_BYTES);
+    virtualDisk.damage(path, (content) => content.set(chunk.subarray(0, content.length - target), target));
     return `the data for byte ${source} of ${path} was also written to byte ${target}`;
   }
   const length = how === "zeros" ? SECTOR_BYTES : BLOCK_BYTES;

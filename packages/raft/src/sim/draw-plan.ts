@@ -8,7 +8,7 @@ import { FAIR_WEATHER, type NetworkWeather } from "./virtual-network.js";
 const SECOND = 1_000_000;
 
 /** In percent of the planned election timeout. */
-const MOST_PATIENT = 300;
+const MAX_PATIENT = 300;
 
 /** Constraints on the plans that a simulation generates. */
 export interface PlanLimits {
@@ -67,7 +67,7 @@ export function drawPlan(seed: number, limits: PlanLimits = {}): Plan {
   const has = (kind: IncidentKind): boolean => limits.kinds?.includes(kind) ?? true;
   const changing = has("members") ? withMembership(plan, limits) : plan;
   const interrupted = has("interrupt") ? withInterruptions(changing) : changing;
-  return withLongCommands(has("lateAnswers") && leases ? withLateAnswers(interrupted) : interrupted);
+  return withLongCommands(has("lateAnswers") && leases ? withLateResponses(interrupted) : interrupted);
 }
 
 /** In some runs, commands are slow and nodes fail between two slices of a command. */
@@ -88,7 +88,7 @@ function withLongCommands(plan: Plan): Plan {
 /**
  * In half of the runs with leases, responses reach the leader so late that a lease measured from their arrival would be too long.
  */
-function withLateAnswers(plan: Plan): Plan {
+function withLateResponses(plan: Plan): Plan {
   const random = new SeededRandom(plan.seed, 56);
   if (plan.nodes < 3 || random.chance(500)) return plan;
   const electionMicros = plan.options.electionTimeoutMs * 1000;
@@ -267,7 +267,7 @@ function drawDrift(random: SeededRandom, nodes: number): readonly number[] {
 /** In some runs each node has its own election timeout. Leases do not allow that. */
 function drawPatience(random: SeededRandom, nodes: number, leases: boolean): readonly number[] {
   const differs = !leases && random.chance(300);
-  return Array.from({ length: nodes }, () => (differs ? random.between(100, MOST_PATIENT) : 100));
+  return Array.from({ length: nodes }, () => (differs ? random.between(100, MAX_PATIENT) : 100));
 }
 
 /** Makes one clock slow and the others fast, far beyond the configured drift bound. */

@@ -159,7 +159,7 @@ export class FaultInjector<Machine extends StateMachine> {
         this.#interruption = incident;
         return this.#isolate(node(incident.node), true, true, incident.alone);
       case "lateAnswers":
-        return this.#delayAnswers(incident);
+        return this.#delayResponses(incident);
       case "wipe": {
         const member = node(incident.node);
         if (!cluster.founded || !this.#mayLose(member)) return;
@@ -345,7 +345,7 @@ export class FaultInjector<Machine extends StateMachine> {
   }
 
   /** Delays all messages to the leader, and then drops its outgoing messages while old responses are still arriving. */
-  #delayAnswers({ node, extra, mutedAfter, lasts }: Extract<Incident, { kind: "lateAnswers" }>): void {
+  #delayResponses({ node, extra, mutedAfter, lasts }: Extract<Incident, { kind: "lateAnswers" }>): void {
     const { cluster, network, report, coverage } = this.#options;
     const member = cluster.members.find((each) => cluster.raftOf(each)?.role === "leader") ?? cluster.member(node);
     report(`messages to ${member.name} are delayed by ${Math.round(extra / 1000)} ms`);

@@ -29,8 +29,8 @@ export function runPrograms<Machine extends StateMachine, State>(options: Progra
         consistency,
         timeoutMs,
         ({ inner }) => query(inner),
-        (_error, answer) => {
-          if (answer !== null) settle(answer.value);
+        (_error, response) => {
+          if (response !== null) settle(response.value);
         },
       );
     },

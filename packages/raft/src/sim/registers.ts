@@ -11,7 +11,7 @@ import type { ClientOperation, ClientView, Workload } from "./workload.js";
 const WRITE = 1;
 const SWAP = 2;
 const KEYS = 4;
-const PIECE_KEYS = 2;
+const CHUNK_KEYS = 2;
 
 /** @internal A state machine of numbered registers. */
 export class Registers implements StateMachine {
@@ -27,29 +27,29 @@ export class Registers implements StateMachine {
       const before = this.values.get(key) ?? 0;
       const done = kind === WRITE || before === expected;
       if (done) this.values.set(key, value);
-      const answer = new ByteWriter(9);
-      answer.u8(done ? 1 : 0);
-      answer.u64(before);
-      return answer.finish();
+      const response = new ByteWriter(9);
+      response.u8(done ? 1 : 0);
+      response.u64(before);
+      return response.finish();
     });
   }
 
   snapshot(): Iterable<Uint8Array> {
     const all = [...this.values].sort(([a], [b]) => a - b);
     return (function* () {
-      for (let at = 0; at < all.length; at += PIECE_KEYS) {
-        const piece = new ByteWriter();
-        for (const [key, value] of all.slice(at, at + PIECE_KEYS)) {
-          piece.u8(key);
-          piece.u64(value);
+      for (let at = 0; at < all.length; at += CHUNK_KEYS) {
+        const chunk = new ByteWriter();
+        for (const [key, value] of all.slice(at, at + CHUNK_KEYS)) {
+          chunk.u8(key);
+          chunk.u64(value);
         }
-        yield piece.finish();
+        yield chunk.finish();
       }
     })();
   }
 
-  restore(piece: Uint8Array): void {
-    const reader = new ByteReader(piece);
+  restore(chunk: Uint8Array): void {
+    const reader = new ByteReader(chunk);
     while (reader.remaining > 0) this.values.set(reader.u8(), reader.u64());
   }
 }

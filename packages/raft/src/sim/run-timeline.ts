@@ -12,7 +12,7 @@ interface TimelineLine {
 }
 
 /** The maximum number of lines, including the final one that states the failure. */
-const MOST_LINES = 10;
+const MAX_LINES = 10;
 /** Beyond this, the oldest ordinary lines are dropped. */
 const KEPT = 400;
 
@@ -42,10 +42,10 @@ export class RunTimeline {
   /** At most ten lines. The last one states the failure. */
   lines(complaintAt: Micros, complaint: string, evidence: readonly EvidenceLine[]): readonly string[] {
     const [first = ""] = complaint.split("\n");
-    const room = MOST_LINES - 1 - evidence.length;
-    const incidents = this.#lines.filter((line) => line.isIncident).slice(-room);
+    const space = MAX_LINES - 1 - evidence.length;
+    const incidents = this.#lines.filter((line) => line.isIncident).slice(-space);
     const others = this.#lines.filter((line) => !line.isIncident);
-    const chosen = [...incidents, ...others.slice(Math.max(0, others.length - (room - incidents.length))), ...evidence];
+    const chosen = [...incidents, ...others.slice(Math.max(0, others.length - (space - incidents.length))), ...evidence];
     chosen.sort((a, b) => a.at - b.at);
     return [...chosen.map(({ at, text }) => `${seconds(at)}  ${text}`), `${seconds(complaintAt)}  WRONG: ${first}`];
   }

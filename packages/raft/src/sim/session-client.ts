@@ -122,9 +122,9 @@ export class SessionClient<Machine extends StateMachine> {
     }
     if (burst.rounds === 0) return this.#giveUp(burst);
     burst.rounds -= 1;
-    const answered = burst.commands.findIndex(({ settled }) => !settled);
-    burst.commands = burst.commands.slice(answered);
-    if (burst.from !== null) burst.from += answered;
+    const responded = burst.commands.findIndex(({ settled }) => !settled);
+    burst.commands = burst.commands.slice(responded);
+    if (burst.from !== null) burst.from += responded;
     const chosen = node();
     if (chosen === null) return this.#again(burst);
     const next = burst.from ?? this.#nextSequence;
@@ -197,7 +197,7 @@ export class SessionClient<Machine extends StateMachine> {
         if (!isWanted()) return;
         if (error?.code === "sessionExpired") expired = true;
         if (error?.outcome !== "not-executed") asked.inDoubt = true;
-        if (result !== null) this.#answered(asked, result, askedAt);
+        if (result !== null) this.#responded(asked, result, askedAt);
         else if (error?.code === "resultUnavailable" && error.outcome === "executed") this.#notKept(asked);
         one();
       });
@@ -209,16 +209,16 @@ export class SessionClient<Machine extends StateMachine> {
     }
   }
 
-  #answered(asked: Asked, result: ProposeResult, askedAt: Micros): void {
+  #responded(asked: Asked, result: ProposeResult, askedAt: Micros): void {
     const { complain } = this.#options;
     this.#usedAt = Math.max(this.#usedAt, askedAt);
-    const answer = { index: result.index, digest: crc32c(result.result) };
+    const response = { index: result.index, digest: crc32c(result.result) };
     const before = asked.answer;
-    if (before !== null && (before.index !== answer.index || before.digest !== answer.digest))
+    if (before !== null && (before.index !== response.index || before.digest !== response.digest))
       complain(
-        `a command of session ${this.#id} returned one result at index ${before.index} and a different one at ${answer.index}`,
+        `a command of session ${this.#id} returned one result at index ${before.index} and a different one at ${response.index}`,
       );
-    asked.answer = answer;
+    asked.answer = response;
     if (asked.settled) return;
     asked.settled = true;
     asked.done(result);

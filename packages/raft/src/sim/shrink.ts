@@ -61,7 +61,7 @@ export function shrink(
   return { plan: best, finding: found, runs };
 }
 
-/** Removes as many incidents as possible: halves first, then smaller pieces, then single ones. */
+/** Removes as many incidents as possible: halves first, then smaller chunks, then single ones. */
 function removeInHalves(current: () => readonly Incident[], attempt: (rest: readonly Incident[]) => boolean): void {
   for (let size = Math.ceil(current().length / 2); size >= 1; size = size === 1 ? 0 : Math.ceil(size / 2)) {
     for (let at = current().length - size; at > -size; at -= size) {

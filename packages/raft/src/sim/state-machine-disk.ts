@@ -10,7 +10,7 @@ import type { SeededRandom } from "./random.js";
 /** The state after a transaction. */
 export interface Version {
   readonly records: ReadonlyMap<string, Uint8Array>;
-  readonly pieces: readonly Uint8Array[];
+  readonly chunks: readonly Uint8Array[];
 }
 
 export class StateMachineDisk {
@@ -61,8 +61,8 @@ export class StateMachineDisk {
 
 /** How the storage reads and writes the whole state of a machine. */
 export interface WholeState {
-  pieces(): Iterable<Uint8Array>;
-  fill(pieces: readonly Uint8Array[]): void;
+  chunks(): Iterable<Uint8Array>;
+  fill(chunks: readonly Uint8Array[]): void;
   beginRestore(): void;
 }
 
@@ -90,13 +90,13 @@ export function storageOn(
       else next.set(key, value);
     }
     records = next;
-    disk.add({ records, pieces: [...state.pieces()] });
+    disk.add({ records, chunks: [...state.chunks()] });
   };
   return {
     open() {
       const { newest } = disk;
       if (newest === null) return [];
-      state.fill(newest.pieces);
+      state.fill(newest.chunks);
       ({ records } = newest);
       return [...records].map(([key, value]): KeptRecord => ({ key, value }));
     },

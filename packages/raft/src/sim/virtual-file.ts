@@ -119,9 +119,9 @@ export class VirtualFile {
 
   #keep(sector: number, from: Uint8Array): void {
     const start = sector * SECTOR_BYTES;
-    const piece = from.subarray(start, start + SECTOR_BYTES);
+    const chunk = from.subarray(start, start + SECTOR_BYTES);
     if (this.#durable.length < start + SECTOR_BYTES) this.#durable = longer(this.#durable, start + SECTOR_BYTES);
-    this.#durable.set(piece, start);
+    this.#durable.set(chunk, start);
   }
 
   /** Keeps the beginning of a sector, and the old content after it. Returns where the kept part ends. */
@@ -131,19 +131,19 @@ export class VirtualFile {
     const mixed = new Uint8Array(SECTOR_BYTES);
     mixed.set(this.#durable.subarray(start, start + SECTOR_BYTES));
     mixed.set(this.#cache.subarray(start, start + kept));
-    this.#keepPiece(start, mixed);
+    this.#keepChunk(start, mixed);
     return Math.min(this.#length, start + kept);
   }
 
   #garble(sector: number, random: SeededRandom): void {
-    const piece = new Uint8Array(SECTOR_BYTES);
-    for (let at = 0; at < SECTOR_BYTES; at += 1) piece[at] = random.below(256);
-    this.#keepPiece(sector * SECTOR_BYTES, piece);
+    const chunk = new Uint8Array(SECTOR_BYTES);
+    for (let at = 0; at < SECTOR_BYTES; at += 1) chunk[at] = random.below(256);
+    this.#keepChunk(sector * SECTOR_BYTES, chunk);
   }
 
-  #keepPiece(start: number, piece: Uint8Array): void {
+  #keepChunk(start: number, chunk: Uint8Array): void {
     if (this.#durable.length < start + SECTOR_BYTES) this.#durable = longer(this.#durable, start + SECTOR_BYTES);
-    this.#durable.set(piece, start);
+    this.#durable.set(chunk, start);
   }
 }
 

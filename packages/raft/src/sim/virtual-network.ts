@@ -260,7 +260,7 @@ export class VirtualNetwork<Note = never> {
       // As over TCP: a node that refuses does not send a hello, and one that is closing can't.
       const answer = refusal === null ? to.hello() : undefined;
       if (refusal === null && to.alive) to.accepted.add(connection);
-      this.#later(from, this.#delay(), () => this.#answered(connection, key, refusal, answer, again));
+      this.#later(from, this.#delay(), () => this.#responded(connection, key, refusal, answer, again));
     });
     // A peer that dies meanwhile never answers.
     this.#later(from, 10 * REDIAL_MICROS, () => {
@@ -285,7 +285,7 @@ export class VirtualNetwork<Note = never> {
     });
   }
 
-  #answered(
+  #responded(
     connection: Connection<Note>,
     key: string,
     refusal: Objection | null,

@@ -4,7 +4,7 @@
  */
 import type { Operation } from "../../src/check/index.js";
 
-/** Whether the answers fit if the operations happen in this order, one at a time. */
+/** Whether the responses fit if the operations happen in this order, one at a time. */
 export type Legal = (order: readonly Operation[]) => boolean;
 
 export function bruteForce(operations: readonly Operation[], legal: Legal): boolean {

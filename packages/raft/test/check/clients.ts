@@ -8,7 +8,7 @@ import { SeededRandom } from "../../src/sim/random.js";
 export interface Crowd {
   readonly operations: number;
   readonly clients: number;
-  /** How many of a thousand operations end without an answer. */
+  /** How many of a thousand operations end without a response. */
   readonly openPerMille: number;
 }
 
@@ -22,7 +22,7 @@ export interface SimulatedObject {
   /** The next request of a client. */
   ask(random: SeededRandom, client: number): Request;
   /**
-   * Executes a request and returns the answer, or `LATER` if it must wait. May turn the request into another one, as a recorder
+   * Executes a request and returns the response, or `LATER` if it must wait. May turn the request into another one, as a recorder
    * does with refusals.
    */
   take(request: { -readonly [Field in keyof Request]: Request[Field] }, client: number): unknown;
@@ -113,12 +113,12 @@ function mutateOne(random: SeededRandom, operation: Operation, other: Operation,
     const shift = random.below(21) - 10;
     return { ...operation, call: operation.call + shift, return: operation.return === null ? null : operation.return + shift };
   }
-  // An answer that came at once, or never.
+  // A response that came at once, or never.
   if (operation.return === null) return operation;
   return random.chance(700) ? { ...operation, return: operation.call } : { ...operation, output: null, return: null };
 }
 
-/** The answer of a similar operation, or the opposite answer. Undefined: neither exists. */
+/** The response of a similar operation, or the opposite answer. Undefined: neither exists. */
 export const borrowedAnswer: OtherAnswer = (_random, operation, other) => {
   if (operation.f === other.f && other.return !== null) return other.output;
   return typeof operation.output === "boolean" ? !operation.output : undefined;

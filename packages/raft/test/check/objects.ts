@@ -55,19 +55,19 @@ const keyValue: Played = {
     };
   },
   legal: (order) => {
-    let pieces: string[] | null = null;
-    const whole = (): string | null => pieces?.join("") ?? null;
+    let chunks: string[] | null = null;
+    const whole = (): string | null => chunks?.join("") ?? null;
     for (const { f, input, output, return: end } of order) {
       if (f === "get") {
         if (end !== null && output !== whole()) return false;
-      } else if (f === "append") pieces = [...(pieces ?? []), input as string];
-      else if (f === "put") pieces = [input as string];
-      else if (f === "delete") pieces = null;
+      } else if (f === "append") chunks = [...(chunks ?? []), input as string];
+      else if (f === "put") chunks = [input as string];
+      else if (f === "delete") chunks = null;
       else {
         const [expected, next] = input as [string | null, string];
         const swapped = end === null || output !== false;
         if (swapped !== (whole() === expected)) return false;
-        if (swapped) pieces = [next];
+        if (swapped) chunks = [next];
       }
     }
     return true;

@@ -25,7 +25,7 @@ export interface Shape extends Crowd {
 interface Simulated {
   value: unknown;
   revision: number;
-  /** The last revision that a client got as an answer. */
+  /** The last revision that a client got as a response. */
   knownRevision: number;
 }
 
@@ -67,7 +67,7 @@ function ask(random: SeededRandom, shape: Shape, simulated: Simulated, value: nu
   return { f: "cas", input: [guess, value] };
 }
 
-/** The revision in the answer to a read or a write. */
+/** The revision in the response to a read or a write. */
 function revisionOf(answer: unknown): number {
   if (typeof answer === "number") return answer;
   return (answer as { revision: number } | null)?.revision ?? 0;

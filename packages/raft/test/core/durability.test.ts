@@ -12,7 +12,7 @@ test("duplicate, late and unknown persistence acknowledgements are ignored", () 
   raft.persisted(0, 9);
   expect(raft.take().messages).toEqual([]);
   raft.persisted(0, 2);
-  // The answer in term 1 is dropped: nobody waits for it.
+  // The response in term 1 is dropped: nobody waits for it.
   expect(raft.take().messages.map(({ message }) => message.term)).toEqual([2]);
   raft.persisted(0, 1);
   raft.receive(0, "b", heartbeat(2));

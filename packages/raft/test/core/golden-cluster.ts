@@ -41,9 +41,9 @@ interface Node {
   lives: number;
   /** Taken and not yet durable. */
   batches: PersistBatch[];
-  /** Pieces of a snapshot that are not written yet. */
+  /** Chunks of a snapshot that are not written yet. */
   writes: SnapshotWriteRequest[];
-  /** There is no space for pieces of a snapshot. */
+  /** There is no space for chunks of a snapshot. */
   isFull: boolean;
   /** False: batches wait for `persist`. */
   autoPersist: boolean;
@@ -478,18 +478,18 @@ export class GoldenCluster {
         });
       }
       node.writes.push(...output.snapshotWrites);
-      if (node.autoPersist) this.#writePieces(id, node);
+      if (node.autoPersist) this.#writeChunks(id, node);
       if (node.autoPersist && node.batches.length > 0) this.#complete(node, node.batches.length);
       if (!node.raft.hasOutput) return;
     }
     throw new Error("a node does not come to rest");
   }
 
-  #writePieces(id: MemberId, node: Node): void {
-    for (const request of node.writes.splice(0)) this.#writePiece(id, node, request);
+  #writeChunks(id: MemberId, node: Node): void {
+    for (const request of node.writes.splice(0)) this.#writeChunk(id, node, request);
   }
 
-  #writePiece(id: MemberId, node: Node, { lastIncludedIndex, lastIncludedTerm, content, done }: SnapshotWriteRequest): void {
+  #writeChunk(id: MemberId, node: Node, { lastIncludedIndex, lastIncludedTerm, content, done }: SnapshotWriteRequest): void {
     if (node.isFull) {
       this.#say(`${id}: no space for snapshot ${lastIncludedIndex}/${lastIncludedTerm}`);
       return node.raft.snapshotRejected(node.now, lastIncludedIndex, lastIncludedTerm);
@@ -528,7 +528,7 @@ export class GoldenCluster {
   #persist(id: MemberId, which: string): void {
     const node = this.#node(id);
     if (node.batches.length === 0 && node.writes.length === 0) return this.#say(`${id}: nothing to persist`);
-    this.#writePieces(id, node);
+    this.#writeChunks(id, node);
     this.#complete(node, which === "all" ? node.batches.length : Number(which));
     this.#after(id);
   }

@@ -105,7 +105,7 @@ export interface RandomClusterOptions {
   readonly damages?: boolean;
   /** … or any number of them: then a world may end without a quorum that is whole. */
   readonly manyDamages?: boolean;
-  /** Between the last piece of a snapshot and its being in force other entries, leaders and snapshots may come. */
+  /** Between the last chunk of a snapshot and its being in force other entries, leaders and snapshots may come. */
   readonly longInstalls?: boolean;
   /** Between some nodes nothing is said of which bytes a snapshot has, as before version 5 of the wire. */
   readonly mixedVersions?: boolean;
@@ -591,7 +591,7 @@ export class RandomCluster {
         const known = this.#snapshotsAt.has(`${request.lastIncludedIndex}/${request.lastIncludedTerm}`);
         // Every third state is written by everybody in his own way.
         const writer = request.lastIncludedIndex % 12 === 0 ? node.id : "all";
-        const piece = {
+        const chunk = {
           data: new Uint8Array(Math.max(0, size)).fill(writer.charCodeAt(0)),
           done: request.offset + size >= whole,
           content: { length: whole, hash: writer },
@@ -601,7 +601,7 @@ export class RandomCluster {
           request.to,
           request.lastIncludedIndex,
           request.offset,
-          known && size >= 0 ? piece : null,
+          known && size >= 0 ? chunk : null,
         );
       }
       for (const request of output.snapshotWrites) {
@@ -624,7 +624,7 @@ export class RandomCluster {
     this.#fail(`${node.id} does not come to rest`);
   }
 
-  /** The snapshot whose last piece came first is valid, or not. */
+  /** The snapshot whose last chunk came first is valid, or not. */
   #install(node: Node): void {
     const request = node.installing.shift();
     if (request === undefined) return;

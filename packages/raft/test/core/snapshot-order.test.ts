@@ -63,7 +63,7 @@ test("a local snapshot that finishes after a newer one was installed does not re
   expect(raft.snapshot.lastIncludedIndex).toBe(3);
 });
 
-const PIECE = {
+const CHUNK = {
   type: "InstallSnapshot",
   term: 1,
   lastIncludedIndex: 3,
@@ -79,7 +79,7 @@ const dropped = (outputs: readonly Output[]): readonly number[] =>
 
 test("a node that is elected discards a partially received snapshot and its file", () => {
   const raft = startCore({ hardState: { currentTerm: 1, votedFor: null, commitIndex: 0 }, entries: [command(1, 1)] });
-  hears(raft, "b", PIECE);
+  hears(raft, "b", CHUNK);
   raft.advance(raft.take().deadline ?? 0);
   settle(raft);
   hears(raft, "b", { type: "RequestPreVoteResponse", term: 1, proposedTerm: 2, voteGranted: true });
@@ -90,7 +90,7 @@ test("a node that is elected discards a partially received snapshot and its file
 
 test("a follower repeats its snapshot offset on reconnecting, because the response may have been lost", () => {
   const raft = startCore({ hardState: { currentTerm: 1, votedFor: null, commitIndex: 0 }, entries: [command(1, 1)] });
-  hears(raft, "b", PIECE);
+  hears(raft, "b", CHUNK);
   raft.snapshotChunkWritten(0, 3, 1);
   settle(raft);
   const said = (member: string): readonly unknown[] => {
@@ -103,7 +103,7 @@ test("a follower repeats its snapshot offset on reconnecting, because the respon
 
 test("a partial snapshot is discarded when another snapshot at the same index is installed", () => {
   const raft = receiving();
-  hears(raft, "c", { ...PIECE, term: 2 });
+  hears(raft, "c", { ...CHUNK, term: 2 });
   expect(raft.snapshotInstalled(0, snapshotAt(3, 1))).toBe(true);
   const installed = settle(raft);
   expect(dropped(installed)).toEqual([3]);
@@ -203,23 +203,23 @@ test("entries after an installed snapshot are kept if they match it, and discard
 });
 
 test("a new leader resumes a partial snapshot transfer only if its snapshot has the same bytes", () => {
-  const goesOn = (content: typeof PIECE.content | null, offset: number): readonly (readonly [string, number])[] => {
+  const goesOn = (content: typeof CHUNK.content | null, offset: number): readonly (readonly [string, number])[] => {
     const raft = startCore({ hardState: { currentTerm: 1, votedFor: null, commitIndex: 0 }, entries: [command(1, 1)] });
-    hears(raft, "b", { ...PIECE, content });
+    hears(raft, "b", { ...CHUNK, content });
     raft.snapshotChunkWritten(0, 3, 1);
     settle(raft);
-    return hears(raft, "c", { ...PIECE, term: 2, content, offset }).flatMap(({ snapshotWrites, messages }) => [
+    return hears(raft, "c", { ...CHUNK, term: 2, content, offset }).flatMap(({ snapshotWrites, messages }) => [
       ...snapshotWrites.map((write) => ["writes", write.offset] as const),
       ...messages.flatMap(({ message }) =>
         message.type === "InstallSnapshotResponse" ? [["wants", message.offset] as const] : [],
       ),
     ]);
   };
-  expect(goesOn(PIECE.content, 10)).toEqual([
+  expect(goesOn(CHUNK.content, 10)).toEqual([
     ["writes", 10],
     ["wants", 20],
   ]);
-  expect(goesOn(PIECE.content, 20)).toEqual([["wants", 10]]);
+  expect(goesOn(CHUNK.content, 20)).toEqual([["wants", 10]]);
   expect(goesOn(null, 0)).toEqual([
     ["writes", 0],
     ["wants", 10],

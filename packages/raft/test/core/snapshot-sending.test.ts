@@ -1,4 +1,4 @@
-/** How a snapshot comes to a follower whose entries are gone (Raft section 7): piece by piece, over lost ones, lost connections and full disks. */
+/** How a snapshot comes to a follower whose entries are gone (Raft section 7): chunk by chunk, over lost ones, lost connections and full disks. */
 import { describe, expect, test } from "vitest";
 import type { InstallSnapshotResponse, Message, Output, Raft, RaftOptions } from "../../src/core/index.js";
 import { becomeLeader, command, hears, settle, snapshotAt, startCore } from "./one-core.js";
@@ -6,7 +6,7 @@ import { becomeLeader, command, hears, settle, snapshotAt, startCore } from "./o
 const TIMEOUT = 1_000_000;
 const CONTENT = { length: 100, hash: "one" };
 
-/** Where the pieces begin that the leader wants to send now, and to whom. */
+/** Where the chunks begin that the leader wants to send now, and to whom. */
 const asked = (outputs: readonly Output[]): readonly (readonly [string, number])[] =>
   outputs.flatMap(({ snapshotReads }) => snapshotReads.map(({ to, offset }) => [to, offset] as const));
 
@@ -101,15 +101,15 @@ describe("a leader", () => {
 });
 
 describe("a follower", () => {
-  const piece = (term: number, offset = 0): Message => {
+  const chunk = (term: number, offset = 0): Message => {
     const about = { lastIncludedIndex: 3, lastIncludedTerm: 1, content: CONTENT, data: new Uint8Array(10), done: false };
     return { type: "InstallSnapshot", term, offset, ...about };
   };
 
   test("treats every chunk as a sign that its leader is alive, even one that it cannot use", () => {
     const raft = startCore();
-    at(raft, 0, "b", piece(1));
-    at(raft, 500_000, "b", piece(1, 70));
+    at(raft, 0, "b", chunk(1));
+    at(raft, 500_000, "b", chunk(1, 70));
     expect(raft.take().deadline).toBe(500_000 + TIMEOUT);
   });
 
@@ -117,7 +117,7 @@ describe("a follower", () => {
     const entries = [1, 2, 3].map((index) => command(index, 1));
     const raft = startCore({ hardState: { currentTerm: 1, votedFor: null, commitIndex: 3 }, entries });
     settle(raft);
-    const outputs = at(raft, 0, "b", piece(1));
+    const outputs = at(raft, 0, "b", chunk(1));
     expect(messagesIn(outputs)).toMatchObject([{ type: "InstallSnapshotResponse", status: "installed" }]);
     expect(outputs.flatMap(({ snapshotWrites }) => snapshotWrites)).toEqual([]);
   });
@@ -127,9 +127,9 @@ describe("a follower", () => {
     raft.advance(TIMEOUT);
     settle(raft);
     hears(raft, "b", { type: "RequestPreVoteResponse", term: 1, proposedTerm: 2, voteGranted: true });
-    expect(messagesIn(at(raft, TIMEOUT, "b", piece(1)))).toMatchObject([{ type: "InstallSnapshotResponse", term: 2 }]);
+    expect(messagesIn(at(raft, TIMEOUT, "b", chunk(1)))).toMatchObject([{ type: "InstallSnapshotResponse", term: 2 }]);
     expect(raft.role).toBe("candidate");
-    const outputs = at(raft, TIMEOUT, "c", piece(2));
+    const outputs = at(raft, TIMEOUT, "c", chunk(2));
     expect([raft.role, outputs.flatMap(({ snapshotWrites }) => snapshotWrites).length]).toEqual(["follower", 1]);
   });
 });

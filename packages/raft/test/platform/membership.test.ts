@@ -9,7 +9,7 @@ import { type MembershipProgress, openRaftNode, type RaftNode, type StateMachine
 /** Stores all commands, in order. */
 class Journal implements StateMachine {
   lines: string[] = [];
-  readonly #pieces: Uint8Array[] = [];
+  readonly #chunks: Uint8Array[] = [];
 
   apply(entries: Parameters<StateMachine["apply"]>[0]): Uint8Array[] {
     return entries.map(({ data }) => {
@@ -22,9 +22,9 @@ class Journal implements StateMachine {
     yield Buffer.from(JSON.stringify(this.lines));
   }
 
-  restore(piece: Uint8Array, last: boolean): void {
-    this.#pieces.push(piece);
-    if (last) this.lines = JSON.parse(Buffer.concat(this.#pieces).toString()) as string[];
+  restore(chunk: Uint8Array, last: boolean): void {
+    this.#chunks.push(chunk);
+    if (last) this.lines = JSON.parse(Buffer.concat(this.#chunks).toString()) as string[];
   }
 }
 
@@ -131,7 +131,7 @@ test("all three initial members are replaced in one change without data loss", a
   });
   expect(seen.some(({ waitingFor }) => waitingFor.length > 0) || seen.some(({ catchingUp }) => catchingUp.length > 0)).toBe(true);
 
-  // They find each other again without any founder.
+  // They find each other again without any initial member.
   for (const name of ["d", "e", "f"]) await get(name).close();
   for (const name of ["d", "e", "f"]) await start(name);
   await write(get("d"), "again");

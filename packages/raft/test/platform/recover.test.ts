@@ -26,8 +26,8 @@ class Lines implements StateMachine {
   snapshot(): Uint8Array[] {
     return [Buffer.from(JSON.stringify(this.all))];
   }
-  restore(piece: Uint8Array, last: boolean): void {
-    if (last) this.all = JSON.parse(Buffer.from(piece).toString()) as string[];
+  restore(chunk: Uint8Array, last: boolean): void {
+    if (last) this.all = JSON.parse(Buffer.from(chunk).toString()) as string[];
   }
 }
 

@@ -46,11 +46,11 @@ describe("frame coalescing", () => {
       new Uint8Array(16_383).fill(4),
       new Uint8Array(1).fill(5),
     ];
-    const pieces = joinFrames(payloads);
-    expect(pieces.map((piece) => piece.length)).toEqual([26, 100_000, 24 + 5 + 16_383 + 1]);
-    expect(pieces[1]).toBe(large);
+    const chunks = joinFrames(payloads);
+    expect(chunks.map((chunk) => chunk.length)).toEqual([26, 100_000, 24 + 5 + 16_383 + 1]);
+    expect(chunks[1]).toBe(large);
     const decoder = new FrameDecoder();
-    const found = pieces.flatMap((piece) => decoder.push(piece));
+    const found = chunks.flatMap((chunk) => decoder.push(chunk));
     expect(found.map((payload) => [payload.length, payload[0]])).toEqual(payloads.map((payload) => [payload.length, payload[0]]));
     expect(decoder.bufferedBytes).toBe(0);
     expect(joinFrames([])).toEqual([]);

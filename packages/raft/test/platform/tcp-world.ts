@@ -5,8 +5,8 @@ import { decoding } from "../../src/core/bytes.js";
 import { TcpTransport, type TcpTransportOptions } from "../../src/platform/tcp-transport.js";
 import type { Channel, Hello, PeerHello, TransportHandler } from "../../src/runtime/ports.js";
 import {
-  decodeAnswer,
   decodeOpening,
+  decodeResponse,
   encodeAccepted,
   encodeOpening,
   HandshakeReader,
@@ -184,7 +184,7 @@ export class RawClient {
     return this;
   }
 
-  /** Says hello in protocol version 7, which needs only one opening, and waits for the answer. */
+  /** Says hello in protocol version 7, which needs only one opening, and waits for the response. */
   async greet(hello: Hello, channel: Channel = "main"): Promise<Answer> {
     this.socket.write(encodeOpening(channel, hello, { min: PROTOCOL_VERSIONS.min, max: 7 }));
     return await this.answer();
@@ -194,7 +194,7 @@ export class RawClient {
     for (;;) {
       const envelope = new HandshakeReader().push(this.#bytes);
       if (envelope !== null) {
-        const answer = decoding(() => decodeAnswer(envelope));
+        const answer = decoding(() => decodeResponse(envelope));
         if (answer.ok) return { kind: "accepted", hello: answer.value };
         return { kind: "refused", reason: answer.reason.replace("it rejected this node: ", "") };
       }

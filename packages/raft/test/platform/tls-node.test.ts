@@ -13,8 +13,8 @@ class Words implements StateMachine {
   snapshot(): Uint8Array[] {
     return [Buffer.from(this.all.join(" "))];
   }
-  restore(piece: Uint8Array): void {
-    this.all = Buffer.from(piece).toString().split(" ");
+  restore(chunk: Uint8Array): void {
+    this.all = Buffer.from(chunk).toString().split(" ");
   }
 }
 

@@ -35,8 +35,8 @@ class Length implements StateMachine {
   snapshot(): Uint8Array[] {
     return [new TextEncoder().encode(String(this.#bytes))];
   }
-  restore(piece: Uint8Array): void {
-    this.#bytes = Number(new TextDecoder().decode(piece));
+  restore(chunk: Uint8Array): void {
+    this.#bytes = Number(new TextDecoder().decode(chunk));
   }
 }
 

@@ -5,7 +5,7 @@
  * It keeps its own picture of every disk: bytes count as durable when an fdatasync that began after their write has
  * succeeded, a file when the folder that names it was synced after the rename. What the durable bytes mean it learns from
  * the log's own reader, so it knows of every moment which term, vote and entries would survive a loss of power. Against that
- * it holds each message as it leaves, each entry as it is applied and each answer as a client gets it.
+ * it holds each message as it leaves, each entry as it is applied and each response as a client gets it.
  */
 import type { Message } from "../../src/core/message.js";
 import type { HardState } from "../../src/core/types.js";
@@ -361,7 +361,7 @@ export class ProcessJudge {
   }
 }
 
-/** The whole cluster: each process for itself, and no answer before the entry was durable on a majority of the disks. */
+/** The whole cluster: each process for itself, and no response before the entry was durable on a majority of the disks. */
 export function judge(
   effectsOf: ReadonlyMap<string, readonly Effect[]>,
 ): Judgement & { readonly each: ReadonlyMap<string, Seen> } {

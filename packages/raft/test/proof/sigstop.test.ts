@@ -78,7 +78,7 @@ test("a leader that is paused for three election timeouts is replaced, and becom
   await cluster.caughtUp();
   const values = await Promise.all(NAMES.map((name) => cluster.value(name)));
   expect(new Set(values).size).toBe(1);
-  // Every answer holds; of the one command whose answer may be unknown, either is right.
+  // Every response holds; of the one command whose answer may be unknown, either is right.
   const known = answer.ok || answer.outcome === "not-executed";
   expect(known ? [answer.ok ? value + 1000 : value] : [value, value + 1000]).toContain(values[0]);
   await cluster.closeAll();

@@ -37,7 +37,7 @@ describe.skipIf(missing !== null)("a leader with a stalled disk", () => {
   test("is replaced within three election timeouts, while it still waits for its sync, and nothing is lost", async () => {
     const cluster = await Cluster.make(processes, NAMES, { options: OPTIONS });
     const trace = join(cluster.folder, "a.trace");
-    // The first founder leads first. Its syncs are counted by thread, so there is one that makes those of a leader.
+    // The first initial member leads first. Its syncs are counted by thread, so there is one that makes those of a leader.
     await cluster.startAll((name) =>
       name === "a"
         ? {

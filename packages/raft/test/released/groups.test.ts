@@ -26,8 +26,8 @@ class Lines implements StateMachine {
     return [Buffer.from(JSON.stringify(this.lines))];
   }
 
-  restore(piece: Uint8Array): void {
-    this.lines = JSON.parse(Buffer.from(piece).toString()) as string[];
+  restore(chunk: Uint8Array): void {
+    this.lines = JSON.parse(Buffer.from(chunk).toString()) as string[];
   }
 }
 

@@ -41,9 +41,9 @@ class SlowDurableList extends SlowList {
     const storage = storageOn(
       disk,
       {
-        pieces: () => this.snapshot(),
-        fill: (pieces) => {
-          for (const piece of pieces) this.values.push(...piece);
+        chunks: () => this.snapshot(),
+        fill: (chunks) => {
+          for (const chunk of chunks) this.values.push(...chunk);
         },
         beginRestore: () => undefined,
       },

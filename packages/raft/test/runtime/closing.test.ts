@@ -102,8 +102,8 @@ test.each(["taken", "received"])(
       const configuration = bench.host.running?.raft.configuration ?? NO_CONFIGURATION;
       const metadata = { lastIncludedIndex: 9, lastIncludedTerm: 1, configuration, configurationIndex: 0 };
       const data = Buffer.concat([writer.metadata(metadata), writer.end()]);
-      const piece = { type: "InstallSnapshot", term: 1, lastIncludedIndex: 9, lastIncludedTerm: 1, content: null } as const;
-      bench.hears("b", { ...piece, offset: 0, data, done: true });
+      const chunk = { type: "InstallSnapshot", term: 1, lastIncludedIndex: 9, lastIncludedTerm: 1, content: null } as const;
+      bench.hears("b", { ...chunk, offset: 0, data, done: true });
     }
     expect(disk.waiting.length).toBe(1);
     let isFree = false;
@@ -149,8 +149,8 @@ test("closing a node while it installs a snapshot closes the snapshot too", () =
     const configuration = bench.host.running?.raft.configuration ?? NO_CONFIGURATION;
     const metadata = { lastIncludedIndex: 9, lastIncludedTerm: 1, configuration, configurationIndex: 0 };
     const head = writer.metadata(metadata);
-    const pieces = [1, 2, 3, 4].map((value) => writer.piece(Uint8Array.of(value)));
-    const data = Buffer.concat([head, ...pieces, writer.end()]);
+    const chunks = [1, 2, 3, 4].map((value) => writer.chunk(Uint8Array.of(value)));
+    const data = Buffer.concat([head, ...chunks, writer.end()]);
     const position = { lastIncludedIndex: 9, lastIncludedTerm: 1, content: null, offset: 0 } as const;
     bench.tell("b", { type: "InstallSnapshot", term: 1, ...position, data, done: true });
     bench.clock.run(turns);

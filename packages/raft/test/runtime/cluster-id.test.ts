@@ -1,4 +1,4 @@
-/** The id that every founder works out by itself: the same for the same cluster, in every version. */
+/** The id that every initial member works out by itself: the same for the same cluster, in every version. */
 import { expect, test } from "vitest";
 import { clusterIdOf, hexadecimal } from "../../src/runtime/index.js";
 

@@ -38,9 +38,9 @@ class DurableList extends ListMachine {
   constructor(disk: StateMachineDisk, later: Syncs["later"] = (_delay, body) => body()) {
     super();
     const state = {
-      pieces: () => this.snapshot(),
-      fill: (pieces: readonly Uint8Array[]): void => {
-        for (const piece of pieces) this.values.push(...piece);
+      chunks: () => this.snapshot(),
+      fill: (chunks: readonly Uint8Array[]): void => {
+        for (const chunk of chunks) this.values.push(...chunk);
       },
       beginRestore: (): void => {
         this.#aside = new ListMachine();
@@ -54,8 +54,8 @@ class DurableList extends ListMachine {
     return super.apply(entries);
   }
 
-  override restore(piece: Uint8Array, last = false): void {
-    this.#aside?.restore(piece);
+  override restore(chunk: Uint8Array, last = false): void {
+    this.#aside?.restore(chunk);
     if (last) this.values.splice(0, this.values.length, ...(this.#aside?.values ?? []));
   }
 }
@@ -273,7 +273,7 @@ describe("storage that does not match this node is rejected and left unchanged",
     refused(written(3).log, writtenElsewhere(), "belongs to another");
   });
 
-  /** The same founders, and another data directory. */
+  /** The same initial members, and another data directory. */
   function writtenElsewhere(): StateMachineDisk {
     const { disk } = written(3);
     const { newest } = disk;
@@ -307,7 +307,7 @@ describe("storage that does not match this node is rejected and left unchanged",
     ["a truncated checkpoint", [{ key: "checkpoint", value: Uint8Array.of(1, 2) }], "is truncated"],
   ])("%s", (_what, records, message) => {
     const disk = new StateMachineDisk();
-    disk.add({ records: new Map(records.map(({ key, value }) => [key, value ?? new Uint8Array(0)])), pieces: [] });
+    disk.add({ records: new Map(records.map(({ key, value }) => [key, value ?? new Uint8Array(0)])), chunks: [] });
     refused(written(3).log, disk, message);
   });
 });
@@ -474,9 +474,9 @@ describe("a durable machine that installs snapshots", () => {
     const log = new BytesDisk();
     class SlowToTell extends DurableList {
       override *snapshot(): Iterable<Uint8Array> {
-        for (const piece of super.snapshot()) {
+        for (const chunk of super.snapshot()) {
           bench.clock.work(10);
-          yield piece;
+          yield chunk;
         }
       }
     }
@@ -510,8 +510,8 @@ describe("a durable machine that installs snapshots", () => {
     expect(snapshotFiles(log).length).toBe(1);
     expect(bench.said("InstallSnapshot")).toEqual([]);
     bench.hears("c", { type: "HeartbeatResponse", term, readRound: 0, grantsLease: false });
-    const [piece] = bench.said("InstallSnapshot");
-    expect(piece).toMatchObject({ lastIncludedIndex: bench.host.status().snapshotIndex, offset: 0, done: true });
+    const [chunk] = bench.said("InstallSnapshot");
+    expect(chunk).toMatchObject({ lastIncludedIndex: bench.host.status().snapshotIndex, offset: 0, done: true });
   });
 
   test("is restored from the snapshot file if a power loss left its own storage behind", () => {

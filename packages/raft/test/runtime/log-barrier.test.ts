@@ -14,8 +14,8 @@ class BarrierMachine extends ListMachine {
     return super.apply(entries);
   }
 
-  override restore(piece: Uint8Array): void {
-    super.restore(piece);
+  override restore(chunk: Uint8Array): void {
+    super.restore(chunk);
     if (this.values.includes(BARRIER)) this.logBarrier = 1;
   }
 }

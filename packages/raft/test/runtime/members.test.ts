@@ -1,6 +1,6 @@
 /**
  * Who is who: a member is a name and the life of one data directory. A node that lost its disk comes back as somebody else,
- * to its founders, to the protocol and to the network (dissertation section 3.8; rule: a removed member returns as a new one).
+ * to its initial members, to the protocol and to the network (dissertation section 3.8; rule: a removed member returns as a new one).
  */
 import { describe, expect, test } from "vitest";
 import type { Heartbeat } from "../../src/core/index.js";
@@ -8,8 +8,8 @@ import { MessageSender } from "../../src/runtime/group/message-sender.js";
 import { checkNodeOptions } from "../../src/runtime/index.js";
 import { memberId, memberName } from "../../src/runtime/member-id.js";
 import type { PeerHello, Transport } from "../../src/runtime/ports.js";
-import { Founding, foundingConfiguration } from "../../src/runtime/process/founding.js";
 import { Peers } from "../../src/runtime/process/peers.js";
+import { bootstrapConfiguration, StaticBootstrap } from "../../src/runtime/process/static-bootstrap.js";
 import { STOPPED_CLOCK } from "../../src/sim/crash-points/run-sync.js";
 import { Tally } from "./virtual-nodes.js";
 
@@ -29,28 +29,28 @@ describe("bootstrap", () => {
   ];
 
   test("the first incarnation of a name is recorded, and any other is rejected permanently", () => {
-    const founding = new Founding(FOUNDERS, { name: "a", incarnation: 1n }, []);
+    const founding = new StaticBootstrap(FOUNDERS, { name: "a", incarnation: 1n }, []);
     expect(founding.heard("b", 2n)).toBe("record");
     founding.recorded("b", 2n);
     expect(founding.heard("b", 2n)).toBe("nothing");
     expect(founding.heard("b", 9n)).toEqual({ refused: expect.stringContaining("another data directory") });
     expect(founding.heard("stranger", 5n)).toBe("nothing");
-    const restarted = new Founding(FOUNDERS, { name: "a", incarnation: 1n }, founding.records);
+    const restarted = new StaticBootstrap(FOUNDERS, { name: "a", incarnation: 1n }, founding.records);
     expect(restarted.heard("b", 9n)).toEqual({ refused: expect.stringContaining("another data directory") });
   });
 
   test("an initial member that lost its disk is rejected by the others, and each reports it once", () => {
-    const [old, other] = [new Founding(FOUNDERS, { name: "b", incarnation: 2n }, records), { name: "a", incarnation: 9n }];
+    const [old, other] = [new StaticBootstrap(FOUNDERS, { name: "b", incarnation: 2n }, records), { name: "a", incarnation: 9n }];
     expect(old.heard("a", 9n)).toEqual({ refused: expect.stringContaining("another data directory") });
     expect(old.heard("a", 9n)).toBe("nothing");
-    const wiped = new Founding(FOUNDERS, other, []);
+    const wiped = new StaticBootstrap(FOUNDERS, other, []);
     expect(wiped.noticed("b", { records: records.slice(1), founded: false })).toBeNull();
     expect(wiped.noticed("b", { records, founded: true })).toMatch(/^b has recorded this node with another data directory/);
     expect(wiped.noticed("c", { records, founded: true })).toBeNull();
   });
 
   test("no member participates until all have reported identical records", () => {
-    const founding = new Founding(FOUNDERS, { name: "a", incarnation: 1n }, []);
+    const founding = new StaticBootstrap(FOUNDERS, { name: "a", incarnation: 1n }, []);
     founding.recorded("b", 2n);
     founding.recorded("c", 3n);
     expect(founding.isComplete).toBe(false);
@@ -69,7 +69,7 @@ describe("bootstrap", () => {
     expect(founding.isComplete).toBe(false);
     founding.noticed("c", { records, founded: false });
     expect(founding.isComplete).toBe(true);
-    expect(foundingConfiguration(FOUNDERS, founding.records)?.voters).toEqual([
+    expect(bootstrapConfiguration(FOUNDERS, founding.records)?.voters).toEqual([
       memberId("a", 1n),
       memberId("b", 2n),
       memberId("c", 3n),
@@ -77,7 +77,7 @@ describe("bootstrap", () => {
   });
 
   test("one bootstrapped member's records suffice, so an initial member that was down need not hear from the others", () => {
-    const founding = new Founding(FOUNDERS, { name: "a", incarnation: 1n }, records);
+    const founding = new StaticBootstrap(FOUNDERS, { name: "a", incarnation: 1n }, records);
     founding.noticed("b", { records, founded: false });
     expect(founding.isComplete).toBe(false);
     founding.noticed("b", { records: records.slice(0, 2), founded: true });

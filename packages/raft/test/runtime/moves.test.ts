@@ -11,7 +11,7 @@ class World {
   founders: readonly Founder[];
   readonly nodes: VirtualNodes;
 
-  /** The first are founders, the others join. */
+  /** The first are initial members, the others join. */
   constructor(founders: readonly string[], joining: readonly string[] = []) {
     for (const name of [...founders, ...joining]) this.addresses.set(name, `${name}:7000`);
     this.founders = this.named(founders);

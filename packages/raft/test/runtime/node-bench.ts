@@ -37,14 +37,14 @@ export class ListMachine implements StateMachine {
     });
   }
 
-  /** A piece for every four values, so that it takes several turns. */
+  /** A chunk for every four values, so that it takes several turns. */
   snapshot(): Iterable<Uint8Array> {
     const values = this.values.slice();
     return Array.from({ length: Math.ceil(values.length / 4) }, (_, at) => Uint8Array.from(values.slice(4 * at, 4 * at + 4)));
   }
 
-  restore(piece: Uint8Array): void {
-    this.values.push(...piece);
+  restore(chunk: Uint8Array): void {
+    this.values.push(...chunk);
   }
 }
 
@@ -206,7 +206,7 @@ export class NodeBench {
   readonly host: NodeHost<ListMachine>;
   readonly options: NodeOptions;
 
-  /** Opens node `a` of these founders; throws what keeps it from opening. */
+  /** Opens node `a` of these initial members; throws what keeps it from opening. */
   constructor(disk: BytesDisk, founders: readonly string[] = ["a"], given: Partial<RaftNodeOptions<ListMachine>> = {}) {
     this.options = checkNodeOptions({
       id: "a",
@@ -240,7 +240,7 @@ export class NodeBench {
     return this.host.status().role;
   }
 
-  /** The other founders come, and agree with what `a` has recorded. */
+  /** The other initial members come, and agree with what `a` has recorded. */
   found(): void {
     const others = this.options.cluster.filter(({ name }) => name !== "a");
     for (const { name } of others) this.connect(name);

@@ -70,7 +70,7 @@ describe("a node's snapshots", () => {
     const disk = new BytesDisk();
     const bench = new NodeBench(disk, ["a"], { snapshotLogEntries: 5, trailingEntries: 0 });
     bench.lead();
-    // Each command follows from the answer to the one before: the next turn is asked for while a snapshot begins.
+    // Each command follows from the response to the one before: the next turn is asked for while a snapshot begins.
     const follow = (value: number): void => {
       if (value <= 60) bench.propose(value, [], () => follow(value + 1));
     };
@@ -261,8 +261,8 @@ describe("a snapshot from the leader", () => {
     for (const value of values) writing.add(Uint8Array.of(value), () => undefined);
     writing.finish((error) => expect(error).toBeNull());
     let bytes: Uint8Array | null = null;
-    store.read({ index: lastIncludedIndex, term: 1 }, 0, 1_000_000, (piece) => {
-      bytes = piece?.data ?? null;
+    store.read({ index: lastIncludedIndex, term: 1 }, 0, 1_000_000, (chunk) => {
+      bytes = chunk?.data ?? null;
     });
     if (bytes === null) throw new Error("it cannot be read");
     return bytes;
@@ -326,15 +326,15 @@ describe("a snapshot from the leader", () => {
   test("that is rejected does not abort a transfer that the next leader has started", () => {
     const bench = follower();
     const data = body(bench, [1, 2, 3, 4, 5]);
-    const piece = { type: "InstallSnapshot", lastIncludedIndex: 5, lastIncludedTerm: 1, offset: 0 } as const;
+    const chunk = { type: "InstallSnapshot", lastIncludedIndex: 5, lastIncludedTerm: 1, offset: 0 } as const;
     bench.syncs.holds = true;
-    bench.hears("b", { ...piece, term: 1, content: null, data: data.subarray(1), done: true });
+    bench.hears("b", { ...chunk, term: 1, content: null, data: data.subarray(1), done: true });
     const half = Math.floor(data.length / 2);
-    bench.hears("c", { ...piece, term: 2, content: null, data: data.subarray(0, half), done: false });
+    bench.hears("c", { ...chunk, term: 2, content: null, data: data.subarray(0, half), done: false });
     bench.syncs.release();
     bench.clock.run();
     expect(bench.events).toContainEqual({ type: "warning", message: expect.stringContaining("was rejected") });
-    bench.hears("c", { ...piece, term: 2, content: null, offset: half, data: data.subarray(half), done: true });
+    bench.hears("c", { ...chunk, term: 2, content: null, offset: half, data: data.subarray(half), done: true });
     expect(bench.values).toEqual([1, 2, 3, 4, 5]);
   });
 
@@ -342,8 +342,8 @@ describe("a snapshot from the leader", () => {
     const bench = follower();
     const send = (from: string, term: number, lastIncludedIndex: number): void => {
       const data = body(bench, sequence(lastIncludedIndex), lastIncludedIndex);
-      const piece = { type: "InstallSnapshot", lastIncludedIndex, lastIncludedTerm: 1, content: null, offset: 0 } as const;
-      bench.tell(from, { ...piece, term, data, done: true });
+      const chunk = { type: "InstallSnapshot", lastIncludedIndex, lastIncludedTerm: 1, content: null, offset: 0 } as const;
+      bench.tell(from, { ...chunk, term, data, done: true });
     };
     // Each leader has a newer one, while the first is still being restored.
     send("b", 1, 5);

@@ -24,49 +24,49 @@ function handClock(): Clock & { time: number; timer: { readonly at: number; read
 test("throttled work pauses for three times as long as it ran, once it adds up to a millisecond", () => {
   const clock = handClock();
   const pace = new Pace(clock, 3, () => false);
-  let pieces = 0;
+  let chunks = 0;
   const next = (): void => {
-    pieces += 1;
+    chunks += 1;
   };
   clock.time = 600;
   pace.rest(next);
-  expect(pieces).toBe(1);
+  expect(chunks).toBe(1);
   // What others did in between does not count.
   clock.time = 5000;
   pace.begin();
   clock.time = 5600;
   pace.rest(next);
-  expect(pieces).toBe(1);
+  expect(chunks).toBe(1);
   expect(clock.timer?.at).toBe(5600 + 3 * 1200);
   clock.time = 9300;
   clock.timer?.callback();
-  expect(pieces).toBe(2);
+  expect(chunks).toBe(2);
   clock.time = 9900;
   pace.rest(next);
-  expect(pieces).toBe(3);
+  expect(chunks).toBe(3);
 });
 
 test("urgent work is not throttled", () => {
   const clock = handClock();
   const pace = new Pace(clock, 3, () => true);
-  let pieces = 0;
+  let chunks = 0;
   clock.time = 50_000;
   pace.rest(() => {
-    pieces += 1;
+    chunks += 1;
   });
-  expect([pieces, clock.timer]).toEqual([1, null]);
+  expect([chunks, clock.timer]).toEqual([1, null]);
 });
 
 test("a pause ends when the work becomes urgent, and leaves no timer that would keep the process alive", () => {
   const clock = handClock();
   const pace = new Pace(clock, 3, () => false);
-  let pieces = 0;
+  let chunks = 0;
   clock.time = 50_000;
   pace.rest(() => {
-    pieces += 1;
+    chunks += 1;
   });
-  expect([pieces, clock.timer]).toEqual([0, expect.anything()]);
+  expect([chunks, clock.timer]).toEqual([0, expect.anything()]);
   pace.hurry();
   pace.hurry();
-  expect([pieces, clock.timer]).toEqual([1, null]);
+  expect([chunks, clock.timer]).toEqual([1, null]);
 });

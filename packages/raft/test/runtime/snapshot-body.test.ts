@@ -1,4 +1,4 @@
-/** The body of a snapshot, read in chunks of any size: with its pieces, or only to check it. */
+/** The body of a snapshot, read in chunks of any size: with its chunks, or only to check it. */
 import { expect, test } from "vitest";
 import { BodyReader, BodyWriter } from "../../src/runtime/group/snapshots/snapshot-body.js";
 import { configurationOf } from "../core/golden-cluster.js";
@@ -18,14 +18,14 @@ function bodyWith(below: (limit: number) => number): Uint8Array {
   const parts = [writer.metadata(METADATA)];
   for (let count = below(6); count > 0; count -= 1) {
     const bytes = new Uint8Array([0, 1, 7, 64, 300, 5000][below(6)] ?? 0).map(() => below(256));
-    parts.push(writer.piece(bytes, below(3) === 0 ? "sessions" : "machine"));
+    parts.push(writer.chunk(bytes, below(3) === 0 ? "sessions" : "machine"));
   }
   return new Uint8Array(Buffer.concat([...parts, writer.end()]));
 }
 
 /** What a reader makes of it, in chunks that may be empty. */
-function verdict(body: Uint8Array, givesPieces: boolean, below: (limit: number) => number): string {
-  const reader = new BodyReader(givesPieces);
+function verdict(body: Uint8Array, returnsChunks: boolean, below: (limit: number) => number): string {
+  const reader = new BodyReader(returnsChunks);
   const most = [2, 100, 3000, 70_000][below(4)] ?? 2;
   try {
     for (let at = 0; at < body.length; ) {

@@ -5,7 +5,7 @@ import { submitRead } from "../../src/runtime/group/requests.js";
 import { memberName, type NodeEvent, type RaftNodeOptions } from "../../src/runtime/index.js";
 import { Tally, VirtualNodes } from "./virtual-nodes.js";
 
-/** A snapshot has some hundred bytes, and takes a dozen pieces. */
+/** A snapshot has some hundred bytes, and takes a dozen chunks. */
 const OPTIONS: Partial<RaftNodeOptions<Tally>> = { snapshotLogEntries: 5, trailingEntries: 0, snapshotChunkBytes: 20 };
 const FIVE = ["a", "b", "c", "d", "e"];
 
@@ -64,10 +64,10 @@ class SignedTally extends Tally {
     for (let page = 0; page < 20; page += 1) yield new Uint8Array(10).fill(this.#signature);
   }
 
-  override restore(piece: Uint8Array): void {
-    if (piece.length === 1) return super.restore(piece);
-    this.#seen ??= piece[0] ?? 0;
-    for (const byte of piece) if (byte !== this.#seen) throw new Error("half of this snapshot is of another one");
+  override restore(chunk: Uint8Array): void {
+    if (chunk.length === 1) return super.restore(chunk);
+    this.#seen ??= chunk[0] ?? 0;
+    for (const byte of chunk) if (byte !== this.#seen) throw new Error("half of this snapshot is of another one");
   }
 }
 
@@ -152,7 +152,7 @@ test("all nodes take snapshots at the same indexes, whatever batches they apply"
 });
 
 describe("a long snapshot transfer", () => {
-  /** A few kilobytes, of which a tenth of what may go in a second is a piece. */
+  /** A few kilobytes, of which a tenth of what may go in a second is a chunk. */
   class LargeTally extends SignedTally {
     override *snapshot(): Iterable<Uint8Array> {
       yield Uint8Array.of(this.count & 255);

@@ -369,7 +369,7 @@ describe("a sole initial member that lost its disk and is rejoining", () => {
     const again = new NodeBench(disk);
     again.lead();
     again.close();
-    // … and is a founder's from then on.
+    // … and is an initial member's from then on.
     const third = new NodeBench(disk);
     third.lead();
     expect(third.host.status().voters).toEqual(["a"]);

@@ -73,15 +73,15 @@ test("a factory that returns no machine for the leader's snapshot stops its node
   expect(nodes.node("c").host.failure).toContain("no memory");
 });
 
-/** Gives all that it has in one piece, which is too large. */
-class OnePiece extends Tally {
+/** Gives all that it has in one chunk, which is too large. */
+class OneChunk extends Tally {
   override *snapshot(): Iterable<Uint8Array> {
     yield new Uint8Array(17 * 1024 * 1024);
   }
 }
 
 test("an oversized snapshot chunk causes a warning, and the node continues without a snapshot", () => {
-  const nodes = new VirtualNodes(["a"], { snapshotLogEntries: 5, stateMachine: () => new OnePiece() });
+  const nodes = new VirtualNodes(["a"], { snapshotLogEntries: 5, stateMachine: () => new OneChunk() });
   nodes.lead();
   const writing = nodes.writing("a");
   nodes.until("twenty writes", () => writing.done() >= 20);

@@ -31,8 +31,8 @@ export class Tally implements StateMachine {
   *snapshot(): Iterable<Uint8Array> {
     yield Uint8Array.of(this.count & 255);
   }
-  restore(piece: Uint8Array): void {
-    this.count = piece[0] ?? 0;
+  restore(chunk: Uint8Array): void {
+    this.count = chunk[0] ?? 0;
   }
 }
 

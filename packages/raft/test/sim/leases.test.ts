@@ -70,7 +70,7 @@ test("late responses do not extend a lease, so no read is stale", () => {
     late += run.coverage.answersLate;
     leaseReads += run.coverage.leaseRead;
   }
-  // These runs have a stale read if a lease counts from the arrival of the answers.
+  // These runs have a stale read if a lease counts from the arrival of the responses.
   expect(late).toBeGreaterThan(0);
   expect(leaseReads).toBeGreaterThan(0);
 });

@@ -20,8 +20,8 @@ class Counter implements StateMachine {
   *snapshot(): Iterable<Uint8Array> {
     yield new TextEncoder().encode(JSON.stringify(this.counts));
   }
-  restore(piece: Uint8Array): void {
-    this.counts = JSON.parse(new TextDecoder().decode(piece));
+  restore(chunk: Uint8Array): void {
+    this.counts = JSON.parse(new TextDecoder().decode(chunk));
   }
 }
 

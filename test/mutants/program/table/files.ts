@@ -25,7 +25,7 @@ export const FILES: readonly Mutant[] = [
   },
   {
     id: "FI03",
-    title: "the pieces of a snapshot are not checked",
+    title: "the chunks of a snapshot are not checked",
     file: "runtime/group/snapshots/snapshot-body.ts",
     find: "if (checksum !== expected) throw",
     replace: "if (checksum === 0 && expected !== 0) throw",
@@ -55,7 +55,7 @@ export const FILES: readonly Mutant[] = [
   },
   {
     id: "FI06",
-    title: "pieces of a snapshot are sent without a check of what was read",
+    title: "chunks of a snapshot are sent without a check of what was read",
     file: "runtime/group/snapshots/snapshot-store.ts",
     find: "if (isDamaged) throw new Error(",
     replace: "if (isDamaged && bytes.length === 0) throw new Error(",
@@ -168,7 +168,7 @@ export const FILES: readonly Mutant[] = [
   },
   {
     id: "FI18",
-    title: "pieces are written wherever they come, the file of a snapshot has holes",
+    title: "chunks are written wherever they come, the file of a snapshot has holes",
     file: "runtime/group/snapshots/snapshot-store.ts",
     find: "if (offset !== draft.bodyLength)",
     replace: "if (offset < 0)",
@@ -241,7 +241,7 @@ export const FILES: readonly Mutant[] = [
   {
     id: "FI24",
     title: "a founder takes part on the word of one that does not take part itself",
-    file: "runtime/process/founding.ts",
+    file: "runtime/process/static-bootstrap.ts",
     find: "agree.some(({ founded }) => founded)",
     replace: "agree.length > 0",
     difficulty: "medium",

@@ -81,7 +81,7 @@ export const NODE: readonly Mutant[] = [
   {
     id: "ND12",
     title: "a founder that comes with another data directory is recorded anew",
-    file: "runtime/process/founding.ts",
+    file: "runtime/process/static-bootstrap.ts",
     find: `if (known === undefined && hasSameState) return "record";`,
     replace: `if (known !== incarnation) return "record";`,
     difficulty: "medium",
@@ -91,7 +91,7 @@ export const NODE: readonly Mutant[] = [
   {
     id: "ND13",
     title: "a founder takes part before the others have said the same records",
-    file: "runtime/process/founding.ts",
+    file: "runtime/process/static-bootstrap.ts",
     find: "return isAgreed && this.#records.size === this.#others.length + 1;",
     replace: "return this.#records.size === this.#others.length + 1 && ours.length > 0;",
     difficulty: "hard",

@@ -59,8 +59,8 @@ export const SESSIONS: readonly Mutant[] = [
     title: "a snapshot that is installed brings its state and not its sessions",
     file: "runtime/group/machine-host.ts",
     find: `    this.#sessions = sessions;
-    this.countAnew();`,
-    replace: "    this.countAnew();",
+    this.resetCounters();`,
+    replace: "    this.resetCounters();",
     difficulty: "medium",
     kind: "safety",
     fromRuleAlone: false,
@@ -181,7 +181,7 @@ export const SESSIONS: readonly Mutant[] = [
   },
   {
     id: "SE22",
-    title: "a flipped bit makes a piece of the machine's one of the sessions'",
+    title: "a flipped bit makes a chunk of the machine's one of the sessions'",
     file: "runtime/group/snapshots/snapshot-body.ts",
     find: `  return part === "sessions" ? ~checksum >>> 0 : checksum;`,
     replace: `  return part === "sessions" ? checksum : checksum;`,

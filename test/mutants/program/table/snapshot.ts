@@ -76,13 +76,13 @@ export const SNAPSHOT: readonly Mutant[] = [
     id: "SN15",
     title: "the state is frozen a turn after the index that its snapshot carries was noted",
     file: "runtime/group/snapshots/snapshot-work.ts",
-    find: "const pieces = orFail(() => host.freeze());",
+    find: "const chunks = orFail(() => host.freeze());",
     replace: `let frozen: ReturnType<typeof host.freeze> | null = null;
     const frozenLate = (): ReturnType<typeof host.freeze> => {
       frozen ??= host.freeze();
       return frozen;
     };
-    const pieces = { next: () => frozenLate().next() };`,
+    const chunks = { next: () => frozenLate().next() };`,
     difficulty: "medium",
     kind: "safety",
     fromRuleAlone: true,
@@ -256,8 +256,8 @@ export const SNAPSHOT: readonly Mutant[] = [
     id: "SN51",
     title: "a backup goes on in the middle of a snapshot's file that was written anew",
     file: "runtime/group/snapshots/online-backup.ts",
-    find: "piece === null || (offset > 0 && !isSameContent(piece.content, content))",
-    replace: "piece === null || (offset < 0 && !isSameContent(piece.content, content))",
+    find: "chunk === null || (offset > 0 && !isSameContent(chunk.content, content))",
+    replace: "chunk === null || (offset < 0 && !isSameContent(chunk.content, content))",
     difficulty: "hard",
     kind: "safety",
     fromRuleAlone: false,

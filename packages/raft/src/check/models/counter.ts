@@ -40,7 +40,7 @@ export function counterModel(options: ModelOptions = {}): Model<CounterState> {
 export const counter: Model<CounterState> = counterModel();
 
 function step(state: CounterState, operation: Operation): CounterState | null {
-  const told = answerOf(operation);
+  const told = responseOf(operation);
   const count = operation.f === "read" ? state.count : state.count + amountOf(operation);
   if (told !== null && told !== count) return null;
   return operation.f === "read" ? state : { count };
@@ -51,7 +51,7 @@ function amountOf({ f, input }: Operation): number {
 }
 
 /** The count that was returned to the client. */
-function answerOf({ f, output, return: end }: Operation): number | null {
+function responseOf({ f, output, return: end }: Operation): number | null {
   return end === null || f === "add" ? null : (output as number | null);
 }
 
@@ -69,7 +69,7 @@ function isCount(value: unknown): value is number {
 
 /** An open operation matters only if it changes the count and somebody read the count. */
 function simplify(operations: readonly Operation[]): readonly Simplified[] {
-  const told = operations.some((operation) => answerOf(operation) !== null);
+  const told = operations.some((operation) => responseOf(operation) !== null);
   const matters = (operation: Operation): boolean => told && operation.f !== "read" && amountOf(operation) !== 0;
   return operations
     .filter((operation) => operation.return !== null || matters(operation))

@@ -1,5 +1,5 @@
 /**
- * What the answers about a set reveal about when its elements were added.
+ * What the responses about a set reveal about when its elements were added.
  *
  * - If nobody saw an element, open operations that add it are dropped, and if nothing else adds it, also the open ones that
  *   remove it.

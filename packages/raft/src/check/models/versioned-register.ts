@@ -6,7 +6,7 @@
  * - `write`: the input is the value. The output is its revision, or null if the client was not told.
  * - `cas`: the input is `{ expected, value }`, where `expected` is the required current revision, or 0 if the key must not exist.
  *   The output is the new revision, or null if the client was not told. This is a swap that took effect. Record a refused one as
- *   a `read` of what the answer showed, or leave it out if it showed nothing.
+ *   a `read` of what the response showed, or leave it out if it showed nothing.
  *
  * Every write of a key must write another value, so that a value identifies its write. Values are strings.
  */
@@ -114,7 +114,7 @@ function simplify(operations: readonly Operation[]): readonly Simplified[] {
   });
 }
 
-/** The revision of each value, according to the answers. The search detects contradictions. */
+/** The revision of each value, according to the responses. The search detects contradictions. */
 function knownRevisions(operations: readonly Operation[]): {
   readonly revisions: ReadonlyMap<string, number>;
   readonly values: ReadonlyMap<number, string>;

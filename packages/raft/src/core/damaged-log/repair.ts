@@ -94,7 +94,7 @@ export function onRepairTimeout(state: RaftState, repair: Repair): void {
   // Start a new term, in which the peers' reports of lacking the entry are conclusive.
   if (lost !== null && state.currentTerm <= repair.promisedTerm && isAbsent(state, repair, lost, 0))
     becomeFollower(state, state.currentTerm + 1, null, "a new term is needed to discard a lost entry");
-  if (lost !== null) emit(state, { type: "recoveryWaits", ...positionOf(lost), answers: answersOf(repair) });
+  if (lost !== null) emit(state, { type: "recoveryWaits", ...positionOf(lost), answers: responsesOf(repair) });
   askEverybody(state, repair);
 }
 
@@ -378,10 +378,10 @@ export interface RepairStatus {
 export function repairStatus({ repair }: RaftState): RepairStatus | null {
   if (repair === null) return null;
   const lost = firstLost(repair);
-  return { lost: lost === null ? null : positionOf(lost), answers: answersOf(repair) };
+  return { lost: lost === null ? null : positionOf(lost), answers: responsesOf(repair) };
 }
 
-function answersOf({ answers }: Repair): RepairStatus["answers"] {
+function responsesOf({ answers }: Repair): RepairStatus["answers"] {
   return [...answers].map(([member, { status }]) => ({ member, status })).sort((a, b) => (a.member < b.member ? -1 : 1));
 }
 

@@ -17,14 +17,14 @@ export function quorumHeardAt(state: RaftState): Micros | null {
 }
 
 /** The latest time at which a quorum had responded to this leader, or was not expected to. */
-function quorumAnsweredUntil(state: RaftState, { awakeSince, excusedUntil }: Leadership): Micros {
+function quorumRespondedUntil(state: RaftState, { awakeSince, excusedUntil }: Leadership): Micros {
   return Math.max(quorumHeardAt(state) ?? 0, awakeSince, excusedUntil);
 }
 
 export function checkQuorum(state: RaftState): void {
   const { leadership } = state;
   if (leadership === null) return;
-  const heard = quorumAnsweredUntil(state, leadership);
+  const heard = quorumRespondedUntil(state, leadership);
   if (state.now - heard >= state.options.electionTimeoutMicros) {
     emit(state, { type: "quorumLost", term: state.currentTerm });
     becomeFollower(state, state.currentTerm, null, "lost contact with a quorum");
@@ -40,6 +40,6 @@ export function checkQuorum(state: RaftState): void {
 export function excuseSilence(state: RaftState, stoodStill: Micros): void {
   const { leadership } = state;
   if (leadership === null || leadership.quiescent) return;
-  leadership.excusedUntil = Math.min(state.now, quorumAnsweredUntil(state, leadership) + stoodStill);
+  leadership.excusedUntil = Math.min(state.now, quorumRespondedUntil(state, leadership) + stoodStill);
   leadership.quorumCheckAt = leadership.excusedUntil + state.options.electionTimeoutMicros;
 }

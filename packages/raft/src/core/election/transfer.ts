@@ -13,7 +13,7 @@
 import { isJoint, isVoter, replicationTargets } from "../membership/quorum.js";
 import type { TransferRequest, TransferResponse } from "../message.js";
 import { send } from "../outbox.js";
-import { isAnswering, type Progress } from "../replication/progress.js";
+import { isResponding, type Progress } from "../replication/progress.js";
 import { configurationOf, emit, type RaftState } from "../state.js";
 import type { MemberId, Micros } from "../types.js";
 
@@ -83,7 +83,7 @@ function bestTarget(state: RaftState, followers: ReadonlyMap<MemberId, Progress>
     // A recovering voter will not campaign.
     if (state.now - recoveringAt < state.options.electionTimeoutMicros) continue;
     // A voter that has acknowledged nothing in this term may be down.
-    if (matchIndex === 0 || !isAnswering(state, progress)) continue;
+    if (matchIndex === 0 || !isResponding(state, progress)) continue;
     const ahead = best === null ? 1 : priorityOf(id) - priorityOf(best.id) || matchIndex - best.matchIndex;
     if (ahead > 0) best = progress;
   }
@@ -110,7 +110,7 @@ export function endTransfer(state: RaftState, reason: TransferEnd): void {
   leadership.transfer = null;
   emit(state, { type: "transferEnded", target, term: state.currentTerm, reason });
   // On success, the requesting follower needs no response, because it will see the new leader.
-  if (askedBy !== null && reason !== "steppedDown") answerTransfer(state, askedBy.from, askedBy.requestId, "failed");
+  if (askedBy !== null && reason !== "steppedDown") respondToTransfer(state, askedBy.from, askedBy.requestId, "failed");
 }
 
 // ---- Transfers requested by a follower ----
@@ -118,13 +118,13 @@ export function endTransfer(state: RaftState, reason: TransferEnd): void {
 export function handleTransferRequest(state: RaftState, from: MemberId, message: TransferRequest): void {
   const { requestId, target } = message;
   const outcome = transferLeadership(state, target, { from, requestId });
-  if ("refusal" in outcome) answerTransfer(state, from, requestId, outcome.refusal);
+  if ("refusal" in outcome) respondToTransfer(state, from, requestId, outcome.refusal);
 }
 
 export function handleTransferResponse(state: RaftState, from: MemberId, message: TransferResponse): void {
   emit(state, { type: "transferAnswered", from, requestId: message.requestId, refusal: message.refusal });
 }
 
-function answerTransfer(state: RaftState, to: MemberId, requestId: number, refusal: TransferResponse["refusal"]): void {
+function respondToTransfer(state: RaftState, to: MemberId, requestId: number, refusal: TransferResponse["refusal"]): void {
   send(state, to, { type: "TransferResponse", term: state.currentTerm, requestId, refusal });
 }

@@ -15,7 +15,7 @@ import { confirmReads } from "../reads/read-index.js";
 import { replicate } from "../replication/append-entries.js";
 import { advanceCommit } from "../replication/commit.js";
 import { appendAsLeader } from "../replication/log-append.js";
-import { isAnswering, type Progress } from "../replication/progress.js";
+import { isResponding, type Progress } from "../replication/progress.js";
 import {
   type ConfigurationAt,
   emit,
@@ -116,7 +116,7 @@ function isReady(state: RaftState, configuration: Configuration): boolean {
   const ready = (id: MemberId): boolean => {
     const progress = state.leadership?.progress.get(id);
     if (progress === undefined) return id === state.id;
-    return isAnswering(state, progress) && isClose(state, progress);
+    return isResponding(state, progress) && isClose(state, progress);
   };
   return quorumValue(configuration, (id) => (ready(id) ? 1 : 0)) === 1;
 }

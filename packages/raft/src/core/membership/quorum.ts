@@ -52,7 +52,7 @@ function majorityValue(voters: readonly MemberId[], valueAt: (id: MemberId) => n
 /** @internal The outcome of an election, given the votes so far. */
 export type VoteOutcome = "won" | "lost" | "pending";
 
-/** @internal The state of an election, given the answers so far (true: granted). */
+/** @internal The state of an election, given the responses so far (true: granted). */
 export function voteOutcome(configuration: Configuration, answers: ReadonlyMap<MemberId, boolean>): VoteOutcome {
   if (quorumValue(configuration, (id) => (answers.get(id) === true ? 1 : 0)) === 1) return "won";
   return quorumValue(configuration, (id) => (answers.get(id) === false ? 0 : 1)) === 1 ? "pending" : "lost";

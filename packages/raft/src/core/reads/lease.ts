@@ -58,7 +58,7 @@ export function noteLeaseRound(state: RaftState): void {
 /**
  * Counts a follower's response toward the lease, but only if its durable log would show after a restart that leases are enabled.
  */
-export function countLeaseAnswer(state: RaftState, progress: Progress, round: number): void {
+export function countLeaseResponse(state: RaftState, progress: Progress, round: number): void {
   const { leadership } = state;
   if (leadership === null || !usesLeases(state) || progress.matchIndex < leasesSince(state, progress.id)) return;
   const answered = leadership.leaseRounds.findLast((each) => each.round <= round);

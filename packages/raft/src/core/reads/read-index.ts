@@ -60,13 +60,13 @@ export function confirmReads(state: RaftState): void {
   let done = 0;
   for (const read of leadership.reads) {
     if (read.round === null || read.round > confirmed) break;
-    answerRead(state, read);
+    respondToRead(state, read);
     done += 1;
   }
   leadership.reads.splice(0, done);
 }
 
-function answerRead(state: RaftState, read: PendingRead): void {
+function respondToRead(state: RaftState, read: PendingRead): void {
   if (read.readIndex === null) return;
   if (read.from === null) {
     emit(state, { type: "readConfirmed", id: read.id, readIndex: read.readIndex, lease: false });

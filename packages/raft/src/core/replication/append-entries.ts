@@ -33,7 +33,7 @@ export function replicateTo(state: RaftState, progress: Progress): void {
     sendAppend(state, progress);
     return;
   }
-  while (hasRoom(state, progress) && progress.nextIndex <= state.log.lastIndex) {
+  while (hasCapacity(state, progress) && progress.nextIndex <= state.log.lastIndex) {
     const entries = sendAppend(state, progress);
     if (entries === null) return;
     recordSent(progress, entries);
@@ -43,7 +43,7 @@ export function replicateTo(state: RaftState, progress: Progress): void {
     sendAppend(state, progress, 0);
 }
 
-function hasRoom(state: RaftState, progress: Progress): boolean {
+function hasCapacity(state: RaftState, progress: Progress): boolean {
   return progress.inflight.length < state.options.maxInflightMessages && progress.inflightBytes < state.options.maxInflightBytes;
 }
 

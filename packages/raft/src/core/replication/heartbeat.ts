@@ -7,7 +7,7 @@ import { askLeader, wentBack } from "../damaged-log/repair.js";
 import { heardLeader } from "../election/role.js";
 import type { Heartbeat, HeartbeatResponse } from "../message.js";
 import { send } from "../outbox.js";
-import { countLeaseAnswer, noteLeaseRound, promiseLease, usesLeases } from "../reads/lease.js";
+import { countLeaseResponse, noteLeaseRound, promiseLease, usesLeases } from "../reads/lease.js";
 import { confirmReads } from "../reads/read-index.js";
 import { ignore, type RaftState } from "../state.js";
 import type { MemberId, Micros } from "../types.js";
@@ -65,7 +65,7 @@ export function handleHeartbeatResponse(state: RaftState, progress: Progress, me
   if (message.readRound > state.readRound) return ignore(state, progress.id, message, "malformed");
   progress.knowsForgotten = true;
   progress.ackedRound = Math.max(progress.ackedRound, message.readRound);
-  if (message.grantsLease) countLeaseAnswer(state, progress, message.readRound);
+  if (message.grantsLease) countLeaseResponse(state, progress, message.readRound);
   confirmReads(state);
   probeAgain(state, progress);
 }

@@ -149,7 +149,7 @@ export function recordAcknowledged(progress: Progress, matchIndex: Index): void 
  * Whether the follower has responded within an election timeout. Followers in a quiescent group are not expected to respond
  * (quiescence.ts).
  */
-export function isAnswering({ now, options, leadership }: RaftState, { unreachable, lastContact }: Progress): boolean {
+export function isResponding({ now, options, leadership }: RaftState, { unreachable, lastContact }: Progress): boolean {
   if (unreachable || leadership === null) return false;
   return leadership.quiescent || now - Math.max(lastContact, leadership.awakeSince) < options.electionTimeoutMicros;
 }

@@ -15,9 +15,9 @@ import { emit, ignore, type Leadership, type RaftState } from "../state.js";
 import type { Index, MemberId, Micros } from "../types.js";
 
 /** An unacknowledged chunk is resent after one election timeout. The delay then doubles, up to this many election timeouts. */
-const MOST_PATIENCE = 4;
+const MAX_PATIENCE = 4;
 /** Under a rate limit, chunks are sized so that at least this many fit into one second. */
-const PIECES_PER_SECOND = 10;
+const CHUNKS_PER_SECOND = 10;
 
 /** Starts a transfer to a follower that needs compacted entries. */
 export function startTransfer(state: RaftState, progress: Progress): void {
@@ -36,10 +36,10 @@ export function startTransfer(state: RaftState, progress: Progress): void {
   };
   progress.snapshot = transfer;
   emit(state, { type: "snapshotSending", peer: progress.id, lastIncludedIndex });
-  requestPiece(state, transfer);
+  requestChunk(state, transfer);
 }
 
-function requestPiece(state: RaftState, transfer: SnapshotTransfer): void {
+function requestChunk(state: RaftState, transfer: SnapshotTransfer): void {
   transfer.waiting = "turn";
   transfer.since = state.now;
   scheduleChunks(state);
@@ -50,7 +50,7 @@ export function scheduleChunks(state: RaftState): void {
   const { leadership, options } = state;
   if (leadership === null) return;
   const { snapshotBytesPerSecond: rate, snapshotChunkBytes } = options;
-  const maxBytes = Math.min(snapshotChunkBytes, Math.ceil(rate / PIECES_PER_SECOND));
+  const maxBytes = Math.min(snapshotChunkBytes, Math.ceil(rate / CHUNKS_PER_SECOND));
   while (Math.floor(leadership.snapshotsFrom) <= state.now) {
     const next = nextInTurn(leadership);
     if (next === null) return;
@@ -77,26 +77,26 @@ export function nextChunkAt(leadership: Leadership): Micros | null {
 }
 
 /** Handles a chunk read by the driver. Null means that the file is missing or corrupt, and the transfer restarts later. */
-export function pieceRead(
+export function chunkRead(
   state: RaftState,
   to: MemberId,
   lastIncludedIndex: Index,
   offset: number,
-  piece: SnapshotPieceRead | null,
+  chunk: SnapshotPieceRead | null,
 ): void {
   const progress = state.leadership?.progress.get(to);
   const transfer = progress?.snapshot;
   if (progress === undefined || transfer === undefined || transfer === null) return;
   if (transfer.lastIncludedIndex !== lastIncludedIndex || transfer.offset !== offset || transfer.waiting !== "read") return;
-  if (piece === null) {
+  if (chunk === null) {
     progress.snapshot = null;
     return;
   }
-  const { data, done, content } = piece;
+  const { data, done, content } = chunk;
   if (offset > 0 && !isSameContent(transfer.content, content)) {
     // The file was corrupt and has been replaced, so the follower's chunks belong to a different file.
     transfer.offset = 0;
-    requestPiece(state, transfer);
+    requestChunk(state, transfer);
     return;
   }
   transfer.content = content;
@@ -126,7 +126,7 @@ export function reconnectTransfer(state: RaftState, progress: Progress): void {
 function takeUp(state: RaftState, progress: Progress, transfer: SnapshotTransfer): void {
   const hasNewer = state.snapshot.lastIncludedIndex > transfer.lastIncludedIndex;
   if (transfer.offset === 0 && hasNewer) startTransfer(state, progress);
-  else requestPiece(state, transfer);
+  else requestChunk(state, transfer);
 }
 
 /** Called when the follower is known to be alive. Restarts a refused transfer, or resends the chunk of a stalled one. */
@@ -138,8 +138,8 @@ export function resumeTransfer(state: RaftState, progress: Progress): void {
   } else if (transfer.waiting === "connection") takeUp(state, progress, transfer);
   else if (transfer.waiting !== "turn" && state.now - transfer.since >= transfer.patience) {
     // Back off, because on a slow link the chunk may only be late, and duplicates would slow the link further.
-    transfer.patience = Math.min(transfer.patience * 2, MOST_PATIENCE * state.options.electionTimeoutMicros);
-    requestPiece(state, transfer);
+    transfer.patience = Math.min(transfer.patience * 2, MAX_PATIENCE * state.options.electionTimeoutMicros);
+    requestChunk(state, transfer);
   }
 }
 

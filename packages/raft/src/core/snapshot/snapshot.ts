@@ -71,12 +71,12 @@ export function handleInstallSnapshot(state: RaftState, from: MemberId, message:
       "leader completeness",
       () => `a snapshot has term ${lastIncludedTerm} at committed index ${lastIncludedIndex}, but this log has term ${known}`,
     );
-    answerPiece(state, from, message, "installed", 0, state.log.ticketOf(lastIncludedIndex));
+    respondToChunk(state, from, message, "installed", 0, state.log.ticketOf(lastIncludedIndex));
     return;
   }
   const receiving = receivingFor(state, from, message);
   if (receiving === null || receiving.offset !== message.offset) {
-    if (receiving === null || !isBusy(receiving)) answerPiece(state, from, message, "continue", receiving?.offset ?? 0);
+    if (receiving === null || !isBusy(receiving)) respondToChunk(state, from, message, "continue", receiving?.offset ?? 0);
     return;
   }
   if (isBusy(receiving)) return;
@@ -87,15 +87,15 @@ export function handleInstallSnapshot(state: RaftState, from: MemberId, message:
   receiving.offset += data.length;
   receiving.finishing = done;
   state.output.snapshotWrites.push({ lastIncludedIndex, lastIncludedTerm, content, offset, data, done });
-  if (!isBusy(receiving)) answerPiece(state, from, message, "continue", receiving.offset);
+  if (!isBusy(receiving)) respondToChunk(state, from, message, "continue", receiving.offset);
 }
 
 /** The maximum number of chunks held by the driver. One is written while the next is in flight. */
-const MOST_WRITING = 2;
+const MAX_WRITING = 2;
 
 /** True if the request for the next chunk must wait for the driver. */
 function isBusy({ writing, finishing }: Receiving): boolean {
-  return finishing || writing >= MOST_WRITING;
+  return finishing || writing >= MAX_WRITING;
 }
 
 /**
@@ -145,7 +145,7 @@ export function dropPartial(state: RaftState): void {
   emit(state, { type: "snapshotDropped", lastIncludedIndex: receiving.lastIncludedIndex, offset: receiving.offset });
 }
 
-export function answerPiece(
+export function respondToChunk(
   state: RaftState,
   to: MemberId,
   about: { readonly lastIncludedIndex: Index; readonly lastIncludedTerm: Term },
@@ -163,22 +163,22 @@ export function answerPiece(
 }
 
 /** The driver has written a chunk. Requests the next chunk if that was deferred. */
-export function pieceWritten(state: RaftState, lastIncludedIndex: Index, lastIncludedTerm: Term): void {
+export function chunkWritten(state: RaftState, lastIncludedIndex: Index, lastIncludedTerm: Term): void {
   const { receiving } = state;
   if (receiving === null || !isReceiving(receiving, lastIncludedIndex, lastIncludedTerm) || receiving.writing === 0) return;
-  const owesAnswer = isBusy(receiving);
+  const owesResponse = isBusy(receiving);
   receiving.writing -= 1;
-  if (owesAnswer && !isBusy(receiving)) answerSender(state, receiving, "continue", receiving.offset);
+  if (owesResponse && !isBusy(receiving)) respondToSender(state, receiving, "continue", receiving.offset);
 }
 
 /**
  * Repeats the last response after reconnecting to the sender. If the sender reconnected first, its chunk arrived but the response
  * was lost.
  */
-export function repeatAnswer(state: RaftState, to: MemberId): void {
+export function repeatResponse(state: RaftState, to: MemberId): void {
   const { receiving } = state;
   if (receiving?.from === to && receiving.offset > 0 && !isBusy(receiving))
-    answerSender(state, receiving, "continue", receiving.offset);
+    respondToSender(state, receiving, "continue", receiving.offset);
 }
 
 /** The snapshot was invalid or could not be written. The server's state is unchanged. */
@@ -186,18 +186,18 @@ export function snapshotRejected(state: RaftState, lastIncludedIndex: Index, las
   const { receiving } = state;
   if (receiving === null || !isReceiving(receiving, lastIncludedIndex, lastIncludedTerm)) return;
   state.receiving = null;
-  answerSender(state, receiving, "rejected", 0);
+  respondToSender(state, receiving, "rejected", 0);
 }
 
 /** Once the term has changed, the sender is no longer the leader and gets no response. */
-function answerSender(
+function respondToSender(
   state: RaftState,
   receiving: Receiving,
   status: InstallSnapshotResponse["status"],
   offset: number,
   ticket = 0,
 ): void {
-  if (receiving.term === state.currentTerm) answerPiece(state, receiving.from, receiving, status, offset, ticket);
+  if (receiving.term === state.currentTerm) respondToChunk(state, receiving.from, receiving, status, offset, ticket);
 }
 
 /**
@@ -241,7 +241,7 @@ export function snapshotInstalled(state: RaftState, metadata: SnapshotMetadata):
   emit(state, { type: "commitAdvanced", commitIndex: lastIncludedIndex, term: state.currentTerm });
   // Committed entries are in the log of every current and future leader.
   agreesWithLeader(state, lastIncludedIndex);
-  if (received !== null) answerSender(state, received, "installed", 0, state.persistence.nextTicket);
+  if (received !== null) respondToSender(state, received, "installed", 0, state.persistence.nextTicket);
   return true;
 }
 

@@ -8,7 +8,7 @@ import { PART_HEADER_BYTES, type Part } from "./entries.js";
 import type { Item } from "./ledger.js";
 import { describeFailure } from "./location.js";
 import type { Applied } from "./machine.js";
-import { migrateCopy, migrateDraft, statePieces } from "./migration.js";
+import { migrateCopy, migrateDraft, stateChunks } from "./migration.js";
 import type { Migration } from "./options.js";
 import { Stalls } from "./stalls.js";
 import { TimerQueue } from "./timer-queue.js";
@@ -136,7 +136,7 @@ export class Leader implements MachineLeader {
     if (purpose === "migration") tree = yield* migrateCopy(codec, tree, this.#migration(version));
     let isFirst = true;
     let previous: Uint8Array | null = null;
-    for (const bytes of statePieces(codec, tree, Math.min(MAX_PART_BYTES, this.#context.maxEntryBytes - PART_HEADER_BYTES))) {
+    for (const bytes of stateChunks(codec, tree, Math.min(MAX_PART_BYTES, this.#context.maxEntryBytes - PART_HEADER_BYTES))) {
       if (previous !== null) {
         yield { purpose, version, isFirst, isLast: false, bytes: previous };
         isFirst = false;

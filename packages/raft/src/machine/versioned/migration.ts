@@ -55,8 +55,8 @@ function run(migration: Migration, state: object): void {
     throw new InvalidValue("it returned a new object: a migration must modify the state that it receives, and return nothing");
 }
 
-/** Yields the state in pieces of at most `maxBytes`. Throws InvalidValue for a value that the codec would change. */
-export function* statePieces(codec: MachineCodec, tree: StateTree, maxBytes: number): Generator<Uint8Array, void> {
+/** Yields the state in chunks of at most `maxBytes`. Throws InvalidValue for a value that the codec would change. */
+export function* stateChunks(codec: MachineCodec, tree: StateTree, maxBytes: number): Generator<Uint8Array, void> {
   let small: Uint8Array = new Uint8Array(0);
   for (const record of stateRecords(codec, tree.capture(), true)) {
     // Short records are joined, so that a small state takes one entry.

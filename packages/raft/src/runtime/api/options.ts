@@ -155,7 +155,7 @@ export function checkCluster(cluster: readonly Founder[]): void {
   const given: unknown = cluster;
   if (!Array.isArray(given))
     throw wrong(`is ${cluster === undefined ? "missing" : shown(cluster)}: list the initial members, each as ${example}`);
-  const stray = cluster.findIndex((founder: unknown) => typeof founder !== "object" || founder === null);
+  const stray = cluster.findIndex((initialMember: unknown) => typeof initialMember !== "object" || initialMember === null);
   if (stray >= 0) throw wrong(`lists ${shown(cluster[stray])}: write each initial member as ${example}`);
   if (cluster.length < 1 || cluster.length > MAX_FOUNDERS)
     throw wrong(`lists ${cluster.length} members: it must list 1 to ${MAX_FOUNDERS}`);
@@ -176,13 +176,13 @@ export function checkNodeOptions(options: RaftNodeOptions, call = "openRaftNode"
   checkName("id", options.id);
   checkFactory(options.stateMachine);
   checkCluster(options.cluster);
-  const founder = options.cluster.find(({ name }) => name === options.id);
-  const join = options.join ?? founder === undefined;
-  const founders = options.cluster.map(({ name }) => name).join(", ");
-  const stranger: Wording = (name) => `not an initial member in ${name("cluster")} (${founders})`;
-  if (founder === undefined && !join)
+  const initialMember = options.cluster.find(({ name }) => name === options.id);
+  const join = options.join ?? initialMember === undefined;
+  const initialMembers = options.cluster.map(({ name }) => name).join(", ");
+  const stranger: Wording = (name) => `not an initial member in ${name("cluster")} (${initialMembers})`;
+  if (initialMember === undefined && !join)
     throw invalidOption("join", join, (name) => `is false, but ${name("id")} "${options.id}" is ${stranger(name)}`);
-  const address = options.address ?? founder?.address;
+  const address = options.address ?? initialMember?.address;
   if (address === undefined)
     throw invalidOption(
       "id",

@@ -25,8 +25,10 @@ export function unreachableIn({
   address,
   cluster,
 }: Pick<RaftNodeOptions, "cluster"> & { readonly address: string }): RaftError | null {
-  const founders = cluster.map((founder) => unreachable("cluster", founder.address, `: address of ${founder.name}`));
-  return founders.find((wrong) => wrong !== null) ?? unreachable("address", address);
+  const initialMembers = cluster.map((initialMember) =>
+    unreachable("cluster", initialMember.address, `: address of ${initialMember.name}`),
+  );
+  return initialMembers.find((wrong) => wrong !== null) ?? unreachable("address", address);
 }
 
 export function checkReachable(field: string, address: string, part = ""): void {

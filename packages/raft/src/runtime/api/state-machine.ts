@@ -106,5 +106,5 @@ export interface StateMachine {
    *
    * The node calls it on a new instance or, for an on-disk state machine, after `beginRestore`.
    */
-  restore(piece: Uint8Array, last: boolean): void;
+  restore(chunk: Uint8Array, last: boolean): void;
 }

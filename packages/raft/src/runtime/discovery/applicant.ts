@@ -83,7 +83,9 @@ export class Applicant {
     // remains free to join the result of a recovery.
     const working = members.filter(({ leader }) => leader !== null);
     const hasNamesake = ({ cluster }: Report): boolean => working.some((other) => areNamesakes(cluster, other.cluster));
-    const clusterIds = new Set(working.map((report) => (hasNamesake(report) ? report.cluster?.soleFounder : report.cluster?.id)));
+    const clusterIds = new Set(
+      working.map((report) => (hasNamesake(report) ? report.cluster?.soleInitialMember : report.cluster?.id)),
+    );
     const chosen = members.find(isOwn) ?? (clusterIds.size === 1 ? working[0] : undefined);
     if (chosen?.cluster != null) {
       this.#hasDecided = true;

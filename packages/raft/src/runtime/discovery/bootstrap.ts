@@ -95,7 +95,7 @@ export class Proposer {
   #newCluster(quorum: readonly Contact[]): ClusterSeed {
     const { random, voters } = this.#parts;
     const id = hexadecimal(Uint8Array.from({ length: 16 }, () => random.nextUint32()));
-    return { id, initialVoters: quorum.slice(0, Math.min(voters, MAX_INITIAL_VOTERS)), soleFounder: null };
+    return { id, initialVoters: quorum.slice(0, Math.min(voters, MAX_INITIAL_VOTERS)), soleInitialMember: null };
   }
 }
 

@@ -25,7 +25,7 @@ export interface ClusterSeed {
   /** The voters of configuration 0. Empty if the cluster was not bootstrapped by discovery. */
   readonly initialVoters: readonly Contact[];
   /** The member that founded the cluster alone, without discovery. Null if there was none, or if the replica does not know it. */
-  readonly soleFounder: MemberId | null;
+  readonly soleInitialMember: MemberId | null;
 }
 
 /**
@@ -33,7 +33,7 @@ export interface ClusterSeed {
  * all single-member stores with default options have the same ID, although their logs are unrelated.
  */
 export function areNamesakes(one: ClusterSeed | null, other: ClusterSeed | null): boolean {
-  const [ours, theirs] = [one?.soleFounder ?? null, other?.soleFounder ?? null];
+  const [ours, theirs] = [one?.soleInitialMember ?? null, other?.soleInitialMember ?? null];
   return ours !== null && theirs !== null && ours !== theirs && memberName(ours) === memberName(theirs);
 }
 
@@ -110,7 +110,7 @@ const ballot = struct<Ballot>({ round: u64, proposer: name });
 export const clusterSeed = struct<ClusterSeed>({
   id: hash,
   initialVoters: listOf(struct<Contact>(contact), MAX_INITIAL_VOTERS, "initial voters"),
-  soleFounder: optional(notEmpty(128)),
+  soleInitialMember: optional(notEmpty(128)),
 });
 const proposal = struct<Proposal>({ ballot, cluster: clusterSeed });
 export const acceptorState = struct<AcceptorState>({ promised: optional(ballot), accepted: optional(proposal) });

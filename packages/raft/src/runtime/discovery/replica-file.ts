@@ -82,8 +82,8 @@ export function* openReplicaFile(disk: Disk, random: Random, prefix: string, set
   } else {
     // The directory comes from a static cluster, a restore or a recovery. A replica that has data never bootstraps.
     const { name, incarnation, clusterId, founders, joined } = identity;
-    const soleFounder = founders.length === 0 && joined === null ? idOf(identity) : null;
-    const cluster = { id: hexadecimal(clusterId), initialVoters: [], soleFounder };
+    const soleInitialMember = founders.length === 0 && joined === null ? idOf(identity) : null;
+    const cluster = { id: hexadecimal(clusterId), initialVoters: [], soleInitialMember };
     state = { ...blank, name, incarnation, cluster, hasNode: true };
   }
   yield* writeReplicaFile(disk, state);

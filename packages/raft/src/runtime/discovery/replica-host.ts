@@ -12,9 +12,9 @@ import type { StateMachine } from "../api/state-machine.js";
 import { newIncarnation } from "../member-id.js";
 import type { Disk, Ports, TimerHandle, Transport } from "../ports.js";
 import { blockCopy } from "../process/block.js";
-import { foundingConfiguration } from "../process/founding.js";
 import { NodeHost } from "../process/host.js";
 import type { HostProcess } from "../process/host-process.js";
+import { bootstrapConfiguration } from "../process/static-bootstrap.js";
 import { asError, OneByOne, perform, runTask, type Task } from "../task.js";
 import { Applicant } from "./applicant.js";
 import { afterStep, UNPROMISED } from "./bootstrap.js";
@@ -361,8 +361,8 @@ export class ReplicaHost<Machine extends StateMachine> {
     const { clock, random, disk } = this.#ports;
     const { initialVoters } = cluster;
     const isInitialVoter = initialVoters.some((voter) => idOf(voter) === idOf(state));
-    const founding = isInitialVoter ? foundingConfiguration(initialVoters, initialVoters, options.leases) : NO_CONFIGURATION;
-    const discovered = { clusterId: cluster.id, incarnation, zone, founding: initialVoters.length === 0 ? null : founding };
+    const bootstrap = isInitialVoter ? bootstrapConfiguration(initialVoters, initialVoters, options.leases) : NO_CONFIGURATION;
+    const discovered = { clusterId: cluster.id, incarnation, zone, founding: initialVoters.length === 0 ? null : bootstrap };
     // The node takes part in Raft only after the file says that its log exists.
     const transport = port.lend((proceed) => this.#update(() => ({ hasNode: true }), proceed));
     const node = this.#newNode(

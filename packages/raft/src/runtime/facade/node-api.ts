@@ -83,11 +83,11 @@ export function createNodeApi<Machine extends StateMachine>(node: Group<Machine>
     if (typeof query !== "function")
       return Promise.reject(invalid(`the query is ${shown(query)}: pass a function, such as (machine) => machine.value`));
     return promised(signal, (settle) =>
-      submitQuery(node, consistency, timeoutMs, caught(query), (error, answer) => {
-        if (answer === null) settle(error, null);
-        else if ("thrown" in answer.value) settle(null, Promise.reject(answer.value.thrown));
+      submitQuery(node, consistency, timeoutMs, caught(query), (error, response) => {
+        if (response === null) settle(error, null);
+        else if ("thrown" in response.value) settle(null, Promise.reject(response.value.thrown));
         // `settle` treats null as "no result", so wrap a nullish query result in a promise.
-        else settle(null, answer.value.result ?? Promise.resolve(answer.value.result));
+        else settle(null, response.value.result ?? Promise.resolve(response.value.result));
       }),
     );
   }

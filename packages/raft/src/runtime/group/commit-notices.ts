@@ -12,7 +12,7 @@ import type { Raft } from "../../core/raft.js";
 import type { MemberId, Micros } from "../../core/types.js";
 import { DelayedNotices, RepeatedAcks } from "./steady-writes.js";
 
-const MOST_MICROS = 2000;
+const MAX_MICROS = 2000;
 
 export class CommitNotices {
   /** The notices from this turn, and from the previous one. */
@@ -42,7 +42,7 @@ export class CommitNotices {
 
   /** When the notices are sent even if the sync has not completed. */
   get #syncDeadline(): Micros {
-    return this.#heldSince === null ? Number.MAX_SAFE_INTEGER : this.#heldSince + MOST_MICROS;
+    return this.#heldSince === null ? Number.MAX_SAFE_INTEGER : this.#heldSince + MAX_MICROS;
   }
 
   /**

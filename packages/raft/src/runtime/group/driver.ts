@@ -25,7 +25,7 @@ import type { Proposals } from "./proposals.js";
 import type { Read, Reads } from "./reads.js";
 import { readTimedOut } from "./requests.js";
 import type { SnapshotWork } from "./snapshots/snapshot-work.js";
-import type { Transfers, TransferWish } from "./transfers.js";
+import type { PendingTransfer, Transfers } from "./transfers.js";
 import { causeOf } from "./user-code.js";
 
 /** Sends a message to a member. Returns false if the message was dropped and will certainly not arrive. */
@@ -50,7 +50,7 @@ export interface DriverParts<Machine extends StateMachine> {
   /** Stops the node after a fatal error. */
   readonly fail: (reason: string, cause?: unknown) => void;
   /** Callbacks for a forwarded membership change: the leader responded, or the request could not be sent. */
-  readonly changeAnswered: (response: ChangeResponse) => void;
+  readonly changeResponded: (response: ChangeResponse) => void;
   readonly changeNotSent: (requestId: number) => void;
   /** Greater than every request ID that this node can have used before it restarted. */
   readonly firstRequestId: number;
@@ -66,7 +66,7 @@ const MAX_POLL_PHASES = 16;
  * Throttles the scan for expired proposals. Ten thousand pending commands are scanned once per millisecond, which takes about a
  * tenth of the time.
  */
-const LOOKED_AT_PER_MICRO = 10;
+const SCANNED_PER_MICRO = 10;
 /** The number of entries applied in one turn before the network is polled again. */
 const APPLIED_PER_TURN = 4096;
 
@@ -186,7 +186,7 @@ export class Driver<Machine extends StateMachine> implements GroupLogHandler {
   }
 
   /** Requests a leadership transfer, from the local core or from the leader. */
-  transfer(wish: TransferWish): void {
+  transfer(wish: PendingTransfer): void {
     this.#parts.transfers.ask(this.#raft, this.#clock.now(), wish, () => this.newRequestId());
     this.schedule();
   }
@@ -335,15 +335,15 @@ export class Driver<Machine extends StateMachine> implements GroupLogHandler {
       // disk.
       this.#log?.append(output.persist, this.#raft.role === "follower");
     }
-    for (const response of output.changeResponses) this.#parts.changeAnswered(response);
+    for (const response of output.changeResponses) this.#parts.changeResponded(response);
     for (const { from, request } of output.proposeRequests) this.#execute(from, request);
     for (const response of output.proposeResponses) this.#dispatcher.answered(response);
     for (const read of output.readsReady) this.#parts.reads.confirmed(read.id, read.index);
     for (const id of output.readsFailed) this.#parts.reads.failed(id);
     // Check on every turn, because an installed snapshot advances the applied index without applying any entries.
     if (!this.#parts.host.isBusy) this.#parts.reads.applied(this.#raft.lastApplied);
-    for (const request of output.snapshotReads) this.#snapshots?.readPiece(request);
-    for (const request of output.snapshotWrites) this.#snapshots?.writePiece(request);
+    for (const request of output.snapshotReads) this.#snapshots?.readChunk(request);
+    for (const request of output.snapshotWrites) this.#snapshots?.writeChunk(request);
   }
 
   #sendNotices(): void {
@@ -436,7 +436,7 @@ export class Driver<Machine extends StateMachine> implements GroupLogHandler {
     let at = this.#coreDeadline ?? Number.MAX_SAFE_INTEGER;
     // Finding expired proposals requires a full scan, so scans are throttled. With many pending, some time out a few milliseconds
     // late.
-    const nextLook = Math.max(proposals.nextExpiry, this.#clock.now() + Math.floor(proposals.count / LOOKED_AT_PER_MICRO));
+    const nextLook = Math.max(proposals.nextExpiry, this.#clock.now() + Math.floor(proposals.count / SCANNED_PER_MICRO));
     at = Math.min(at, nextLook, reads.nextExpiry, this.#parts.transfers.nextExpiry, this.#notices.deadline);
     const executesAt = this.#parts.execution?.deadline(proposals.hasWaiting) ?? Number.MAX_SAFE_INTEGER;
     if (executesAt === 0) this.schedule();

@@ -18,10 +18,10 @@ export interface GroupProcess {
   readonly peers: GroupPeers;
   places: readonly PeerAddress[];
   readonly idleHeartbeatMicros: Micros;
-  readonly isFounder: boolean;
+  readonly isInitialMember: boolean;
   storageOf(group: StoredGroup): Task<NodeStorage>;
   giveUpDirectory(group: Group, done: () => void): void;
-  foundedBy(incarnation: bigint, founders: readonly FounderRecord[]): Configuration | null;
+  initialConfigurationOf(incarnation: bigint, initialMembers: readonly FounderRecord[]): Configuration | null;
   begin(group: Group, loaded: LoadedState<StateMachine>): void;
   end(group: Group, done: () => void): void;
   flush(): void;

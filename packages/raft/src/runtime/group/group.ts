@@ -38,7 +38,7 @@ import type { NodeStorage } from "./storage.js";
 import { Transfers } from "./transfers.js";
 
 /** How long a removed node keeps running, so that its last messages are delivered. */
-const LAST_WORDS_HEARTBEATS = 3;
+const FINAL_HEARTBEATS = 3;
 const MAX_OBSTACLES = 8;
 /** Events that change which peers the node must connect to. */
 const REACHES_OTHERS: ReadonlySet<NodeEvent["type"]> = new Set([
@@ -57,7 +57,7 @@ export interface GroupParts<Machine extends StateMachine> {
   readonly name?: string;
   /**
    * The group's initial configuration, which must be the same on every node. Null means the cluster's initial members
-   * (process/founding.ts).
+   * (process/static-bootstrap.ts).
    */
   readonly founding?: Configuration | null;
   readonly newMachine: () => Machine;
@@ -349,7 +349,7 @@ export class Group<Machine extends StateMachine = StateMachine> {
       // that no other member has.
       this.#started?.driver.tell((raft, now) => raft.dismiss(now));
       if (this.mayReturn) return;
-      const stays = LAST_WORDS_HEARTBEATS * this.options.heartbeatIntervalMs * 1000;
+      const stays = FINAL_HEARTBEATS * this.options.heartbeatIntervalMs * 1000;
       this.clock.setTimer(this.clock.now() + stays, () => this.#left(configurationIndex));
     });
   }

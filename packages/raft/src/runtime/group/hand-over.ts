@@ -7,7 +7,7 @@ import type { StateMachine } from "../api/state-machine.js";
 import type { Group } from "./group.js";
 import type { StartedGroup } from "./start-group.js";
 
-const MOST_MICROS = 5_000_000;
+const MAX_MICROS = 5_000_000;
 
 /**
  * Calls `done` exactly once, immediately if there is nothing to transfer or no target. Returns a function that aborts the wait,
@@ -32,7 +32,7 @@ export function handOver(
     driver.afterTurn = null;
     done();
   };
-  const timer = clock.setTimer(clock.now() + Math.min(options.electionTimeoutMs * 1000, MOST_MICROS), end);
+  const timer = clock.setTimer(clock.now() + Math.min(options.electionTimeoutMs * 1000, MAX_MICROS), end);
   driver.afterTurn = () => {
     const goesOn = raft.role === "leader" && !raft.transferring;
     const isReplaced = raft.leaderId !== null && raft.leaderId !== raft.id && proposals.count === 0;

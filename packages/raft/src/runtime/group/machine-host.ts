@@ -10,7 +10,7 @@ import type { CommittedEntry, DurableStorage, KeptRecord, Results, StateMachine 
 import { type CheckpointOwner, changedRecords, recordsOf } from "./durable-machine.js";
 import { type SessionReply, type SessionStep, SessionTable } from "./sessions/table.js";
 import { freezeSessions } from "./sessions/table-codec.js";
-import { checkIterable, checkPiece, checkResults, guard, guardApply, StateMachineFailure } from "./user-code.js";
+import { checkChunk, checkIterable, checkResults, guard, guardApply, StateMachineFailure } from "./user-code.js";
 
 /** Called for every applied entry, with the command's result or the outcome of a session request. */
 export type AppliedCallback = (index: Index, term: Term, result: Uint8Array | undefined, reply: SessionReply | undefined) => void;
@@ -18,7 +18,7 @@ export type AppliedCallback = (index: Index, term: Term, result: Uint8Array | un
 /** What a snapshot chunk belongs to. Session chunks come first. */
 export type SnapshotPart = "sessions" | "machine";
 
-export interface SnapshotPiece {
+export interface SnapshotChunk {
   readonly part: SnapshotPart;
   readonly bytes: Uint8Array;
 }
@@ -86,17 +86,17 @@ export class MachineHost<Machine extends StateMachine> {
     Object.assign(sessions.counts, this.#sessions.counts);
     this.#work = null;
     this.#sessions = sessions;
-    this.countAnew();
+    this.resetCounters();
   }
 
   /** Replaces an on-disk machine's state in place, in one transaction with the node's metadata. */
-  replaceDurable(metadata: SnapshotMetadata, sessions: SessionTable, lastPiece: () => void): void {
+  replaceDurable(metadata: SnapshotMetadata, sessions: SessionTable, lastChunk: () => void): void {
     const { durable } = this;
     if (durable === null || this.#context === null) return;
     const { owner } = this.#context;
     const before = this.#sessions.sessions.keys();
     inTransaction(durable, () => {
-      lastPiece();
+      lastChunk();
       return recordsOf(owner, metadata, sessions, before);
     });
     sessions.watchChanges();
@@ -191,19 +191,19 @@ export class MachineHost<Machine extends StateMachine> {
   }
 
   /** Resets the counters of the snapshot policy. */
-  countAnew(): void {
+  resetCounters(): void {
     this.bytesSinceSnapshot = 0;
     this.entriesSinceSnapshot = 0;
   }
 
   /** Captures the sessions and the state at one index. The chunks are produced lazily. */
-  freeze(): Iterator<SnapshotPiece> {
+  freeze(): Iterator<SnapshotChunk> {
     const sessions = freezeSessions(this.#sessions);
     const machine = guard("snapshot", () => checkIterable("snapshot", this.#machine.snapshot())[Symbol.iterator]());
-    return (function* (): Generator<SnapshotPiece> {
+    return (function* (): Generator<SnapshotChunk> {
       for (let next = sessions.next(); next.done !== true; next = sessions.next()) yield { part: "sessions", bytes: next.value };
       for (let next = machine.next(); next.done !== true; next = machine.next())
-        yield { part: "machine", bytes: checkPiece(next.value) };
+        yield { part: "machine", bytes: checkChunk(next.value) };
     })();
   }
 }

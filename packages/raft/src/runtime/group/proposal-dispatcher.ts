@@ -16,12 +16,12 @@ const BATCH_BYTES = 1024 * 1024;
  * prepares the next, and keeps turns short enough for timely heartbeats on a busy machine. A lower limit would cost more than it
  * saves, because each turn wakes every follower.
  */
-const MOST_A_TURN = 1024;
+const MAX_PER_TURN = 1024;
 /**
  * The maximum bytes of forwarded commands awaiting a response. Acknowledgements share the connection, and would reach the leader
  * too late if they queued behind every pending command. A response is considered lost after an election timeout.
  */
-const HANDED_ON_BYTES = 8 * 1024 * 1024;
+const MAX_FORWARDED_BYTES = 8 * 1024 * 1024;
 
 export interface DispatcherParts {
   readonly raft: Raft;
@@ -56,17 +56,17 @@ export class ProposalDispatcher {
     execution?.step(proposals.hasWaiting, this.#takeForExecution);
     while (!this.#isBlocked && proposals.hasWaiting && raft.leaderId !== null && !raft.failed) {
       if (raft.role === "leader") {
-        if (execution !== null || !this.#proposeHere(proposals.takeWaiting(MOST_A_TURN, BATCH_BYTES))) return;
+        if (execution !== null || !this.#proposeHere(proposals.takeWaiting(MAX_PER_TURN, BATCH_BYTES))) return;
         if (proposals.hasWaiting) schedule();
         return;
       }
-      if (!this.#hasRoomAt(raft.leaderId) || !this.#forward(proposals.takeWaiting(BATCH_COUNT, BATCH_BYTES))) return;
+      if (!this.#hasCapacityAt(raft.leaderId) || !this.#forward(proposals.takeWaiting(BATCH_COUNT, BATCH_BYTES))) return;
     }
   }
 
-  #hasRoomAt(leader: MemberId): boolean {
+  #hasCapacityAt(leader: MemberId): boolean {
     const { proposals, clock, electionMicros } = this.#parts;
-    return proposals.unansweredBy(leader, clock.now() - electionMicros) < HANDED_ON_BYTES;
+    return proposals.bytesAwaiting(leader, clock.now() - electionMicros) < MAX_FORWARDED_BYTES;
   }
 
   #proposeHere(batch: readonly Proposal[]): boolean {
@@ -84,7 +84,7 @@ export class ProposalDispatcher {
   /** Execution can take several turns, so its commands are tracked as if this node had forwarded them to itself. */
   readonly #takeForExecution = (): Request => {
     const { raft, clock, proposals, leadership, newRequestId } = this.#parts;
-    const batch = proposals.takeWaiting(MOST_A_TURN, BATCH_BYTES);
+    const batch = proposals.takeWaiting(MAX_PER_TURN, BATCH_BYTES);
     const requestId = newRequestId();
     proposals.forwarded(requestId, batch, raft.id, leadership(), clock.now());
     return {

@@ -8,7 +8,7 @@ import type { Index, MemberId, Micros, Term } from "../../core/types.js";
 import { type LeaderHint, RaftError } from "../api/errors.js";
 import type { ProposeResult } from "../api/node.js";
 import type { ErrorReason } from "../api/structured-error.js";
-import { PayloadRoom } from "../log/record.js";
+import { PayloadArena } from "../log/record.js";
 import { Lanes } from "./lanes.js";
 import { expiryOf, type Proposal, ProposalList } from "./proposal.js";
 import type { SessionReply } from "./sessions/table.js";
@@ -85,7 +85,7 @@ export class Proposals {
   readonly #bound = new Set<Proposal>();
   /** The pending commands of each named caller, in any state. */
   readonly #callers = new Map<string, { count: number; bytes: number }>();
-  readonly room = new PayloadRoom();
+  readonly room = new PayloadArena();
   /** No proposal expires before this time. */
   #nextExpiry: Micros = Number.MAX_SAFE_INTEGER;
 
@@ -173,7 +173,7 @@ export class Proposals {
   }
 
   /** The bytes of commands forwarded to this member since `since` that still await a response. */
-  unansweredBy(member: MemberId, since: Micros): number {
+  bytesAwaiting(member: MemberId, since: Micros): number {
     let sum = 0;
     for (const { to, at, bytes } of this.#forwarded.values()) if (to === member && at >= since) sum += bytes;
     return sum;

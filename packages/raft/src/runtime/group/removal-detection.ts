@@ -33,7 +33,7 @@ export class RemovalDetection {
     const known = this.#raft.memberAt ?? this.#takenInAt;
     if (known !== null) return known;
     // Initial members belong to the configuration at index 0.
-    return this.#group.hostProcess.isFounder && this.#raft.currentTerm > 0 ? 0 : null;
+    return this.#group.hostProcess.isInitialMember && this.#raft.currentTerm > 0 ? 0 : null;
   }
 
   get wasMember(): boolean {
@@ -44,7 +44,7 @@ export class RemovalDetection {
   note(): void {
     const { mayReturn, hostProcess } = this.#group;
     const index = this.#raft.memberAt;
-    if (mayReturn || this.#takenInAt !== null || hostProcess.isFounder || index === null) return;
+    if (mayReturn || this.#takenInAt !== null || hostProcess.isInitialMember || index === null) return;
     this.#takenInAt = index;
     // A full disk is not fatal here. The write is retried with the next configuration, or at the next startup.
     this.#storage.recordTakenIn(index, (error) => {

@@ -18,7 +18,7 @@ import type { WantedChange } from "./membership.js";
 import { createProposal, expiryOf, type Proposal, type SettleProposal } from "./proposal.js";
 import { notExecuted, WHO_IS_UP } from "./proposals.js";
 import type { Read } from "./reads.js";
-import { type TransferWish, transferRefused } from "./transfers.js";
+import { type PendingTransfer, transferRefused } from "./transfers.js";
 
 const DEFAULT_TIMEOUT_MS = 5000;
 /** The default is long, because a new member may have a lot to catch up on. */
@@ -124,7 +124,7 @@ export function submitRead<Machine extends StateMachine>(
   const refusal =
     unavailable(node) ?? checkTimeout(timeoutMs) ?? (wanted === null || isStale ? null : checkAtLeast(consistency, wanted));
   if (refusal !== null) return settleNow(settle, refusal);
-  if (isStale && running === null) return settleNow(settle, notFounded(node));
+  if (isStale && running === null) return settleNow(settle, notBootstrapped(node));
   // With a full disk a sole voter cannot persist its vote, and so cannot commit its log. What it has applied stays readable.
   const replayIndex = running === null || running.driver.outOfSpace !== null ? 0 : running.replayIndex;
   const atLeast = wanted === null ? null : Math.max(wanted, replayIndex);
@@ -214,7 +214,7 @@ export function submitTransfer(
   if (to !== null && target === null) return settleNow(settle, transferRefused("unknownTarget"));
   if (to !== null && target === running.raft.leaderId) return settleNow(settle, null, to);
   if (transfers.count >= MAX_TRANSFERS) return settleNow(settle, transferRefused("transferInProgress"));
-  const wish: TransferWish = {
+  const wish: PendingTransfer = {
     to: target,
     expiresAt: deadline(node, timeoutMs),
     settle: (error, leader) => settle(error, leader === null ? null : memberName(leader)),
@@ -244,11 +244,11 @@ export function submitChange(
     checkTimeout(timeoutMs) ??
     (expectedIndex === null ? null : checkIndex("expectedIndex", expectedIndex)) ??
     checkChange(wanted);
-  if (refusal !== null || membership === null) return settleNow(settle, refusal ?? notFounded(node));
+  if (refusal !== null || membership === null) return settleNow(settle, refusal ?? notBootstrapped(node));
   return membership.submit(wanted, expectedIndex, timeoutMs ?? DEFAULT_CHANGE_TIMEOUT_MS, onProgress, settle, untilCommitted);
 }
 
-function notFounded({ obstacle }: Group): RaftError {
+function notBootstrapped({ obstacle }: Group): RaftError {
   return notExecuted("notLeader", `the cluster is not bootstrapped yet: ${obstacle ?? "start all initial members"}`);
 }
 
@@ -338,8 +338,9 @@ function refuseMore({ options, proposals, running }: Group, command: Uint8Array,
   if (caller === "") return null;
   // A named caller may use only as much capacity as is still free, so one that floods the node leaves space for the others.
   const { count, bytes } = proposals.heldBy(caller);
-  const leavesRoom = count <= options.maxPendingProposals - proposals.count && bytes <= options.maxPendingBytes - proposals.bytes;
-  if (count === 0 || leavesRoom) return null;
+  const leavesCapacity =
+    count <= options.maxPendingProposals - proposals.count && bytes <= options.maxPendingBytes - proposals.bytes;
+  if (count === 0 || leavesCapacity) return null;
   return notExecuted(
     "overloaded",
     `${count} commands (${bytes} bytes) of this caller are already pending, which is its share of the capacity: try again shortly`,

@@ -26,11 +26,11 @@ import type { NodeStorage } from "./storage.js";
  * Each boot gets its own range of request IDs, so that IDs never repeat. The number of boots is limited to keep the IDs safe
  * integers.
  */
-const REQUESTS_A_BOOT = 2 ** 32;
+const REQUESTS_PER_BOOT = 2 ** 32;
 const BOOTS = 2 ** 20;
 
 export function firstRequestOf(boot: number): number {
-  return (boot % BOOTS) * REQUESTS_A_BOOT + 1;
+  return (boot % BOOTS) * REQUESTS_PER_BOOT + 1;
 }
 
 /** A group's running components. They do not exist until the cluster has bootstrapped. */
@@ -59,7 +59,7 @@ export function startGroup<Machine extends StateMachine>(
   group: Group<Machine>,
   storage: NodeStorage,
   { machine, sessions, snapshot, recovered, owner }: LoadedState<Machine>,
-  founding: Configuration,
+  initialConfiguration: Configuration,
 ): StartedGroup<Machine> {
   const { hostProcess, options, clock, proposals, reads, transfers, mayReturn } = group;
   const { peers } = hostProcess;
@@ -88,7 +88,7 @@ export function startGroup<Machine extends StateMachine>(
       priority: options.priority,
       clockDriftPerMille: options.clockDriftPerMille,
     },
-    ...reconcile(snapshot, recovered, founding),
+    ...reconcile(snapshot, recovered, initialConfiguration),
     ...(recovering === undefined ? {} : { recovering: { ...recovering, firstRequestId } }),
   });
   const context = owner === null ? null : { owner, metadataAt: (index: number, term: number) => metadataAt(raft, index, term) };
@@ -115,7 +115,7 @@ export function startGroup<Machine extends StateMachine>(
     takeReadActivity: hostProcess.watchReads(),
     onApplying: (entries) => notes.applying(entries),
     obstacle: () => group.obstacle,
-    changeAnswered: (response) => membership.answered(response),
+    changeResponded: (response) => membership.answered(response),
     changeNotSent: (requestId) => membership.notSent(requestId),
     firstRequestId,
     heartbeatMicros,

@@ -75,7 +75,7 @@ export class StateLoader<Machine extends StateMachine> implements StoredGroup {
   beyondRepair(found: LostLog): { readonly why: string; readonly remedy: string } | null {
     const { options, founding, hostProcess } = this.#group;
     const own = memberId(options.id, found.incarnation);
-    const first = founding ?? hostProcess.foundedBy(found.incarnation, found.founders);
+    const first = founding ?? hostProcess.initialConfigurationOf(found.incarnation, found.founders);
     const known = newestConfiguration(found.recovered, found.snapshot?.configuration ?? first);
     if (known === null || known.voters.length === 0)
       return { why: "the remaining data does not identify the other members", remedy: REMEDY };
@@ -99,12 +99,12 @@ export class StateLoader<Machine extends StateMachine> implements StoredGroup {
       return { machine, sessions: checkpoint.sessions, snapshot: checkpoint.metadata, recovered, owner };
     if (snapshot === null) return { machine, sessions: new SessionTable(), snapshot, recovered, owner };
     const position = positionOf(snapshot);
-    const { sessions, lastPiece } = yield* restoreFrom(files, position, machine, (body) => clock.setImmediate(body));
+    const { sessions, lastChunk } = yield* restoreFrom(files, position, machine, (body) => clock.setImmediate(body));
     if (owner === null) {
-      lastPiece();
+      lastChunk();
     } else {
       const before = new MachineHost(machine, checkpoint?.sessions ?? new SessionTable(), { owner, metadataAt: () => snapshot });
-      before.replaceDurable(snapshot, sessions, lastPiece);
+      before.replaceDurable(snapshot, sessions, lastChunk);
     }
     return { machine, sessions, snapshot, recovered, owner };
   }

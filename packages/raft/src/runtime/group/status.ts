@@ -81,7 +81,7 @@ export function recoveringIn({ recovering, configuration, id }: Raft): string | 
   const said = configuration.members
     .filter((member) => member.id !== id)
     .map((member) => {
-      const status = answers.find((answer) => answer.member === member.id)?.status;
+      const status = answers.find((response) => response.member === member.id)?.status;
       if (status === "dontHave") return `${member.name} does not have it`;
       return status === "haveFaulty" ? `${member.name} cannot supply it` : `${member.name} has not responded`;
     });

@@ -14,7 +14,7 @@ type TrailingLimits = Pick<NodeOptions, "trailingEntries" | "maxTrailingBytes">;
 type WaitingLimits = TrailingLimits & Pick<NodeOptions, "snapshotLogEntries" | "snapshotLogBytes">;
 
 /** The log retained for followers that are catching up, as a multiple of the usual snapshot interval. */
-export const MOST_WAITS = 4;
+export const MAX_WAITS = 4;
 
 /** Like `compactionPoint`, but also retains the entries that a recently responsive follower still needs. */
 export function patientCompactionPoint(raft: Raft, durableIndex: Index, limits: WaitingLimits, heardSince: Micros): Index {
@@ -30,8 +30,8 @@ export function patientCompactionPoint(raft: Raft, durableIndex: Index, limits: 
   }
   if (needed === usual) return usual;
   const longest = compactionPoint(raft, durableIndex, {
-    trailingEntries: MOST_WAITS * limits.snapshotLogEntries,
-    maxTrailingBytes: MOST_WAITS * limits.snapshotLogBytes,
+    trailingEntries: MAX_WAITS * limits.snapshotLogEntries,
+    maxTrailingBytes: MAX_WAITS * limits.snapshotLogBytes,
   });
   return Math.min(usual, Math.max(needed, longest));
 }

@@ -10,7 +10,7 @@ import { memberName } from "../member-id.js";
 import { unknownOutcome } from "./proposals.js";
 import type { Settle } from "./requests.js";
 
-export interface TransferWish {
+export interface PendingTransfer {
   /** Null lets the leader choose the best voter. */
   readonly to: MemberId | null;
   readonly expiresAt: Micros;
@@ -18,7 +18,7 @@ export interface TransferWish {
   readonly settle: Settle<MemberId>;
 }
 
-interface Pending extends TransferWish {
+interface Pending extends PendingTransfer {
   /** The leader and term at the time of the request. */
   readonly from: MemberId;
   readonly term: Term;
@@ -60,7 +60,7 @@ export class Transfers {
   }
 
   /** Submits the request to the local core, which forwards it if another node leads. */
-  ask(raft: Raft, now: Micros, wish: TransferWish, newRequestId: () => number): void {
+  ask(raft: Raft, now: Micros, wish: PendingTransfer, newRequestId: () => number): void {
     const { leaderId: from, currentTerm: term } = raft;
     if (from === null) return wish.settle(transferRefused("notLeader"), null);
     if (raft.role === "leader") {
@@ -86,7 +86,7 @@ export class Transfers {
     if (event.type === "leaderChanged") this.#leaderChanged(event.leader, event.term);
     else if (event.type === "transferEnded" && event.reason !== "steppedDown")
       this.#end((pending) => pending.requestId === null, "failed");
-    else if (event.type === "transferAnswered") this.#answered(event.requestId, event.refusal);
+    else if (event.type === "transferAnswered") this.#responded(event.requestId, event.refusal);
   }
 
   #leaderChanged(leader: MemberId | null, term: Term): void {
@@ -101,7 +101,7 @@ export class Transfers {
     }
   }
 
-  #answered(requestId: number, refusal: Refusal): void {
+  #responded(requestId: number, refusal: Refusal): void {
     if (refusal === "self") for (const { settle, from } of this.#take((each) => each.requestId === requestId)) settle(null, from);
     else this.#end((pending) => pending.requestId === requestId, refusal);
   }
@@ -111,7 +111,7 @@ export class Transfers {
   }
 
   /** The caller gave up. */
-  abandon(wish: TransferWish): void {
+  abandon(wish: PendingTransfer): void {
     this.#giveUp((pending) => pending.settle === wish.settle, "aborted", "the signal was aborted");
   }
 

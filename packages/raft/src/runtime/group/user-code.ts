@@ -64,9 +64,9 @@ function wrongResults(results: unknown, count: number): string | null {
 }
 
 /** Validates a snapshot chunk. */
-export function checkPiece(piece: unknown): Uint8Array {
-  if (piece instanceof Uint8Array) return piece;
-  throw new StateMachineFailure(`snapshot yielded ${named(piece)} as a chunk: each chunk must be a Uint8Array`);
+export function checkChunk(chunk: unknown): Uint8Array {
+  if (chunk instanceof Uint8Array) return chunk;
+  throw new StateMachineFailure(`snapshot yielded ${named(chunk)} as a chunk: each chunk must be a Uint8Array`);
 }
 
 export function checkIterable<T>(what: string, value: Iterable<T>): Iterable<T> {

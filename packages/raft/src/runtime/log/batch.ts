@@ -12,7 +12,7 @@ import { EMPTY_BYTES, type HardState, type Index, type LogItem, type Term } from
 import {
   aligned,
   BLOCK_BYTES,
-  type PayloadRoom,
+  type PayloadArena,
   RECORD_HEADER_BYTES,
   type RecordHeader,
   RecordType,
@@ -235,7 +235,7 @@ export function readBatch(
   position: number,
   expected: ExpectedBatch,
   /** The buffer into which entry payloads are copied. */
-  room: PayloadRoom | null = null,
+  space: PayloadArena | null = null,
 ): BatchReading {
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength);
   let at = position;
@@ -256,7 +256,7 @@ export function readBatch(
     if (checksum !== null && header.prevChecksum !== checksum)
       return wrong("it does not chain to the previous record", header.payloadLength);
     if (!types.includes(header.type)) return wrong(`it has the unexpected type ${header.type}`);
-    const payload = readPayload(bytes, at, header, header.type === RecordType.entry ? room : null);
+    const payload = readPayload(bytes, at, header, header.type === RecordType.entry ? space : null);
     if (payload === null) return wrong("its content cannot be read", header.payloadLength);
     sequence += 1;
     checksum = header.checksum;

@@ -109,7 +109,7 @@ export function* writeSegment(
   owner: Owner,
   from: LogEnd,
   left: (readonly GroupWrite[])[],
-  room: number,
+  space: number,
   goesOn: boolean,
 ): Task<WrittenSegment> {
   const { id } = from;
@@ -119,7 +119,7 @@ export function* writeSegment(
   let position = headerAt(from, owner).length;
   for (let next = left[0]; next !== undefined; next = left[0]) {
     const needed = batchBytes(next);
-    if (sequence > from.sequence && position + needed > room) break;
+    if (sequence > from.sequence && position + needed > space) break;
     left.shift();
     const bytes = new Uint8Array(needed);
     const place = { segment: id, sequence, durableThrough: sequence - 1, prevChecksum: checksum };
@@ -134,7 +134,7 @@ export function* writeSegment(
       for (const { index } of batch.entries) highest.set(group, Math.max(highest.get(group) ?? 0, index));
     }
   }
-  const size = goesOn ? room : position;
+  const size = goesOn ? space : position;
   yield* perform((done) => file.write(0, headerAt(from, owner, size, sequence - 1), done));
   yield* perform((done) => file.sync(done));
   const segment = { id, path: segmentPath(id), file, size, position, highest };

@@ -17,7 +17,7 @@ import type { Finding } from "./finding.js";
 import {
   aligned,
   isZero,
-  type PayloadRoom,
+  type PayloadArena,
   RECORD_HEADER_BYTES,
   type RecordHeader,
   RecordType,
@@ -57,7 +57,7 @@ export interface Damaged {
 }
 
 export class LogReader {
-  readonly #room: PayloadRoom | null;
+  readonly #space: PayloadArena | null;
   /** The highest sequence number that any marker so far reports as synced. That record may not have been read yet. */
   durableThrough = 0;
   /** The expected sequence number of the next batch. */
@@ -75,8 +75,8 @@ export class LogReader {
   #end = 0;
 
   /** `room` receives the copies of entry payloads. */
-  constructor(room: PayloadRoom | null = null) {
-    this.#room = room;
+  constructor(space: PayloadArena | null = null) {
+    this.#space = space;
   }
 
   /**
@@ -111,7 +111,7 @@ export class LogReader {
   #readNext(path: string): Reading | null {
     const at = this.#position;
     const follows = this.#expected;
-    const reading = readBatch(this.#bytes, at, follows, this.#room);
+    const reading = readBatch(this.#bytes, at, follows, this.#space);
     if (!reading.ok) return this.#judge(path, reading.bad);
     const { batch } = reading;
     if (batch.nextSequence > this.#end) return contradiction(path, `a batch at byte ${at} extends into the next segment`);

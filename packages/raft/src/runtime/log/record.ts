@@ -223,7 +223,7 @@ export function readHeader(bytes: Uint8Array, view: DataView, at: number): Recor
  * Copies payloads into shared buffers while the log is read. Allocation dominates startup time: with one buffer per entry, loading half a
  * million entries takes two and a half times as long. The buffers are small, because a single retained entry keeps its whole buffer alive.
  */
-export class PayloadRoom {
+export class PayloadArena {
   #buffer = new ArrayBuffer(0);
   #size = 0;
   #at = 0;
@@ -254,12 +254,12 @@ export function readPayload(
   bytes: Uint8Array,
   at: number,
   header: RecordHeader,
-  room: PayloadRoom | null = null,
+  space: PayloadArena | null = null,
 ): Uint8Array | null {
   const start = at + RECORD_HEADER_BYTES;
   const end = start + header.payloadLength;
   if (end > bytes.length || crc32c(bytes, start, end) !== header.payloadCrc) return null;
-  const payload = room === null ? bytes.slice(start, end) : room.copy(bytes, start, end);
+  const payload = space === null ? bytes.slice(start, end) : space.copy(bytes, start, end);
   if (header.mask !== 0) applyMask(payload, 0, payload.length, header.mask);
   return payload;
 }

@@ -15,7 +15,7 @@ import type { Segment } from "./full-segments.js";
 import type { LogEnd } from "./joint-segments.js";
 import { type Damaged, LogReader, type SegmentToRead } from "./log-reader.js";
 import { foreignOwner, type Owner } from "./owner-block.js";
-import { PayloadRoom } from "./record.js";
+import { PayloadArena } from "./record.js";
 import { REMEDY } from "./remedy.js";
 import { EMPTY_BOUNDS, type GroupBounds, type SegmentHeader, segmentPath } from "./segment.js";
 
@@ -54,7 +54,7 @@ export type TakenBatch = Pick<ReadBatch, "hardStates" | "steps">;
 export class LogReplay {
   readonly #owner: Owner;
   readonly #manyGroups: boolean;
-  readonly #reader = new LogReader(new PayloadRoom());
+  readonly #reader = new LogReader(new PayloadArena());
   readonly groups = new Map<number, ReplayedGroup>();
   readonly segments: Segment[] = [];
   /** Descriptions of the corruption found. If there is any, the log must be rewritten, and these segments never read again. */

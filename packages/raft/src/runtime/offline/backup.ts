@@ -171,12 +171,12 @@ export function* stateInBackup(
 
 /** Streams the snapshot body by reading an already verified backup a second time. */
 function* bodyIn(source: Disk, path: string, each: (bytes: Uint8Array) => Task<void>): Task<void> {
-  let pieces: Uint8Array[] = [];
-  const reader = new BackupReader({ snapshot: (piece) => pieces.push(piece.slice()) });
+  let chunks: Uint8Array[] = [];
+  const reader = new BackupReader({ snapshot: (chunk) => chunks.push(chunk.slice()) });
   yield* eachPart(source, path, function* (bytes) {
     reader.push(bytes);
-    const ready = pieces;
-    pieces = [];
-    for (const piece of ready) yield* each(piece);
+    const ready = chunks;
+    chunks = [];
+    for (const chunk of ready) yield* each(chunk);
   });
 }

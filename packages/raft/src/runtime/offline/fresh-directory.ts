@@ -9,7 +9,7 @@ import { type Configuration, NO_CONFIGURATION } from "../../core/membership/conf
 import { encodeConfiguration } from "../../core/membership/configuration-codec.js";
 import { type Entry, type LogPosition, NO_POSITION, type Term } from "../../core/types.js";
 import type { Founder } from "../api/node-options.js";
-import type { SnapshotPiece } from "../group/machine-host.js";
+import type { SnapshotChunk } from "../group/machine-host.js";
 import { placeholderId } from "../group/membership.js";
 import { BodyWriter } from "../group/snapshots/snapshot-body.js";
 import { SNAPSHOT_FOLDER } from "../group/snapshots/snapshot-file.js";
@@ -42,7 +42,7 @@ export interface BroughtState {
   /** The highest known term. */
   readonly term: Term;
   /** The state after the last entry, as changed by rewrite.ts. It is written instead of `snapshot` and `entries`. */
-  readonly replacement?: Iterator<SnapshotPiece>;
+  readonly replacement?: Iterator<SnapshotChunk>;
 }
 
 type BroughtSnapshot = NonNullable<BroughtState["snapshot"]>;
@@ -141,7 +141,7 @@ function* discard(disk: Disk): Task<void> {
 
 /** A snapshot that includes the configuration entry at `index`, so that no entry of the old cluster is left to replay. */
 function snapshotOf(
-  pieces: Iterator<SnapshotPiece>,
+  chunks: Iterator<SnapshotChunk>,
   { index, term }: LogPosition,
   configuration: Configuration,
 ): BroughtSnapshot {
@@ -152,8 +152,8 @@ function snapshotOf(
       yield* each(
         writer.metadata({ lastIncludedIndex: index, lastIncludedTerm: term, configuration, configurationIndex: index }),
       );
-      for (let next = pieces.next(); next.done !== true; next = pieces.next())
-        yield* each(writer.piece(next.value.bytes, next.value.part));
+      for (let next = chunks.next(); next.done !== true; next = chunks.next())
+        yield* each(writer.chunk(next.value.bytes, next.value.part));
       yield* each(writer.end());
     },
   };

@@ -135,9 +135,9 @@ function* fingerprint(
       token,
     ),
   );
-  const pieces = host.freeze();
+  const chunks = host.freeze();
   let bytes = 0;
-  for (let next = pieces.next(); next.done !== true; next = pieces.next()) {
+  for (let next = chunks.next(); next.done !== true; next = chunks.next()) {
     hashes.raw(hash128(next.value.bytes));
     bytes += next.value.bytes.length;
     report(bytes);

@@ -55,10 +55,10 @@ function* replay({ snapshot, entries }: BroughtState, machine: StateMachine): Ta
     const reader = new BodyReader();
     // Each chunk is held back until the next one arrives, because `restore` must be told which chunk is the last.
     let held = null as Uint8Array | null;
-    yield* snapshot.body(function* (chunk) {
-      for (const { part, bytes } of reader.push(chunk)) {
+    yield* snapshot.body(function* (input) {
+      for (const { part, bytes } of reader.push(input)) {
         if (part === "sessions") {
-          sessions.piece(bytes);
+          sessions.chunk(bytes);
           continue;
         }
         const previous = held;

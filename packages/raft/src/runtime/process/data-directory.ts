@@ -270,9 +270,9 @@ function* openLocked(
           note({ boot: skipped }, (error) => done(error, skipped));
         },
         recordTakenIn: (index, done) => note({ joined: { takenInAt: index } }, done),
-        recordFounder: (founder, incarnation, done) => {
-          const others = identity.founders.filter((each) => each.name !== founder);
-          note({ founders: [...others, { name: founder, incarnation }] }, done);
+        recordFounder: (initialMember, incarnation, done) => {
+          const others = identity.founders.filter((each) => each.name !== initialMember);
+          note({ founders: [...others, { name: initialMember, incarnation }] }, done);
         },
         counters: () => ({ ...log.counters }),
         close: (done) =>

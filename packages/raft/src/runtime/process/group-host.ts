@@ -26,7 +26,7 @@ import { HostProcess } from "./host-process.js";
 
 const DEFAULT_TIMEOUT_MS = 5000;
 /** The number of groups that are created together, sharing their syncs. */
-const MOST_AT_ONCE = 64;
+const MAX_AT_ONCE = 64;
 /** The delay before retrying a directory change that failed, for example for lack of space. */
 const RETRY_MICROS = 1_000_000;
 
@@ -166,7 +166,7 @@ export class GroupHost<Machine extends StateMachine> {
     if (this.#marks.some((mark) => mark > list.knownThrough)) return;
     const missing = [...list.groups]
       .filter(({ group }) => !this.#groups.has(group) && !this.#failed.has(group))
-      .slice(0, MOST_AT_ONCE);
+      .slice(0, MAX_AT_ONCE);
     const what = missing.length === 1 ? `group "${missing[0]?.name}"` : `${missing.length} groups`;
     if (missing.length > 0) this.#change(`${what} cannot be started on this node`, missing, () => this.#add(directory, missing));
   }

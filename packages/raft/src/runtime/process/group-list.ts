@@ -14,7 +14,7 @@ import { type GroupRecord, readGroup, writeGroup } from "./group-files.js";
 
 const CREATE = 1;
 const REMOVE = 2;
-const GROUPS_A_PIECE = 500;
+const GROUPS_A_CHUNK = 500;
 const MAX_GROUP = 2 ** 32 - 1;
 
 const OUTCOMES = ["made", "exists", "removed", "unknown", "tooMany", "malformed"] as const;
@@ -98,11 +98,11 @@ export class GroupList implements StateMachine {
   }
 
   snapshot(): Iterable<Uint8Array> {
-    return piecesOf([...this.#byName.values()], this.knownThrough);
+    return chunksOf([...this.#byName.values()], this.knownThrough);
   }
 
-  restore(piece: Uint8Array, last: boolean): void {
-    const reader = new ByteReader(piece);
+  restore(chunk: Uint8Array, last: boolean): void {
+    const reader = new ByteReader(chunk);
     this.knownThrough = reader.u64();
     for (let left = reader.u32(); left > 0; left -= 1) {
       const record = readGroup(reader, reader.u32());
@@ -113,9 +113,9 @@ export class GroupList implements StateMachine {
   }
 }
 
-function* piecesOf(groups: readonly GroupRecord[], knownThrough: Index): Iterable<Uint8Array> {
-  for (let from = 0; from === 0 || from < groups.length; from += GROUPS_A_PIECE) {
-    const some = groups.slice(from, from + GROUPS_A_PIECE);
+function* chunksOf(groups: readonly GroupRecord[], knownThrough: Index): Iterable<Uint8Array> {
+  for (let from = 0; from === 0 || from < groups.length; from += GROUPS_A_CHUNK) {
+    const some = groups.slice(from, from + GROUPS_A_CHUNK);
     const writer = new ByteWriter();
     writer.u64(knownThrough);
     writer.u32(some.length);

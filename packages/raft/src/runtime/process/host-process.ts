@@ -24,11 +24,11 @@ import type { FounderRecord } from "../wire/notes.js";
 import { decodePayload, encodeNote } from "../wire/payload.js";
 import { blockCopy } from "./block.js";
 import { type Directory, openDirectory } from "./data-directory.js";
-import { Founding, foundingConfiguration } from "./founding.js";
-import { type ImportedState, isJustImported, storeWithFounders } from "./imported.js";
+import { type ImportedState, isJustImported, storeWithInitialMembers } from "./imported.js";
 import { watchLock } from "./lock-watch.js";
 import { Peers } from "./peers.js";
 import { SilenceWatch } from "./silence-watch.js";
+import { bootstrapConfiguration, StaticBootstrap } from "./static-bootstrap.js";
 import { Vetting } from "./vetting.js";
 
 /** For a process with many groups. */
@@ -53,7 +53,7 @@ export class HostProcess implements TransportHandler {
   /** The groups that are running or waiting for bootstrap, starting with the first group. */
   readonly #groups = new Map<number, Group>();
   readonly #watch: SilenceWatch | null;
-  #founding: Founding | null = null;
+  #bootstrap: StaticBootstrap | null = null;
   /** Set from the start of a member that was just imported until it has stored the IDs of the other members. */
   #imported: { readonly state: ImportedState; isStoring: boolean } | null = null;
   #endLockWatch: (() => void) | null = null;
@@ -96,8 +96,8 @@ export class HostProcess implements TransportHandler {
   }
 
   /** True if this process is one of the cluster's initial members. */
-  get isFounder(): boolean {
-    return this.#founding !== null;
+  get isInitialMember(): boolean {
+    return this.#bootstrap !== null;
   }
 
   get #root(): Group | null {
@@ -146,30 +146,33 @@ export class HostProcess implements TransportHandler {
     else done();
   }
 
-  /** The initial configuration, or null if this founder has not recorded all the others yet. */
-  foundedBy(incarnation: bigint, founders: readonly FounderRecord[]): Configuration | null {
+  /** The initial configuration, or null if this initial member has not recorded all the others yet. */
+  initialConfigurationOf(incarnation: bigint, founders: readonly FounderRecord[]): Configuration | null {
     const { id, cluster, discovered } = this.options;
-    if (discovered !== undefined) return discovered.founding ?? this.#staticFounding(incarnation, founders);
-    return foundingConfiguration(cluster, new Founding(cluster, { name: id, incarnation }, founders).records);
+    if (discovered !== undefined) return discovered.founding ?? this.#staticConfiguration(incarnation, founders);
+    return bootstrapConfiguration(cluster, new StaticBootstrap(cluster, { name: id, incarnation }, founders).records);
   }
 
   /**
    * Rebuilds configuration 0 of a static cluster that now runs with discovery. The initial addresses were only in the options, so
    * this node's own address stands in for them, until discovery has found the members.
    */
-  #staticFounding(incarnation: bigint, founders: readonly FounderRecord[]): Configuration | null {
+  #staticConfiguration(incarnation: bigint, founders: readonly FounderRecord[]): Configuration | null {
     const { id, address, leases } = this.options;
     const records = [...founders, { name: id, incarnation }];
     const members = records.map(({ name }) => ({ name, address }));
-    return foundingConfiguration(members, records, leases);
+    return bootstrapConfiguration(members, records, leases);
   }
 
   /** Configuration 0 of a node that was started by discovery. */
-  #discoveredFounding({ incarnation, founders, joined }: NodeStorage, { hardState }: RecoveredGroup): Configuration | null {
+  #discoveredConfiguration({ incarnation, founders, joined }: NodeStorage, { hardState }: RecoveredGroup): Configuration | null {
     const { id, discovered } = this.options;
-    // The records of a static founder are final only once it has a term. A sole founder has no records, but has voted for itself.
-    const isFounder = founders.length > 0 || (!joined && hardState.votedFor === memberId(id, incarnation));
-    return discovered?.founding ?? (isFounder && hardState.currentTerm > 0 ? this.#staticFounding(incarnation, founders) : null);
+    // The records of a static initial member are final only once it has a term. A sole initial member has no records, but has voted for itself.
+    const isInitialMember = founders.length > 0 || (!joined && hardState.votedFor === memberId(id, incarnation));
+    return (
+      discovered?.founding ??
+      (isInitialMember && hardState.currentTerm > 0 ? this.#staticConfiguration(incarnation, founders) : null)
+    );
   }
 
   /** Starts a group whose state has been loaded. It has not sent any message yet. */
@@ -200,7 +203,7 @@ export class HostProcess implements TransportHandler {
     this.#isTransportStarted = true;
     this.#ports.transport.start(this);
     // A transport that cannot listen calls `failed`, in this turn or a later one.
-    this.clock.setImmediate(() => this.#considerFounding());
+    this.clock.setImmediate(() => this.#considerBootstrap());
   }
 
   #beginImported({ location, incarnation, founders }: NodeStorage, state: ImportedState): void {
@@ -210,22 +213,22 @@ export class HostProcess implements TransportHandler {
         `${location} was imported as one of several members, which have not bootstrapped yet: start all of them once ` +
           "with the member list of the import, and then switch to discovery",
       );
-    this.#founding = new Founding(state.snapshot.configuration.members, { name: id, incarnation }, founders, true);
+    this.#bootstrap = new StaticBootstrap(state.snapshot.configuration.members, { name: id, incarnation }, founders, true);
     this.#imported = { state, isStoring: false };
   }
 
   #beginOrResume(root: Group, storage: NodeStorage, { recovered, snapshot }: LoadedState<unknown>): void {
     const { cluster, id, leases } = this.options;
     const hasLived = recovered.hardState.currentTerm > 0 || snapshot !== null;
-    // A node that was created to join never bootstraps. Otherwise a sole founder that was wiped and partly readmitted would form
-    // a cluster of its own. A founder with a log has recorded all the others, so a node with a log but no such records joined
+    // A node that was created to join never bootstraps. Otherwise a sole initial member that was wiped and partly readmitted would form
+    // a cluster of its own. An initial member with a log has recorded all the others, so a node with a log but no such records joined
     // later.
     const joins = this.options.join || storage.joined || (hasLived && cluster.length > 1 && storage.founders.length === 0);
-    if (!joins) this.#founding = new Founding(cluster, { name: id, incarnation: storage.incarnation }, storage.founders);
-    if (this.options.discovered !== undefined) root.start(this.#discoveredFounding(storage, recovered) ?? NO_CONFIGURATION);
+    if (!joins) this.#bootstrap = new StaticBootstrap(cluster, { name: id, incarnation: storage.incarnation }, storage.founders);
+    if (this.options.discovered !== undefined) root.start(this.#discoveredConfiguration(storage, recovered) ?? NO_CONFIGURATION);
     else if (hasLived || joins) {
       const founding =
-        this.#founding === null ? NO_CONFIGURATION : foundingConfiguration(cluster, this.#founding.records, leases);
+        this.#bootstrap === null ? NO_CONFIGURATION : bootstrapConfiguration(cluster, this.#bootstrap.records, leases);
       if (founding === null && snapshot === null)
         throw new Error(
           `${storage.location} holds a log but no complete list of initial members: the directory is damaged; remove this member and add it again as a new one`,
@@ -239,23 +242,23 @@ export class HostProcess implements TransportHandler {
     this.#root?.listening();
   }
 
-  // ---- Founding ----
+  // ---- StaticBootstrap ----
 
-  /** Once all founders agree, configuration 0 takes effect and the first founder campaigns immediately. */
-  #considerFounding(): void {
-    const founding = this.#founding;
+  /** Once all initial members agree, configuration 0 takes effect and the first initial member campaigns immediately. */
+  #considerBootstrap(): void {
+    const founding = this.#bootstrap;
     const root = this.#root;
     if (founding === null || root === null || root.state === "closed" || root.state === "failed") return;
     const { cluster, id, leases } = this.options;
     if (root.running === null && founding.isComplete) {
       // The addresses in an import are part of its fingerprint, so all imported members store the same configuration.
       const members = this.#imported?.state.snapshot.configuration.members ?? cluster;
-      const configuration = foundingConfiguration(members, founding.records, leases);
+      const configuration = bootstrapConfiguration(members, founding.records, leases);
       if (configuration === null) return;
-      if (this.#imported === null) this.#startFounded(root, configuration);
+      if (this.#imported === null) this.#startBootstrapped(root, configuration);
       else this.#finishImport(root, configuration);
     }
-    if (cluster[0]?.name === id && founding.everyoneFounded && root.running?.raft.currentTerm === 0)
+    if (cluster[0]?.name === id && founding.everyoneBootstrapped && root.running?.raft.currentTerm === 0)
       root.running.driver.tell((raft, now) => raft.campaign(now));
   }
 
@@ -264,30 +267,30 @@ export class HostProcess implements TransportHandler {
     if (imported === null || imported.isStoring || files === undefined) return;
     imported.isStoring = true;
     runTask(
-      () => storeWithFounders(files, imported.state, configuration),
+      () => storeWithInitialMembers(files, imported.state, configuration),
       (error, snapshot) => {
         this.#imported = null;
         if (snapshot === null) root.fail(`the imported state could not be stored with its members: ${error?.message}`);
-        else if (root.state === "founding") this.#startFounded(root, configuration, snapshot);
+        else if (root.state === "founding") this.#startBootstrapped(root, configuration, snapshot);
       },
     );
   }
 
-  #startFounded(root: Group, configuration: Configuration, snapshot?: SnapshotMetadata): void {
+  #startBootstrapped(root: Group, configuration: Configuration, snapshot?: SnapshotMetadata): void {
     root.start(configuration, snapshot);
     for (const { name, member } of this.peers.connected) root.connected(name, member);
     root.publish({ type: "founded", voters: configuration.members.map(({ name }) => name) });
-    this.#notifyFounders();
+    this.#notifyInitialMembers();
   }
 
-  #heardFounder({ name, incarnation, founders }: Hello): void {
-    const founding = this.#founding;
+  #heardInitialMember({ name, incarnation, founders }: Hello): void {
+    const founding = this.#bootstrap;
     const root = this.#root;
     if (founding === null || root === null) return;
     const heard = founding.heard(name, incarnation);
     if (heard === "nothing") return;
     if (heard !== "record") {
-      // A peer that lists no founders is joining, because the old member with its name has been or will be removed.
+      // A peer that lists no initial members is joining, because the old member with its name has been or will be removed.
       if (founders.length > 0) root.warning(heard.refused);
       return;
     }
@@ -295,19 +298,19 @@ export class HostProcess implements TransportHandler {
     root.storage?.recordFounder(name, incarnation, (error) => {
       if (error !== null) return root.fail(`an initial member could not be recorded: ${error.message}`);
       founding.recorded(name, incarnation);
-      this.#notifyFounders();
-      this.#considerFounding();
+      this.#notifyInitialMembers();
+      this.#considerBootstrap();
     });
   }
 
-  #notifyFounders(): void {
-    for (const { name } of this.options.cluster) if (this.peers.connectedAs(name) !== null) this.#sendFoundingNotice(name);
+  #notifyInitialMembers(): void {
+    for (const { name } of this.options.cluster) if (this.peers.connectedAs(name) !== null) this.#sendBootstrapNotice(name);
     this.flush();
   }
 
-  #sendFoundingNotice(name: string): void {
+  #sendBootstrapNotice(name: string): void {
     const founded = this.#root !== null && this.#root.running !== null;
-    this.peers.send(name, encodeNote(0, { kind: "founding", notice: { records: this.#founding?.records ?? [], founded } }));
+    this.peers.send(name, encodeNote(0, { kind: "founding", notice: { records: this.#bootstrap?.records ?? [], founded } }));
   }
 
   // ---- The network ----
@@ -319,7 +322,7 @@ export class HostProcess implements TransportHandler {
       name: this.options.id,
       incarnation: storage?.incarnation ?? 0n,
       boot: storage?.boot ?? 0,
-      founders: this.#founding?.records ?? [],
+      founders: this.#bootstrap?.records ?? [],
       address: this.options.address,
       zone: this.options.discovered?.zone ?? "",
     };
@@ -368,8 +371,8 @@ export class HostProcess implements TransportHandler {
     if (!isEveryAddress(address)) this.peers.send(name, encodeNote(0, { kind: "address", address }));
     this.#watch?.opened(member);
     for (const group of this.#allGroups) group.publish({ type: "peerConnected", name, boot: hello.boot });
-    this.#heardFounder(hello);
-    this.#sendFoundingNotice(name);
+    this.#heardInitialMember(hello);
+    this.#sendBootstrapNotice(name);
     for (const group of this.#allGroups) group.connected(name, member);
     this.flush();
   }
@@ -395,11 +398,11 @@ export class HostProcess implements TransportHandler {
     this.peers.heard(hello);
     if (decoded.kind === "address") return this.peers.said(hello, decoded.address);
     if (decoded.kind === "founding") {
-      this.#heardFounder(hello);
-      const warning = this.#founding?.noticed(hello.name, decoded.notice) ?? null;
-      // All founders have recorded a node that is running, so a sender that disagrees is left over from an earlier cluster.
+      this.#heardInitialMember(hello);
+      const warning = this.#bootstrap?.noticed(hello.name, decoded.notice) ?? null;
+      // All initial members have recorded a node that is running, so a sender that disagrees is left over from an earlier cluster.
       if (warning !== null && this.#root?.running === null) this.warning(warning);
-      return this.#considerFounding();
+      return this.#considerBootstrap();
     }
     const group = this.#groups.get(decoded.group);
     if (group !== undefined) group.received(hello, decoded);

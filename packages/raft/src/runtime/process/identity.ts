@@ -1,6 +1,6 @@
 /**
  * The identity file records a directory's cluster, node name, incarnation and boot counter, and the incarnations first seen for
- * the founders. It holds two checksummed copies in different blocks, and is always replaced atomically. If both copies are
+ * the initial members. It holds two checksummed copies in different blocks, and is always replaced atomically. If both copies are
  * corrupt, the node refuses to start, because it cannot tell which incarnation cast the votes in its log (rule: no identity, no
  * start).
  *
@@ -16,7 +16,7 @@ import { REMEDY } from "../log/remedy.js";
 import { replaceFile } from "../log/replace-file.js";
 import type { Disk } from "../ports.js";
 import type { Task } from "../task.js";
-import { founderRecords } from "../wire/handshake.js";
+import { initialMemberRecords } from "../wire/handshake.js";
 import type { FounderRecord } from "../wire/notes.js";
 
 /** Marks a directory that was created to join a cluster, and must never bootstrap one. */
@@ -28,7 +28,7 @@ export interface Joined {
 export interface Identity extends Owner {
   /** 0 while the directory is being created, and the number of startups afterwards. */
   readonly boot: number;
-  /** The other founders. */
+  /** The other initial members. */
   readonly founders: readonly FounderRecord[];
   /** Null unless the directory was created to join a cluster. */
   readonly joined: Joined | null;
@@ -38,7 +38,7 @@ const PATH = "identity";
 const MAGIC = 0x44495551;
 
 /**
- * A founder has no record for itself. A joining node has one, whose incarnation is replaced by a configuration index once it is a
+ * An initial member has no record for itself. A joining node has one, whose incarnation is replaced by a configuration index once it is a
  * member.
  */
 function encodeCopy({ boot, founders, joined, ...owner }: Identity): Uint8Array {
@@ -47,14 +47,14 @@ function encodeCopy({ boot, founders, joined, ...owner }: Identity): Uint8Array 
   const records = [...founders, ...own].sort((one, other) => (one.name < other.name ? -1 : 1));
   return encodeOwnerBlock(MAGIC, owner, (fields) => {
     fields.u64(boot);
-    founderRecords.write(fields, records);
+    initialMemberRecords.write(fields, records);
   });
 }
 
 function decodeCopy(bytes: Uint8Array): Identity {
   const { owner, added } = decodeOwnerBlock(bytes, MAGIC, "an identity file");
   const boot = added.u64();
-  const records = founderRecords.read(added);
+  const records = initialMemberRecords.read(added);
   added.end();
   const founders = records.filter(({ name }) => name !== owner.name);
   const own = records.find(({ name }) => name === owner.name)?.incarnation;

@@ -3,7 +3,7 @@
  *
  * Every import gets a new incarnation, so a member that is imported again is never mistaken for the one that voted. An import
  * therefore cannot know the IDs of the other members, and its snapshot lists placeholders. The members learn each other's
- * incarnations as all founders do (founding.ts). Each then stores its state again, at the next index and with the real IDs, before
+ * incarnations as all initial members do (founding.ts). Each then stores its state again, at the next index and with the real IDs, before
  * it takes part in Raft.
  */
 import { type Configuration, isPlaceholder } from "../../core/membership/configuration.js";
@@ -46,18 +46,18 @@ export function isJustImported(loaded: LoadedState<StateMachine>): loaded is Imp
   return snapshot !== null && awaitsFounders(snapshot.configuration) && recovered.hardState.currentTerm <= IMPORTED_TERM;
 }
 
-/** Durably stores the imported state with the founders' configuration, and returns the metadata of that snapshot. */
-export function* storeWithFounders(
+/** Durably stores the imported state with the initial members' configuration, and returns the metadata of that snapshot. */
+export function* storeWithInitialMembers(
   files: SnapshotStore,
   { machine, sessions, snapshot }: ImportedState,
   configuration: Configuration,
 ): Task<SnapshotMetadata> {
   const index = snapshot.lastIncludedIndex + 1;
   const metadata = { ...snapshot, lastIncludedIndex: index, configuration, configurationIndex: index };
-  const pieces = new MachineHost(machine, sessions).freeze();
+  const chunks = new MachineHost(machine, sessions).freeze();
   const file = files.begin(metadata);
   try {
-    for (let next = pieces.next(); next.done !== true; next = pieces.next()) {
+    for (let next = chunks.next(); next.done !== true; next = chunks.next()) {
       const { bytes, part } = next.value;
       yield* perform((done) => file.add(bytes, done, part));
     }

@@ -7,7 +7,7 @@
  * section 3.8).
  *
  * Members are dialed at the addresses in the groups' configurations. Until the node has bootstrapped or joined, it knows only the
- * founders from its options. A group without a leader also tries addresses to which members may have moved
+ * initial members from its options. A group without a leader also tries addresses to which members may have moved
  * (group/leader-search.ts).
  *
  * Unlisted nodes connect too: a candidate from a newer configuration, a leader that is adding this node, a removed member that

@@ -131,7 +131,7 @@ export class Vetting {
     if (address === home) return null;
     if (this.whereabouts !== null) return this.whereabouts.objectionToMove(id, home, address);
 
-    if (finding === "vacant" || options.cluster.some((founder) => founder.address === address)) return null;
+    if (finding === "vacant" || options.cluster.some((initialMember) => initialMember.address === address)) return null;
     // When all members move, the old addresses are all silent.
     const own = raft.configuration.members.find((member) => member.id === raft.id)?.address ?? options.address;
     if (own !== options.address && !isEveryAddress(options.address)) return null;

@@ -78,7 +78,7 @@ export class FrameDecoder {
       const isHeader = this.#payload === null;
       const wanted = isHeader ? FRAME_HEADER_BYTES : this.#headerView.getUint32(0, true);
       const end = Math.min(chunk.length, at + wanted - this.#length);
-      const target = this.#payload === null ? this.#header : this.#withRoom(this.#payload, this.#length + end - at, wanted);
+      const target = this.#payload === null ? this.#header : this.#withCapacity(this.#payload, this.#length + end - at, wanted);
       target.set(chunk.subarray(at, end), this.#length);
       this.#length += end - at;
       at = end;
@@ -99,7 +99,7 @@ export class FrameDecoder {
     else this.#payload = new Uint8Array(Math.min(length, Math.max(FIRST_BYTES, ROOM_FACTOR * arrived)));
   }
 
-  #withRoom(payload: Uint8Array, needed: number, wanted: number): Uint8Array {
+  #withCapacity(payload: Uint8Array, needed: number, wanted: number): Uint8Array {
     if (needed <= payload.length) return payload;
     const larger = new Uint8Array(Math.min(wanted, ROOM_FACTOR * needed));
     larger.set(payload.subarray(0, this.#length));

@@ -59,13 +59,13 @@ export interface Envelope {
 
 const name = notEmpty(64);
 /** In any order. */
-export const founderRecords = listOf(struct<Hello["founders"][number]>({ name, incarnation: big64 }), 15, "founders");
+export const initialMemberRecords = listOf(struct<Hello["founders"][number]>({ name, incarnation: big64 }), 15, "founders");
 
 /** Sorted by name, without duplicates. */
 export const founders: Field<Hello["founders"]> = {
-  write: (writer, records) => founderRecords.write(writer, records),
+  write: (writer, records) => initialMemberRecords.write(writer, records),
   read(reader) {
-    const records = founderRecords.read(reader);
+    const records = initialMemberRecords.read(reader);
     if (records.some((record, place) => place > 0 && record.name <= (records[place - 1]?.name ?? "")))
       throw new DecodeError("lists the initial members out of order");
     return records;
@@ -233,7 +233,7 @@ export function decodeOpening(
 }
 
 /** Returns the hello of a peer that accepted this node. Throws a DecodeError for anything else, including a refusal. */
-export function decodeAnswer({ kind, versions, body }: Envelope, ours: VersionRange = PROTOCOL_VERSIONS): PeerHello {
+export function decodeResponse({ kind, versions, body }: Envelope, ours: VersionRange = PROTOCOL_VERSIONS): PeerHello {
   if (kind === REFUSED) {
     const reason = body.length <= MAX_REFUSAL_BYTES ? decodeUtf8(body) : null;
     if (reason === null) throw new DecodeError("its refusal is malformed: the reason is not valid UTF-8, or is too long");

@@ -237,7 +237,7 @@ function proposeRequest(type: ProposedType): Field<MessageOf<"ProposeRequest">> 
 
 /** The entry's index and term are omitted, because they equal those of the request. */
 function entryStatusResponse(): Field<MessageOf<"EntryStatusResponse">> {
-  const answer = struct({
+  const response = struct({
     type: constant("EntryStatusResponse"),
     term: u64,
     requestId: u64,
@@ -249,17 +249,17 @@ function entryStatusResponse(): Field<MessageOf<"EntryStatusResponse">> {
   });
   return {
     write(writer, message) {
-      answer.write(writer, message);
+      response.write(writer, message);
       writer.u8(message.entry === null ? 0 : 1);
       if (message.entry === null) return;
       entryType.write(writer, message.entry.type);
       writer.blob(message.entry.data);
     },
     read(reader) {
-      const answered = answer.read(reader);
-      const { index, entryTerm: term } = answered;
+      const responded = response.read(reader);
+      const { index, entryTerm: term } = responded;
       const entry = reader.flag() ? { index, term, type: entryType.read(reader), data: reader.blob() } : null;
-      return { ...answered, entry };
+      return { ...responded, entry };
     },
   };
 }

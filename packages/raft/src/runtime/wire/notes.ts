@@ -1,17 +1,17 @@
 /** The contents of the notes that runtimes exchange. payload.ts encodes them. */
 import type { Index, MemberId, Term } from "../../core/types.js";
 
-/** A founder that this node has heard of, with its incarnation. */
+/** An initial member that this node has heard of, with its incarnation. */
 export interface FounderRecord {
   readonly name: string;
   readonly incarnation: bigint;
 }
 
-/** @internal The message that founders exchange on every new connection, and whenever their records change. */
+/** @internal The message that initial members exchange on every new connection, and whenever their records change. */
 export interface FoundingNotice {
-  /** Sorted by name; complete when it has all founders. */
+  /** Sorted by name; complete when it has all initial members. */
   readonly records: readonly FounderRecord[];
-  /** True once the sender has seen all founders agree, and has started participating. */
+  /** True once the sender has seen all initial members agree, and has started participating. */
   readonly founded: boolean;
 }
 

@@ -175,9 +175,9 @@ function withoutSector({ bytes, durable }: Content, sector: number): Uint8Array 
 
 function withSectorOnly({ bytes, durable }: Content, sector: number): Uint8Array {
   const from = sector * SECTOR_BYTES;
-  const piece = bytes.subarray(from, from + SECTOR_BYTES);
-  const image = longer(durable, from + piece.length).slice();
-  image.set(piece, from);
+  const chunk = bytes.subarray(from, from + SECTOR_BYTES);
+  const image = longer(durable, from + chunk.length).slice();
+  image.set(chunk, from);
   return image;
 }
 

@@ -22,7 +22,7 @@ export function operationOf(command: Uint8Array): number {
 }
 
 /** Small, so that a snapshot takes many turns. */
-const OPERATIONS_A_PIECE = 64;
+const OPERATIONS_A_CHUNK = 64;
 
 export class RecordMachine implements StateMachine {
   readonly operations: number[] = [];
@@ -49,18 +49,18 @@ export class RecordMachine implements StateMachine {
       head.u32(chain);
       head.u64(appliedIndex);
       yield head.finish();
-      for (let at = 0; at < operations.length; at += OPERATIONS_A_PIECE) {
-        const piece = new ByteWriter();
-        for (const operation of operations.slice(at, at + OPERATIONS_A_PIECE)) piece.u64(operation);
-        yield piece.finish();
+      for (let at = 0; at < operations.length; at += OPERATIONS_A_CHUNK) {
+        const chunk = new ByteWriter();
+        for (const operation of operations.slice(at, at + OPERATIONS_A_CHUNK)) chunk.u64(operation);
+        yield chunk.finish();
       }
     })();
   }
 
   #isHead = true;
 
-  restore(piece: Uint8Array): void {
-    const reader = new ByteReader(piece);
+  restore(chunk: Uint8Array): void {
+    const reader = new ByteReader(chunk);
     if (this.#isHead) {
       this.#isHead = false;
       this.chain = reader.u32();

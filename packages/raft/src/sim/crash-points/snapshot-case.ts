@@ -4,7 +4,7 @@
  * snapshot may be corrupt or incomplete.
  */
 import type { SnapshotMetadata } from "../../core/index.js";
-import type { SnapshotPiece } from "../../runtime/group/machine-host.js";
+import type { SnapshotChunk } from "../../runtime/group/machine-host.js";
 import { BodyWriter } from "../../runtime/group/snapshots/snapshot-body.js";
 import { openSnapshots, type SnapshotStore } from "../../runtime/group/snapshots/snapshot-store.js";
 import type { Disk } from "../../runtime/ports.js";
@@ -18,7 +18,7 @@ import { runSync } from "./run-sync.js";
 
 interface Taken {
   readonly metadata: SnapshotMetadata;
-  readonly pieces: readonly Uint8Array[];
+  readonly chunks: readonly Uint8Array[];
 }
 
 /** Snapshots by their index. */
@@ -73,12 +73,12 @@ function recover(disk: Disk): SnapshotFound {
     for (const name of names) {
       const [index, term] = name.split(/[-.]/, 2).map((part) => Number.parseInt(part, 16));
       if (index === undefined || term === undefined || !name.endsWith(".snapshot")) continue;
-      const pieces: Uint8Array[] = [];
-      const take = ({ bytes }: SnapshotPiece): void => void pieces.push(bytes);
+      const chunks: Uint8Array[] = [];
+      const take = ({ bytes }: SnapshotChunk): void => void chunks.push(bytes);
       const atOnce = (next: () => void): void => next();
       yield* perform((done) =>
         store.load({ index, term }, take, atOnce, (error) => {
-          loaded.set(index, error === null ? pieces : error.message);
+          loaded.set(index, error === null ? chunks : error.message);
           done(null);
         }),
       );
@@ -89,13 +89,13 @@ function recover(disk: Disk): SnapshotFound {
 
 function findError({ newest, damaged, loaded }: SnapshotFound, { complete, begun }: ExpectedSnapshots): string | null {
   if (damaged.length > 0) return `a crash alone was reported as damage: ${damaged.join("; ")}`;
-  for (const [index, pieces] of loaded) {
-    if (typeof pieces === "string") return `the snapshot at ${index} does not load: ${pieces}`;
-    const expected = begun.get(index)?.pieces;
+  for (const [index, chunks] of loaded) {
+    if (typeof chunks === "string") return `the snapshot at ${index} does not load: ${chunks}`;
+    const expected = begun.get(index)?.chunks;
     if (expected === undefined) return `found a snapshot at ${index} that was never started`;
     if (
-      pieces.length !== expected.length ||
-      pieces.some((piece, place) => !isSameBytes(piece, expected[place] ?? new Uint8Array(0)))
+      chunks.length !== expected.length ||
+      chunks.some((chunk, place) => !isSameBytes(chunk, expected[place] ?? new Uint8Array(0)))
     )
       return `the snapshot at ${index} differs from what was written`;
   }
@@ -144,12 +144,12 @@ function record({ seed, operations, wrap = (disk) => disk }: SnapshotCaseOptions
       },
       configurationIndex: 0,
     };
-    const pieces = Array.from({ length: random.below(5) }, () => {
-      const piece = new Uint8Array(random.pick([0, 1, 300, 700, 5000, 70_000]) ?? 0).fill(index % 251);
-      if (piece.length > 8) new DataView(piece.buffer).setUint32(1, index);
-      return piece;
+    const chunks = Array.from({ length: random.below(5) }, () => {
+      const chunk = new Uint8Array(random.pick([0, 1, 300, 700, 5000, 70_000]) ?? 0).fill(index % 251);
+      if (chunk.length > 8) new DataView(chunk.buffer).setUint32(1, index);
+      return chunk;
     });
-    return { metadata, pieces };
+    return { metadata, chunks };
   };
   const begin = (taken: Taken): void =>
     expect({ begun: new Map([...expected.begun, [taken.metadata.lastIncludedIndex, taken]]) });
@@ -164,12 +164,12 @@ function record({ seed, operations, wrap = (disk) => disk }: SnapshotCaseOptions
   const fine = (error: Error | null): void => {
     if (error !== null) throw error;
   };
-  /** A generator that yields between pieces, so that two can be written at the same time. */
+  /** A generator that yields between chunks, so that two can be written at the same time. */
   function* take(taken: Taken, isGivenUp: boolean): Generator<void> {
     begin(taken);
     const writing = store.begin(taken.metadata);
-    for (const piece of taken.pieces) {
-      writing.add(piece, fine);
+    for (const chunk of taken.chunks) {
+      writing.add(chunk, fine);
       yield;
     }
     if (isGivenUp) writing.abort();
@@ -178,7 +178,7 @@ function record({ seed, operations, wrap = (disk) => disk }: SnapshotCaseOptions
   function* receive(taken: Taken, isGivenUp: boolean): Generator<void> {
     begin(taken);
     const writer = new BodyWriter();
-    const parts = [writer.metadata(taken.metadata), ...taken.pieces.map((piece) => writer.piece(piece)), writer.end()];
+    const parts = [writer.metadata(taken.metadata), ...taken.chunks.map((chunk) => writer.chunk(chunk)), writer.end()];
     const body = new Uint8Array(parts.reduce((sum, part) => sum + part.length, 0));
     let length = 0;
     for (const part of parts) {

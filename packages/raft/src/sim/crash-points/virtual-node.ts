@@ -46,7 +46,7 @@ export function startNode(place: NodeSetup): VirtualNode {
   // Small values, so that within a few dozen commands segments change, snapshots are taken and the log is compacted.
   const options: RaftNodeOptions<RecordMachine> = {
     id: name,
-    cluster: founders.map((founder) => ({ name: founder, address: addressOf(founder) })),
+    cluster: founders.map((initialMember) => ({ name: initialMember, address: addressOf(initialMember) })),
     address: addressOf(name),
     join,
     directory: name,

@@ -320,8 +320,8 @@ class DeploymentRun {
         "linearizable",
         10_000,
         (ledger) => new Set(ledger.numbers),
-        (_error, answer) => {
-          stored = answer?.value ?? null;
+        (_error, response) => {
+          stored = response?.value ?? null;
         },
       );
       this.#platform.until(`pod ${number} serves a read`, () => stored !== null);

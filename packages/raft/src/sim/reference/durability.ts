@@ -150,13 +150,13 @@ function logOf(cluster: Cluster, { node, logStart, entries, snapshot }: StartRec
 function checkFresh(cluster: Cluster, record: StartRecord): void {
   const { node, currentTerm, votedFor, commitIndex, snapshot, entries, logStart } = record;
   const { configuration, configurationIndex, lastIncludedIndex } = snapshot;
-  const [founding] = cluster.configurations;
+  const [bootstrap] = cluster.configurations;
   const numbers = [currentTerm, commitIndex, lastIncludedIndex, configurationIndex, entries.length, logStart.index];
   if (votedFor !== null || numbers.some((number) => number !== 0))
     refuse("freshStart", `${node} starts for the first time and already has state`);
   if (configuration.voters.length === 0) return;
-  if (founding === undefined) cluster.configurations.push({ index: 0, configuration });
-  else if (founding.index === 0 && !sameConfiguration(founding.configuration, configuration))
+  if (bootstrap === undefined) cluster.configurations.push({ index: 0, configuration });
+  else if (bootstrap.index === 0 && !sameConfiguration(bootstrap.configuration, configuration))
     refuse("freshStart", `${node} starts with an initial configuration that differs from the others'`);
 }
 

@@ -35,9 +35,9 @@ export function read(cluster: Cluster, server: Server, id: number): void {
 /**
  * Pending reads end with their term. A read requested in this turn may belong to a term whose event has not been recorded yet.
  */
-export function forgetReads({ turnTerm, reads, readAnswers, readRequests }: Server): void {
+export function forgetReads({ turnTerm, reads, readResponses, readRequests }: Server): void {
   for (const [id, asked] of reads) if (asked.term < turnTerm) reads.delete(id);
-  for (const [id, answer] of readAnswers) if (answer.term < turnTerm) readAnswers.delete(id);
+  for (const [id, response] of readResponses) if (response.term < turnTerm) readResponses.delete(id);
   for (const [key, { asked }] of readRequests) if (asked.term < turnTerm) readRequests.delete(key);
 }
 
@@ -85,22 +85,22 @@ export function readConfirmed(cluster: Cluster, server: Server, { id, readIndex,
   const what = `read ${id} on ${server.id}`;
   const asked = server.reads.get(id);
   if (asked === undefined) refuse("readAnswer", `${what} is confirmed, but nobody requested it`);
-  const answer = server.readAnswers.get(id);
+  const response = server.readResponses.get(id);
   if (lease) {
     checkLease(ownLeadership(cluster, server), asked, readIndex, what);
-  } else if (answer === undefined) {
+  } else if (response === undefined) {
     const leadership = ownLeadership(cluster, server);
     if (leadership === null || asked.term !== server.term)
       refuse("readAnswer", `${what} is confirmed, but no leader has responded to it`);
     checkConfirmed(leadership, asked, readIndex, what);
   } else {
-    if (!answer.readIndexes.includes(readIndex))
-      refuse("readAnswer", `${what} is confirmed at ${readIndex}, but the leader returned ${answer.readIndexes.join(", ")}`);
+    if (!response.readIndexes.includes(readIndex))
+      refuse("readAnswer", `${what} is confirmed at ${readIndex}, but the leader returned ${response.readIndexes.join(", ")}`);
     checkFresh(asked, readIndex, what);
-    termState(cluster, answer.term).leadership?.answers.delete(`${server.id}/${id}`);
+    termState(cluster, response.term).leadership?.answers.delete(`${server.id}/${id}`);
   }
   server.reads.delete(id);
-  server.readAnswers.delete(id);
+  server.readResponses.delete(id);
 }
 
 // ---- Reads that a follower passes to the leader ----
@@ -133,7 +133,7 @@ export const receiveReadResponse: MessageCheck<"ReadIndexResponse"> = (cluster, 
   const given = leadershipOf(cluster, term, from).answers.get(`${server.id}/${requestId}`);
   // Anything else is a late duplicate of a response that was already used.
   if (given?.includes(readIndex) !== true) return;
-  const heard = server.readAnswers.get(requestId);
+  const heard = server.readResponses.get(requestId);
   if (heard?.term === term) heard.readIndexes.push(readIndex);
-  else server.readAnswers.set(requestId, { term, readIndexes: [readIndex] });
+  else server.readResponses.set(requestId, { term, readIndexes: [readIndex] });
 };

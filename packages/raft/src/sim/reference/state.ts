@@ -157,7 +157,7 @@ export interface Server {
   whole: LogPosition | null;
   /** Local reads, the leader's responses to them, and other servers' reads with the number of responses still allowed. */
   reads: Map<number, AskedRead>;
-  readAnswers: Map<number, { readonly term: Term; readonly readIndexes: Index[] }>;
+  readResponses: Map<number, { readonly term: Term; readonly readIndexes: Index[] }>;
   readRequests: Map<string, { readonly asked: AskedRead; open: number }>;
   /** The configuration that the node has reported to be in force. */
   announced: Index;
@@ -241,7 +241,7 @@ export function createServer(id: MemberId): Server {
     offered: new Map(),
     whole: null,
     reads: new Map(),
-    readAnswers: new Map(),
+    readResponses: new Map(),
     readRequests: new Map(),
     announced: 0,
     turnTerm: 0,

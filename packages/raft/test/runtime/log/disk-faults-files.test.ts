@@ -122,12 +122,12 @@ function metadata(index: number): SnapshotMetadata {
 }
 
 const pathOf = (index: number): string => `snapshots/${index.toString(16).padStart(16, "0")}-0000000000000002.snapshot`;
-const PIECES = [new Uint8Array(90).fill(1), new Uint8Array(0), new Uint8Array(300).fill(2)];
+const CHUNKS = [new Uint8Array(90).fill(1), new Uint8Array(0), new Uint8Array(300).fill(2)];
 
 function take(store: SnapshotStore, index: number): void {
   const outcome: { error: Error | null | undefined } = { error: undefined };
   const writing = store.begin(metadata(index));
-  for (const piece of PIECES) writing.add(piece, () => undefined);
+  for (const chunk of CHUNKS) writing.add(chunk, () => undefined);
   writing.finish((error) => {
     outcome.error = error;
   });
@@ -195,8 +195,8 @@ describe("snapshot files", () => {
   test("D7 a four-gigabyte value in any length field is rejected", () => {
     const { disk } = withSnapshots();
     const metadataLength = 4096 + 6;
-    const firstPiece = 4096 + 14 + new DataView(disk.bytesOf(pathOf(20)).buffer).getUint32(metadataLength, true);
-    for (const at of [6, metadataLength, firstPiece, firstPiece + 8 + 90]) {
+    const firstChunk = 4096 + 14 + new DataView(disk.bytesOf(pathOf(20)).buffer).getUint32(metadataLength, true);
+    for (const at of [6, metadataLength, firstChunk, firstChunk + 8 + 90]) {
       const damaged = disk.copy();
       // The largest but one: the largest is how the end begins.
       new DataView(damaged.bytesOf(pathOf(20)).buffer).setUint32(at, 0xfffffffe, true);
@@ -230,7 +230,7 @@ describe("snapshot files", () => {
     });
     fails = false;
     const { store } = runSync(() => openSnapshots(failing, OWNER));
-    const piece = (): Uint8Array | null => {
+    const chunk = (): Uint8Array | null => {
       let given: Uint8Array | null = null;
       store.read({ index: 20, term: 2 }, 0, 64, (read) => {
         given = read?.data ?? null;
@@ -238,12 +238,12 @@ describe("snapshot files", () => {
       return given;
     };
     fails = true;
-    expect(piece()).toBeNull();
+    expect(chunk()).toBeNull();
     fails = false;
-    expect(piece()).toEqual(disk.bytesOf(pathOf(20)).slice(4096, 4096 + 64));
+    expect(chunk()).toEqual(disk.bytesOf(pathOf(20)).slice(4096, 4096 + 64));
     // Bit rot since it was verified.
     flip(disk.bytesOf(pathOf(20)), 4096 + 200, 3);
-    expect(piece()).toBeNull();
+    expect(chunk()).toBeNull();
   });
 
   test("D16 running out of space at any step leaves the older snapshots intact, and the next attempt succeeds", () => {
@@ -261,7 +261,7 @@ describe("snapshot files", () => {
       };
       const outcome: { error: Error | null } = { error: null };
       const writing = store.begin(metadata(30));
-      for (const piece of PIECES) writing.add(piece, () => undefined);
+      for (const chunk of CHUNKS) writing.add(chunk, () => undefined);
       writing.finish((error) => {
         outcome.error = error;
       });

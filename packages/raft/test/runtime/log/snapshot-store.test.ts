@@ -11,7 +11,7 @@ import { configurationOf } from "../../core/golden-cluster.js";
 import { BytesDisk } from "./bytes-disk.js";
 import { OWNER } from "./log-bench.js";
 
-const PIECES = [1, 2, 3].map((filling) => new Uint8Array(1000).fill(filling));
+const CHUNKS = [1, 2, 3].map((filling) => new Uint8Array(1000).fill(filling));
 /** The owner's block before the body. */
 const OWNER_BYTES = 4096;
 
@@ -37,8 +37,8 @@ function take(disk: BytesDisk, indexes: readonly number[]): FoundSnapshots {
   const found = openedAt(disk);
   for (const index of indexes) {
     const writing = found.store.begin(metadata(index));
-    for (const [place, piece] of PIECES.entries())
-      writing.add(piece, (error) => expect(error).toBeNull(), place === 0 ? "sessions" : "machine");
+    for (const [place, chunk] of CHUNKS.entries())
+      writing.add(chunk, (error) => expect(error).toBeNull(), place === 0 ? "sessions" : "machine");
     writing.finish((error) => expect(error).toBeNull());
   }
   return found;
@@ -52,8 +52,8 @@ function pathOf(disk: BytesDisk, index: number): string {
 
 function read({ store }: FoundSnapshots, index: number, offset: number, length: number): Uint8Array | null {
   let got: Uint8Array | null = null;
-  store.read({ index, term: 1 }, offset, length, (piece) => {
-    got = piece?.data ?? null;
+  store.read({ index, term: 1 }, offset, length, (chunk) => {
+    got = chunk?.data ?? null;
   });
   return got;
 }
@@ -68,9 +68,9 @@ describe("an invalid snapshot file is not used", () => {
     const damages: [string, (bytes: Uint8Array) => Uint8Array][] = [];
     for (let at = OWNER_BYTES; at < whole.length; at += 3)
       damages.push([`bit flip at ${at}`, (bytes) => bytes.map((byte, place) => (place === at ? byte ^ 16 : byte))]);
-    // The bit that says whose a piece is.
+    // The bit that says whose a chunk is.
     const lengths = [...whole.keys()].filter((at) => whole[at] === 0xe8 && whole[at + 1] === 3 && at > OWNER_BYTES);
-    expect(lengths.length).toBe(PIECES.length);
+    expect(lengths.length).toBe(CHUNKS.length);
     for (const at of lengths)
       damages.push([`whose ${at} is`, (bytes) => bytes.map((byte, place) => (place === at + 3 ? byte ^ 128 : byte))]);
     for (const length of [0, 1, OWNER_BYTES, OWNER_BYTES + 100, whole.length - 1000, whole.length - 16, whole.length - 1])
@@ -155,11 +155,11 @@ describe("a received snapshot", () => {
       ["a flipped bit", [[0, bytes.map((byte, at) => (at === 1500 ? byte ^ 1 : byte))]]],
       ["something after its end", [[0, Uint8Array.of(...bytes, 0)]]],
     ];
-    for (const [what, pieces] of cases) {
+    for (const [what, chunks] of cases) {
       const disk = new BytesDisk();
       const { store } = openedAt(disk);
       const receiving = store.receive({ index: 9, term: 1 });
-      for (const [offset, data] of pieces) write(receiving, offset, data);
+      for (const [offset, data] of chunks) write(receiving, offset, data);
       expect(finish(receiving), what).toEqual(expect.any(String));
       expect(openedAt(disk).newest, what).toBeNull();
     }
@@ -174,12 +174,12 @@ describe("a received snapshot", () => {
     const bodyWith = (end: number): { readonly bytes: Uint8Array; readonly content: SnapshotContent } => {
       const { store } = openedAt(new BytesDisk());
       const writing = store.begin(metadata(9));
-      for (let piece = 0; piece < 3; piece += 1) writing.add(new Uint8Array(100_000).fill(piece), () => undefined);
+      for (let chunk = 0; chunk < 3; chunk += 1) writing.add(new Uint8Array(100_000).fill(chunk), () => undefined);
       writing.add(Uint8Array.of(end), () => undefined);
       writing.finish((error) => expect(error).toBeNull());
       let got: SnapshotPieceRead | null = null;
-      store.read({ index: 9, term: 1 }, 0, 1_000_000, (piece) => {
-        got = piece;
+      store.read({ index: 9, term: 1 }, 0, 1_000_000, (chunk) => {
+        got = chunk;
       });
       if (got === null) throw new Error("it cannot be read");
       const { data, content } = got as SnapshotPieceRead;
@@ -236,7 +236,7 @@ describe("a received snapshot", () => {
     expect(received).toBe("not yet");
     for (const index of [9, 14, 20]) {
       const writing = store.begin(metadata(index));
-      for (const piece of PIECES) writing.add(piece, () => undefined);
+      for (const chunk of CHUNKS) writing.add(chunk, () => undefined);
       writing.finish((error) => expect(error).toBeNull());
       store.prune((error) => expect(error).toBeNull());
     }
@@ -272,7 +272,7 @@ test("pruning keeps the two newest snapshots, and returns the older position so 
   expect(prune()).toBeNull();
   for (const index of [9, 14]) {
     const writing = store.begin(metadata(index));
-    for (const piece of PIECES) writing.add(piece, () => undefined);
+    for (const chunk of CHUNKS) writing.add(chunk, () => undefined);
     writing.finish((error) => expect(error).toBeNull());
   }
   expect(prune()).toEqual({ index: 9, term: 1 });

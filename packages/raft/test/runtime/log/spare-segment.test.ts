@@ -107,7 +107,7 @@ describe("throttled preparation of the next segment", () => {
     for (let index = from; index < from + count; index += 1) log.append(state(1), [entry(index, 1, data)]);
   }
 
-  /** The present segment has a mebibyte and is half full; the first piece of the next one is ready. */
+  /** The present segment has a mebibyte and is half full; the first chunk of the next one is ready. */
   function resting(): { readonly disk: BytesDisk; readonly log: Opened; readonly prepared: () => number } {
     const disk = new BytesDisk();
     const log = open(disk, undefined, 4 * MEBIBYTE, new SlowClock());
@@ -122,9 +122,9 @@ describe("throttled preparation of the next segment", () => {
     const before = disk.operations.length;
     writing(log, 9, 5);
     expect(log.durable).toHaveLength(13);
-    const pieces = disk.operations.slice(before).filter(({ kind, path }) => kind === "write" && path === "log/prepared.tmp");
+    const chunks = disk.operations.slice(before).filter(({ kind, path }) => kind === "write" && path === "log/prepared.tmp");
     // Two of zeros, and the beginning of the segment.
-    expect(pieces).toHaveLength(3);
+    expect(chunks).toHaveLength(3);
   });
 
   /** Begins to fill 8 MiB when 3/8 of the present segment are written: a mebibyte is due for each further sixteenth. */

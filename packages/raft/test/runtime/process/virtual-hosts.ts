@@ -37,8 +37,8 @@ export class Ledger implements StateMachine {
   snapshot(): Iterable<Uint8Array> {
     return [new Uint8Array(Float64Array.from([...this.commands].flat()).buffer)];
   }
-  restore(piece: Uint8Array): void {
-    const numbers = new Float64Array(piece.slice().buffer);
+  restore(chunk: Uint8Array): void {
+    const numbers = new Float64Array(chunk.slice().buffer);
     for (let at = 0; at < numbers.length; at += 2) this.commands.set(numbers[at] ?? 0, numbers[at + 1] ?? 0);
   }
 }
@@ -57,7 +57,7 @@ export interface VirtualHost {
   readonly name: string;
   readonly address: string;
   readonly virtualDisk: VirtualDisk;
-  readonly isFounder: boolean;
+  readonly isInitialMember: boolean;
   host: GroupHost<Ledger>;
   clock: VirtualClock;
   /** Of the process, since it was first started. */
@@ -98,7 +98,14 @@ export class VirtualHosts {
         syncMicros: 500,
       });
       const address = `${name}:7000`;
-      return { name, address, virtualDisk, isFounder: names.includes(name), events: [], boots: 0 } as unknown as VirtualHost;
+      return {
+        name,
+        address,
+        virtualDisk,
+        isInitialMember: names.includes(name),
+        events: [],
+        boots: 0,
+      } as unknown as VirtualHost;
     });
     for (const { name } of this.hosts) this.start(name);
   }
@@ -113,7 +120,7 @@ export class VirtualHosts {
     const at = this.at(name);
     at.boots += 1;
     const clock = new VirtualClock(this.scheduler);
-    const founders = this.hosts.filter(({ isFounder }) => isFounder);
+    const founders = this.hosts.filter(({ isInitialMember }) => isInitialMember);
     const options: RaftHostOptions<Ledger> = {
       id: name,
       address: at.address,

@@ -39,9 +39,9 @@ describe("frames", () => {
   });
 
   test("a payload is copied into a buffer of exactly its size", () => {
-    const chunk = bytesOf(frame(letters("first")), frame(letters("second")), new Uint8Array(100_000));
-    const [first, second] = new FrameDecoder().push(chunk);
-    chunk.fill(0);
+    const input = bytesOf(frame(letters("first")), frame(letters("second")), new Uint8Array(100_000));
+    const [first, second] = new FrameDecoder().push(input);
+    input.fill(0);
     expect(text([first as Uint8Array, second as Uint8Array])).toEqual(["first", "second"]);
     expect(first?.buffer.byteLength).toBe(5);
     expect(second?.buffer.byteLength).toBe(6);
@@ -105,7 +105,7 @@ describe("frames", () => {
     }
     for (let round = 0; round < 3000; round += 1) {
       const decoder = new FrameDecoder(1 << (random() % 24));
-      for (let piece = 0; piece < 4; piece += 1) decoder.push(randomBytes(random, random() % 200));
+      for (let chunk = 0; chunk < 4; chunk += 1) decoder.push(randomBytes(random, random() % 200));
       expect(decoder.bufferedBytes).toBeLessThanOrEqual(64 * 1024);
     }
   });

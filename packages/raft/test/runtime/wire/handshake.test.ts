@@ -3,8 +3,8 @@ import { decoding } from "../../../src/core/bytes.js";
 import { crc32c } from "../../../src/runtime/crc32c.js";
 import type { Hello } from "../../../src/runtime/ports.js";
 import {
-  decodeAnswer,
   decodeOpening,
+  decodeResponse,
   type Envelope,
   encodeAccepted,
   encodeOpening,
@@ -40,7 +40,7 @@ function envelopeOf(bytes: Uint8Array): Envelope {
 }
 
 const opening = (bytes: Uint8Array, ours?: VersionRange) => decoding(() => decodeOpening(envelopeOf(bytes), ours));
-const answer = (bytes: Uint8Array) => decoding(() => decodeAnswer(envelopeOf(bytes)));
+const answer = (bytes: Uint8Array) => decoding(() => decodeResponse(envelopeOf(bytes)));
 
 /** An envelope by hand, as another version would write it. */
 function envelope(kind: number, min: number, max: number, body: Uint8Array, reserved = 0): Uint8Array {
@@ -124,8 +124,8 @@ describe("the handshake", () => {
       founders: [],
     };
     for (const version of [5, 6, 7])
-      expect(decodeAnswer(envelopeOf(encodeAccepted(version, other)))).toEqual({ ...other, version });
-    expect(() => decodeAnswer(envelopeOf(encodeRefused("not now")))).toThrow("it rejected this node: not now");
+      expect(decodeResponse(envelopeOf(encodeAccepted(version, other)))).toEqual({ ...other, version });
+    expect(() => decodeResponse(envelopeOf(encodeRefused("not now")))).toThrow("it rejected this node: not now");
   });
 
   test("the largest hello fits", () => {

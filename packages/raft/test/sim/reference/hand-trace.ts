@@ -104,7 +104,7 @@ export class HandTrace {
     this.persist(id);
   }
 
-  /** The candidate asks, and the voter grants its vote. The answer has not arrived yet. */
+  /** The candidate asks, and the voter grants its vote. The response has not arrived yet. */
   ask(id: MemberId, voter: MemberId): void {
     const { term, log } = this.#node(id);
     const last = log.at(-1);

@@ -152,7 +152,7 @@ export class ClientSession<Machine extends StateMachine> {
     this.#used = true;
     return retryUntilKnown(this.#node, request, timeoutMs, (error, reply, inDoubt) => {
       if (reply?.type === "expired") this.#end(ended(this.id, "has expired", false));
-      const failure = error ?? (reply === null || isAnswer(reply) ? null : errorOf(reply, this.id, inDoubt));
+      const failure = error ?? (reply === null || isSuccess(reply) ? null : errorOf(reply, this.id, inDoubt));
       settle(failure, reply);
     });
   }
@@ -187,7 +187,7 @@ export class ClientSession<Machine extends StateMachine> {
 
 function ignore(): void {}
 
-function isAnswer({ type }: SessionReply): boolean {
+function isSuccess({ type }: SessionReply): boolean {
   return type === "opened" || type === "result" || type === "closed";
 }
 

@@ -11,7 +11,7 @@
 import { ByteReader, ByteWriter, DecodeError, decoding } from "../../../core/bytes.js";
 import { readStamp } from "../../../core/cluster-time.js";
 import type { Index, Micros } from "../../../core/types.js";
-import type { PayloadRoom } from "../../log/record.js";
+import type { PayloadArena } from "../../log/record.js";
 import { constant, type Field, struct, u32, u64 } from "../../wire/fields.js";
 
 /** A session's limits. They are set when it is opened, and stored in the table. */
@@ -66,9 +66,9 @@ const REQUESTS: { readonly [Kind in SessionRequest["kind"]]: Field<Extract<Sessi
 const KINDS = Object.keys(REQUESTS) as SessionRequest["kind"][];
 const COMMAND_HEADER_BYTES = 25;
 
-export function encodeSessionRequest(request: SessionRequest, room?: PayloadRoom): Uint8Array {
+export function encodeSessionRequest(request: SessionRequest, space?: PayloadArena): Uint8Array {
   const length = COMMAND_HEADER_BYTES + (request.kind === "command" ? request.command.length : 0);
-  const writer = new ByteWriter(room?.allocate(length) ?? length);
+  const writer = new ByteWriter(space?.allocate(length) ?? length);
   writer.u8(KINDS.indexOf(request.kind) + 1);
   (REQUESTS[request.kind] as Field<SessionRequest>).write(writer, request);
   return writer.finish();

@@ -46,15 +46,15 @@ export function retryUntilKnown(
     node.whenStopped.delete(goOn);
     const until = Math.min(expiresAt, clock.now() + patience);
     patience *= 2;
-    let answered = false;
+    let responded = false;
     const heard: SettleProposal = (error, _place, reply) => {
-      answered = true;
+      responded = true;
       abandon = null;
       if (error !== null) failed(error);
       else finish(reply === undefined ? unexplained() : null, reply ?? null);
     };
     const submitted = submitSessionRequest(node, request, until, heard, caller);
-    if (!answered) abandon = submitted;
+    if (!responded) abandon = submitted;
   };
 
   const failed = (error: RaftError): void => {

@@ -11,7 +11,7 @@ import { struct, u32, u64 } from "../../wire/fields.js";
 import { type Session, SessionTable } from "./table.js";
 
 const VERSION = 1;
-const PIECE_BYTES = 64 * 1024;
+const CHUNK_BYTES = 64 * 1024;
 const EXECUTED_BYTES = 25;
 
 /** The table's cluster time fields. */
@@ -37,14 +37,14 @@ export function freezeSessions(table: SessionTable): Iterator<Uint8Array> {
   const sessions = [...table.sessions.values()].map((session) => ({ ...session, executed: new Map(session.executed) }));
   return (function* () {
     yield head.finish();
-    let piece = new ByteWriter(PIECE_BYTES);
+    let chunk = new ByteWriter(CHUNK_BYTES);
     for (const session of sessions) {
-      writeSession(piece, session);
-      if (piece.length < PIECE_BYTES) continue;
-      yield piece.finish();
-      piece = new ByteWriter(PIECE_BYTES);
+      writeSession(chunk, session);
+      if (chunk.length < CHUNK_BYTES) continue;
+      yield chunk.finish();
+      chunk = new ByteWriter(CHUNK_BYTES);
     }
-    if (piece.length > 0) yield piece.finish();
+    if (chunk.length > 0) yield chunk.finish();
   })();
 }
 
@@ -66,7 +66,7 @@ export class SessionRestore {
   #begun = false;
 
   /** Throws a DecodeError if the chunk is not valid session data. */
-  piece(bytes: Uint8Array): void {
+  chunk(bytes: Uint8Array): void {
     const reader = new ByteReader(bytes);
     if (!this.#begun) {
       this.#begun = true;

@@ -63,8 +63,8 @@ export class BackupWriter {
     return this.#frame(FrameType.head, writer.finish());
   }
 
-  snapshot(piece: Uint8Array): Uint8Array {
-    return this.#frame(FrameType.snapshot, piece);
+  snapshot(chunk: Uint8Array): Uint8Array {
+    return this.#frame(FrameType.snapshot, chunk);
   }
 
   entry({ index, term, type, data }: Entry): Uint8Array {
@@ -115,7 +115,7 @@ export interface BackupSummary {
 
 /** Callbacks that receive a backup's content as it is read. */
 export interface BackupContent {
-  readonly snapshot?: (piece: Uint8Array) => void;
+  readonly snapshot?: (chunk: Uint8Array) => void;
   readonly entry?: (entry: Entry) => void;
 }
 
@@ -139,9 +139,9 @@ export class BackupReader {
     return this.#head;
   }
 
-  push(chunk: Uint8Array): void {
-    this.#bytes += chunk.length;
-    this.#cutter.push(chunk);
+  push(input: Uint8Array): void {
+    this.#bytes += input.length;
+    this.#cutter.push(input);
   }
 
   *#read(): Generator<number, void, Uint8Array> {
@@ -195,10 +195,10 @@ export class BackupReader {
     this.#last = this.#head.snapshot;
   }
 
-  #takeSnapshot(piece: Uint8Array): void {
-    this.#snapshotBytes += piece.length;
-    this.#body.push(piece);
-    this.#content.snapshot?.(piece);
+  #takeSnapshot(chunk: Uint8Array): void {
+    this.#snapshotBytes += chunk.length;
+    this.#body.push(chunk);
+    this.#content.snapshot?.(chunk);
   }
 
   /** Checks that the snapshot is complete, and matches the header. */

@@ -9,7 +9,7 @@ import { type BackupHead, BackupWriter } from "./backup-file.js";
 import type { SnapshotStore } from "./snapshot-store.js";
 import type { SnapshotWork } from "./snapshot-work.js";
 
-const PIECE_BYTES = 64 * 1024;
+const CHUNK_BYTES = 64 * 1024;
 
 export interface BackupSource {
   /** Returns the next bytes of the file, or null at the end. Calls must not overlap. */
@@ -61,17 +61,17 @@ function sourceOf(files: SnapshotStore, snapshots: SnapshotWork, head: BackupHea
         stage = "over";
         return done(null, writer.end(position));
       }
-      files.read(position, offset, PIECE_BYTES, (piece, isDamaged) => {
+      files.read(position, offset, CHUNK_BYTES, (chunk, isDamaged) => {
         if (isDamaged) snapshots.replace(position.index);
-        if (piece === null || (offset > 0 && !isSameContent(piece.content, content)))
+        if (chunk === null || (offset > 0 && !isSameContent(chunk.content, content)))
           return done(
             asRaftError(new Error(`the snapshot at index ${position.index} can no longer be read; take the backup again`)),
             null,
           );
-        content = piece.content;
-        offset += piece.data.length;
-        if (piece.done) stage = "end";
-        done(null, writer.snapshot(piece.data));
+        content = chunk.content;
+        offset += chunk.data.length;
+        if (chunk.done) stage = "end";
+        done(null, writer.snapshot(chunk.data));
       });
     },
     close: letGo,

@@ -2,7 +2,7 @@
 import type { LogPosition } from "../../../core/types.js";
 import type { StateMachine } from "../../api/state-machine.js";
 import { perform, type Task } from "../../task.js";
-import type { SnapshotPiece } from "../machine-host.js";
+import type { SnapshotChunk } from "../machine-host.js";
 import type { SessionTable } from "../sessions/table.js";
 import { SessionRestore } from "../sessions/table-codec.js";
 import { guard } from "../user-code.js";
@@ -11,7 +11,7 @@ import type { SnapshotStore } from "./snapshot-store.js";
 export interface Restored {
   readonly sessions: SessionTable;
   /** Passes the last chunk to the state machine, which completes its state. */
-  readonly lastPiece: () => void;
+  readonly lastChunk: () => void;
 }
 
 /**
@@ -26,8 +26,8 @@ export function* restoreFrom(
 ): Task<Restored> {
   const sessions = new SessionRestore();
   let held = null as Uint8Array | null;
-  const take = ({ part, bytes }: SnapshotPiece): void => {
-    if (part === "sessions") return sessions.piece(bytes);
+  const take = ({ part, bytes }: SnapshotChunk): void => {
+    if (part === "sessions") return sessions.chunk(bytes);
     const before = held;
     held = bytes;
     if (before !== null) guard("restore", () => machine.restore(before, false));
@@ -35,5 +35,5 @@ export function* restoreFrom(
   guard("durable.beginRestore", () => machine.durable?.beginRestore());
   yield* perform((loaded) => files.load(position, take, inTurn, loaded));
   const last = held ?? new Uint8Array(0);
-  return { sessions: sessions.finish(), lastPiece: () => guard("restore", () => machine.restore(last, true)) };
+  return { sessions: sessions.finish(), lastChunk: () => guard("restore", () => machine.restore(last, true)) };
 }

@@ -13,24 +13,24 @@ import type { SnapshotMetadata } from "../../../core/output.js";
 import { EMPTY_BYTES } from "../../../core/types.js";
 import { crc32c } from "../../crc32c.js";
 import { encodeChecked, PREFIX_BYTES } from "../../log/checked-fields.js";
-import type { SnapshotPart, SnapshotPiece } from "../machine-host.js";
+import type { SnapshotChunk, SnapshotPart } from "../machine-host.js";
 
 const MAGIC = 0x534e5351;
 const VERSION = 1;
-const PIECE_HEADER_BYTES = 8;
+const CHUNK_HEADER_BYTES = 8;
 const OF_SESSIONS = 0x80000000;
 const END = 0xffffffff;
 const END_BYTES = 16;
 const MAX_METADATA_BYTES = 256 * 1024;
 /** The largest chunk that is written or accepted. */
-export const MAX_PIECE_BYTES = 16 * 1024 * 1024;
+export const MAX_CHUNK_BYTES = 16 * 1024 * 1024;
 
 /** Writes a body, part by part. */
 export class BodyWriter {
   #checksum = 0;
-  #pieces = 0;
+  #chunks = 0;
   readonly #reusesMemory: boolean;
-  #room = new Uint8Array(0);
+  #space = new Uint8Array(0);
 
   /**
    * With `reusesMemory`, each encoded chunk is valid only until the next call. This avoids much garbage collection for large
@@ -51,27 +51,27 @@ export class BodyWriter {
     return bytes;
   }
 
-  piece(bytes: Uint8Array, part: SnapshotPart = "machine"): Uint8Array {
-    if (bytes.length > MAX_PIECE_BYTES)
+  chunk(bytes: Uint8Array, part: SnapshotPart = "machine"): Uint8Array {
+    if (bytes.length > MAX_CHUNK_BYTES)
       throw new RangeError(
-        `a snapshot chunk has ${bytes.length} bytes: the limit is ${MAX_PIECE_BYTES}, and 1 MiB is recommended`,
+        `a snapshot chunk has ${bytes.length} bytes: the limit is ${MAX_CHUNK_BYTES}, and 1 MiB is recommended`,
       );
     this.#checksum = crc32c(bytes, 0, bytes.length, seedOf(part, this.#checksum));
-    this.#pieces += 1;
-    const length = PIECE_HEADER_BYTES + bytes.length;
-    if (!this.#reusesMemory || this.#room.length < length) this.#room = new Uint8Array(length);
-    const header = new DataView(this.#room.buffer);
+    this.#chunks += 1;
+    const length = CHUNK_HEADER_BYTES + bytes.length;
+    if (!this.#reusesMemory || this.#space.length < length) this.#space = new Uint8Array(length);
+    const header = new DataView(this.#space.buffer);
     header.setUint32(0, part === "sessions" ? bytes.length + OF_SESSIONS : bytes.length, true);
     header.setUint32(4, this.#checksum, true);
-    this.#room.set(bytes, PIECE_HEADER_BYTES);
-    return this.#room.subarray(0, length);
+    this.#space.set(bytes, CHUNK_HEADER_BYTES);
+    return this.#space.subarray(0, length);
   }
 
   end(): Uint8Array {
     const writer = new ByteWriter(END_BYTES);
     writer.u32(END);
     writer.u32(this.#checksum);
-    writer.u64(this.#pieces);
+    writer.u64(this.#chunks);
     return writer.finish();
   }
 }
@@ -97,9 +97,9 @@ export class ChunkCutter {
   }
 
   /** The chunk must not be changed afterwards. */
-  push(chunk: Uint8Array): void {
-    if (chunk.length > 0) this.#pending.push(chunk);
-    this.#pendingBytes += chunk.length;
+  push(input: Uint8Array): void {
+    if (input.length > 0) this.#pending.push(input);
+    this.#pendingBytes += input.length;
     while (this.#wanted !== null && (this.#wanted < 0 ? 1 : this.#wanted) <= this.#pendingBytes) {
       const step = this.#reader.next(this.#wanted < 0 ? this.#look(-this.#wanted) : this.#take(this.#wanted));
       this.#wanted = step.done === true ? null : step.value;
@@ -124,9 +124,9 @@ export class ChunkCutter {
   }
 
   #look(most: number): Uint8Array {
-    const chunk = this.#pending.shift() ?? EMPTY_BYTES;
-    const part = chunk.subarray(0, most);
-    if (part.length < chunk.length) this.#pending.unshift(chunk.subarray(part.length));
+    const input = this.#pending.shift() ?? EMPTY_BYTES;
+    const part = input.subarray(0, most);
+    if (part.length < input.length) this.#pending.unshift(input.subarray(part.length));
     this.#pendingBytes -= part.length;
     return part;
   }
@@ -134,20 +134,20 @@ export class ChunkCutter {
 
 /** Reads a body from consecutive chunks of any size. Throws a DecodeError at the first problem. */
 export class BodyReader {
-  readonly #givesPieces: boolean;
+  readonly #returnsChunks: boolean;
   readonly #cutter = new ChunkCutter(this.#read());
-  readonly #pieces: SnapshotPiece[] = [];
+  readonly #chunks: SnapshotChunk[] = [];
   #metadata: SnapshotMetadata | null = null;
 
-  /** If `givesPieces` is false, the reader only validates, and copies nothing. */
-  constructor(givesPieces = true) {
-    this.#givesPieces = givesPieces;
+  /** If `returnsChunks` is false, the reader only validates, and copies nothing. */
+  constructor(returnsChunks = true) {
+    this.#returnsChunks = returnsChunks;
   }
 
-  /** Returns the snapshot pieces that this chunk completes. The chunk must not be modified afterwards. */
-  push(chunk: Uint8Array): readonly SnapshotPiece[] {
-    this.#cutter.push(chunk);
-    return this.#pieces.splice(0);
+  /** Returns the snapshot chunks that this chunk completes. The chunk must not be modified afterwards. */
+  push(input: Uint8Array): readonly SnapshotChunk[] {
+    this.#cutter.push(input);
+    return this.#chunks.splice(0);
   }
 
   /** To be called after the last chunk. */
@@ -167,20 +167,20 @@ export class BodyReader {
     let checksum = prefix.u32();
     this.#metadata = readMetadata(yield metadataBytes, checksum);
     for (let count = 0; ; count += 1) {
-      const header = new ByteReader(yield PIECE_HEADER_BYTES);
+      const header = new ByteReader(yield CHUNK_HEADER_BYTES);
       const first = header.u32();
       const expected = header.u32();
       if (first === END) {
-        const end = new ByteReader(yield END_BYTES - PIECE_HEADER_BYTES);
+        const end = new ByteReader(yield END_BYTES - CHUNK_HEADER_BYTES);
         if (expected !== checksum || end.u64() !== count) throw new DecodeError("fails its final checksum");
         return;
       }
       const length = first % OF_SESSIONS;
-      if (length > MAX_PIECE_BYTES) throw new DecodeError(`has a chunk with an invalid length of ${length} bytes`);
+      if (length > MAX_CHUNK_BYTES) throw new DecodeError(`has a chunk with an invalid length of ${length} bytes`);
       const part = first >= OF_SESSIONS ? "sessions" : "machine";
       checksum = seedOf(part, checksum);
-      const bytes = this.#givesPieces ? yield length : EMPTY_BYTES;
-      if (this.#givesPieces) checksum = crc32c(bytes, 0, length, checksum);
+      const bytes = this.#returnsChunks ? yield length : EMPTY_BYTES;
+      if (this.#returnsChunks) checksum = crc32c(bytes, 0, length, checksum);
       else
         for (let left = length; left > 0; ) {
           const some = yield -left;
@@ -188,7 +188,7 @@ export class BodyReader {
           left -= some.length;
         }
       if (checksum !== expected) throw new DecodeError(`is damaged in chunk ${count}`);
-      if (this.#givesPieces) this.#pieces.push({ part, bytes });
+      if (this.#returnsChunks) this.#chunks.push({ part, bytes });
     }
   }
 }

@@ -13,7 +13,7 @@ import { BLOCK_BYTES } from "../../log/record.js";
 import { giveName, remove } from "../../log/replace-file.js";
 import type { Disk } from "../../ports.js";
 import { call, OneByOne, perform, runTask, type Task } from "../../task.js";
-import type { SnapshotPart, SnapshotPiece } from "../machine-host.js";
+import type { SnapshotChunk, SnapshotPart } from "../machine-host.js";
 import { BodyReader, BodyWriter } from "./snapshot-body.js";
 import { Draft } from "./snapshot-draft.js";
 import {
@@ -34,7 +34,7 @@ import {
 } from "./snapshot-file.js";
 
 export interface SnapshotWriting {
-  add(piece: Uint8Array, done: (error: Error | null) => void, part?: SnapshotPart): void;
+  add(chunk: Uint8Array, done: (error: Error | null) => void, part?: SnapshotPart): void;
   /** Syncs, verifies and renames the file. */
   finish(done: (error: Error | null, bytes: number) => void): void;
   abort(): void;
@@ -160,7 +160,7 @@ export class SnapshotStore {
     const position = positionOf(metadata);
     draft.run(() => draft.write(writer.metadata(metadata)), ignore);
     return {
-      add: (piece, done, part) => draft.run(() => draft.write(writer.piece(piece, part)), done),
+      add: (chunk, done, part) => draft.run(() => draft.write(writer.chunk(chunk, part)), done),
       finish: (done) => {
         draft.run(() => draft.write(writer.end()), ignore);
         this.#finish(draft, position, this.#pathOf(position), null, (error) => done(error, draft.bodyLength), rest);
@@ -236,9 +236,9 @@ export class SnapshotStore {
     this.#use(path, 1);
     const copy = (finished: (error: Error | null) => void): void => {
       const draft = this.#newDraft("copying");
-      const copyChunk = (chunk: Uint8Array): Task<void> => {
+      const copyChunk = (input: Uint8Array): Task<void> => {
         if (!isWanted) throw new Error("this copy is no longer needed");
-        return draft.write(chunk);
+        return draft.write(input);
       };
       draft.run(() => eachChunk(this.#disk, path, copyChunk), ignore);
       // Use whichever of the two names is free. The original may have been set aside as corrupt.
@@ -300,7 +300,7 @@ export class SnapshotStore {
     position: LogPosition,
     offset: number,
     maxBytes: number,
-    done: (piece: SnapshotPieceRead | null, isDamaged: boolean) => void,
+    done: (chunk: SnapshotPieceRead | null, isDamaged: boolean) => void,
   ): void {
     const stored = this.#find(position);
     const table = stored?.table ?? null;
@@ -317,10 +317,10 @@ export class SnapshotStore {
           const bytes = yield* call<Uint8Array>((read) =>
             file.read(BLOCK_BYTES + from * CHUNK_BYTES, (to - from) * CHUNK_BYTES, read),
           );
-          for (let chunk = from; chunk < to; chunk += 1) {
-            const start = (chunk - from) * CHUNK_BYTES;
+          for (let input = from; input < to; input += 1) {
+            const start = (input - from) * CHUNK_BYTES;
             const hash = hash128(bytes.subarray(start, start + CHUNK_BYTES));
-            isDamaged = hash.some((byte, place) => byte !== hashes[chunk * HASH_BYTES + place]);
+            isDamaged = hash.some((byte, place) => byte !== hashes[input * HASH_BYTES + place]);
             if (isDamaged) throw new Error(`${stored.path} is damaged`);
           }
           return bytes.subarray(offset - from * CHUNK_BYTES, end - from * CHUNK_BYTES);
@@ -332,7 +332,7 @@ export class SnapshotStore {
   /** Streams the chunks of a durable snapshot, one per turn. An exception from `take` aborts the load. */
   load(
     position: LogPosition,
-    take: (piece: SnapshotPiece) => void,
+    take: (chunk: SnapshotChunk) => void,
     inTurn: (next: () => void) => void,
     done: (error: Error | null) => void,
   ): void {
@@ -356,10 +356,10 @@ export class SnapshotStore {
     runTask(
       function* () {
         const body = new BodyReader();
-        yield* readBody(disk, path, checkOwner, function* (chunk) {
-          for (const piece of body.push(chunk)) {
+        yield* readBody(disk, path, checkOwner, function* (input) {
+          for (const chunk of body.push(input)) {
             if (isClosing()) throw closed;
-            take(piece);
+            take(chunk);
             yield* perform((next) => {
               goOn = next;
               inTurn(() => resume(null));

@@ -37,7 +37,7 @@ export interface SharedWork {
 }
 
 export interface SnapshotTakeover {
-  readonly writePiece: (request: SnapshotWriteRequest) => void;
+  readonly writeChunk: (request: SnapshotWriteRequest) => void;
   /** Discards the partially received snapshot. */
   readonly dropPartial: () => void;
 }
@@ -114,15 +114,15 @@ export function createTakeover<Machine extends StateMachine>(
       if (isStopped()) return;
       if (failure !== null || restored === null)
         return group.fail(`${what}${failure?.message ?? "unknown reason"}`, causeOf(failure));
-      const { sessions, lastPiece } = restored;
+      const { sessions, lastChunk } = restored;
       orFail(() => {
         // A state machine may publish its state with the last chunk, so one that is about to be discarded must not get it.
         const isNeeded = position.index > raft.commitIndex && raft.role !== "leader";
-        if (host.durable === null && isNeeded) lastPiece();
+        if (host.durable === null && isNeeded) lastChunk();
         driver.tell((core, now) => {
           if (!core.snapshotInstalled(now, metadata)) return;
           if (host.durable === null) host.replace(machine, sessions);
-          else host.replaceDurable(metadata, sessions, lastPiece);
+          else host.replaceDurable(metadata, sessions, lastChunk);
           driver.stateReplaced();
           group.proposals.skippedTo(position.index);
           group.publish({ type: "snapshotRestored", lastIncludedIndex: position.index });
@@ -132,7 +132,7 @@ export function createTakeover<Machine extends StateMachine>(
     });
   }
 
-  function writePiece(request: SnapshotWriteRequest): void {
+  function writeChunk(request: SnapshotWriteRequest): void {
     const position = positionOf(request);
     if (request.offset === 0) {
       receiving?.file.abort();
@@ -158,5 +158,5 @@ export function createTakeover<Machine extends StateMachine>(
     receiving = null;
   }
 
-  return { writePiece, dropPartial };
+  return { writeChunk, dropPartial };
 }

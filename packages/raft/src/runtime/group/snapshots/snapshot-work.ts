@@ -19,7 +19,7 @@ import { Pace } from "../../pace.js";
 import type { Driver } from "../driver.js";
 import type { Group } from "../group.js";
 import type { MachineHost } from "../machine-host.js";
-import { MOST_WAITS, patientCompactionPoint } from "../trailing.js";
+import { MAX_WAITS, patientCompactionPoint } from "../trailing.js";
 import { causeOf, guard } from "../user-code.js";
 import { positionOf } from "./snapshot-file.js";
 import type { SnapshotStore, SnapshotWriting } from "./snapshot-store.js";
@@ -39,8 +39,8 @@ export interface SnapshotWork {
   considerTaking(): void;
   /** How many of these upcoming entries can be applied before a snapshot is due. */
   countUntilDue(entries: readonly Entry[]): number;
-  readPiece(request: SnapshotReadRequest): void;
-  writePiece(request: SnapshotWriteRequest): void;
+  readChunk(request: SnapshotReadRequest): void;
+  writeChunk(request: SnapshotWriteRequest): void;
   /** Discards the partially received snapshot. */
   dropPartial(): void;
   /** Reports the position of a snapshot that covers every applied entry, taking a new one if necessary. */
@@ -54,14 +54,14 @@ export interface SnapshotWork {
 
 /** If the log outgrows the snapshot's progress by this much, several chunks are written per turn, up to this many bytes. */
 const BEHIND_BYTES = 1024 * 1024;
-const MOST_TOGETHER_BYTES = 4 * 1024 * 1024;
+const MAX_TOGETHER_BYTES = 4 * 1024 * 1024;
 /** Snapshots below this size are cheap enough to write at any frequency. */
 const LARGE_BYTES = 16 * 1024 * 1024;
 /** With a large state, the log may grow to this multiple of `snapshotLogEntries`. This bounds the replay at startup. */
 const LARGE_ENTRIES_FACTOR = 10;
 
 /** A follower that has been silent for this many election timeouts must restart its transfer when it returns. */
-const MOST_AWAY = 10;
+const MAX_AWAY_TIMEOUTS = 10;
 
 export function createSnapshotWork<Machine extends StateMachine>(parts: SnapshotParts<Machine>): SnapshotWork {
   const { group, raft, driver, host, files, log } = parts;
@@ -166,7 +166,7 @@ export function createSnapshotWork<Machine extends StateMachine>(parts: Snapshot
   function makeDurable(durable: DurableStorage): void {
     const metadata = metadataAt(raft, raft.lastApplied);
     if (metadata.configuration.voters.length === 0) return;
-    host.countAnew();
+    host.resetCounters();
     syncing = true;
     durable.sync((error) => {
       if (stopped) return;
@@ -184,8 +184,8 @@ export function createSnapshotWork<Machine extends StateMachine>(parts: Snapshot
 
   /** A snapshot that is being sent must remain the newest one, or the transfer would keep restarting. */
   function isSending(): boolean {
-    if (host.entriesSinceSnapshot >= MOST_WAITS * options.snapshotLogEntries) return false;
-    if (host.bytesSinceSnapshot >= MOST_WAITS * options.snapshotLogBytes) return false;
+    if (host.entriesSinceSnapshot >= MAX_WAITS * options.snapshotLogEntries) return false;
+    if (host.bytesSinceSnapshot >= MAX_WAITS * options.snapshotLogBytes) return false;
     return taking !== null || [...raft.progress.values()].some(({ state }) => state === "snapshot");
   }
 
@@ -204,13 +204,13 @@ export function createSnapshotWork<Machine extends StateMachine>(parts: Snapshot
     const metadata = metadataAt(raft, index);
     // A member that has just joined may not know the configuration at this index, and a snapshot must include it.
     if (metadata.configuration.voters.length === 0) return;
-    const pieces = orFail(() => host.freeze());
-    if (pieces === null) return;
+    const chunks = orFail(() => host.freeze());
+    if (chunks === null) return;
     const lastBytes = files.bytesOf(positionOf(raft.snapshot));
     workBytes = 2 * (lastBytes + host.bytesSinceSnapshot);
     doneBytes = 0;
     // Reset the counters only if this file allows the log to be compacted.
-    if (host.durable === null) host.countAnew();
+    if (host.durable === null) host.resetCounters();
     isAwaited = forFollower;
     const writing = files.begin(metadata, (readBytes, next) => {
       doneBytes += readBytes;
@@ -245,13 +245,13 @@ export function createSnapshotWork<Machine extends StateMachine>(parts: Snapshot
     const step = (): void => {
       pace.begin();
       for (let together = 0; ; ) {
-        const next = guard("snapshot", () => pieces.next());
+        const next = guard("snapshot", () => chunks.next());
         if (next.done === true) return finish();
         const { part, bytes } = next.value;
         written += bytes.length;
         doneBytes += bytes.length;
         together += bytes.length;
-        const isLast = together >= MOST_TOGETHER_BYTES || host.bytesSinceSnapshot < written + BEHIND_BYTES;
+        const isLast = together >= MAX_TOGETHER_BYTES || host.bytesSinceSnapshot < written + BEHIND_BYTES;
         const added = (error: Error | null): void => {
           if (stopped || taking !== writing) return;
           if (error !== null) failed(error);
@@ -312,7 +312,7 @@ export function createSnapshotWork<Machine extends StateMachine>(parts: Snapshot
    * newest, because a received snapshot can be overtaken by the log before it is installed.
    */
   function inNeed(): readonly LogPosition[] {
-    const heardSince = clock.now() - MOST_AWAY * electionMicros;
+    const heardSince = clock.now() - MAX_AWAY_TIMEOUTS * electionMicros;
     const alive = [...raft.progress.values()].filter(({ lastContact }) => lastContact >= heardSince);
     return [raft.snapshot, ...alive.flatMap(({ snapshot }) => snapshot ?? [])].map(positionOf);
   }
@@ -366,7 +366,7 @@ export function createSnapshotWork<Machine extends StateMachine>(parts: Snapshot
     if (!isOver) securing = giveUp;
   }
 
-  const { writePiece, dropPartial } = createTakeover(parts, {
+  const { writeChunk, dropPartial } = createTakeover(parts, {
     isStopped: () => stopped,
     orFail,
     inTurn,
@@ -425,16 +425,16 @@ export function createSnapshotWork<Machine extends StateMachine>(parts: Snapshot
       }
       return count;
     },
-    readPiece(request) {
-      files.read(positionOf(request), request.offset, request.maxBytes, (piece, isDamaged) => {
+    readChunk(request) {
+      files.read(positionOf(request), request.offset, request.maxBytes, (chunk, isDamaged) => {
         if (stopped) return;
         if (isDamaged) replace(request.lastIncludedIndex);
         // The file is missing or corrupt. Write a new one, which may be ready when the transfer is retried.
-        else if (piece === null && host.durable !== null && taking === null) take();
-        driver.tell((core, now) => core.snapshotChunkRead(now, request.to, request.lastIncludedIndex, request.offset, piece));
+        else if (chunk === null && host.durable !== null && taking === null) take();
+        driver.tell((core, now) => core.snapshotChunkRead(now, request.to, request.lastIncludedIndex, request.offset, chunk));
       });
     },
-    writePiece,
+    writeChunk,
     dropPartial,
     stop() {
       stopped = true;

@@ -6,7 +6,7 @@
 import { ByteWriter } from "../../../../src/core/bytes.js";
 import type { Entry, EntryType } from "../../../../src/core/index.js";
 import type { CommittedEntry, StateMachine } from "../../../../src/runtime/api/state-machine.js";
-import { MachineHost, type SnapshotPiece } from "../../../../src/runtime/group/machine-host.js";
+import { MachineHost, type SnapshotChunk } from "../../../../src/runtime/group/machine-host.js";
 import { encodeSessionRequest, type SessionRequest } from "../../../../src/runtime/group/sessions/request.js";
 import type { SessionReply } from "../../../../src/runtime/group/sessions/table.js";
 import { SessionRestore } from "../../../../src/runtime/group/sessions/table-codec.js";
@@ -29,8 +29,8 @@ export class EchoMachine implements StateMachine {
     return this.executed.map(bytes);
   }
 
-  restore(piece: Uint8Array): void {
-    this.executed.push(text(piece));
+  restore(chunk: Uint8Array): void {
+    this.executed.push(text(chunk));
   }
 }
 
@@ -44,18 +44,18 @@ export function sessionEntry(index: number, term: number, ledFor: number, reques
 /** Freezes a host, and restores another from it. */
 export function throughSnapshot(host: MachineHost<EchoMachine>): {
   readonly host: MachineHost<EchoMachine>;
-  readonly pieces: readonly SnapshotPiece[];
+  readonly chunks: readonly SnapshotChunk[];
 } {
-  const pieces: SnapshotPiece[] = [];
+  const chunks: SnapshotChunk[] = [];
   const frozen = host.freeze();
-  for (let next = frozen.next(); next.done !== true; next = frozen.next()) pieces.push(next.value);
+  for (let next = frozen.next(); next.done !== true; next = frozen.next()) chunks.push(next.value);
   const machine = new EchoMachine();
   const sessions = new SessionRestore();
-  for (const piece of pieces) {
-    if (piece.part === "sessions") sessions.piece(piece.bytes);
-    else machine.restore(piece.bytes);
+  for (const chunk of chunks) {
+    if (chunk.part === "sessions") sessions.chunk(chunk.bytes);
+    else machine.restore(chunk.bytes);
   }
-  return { host: new MachineHost(machine, sessions.finish()), pieces };
+  return { host: new MachineHost(machine, sessions.finish()), chunks };
 }
 
 /** All there is to know of a table, in one line a session. */
@@ -143,9 +143,9 @@ export class TableScript {
         return this.#applyAll(entries);
       }
       case "snapshot": {
-        const { host, pieces } = throughSnapshot(this.#host);
+        const { host, chunks } = throughSnapshot(this.#host);
         this.#host = host;
-        return `restored from ${pieces.map(({ part }) => part).join(", ") || "nothing"}\n`;
+        return `restored from ${chunks.map(({ part }) => part).join(", ") || "nothing"}\n`;
       }
       case "table":
         return `${tableLines(this.#host).join("\n")}\n`;

@@ -68,7 +68,7 @@ test("a follower limits forwarded commands to leave capacity for acknowledgement
   for (const [place, requestId] of first.slice(0, 3).entries())
     bench.hears("b", { ...answer, requestId, firstIndex: 10 + place });
   expect(requests().length).toBe(3);
-  // The rest of the answers never comes, and the leader goes on.
+  // The rest of the responses never comes, and the leader goes on.
   for (let beat = 0; beat < 11; beat += 1) {
     bench.clock.advance(100);
     bench.hears("b", heartbeat);

@@ -1,7 +1,7 @@
 /**
- * Cluster bootstrap. Each initial member (*founder*) durably records the first incarnation that it sees for every other founder's
- * name. It participates only once all founders have reported identical records, which become configuration 0. All founders must
- * therefore be up at the same time once, and a founder that loses its disk can never rejoin unnoticed under its old name.
+ * Cluster bootstrap. Each initial member (*initial member*) durably records the first incarnation that it sees for every other initial member's
+ * name. It participates only once all initial members have reported identical records, which become configuration 0. All initial members must
+ * therefore be up at the same time once, and an initial member that loses its disk can never rejoin unnoticed under its old name.
  *
  * A node whose term is above 0 has completed bootstrap, unless it was just imported (imported.ts).
  */
@@ -12,19 +12,19 @@ import { memberId } from "../member-id.js";
 import type { FounderRecord, FoundingNotice } from "../wire/notes.js";
 import { isSameImport } from "./imported.js";
 
-export class Founding {
-  /** The names of the other founders. */
+export class StaticBootstrap {
+  /** The names of the other initial members. */
   readonly #others: readonly string[];
   readonly #own: FounderRecord;
   readonly #isImported: boolean;
   readonly #records = new Map<string, bigint>();
-  /** The latest notice of each other founder. */
+  /** The latest notice of each other initial member. */
   readonly #notices = new Map<string, FoundingNotice>();
   /** The conflicting incarnation that has already been reported for each name, to avoid repeating the warning. */
   readonly #said = new Map<string, bigint>();
 
-  constructor(founders: readonly Founder[], own: FounderRecord, recorded: readonly FounderRecord[], isImported = false) {
-    this.#others = founders.map(({ name }) => name).filter((name) => name !== own.name);
+  constructor(initialMembers: readonly Founder[], own: FounderRecord, recorded: readonly FounderRecord[], isImported = false) {
+    this.#others = initialMembers.map(({ name }) => name).filter((name) => name !== own.name);
     this.#own = own;
     this.#isImported = isImported;
     for (const { name, incarnation } of [...recorded, own]) this.#records.set(name, incarnation);
@@ -35,7 +35,7 @@ export class Founding {
   }
 
   /**
-   * True once every founder is recorded, and all have reported identical records. The report of one founder that is already
+   * True once every initial member is recorded, and all have reported identical records. The report of one initial member that is already
    * participating suffices, because it has heard from all of them, and some may have been removed since.
    */
   get isComplete(): boolean {
@@ -45,12 +45,12 @@ export class Founding {
     return isAgreed && this.#records.size === this.#others.length + 1;
   }
 
-  /** True once every founder has reported that it is participating. */
-  get everyoneFounded(): boolean {
+  /** True once every initial member has reported that it is participating. */
+  get everyoneBootstrapped(): boolean {
     return this.#others.every((name) => this.#notices.get(name)?.founded === true);
   }
 
-  /** Handles a founder's handshake. If it returns `record`, persist the record and then call `recorded`. */
+  /** Handles an initial member's handshake. If it returns `record`, persist the record and then call `recorded`. */
   heard(name: string, incarnation: bigint): "nothing" | "record" | { readonly refused: string } {
     if (!this.#others.includes(name)) return "nothing";
     const known = this.#records.get(name);
@@ -76,7 +76,7 @@ export class Founding {
 
   /** Returns a warning if the others have bootstrapped, or started to, with a different incarnation of this node. */
   noticed(name: string, notice: FoundingNotice): string | null {
-    // Ignore notices from nodes that are not founders.
+    // Ignore notices from nodes that are not initial members.
     if (!this.#others.includes(name)) return null;
     this.#notices.set(name, notice);
     const own = this.#own;
@@ -95,17 +95,17 @@ function textOf(records: readonly FounderRecord[]): string {
   return JSON.stringify(records.map(({ name, incarnation }) => memberId(name, incarnation)));
 }
 
-/** Configuration 0: all founders vote. Null while one of them is not recorded. */
-export function foundingConfiguration(
-  founders: readonly Founder[],
+/** Configuration 0: all initial members vote. Null while one of them is not recorded. */
+export function bootstrapConfiguration(
+  initialMembers: readonly Founder[],
   records: readonly FounderRecord[],
   leases = false,
 ): Configuration | null {
-  const members = founders.flatMap(({ name, address }) => {
+  const members = initialMembers.flatMap(({ name, address }) => {
     const record = records.find((each) => each.name === name);
     return record === undefined ? [] : [{ id: memberId(name, record.incarnation), name, address }];
   });
-  if (members.length < founders.length) return null;
+  if (members.length < initialMembers.length) return null;
   members.sort((a, b) => (a.id < b.id ? -1 : 1));
   return { ...NO_CONFIGURATION, voters: members.map((member) => member.id), members, leases };
 }

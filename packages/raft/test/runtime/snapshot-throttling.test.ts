@@ -4,25 +4,25 @@ import { BytesDisk } from "./log/bytes-disk.js";
 import { ListMachine, NodeBench } from "./node-bench.js";
 
 const MEBIBYTE = 1024 * 1024;
-const PIECES = 12;
+const CHUNKS = 12;
 
-/** A node whose state has a MiB for each piece, and takes `millis` for it. */
+/** A node whose state has a MiB for each chunk, and takes `millis` for it. */
 function benchWithLargeState(
   snapshotLogBytes: number,
-  { pieces = PIECES, snapshotLogEntries = 3, millis = (_piece: number): number => 2 } = {},
+  { chunks = CHUNKS, snapshotLogEntries = 3, millis = (_chunk: number): number => 2 } = {},
 ): NodeBench {
-  let work = (_piece: number): void => undefined;
+  let work = (_chunk: number): void => undefined;
   class Large extends ListMachine {
     override *snapshot(): Generator<Uint8Array> {
-      for (let piece = 0; piece < pieces; piece += 1) {
-        work(piece);
+      for (let chunk = 0; chunk < chunks; chunk += 1) {
+        work(chunk);
         yield new Uint8Array(MEBIBYTE);
       }
     }
   }
   const options = { snapshotLogEntries, snapshotLogBytes, segmentBytes: 4 * MEBIBYTE, stateMachine: () => new Large() };
   const bench = new NodeBench(new BytesDisk(), ["a"], options);
-  work = (piece) => bench.clock.work(millis(piece));
+  work = (chunk) => bench.clock.work(millis(chunk));
   bench.lead();
   return bench;
 }
@@ -55,7 +55,7 @@ test("a snapshot is throttled, less so if the log outgrows it, and not at all if
   propose(bench);
   expect(taken(bench)).toBe(1);
   const atLeisure = untilTaken(bench);
-  expect(atLeisure).toBeGreaterThan(3 * 2 * (PIECES - 1));
+  expect(atLeisure).toBeGreaterThan(3 * 2 * (CHUNKS - 1));
 
   propose(bench);
   for (const _ of [1, 2]) propose(bench, MEBIBYTE);
@@ -93,14 +93,14 @@ function growthUntilTaken(bench: NodeBench): number {
 }
 
 test("the log stays within its limit during a throttled snapshot, even after a slow chunk", () => {
-  const bench = benchWithLargeState(16 * MEBIBYTE, { millis: (piece) => (piece === 5 ? 2000 : 2) });
+  const bench = benchWithLargeState(16 * MEBIBYTE, { millis: (chunk) => (chunk === 5 ? 2000 : 2) });
   propose(bench);
   propose(bench);
   expect(growthUntilTaken(bench)).toBeLessThan(20 * MEBIBYTE);
 });
 
 test("the log's growth stays bounded even if the state is much larger than expected", () => {
-  const bench = benchWithLargeState(16 * MEBIBYTE, { pieces: 40, snapshotLogEntries: 1000 });
+  const bench = benchWithLargeState(16 * MEBIBYTE, { chunks: 40, snapshotLogEntries: 1000 });
   for (let count = 0; count < 6; count += 1) propose(bench, MEBIBYTE);
   expect(taken(bench)).toBe(0);
   expect(growthUntilTaken(bench)).toBeLessThan(20 * MEBIBYTE);
