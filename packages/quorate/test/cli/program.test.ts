@@ -1,5 +1,6 @@
 /** What the command line understands, and the one sentence for each thing it does not. */
-import { DiskError, invalidValue, RaftError, type Wording } from "@quorate/raft/internal";
+import { invalidValue } from "@quorate/raft/internal";
+import { DiskError, RaftError, type Wording } from "@quorate/raft/runtime";
 import { describe, expect, it } from "vitest";
 import type { DevPlan } from "../../src/cli/dev-plan.js";
 import { CommandFailure } from "../../src/cli/failure.js";
