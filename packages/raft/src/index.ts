@@ -2,9 +2,9 @@
  * @quorate/raft: Raft consensus for a Node.js program.
  *
  * ```ts
- * const node = await openRaftNode({ id: "a", cluster, directory: "./data/a", stateMachine: () => new Counter() });
- * const { result } = await node.propose(command);
- * const value = await node.read((counter) => counter.value);
+ * const counter = defineMachine({ version: 1, initial: { count: 0 }, commands: { add: (state, by: number) => (state.count += by) } });
+ * const node = await openRaftNode({ id: "a", cluster, directory: "data/a", stateMachine: counter });
+ * const count = await counter.client(node).add(5);
  * ```
  */
 
