@@ -51,8 +51,8 @@ export const RULES: Readonly<Record<Folder, Rule>> = {
   "raft/sim": { imports: ["raft/core", "raft/runtime", "raft/check"] },
   "quorate/protocol": { imports: [], importsTypes: ["raft/core"] },
   "quorate/store": { imports: ["quorate/protocol"], importsTypes: ["raft/core", "raft/runtime"] },
-  // Only for the helpers of `@quorate/raft/tls`.
-  "quorate/transport": { imports: ["raft/platform"], node: true },
+  // Only for the socket helpers of `@quorate/raft/internal`.
+  "quorate/transport": { imports: ["raft"], node: true },
   "quorate/api": { imports: ["raft", "quorate/store", "quorate/transport"], node: true },
   "quorate/server": { imports: ["quorate/api"], node: true },
   "quorate/client": { imports: ["raft", "quorate/protocol"], node: true },
@@ -85,7 +85,7 @@ export const ENTRY_FOLDERS: ReadonlyMap<string, Folder> = new Map<string, Folder
   ["@quorate/raft/sim", "raft/sim"],
   ["@quorate/raft/check", "raft/check"],
   ["@quorate/raft/directory-lock", "raft/platform"],
-  ["@quorate/raft/internal", "raft/platform"],
+  ["@quorate/raft/internal", "raft"],
   ["@quorate/raft/tls", "raft/platform"],
 ]);
 

@@ -114,7 +114,7 @@ test("an idle watch gets progress notifications at the configured interval", asy
     await quick.close();
   }
   await expect(openSingle(true, { watchProgressNotifyIntervalMs: 5 })).rejects.toThrow(
-    "watchProgressNotifyIntervalMs is 5: it must be an integer from 100",
+    "watchProgressNotifyIntervalMs is 5: it must be a whole number from 100",
   );
 });
 
