@@ -70,6 +70,8 @@ function pem(create: (text: string) => KeyObject): (bytes: Buffer) => KeyObject 
 }
 
 function readKey(file: string, what: string, parse: (bytes: Buffer) => KeyObject): KeyObject {
+  // The error below quotes the path, and would put the key into the log.
+  if (String(file).includes("-----BEGIN ")) throw invalid("a JWT key is given as PEM data: pass the path of its file instead");
   try {
     return parse(readFileSync(file));
   } catch (error) {

@@ -5,7 +5,7 @@
 import { constants, type KeyObject, type X509Certificate } from "node:crypto";
 import { createSecureContext, type SecureContextOptions } from "node:tls";
 import type { RaftError } from "../../runtime/api/errors.js";
-import { invalid, invalidOption, invalidValue, shown } from "../../runtime/api/given-options.js";
+import { invalid, invalidOption, shown } from "../../runtime/api/given-options.js";
 import type { TlsPolicy } from "../../runtime/api/node-options.js";
 import { certificatesIn, privateKeyIn } from "./pem.js";
 
@@ -44,8 +44,11 @@ const CLIENT_USE = "1.3.6.1.5.5.7.3.2";
 export function checkTlsFiles(field: string, files: TlsFiles, needed: readonly FileOption[]): void {
   for (const option of FILE_OPTIONS) {
     const file: unknown = files[option];
+    // Errors end up in logs, so they must not carry a key that was passed in place of its path.
+    if (typeof file === "string" && file.includes("-----BEGIN "))
+      throw invalidOption(`${field}.${option}`, undefined, "contains PEM data: it must be the path of a PEM file");
     if (file !== undefined && (typeof file !== "string" || file === ""))
-      throw invalidValue(`${field}.${option}`, file, "it must be the path of a PEM file");
+      throw invalidOption(`${field}.${option}`, undefined, `is ${shown(file)}: it must be the path of a PEM file`);
     if (file === undefined && needed.includes(option))
       throw invalidOption(`${field}.${option}`, file, `is missing: ${WANTED[option]}`, "missingOption");
   }
