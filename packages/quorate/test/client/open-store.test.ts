@@ -156,7 +156,7 @@ test.each<[string, unknown, string]>([
   [
     "a name that is not in the cluster",
     { directory: join(folder, "unused"), name: "z", cluster: "a=127.0.0.1:1" },
-    'name is "z", which is not an initial member in cluster (a): a node that joins later needs join: true and peerAddress',
+    'name is "z", which is not an initial member in cluster (a): a node that joins later needs peerAddress',
   ],
   ["a wildcard address", { directory: join(folder, "unused"), cluster: "a=0.0.0.0:1" }, "listenPeer may still be"],
   ["too little memory", { directory: join(folder, "unused"), memoryBytes: 1 }, "memoryBytes is 1: give at least"],

@@ -105,5 +105,5 @@ test("an explicit limit overrides the memory estimate, but never uses up the des
   expect(warnings).toEqual([
     expect.stringMatching(/is 5000, but the limit of 1024 open files allows only 832 .* raise it to 5192/),
   ]);
-  await expect(start("http", 0)).rejects.toThrow("maxConnections is 0: it must be an integer from 1");
+  await expect(start("http", 0)).rejects.toThrow("maxConnections is 0: it must be a whole number from 1");
 });

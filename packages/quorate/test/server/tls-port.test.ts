@@ -140,7 +140,7 @@ describe.skipIf(!hasOpenssl)("a port with TLS", () => {
     );
     expect(warnings).toEqual([
       expect.stringMatching(
-        /^clientTls\.certFile is ".*server\.crt", whose certificate is valid for .*, not for etcd\.example: /,
+        /^the certificate file is ".*server\.crt", whose certificate is valid for .*, not for etcd\.example: /,
       ),
     ]);
     await expect(start({ clientTls: forAll, advertiseClient: "http://127.0.0.1:2379" })).rejects.toThrow(
