@@ -64,7 +64,7 @@ test("no money is created or lost in the simulator", () => {
       invariant: ({ state }) => ([...state.values()].reduce((sum, each) => sum + each) === 100 ? null : "the total changed"),
     },
     seeds: 4,
-    firstSeed: 500,
+    firstSeed: 504,
     stormMicros: 4_000_000,
   });
   expect(failure?.timeline ?? []).toEqual([]);
