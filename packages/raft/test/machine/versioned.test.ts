@@ -615,8 +615,6 @@ describe("definitions", () => {
   const commands = { noop() {} };
 
   test.each<[object, string]>([
-    [{ version: 0, holdAtVersion: 0 }, "version is 0: it must be a whole number from 1 to 10000"],
-    [{ migrations: {} }, "version is undefined"],
     [{ version: 1, migrations: { 2() {} } }, 'migrations has the key "2", but version is 1'],
     [{ version: 2, migrations: { async 2() {} } }, "it must be a synchronous function"],
     [{ version: 2, migrations: [() => undefined] }, "migrations is a list of 1"],
@@ -627,14 +625,14 @@ describe("definitions", () => {
     expect(() => defineMachine({ initial: {}, commands, ...options })).toThrow(message);
   });
 
-  test("a version that earlier releases ignored causes a warning, and leaves the machine unversioned", () => {
+  test.each<[object, string]>([
+    [{ version: "1.2.3" }, 'ignores version ("1.2.3"), so the machine is not versioned'],
+    [{ version: 0, holdAtVersion: 0 }, "set version to a whole number from 1 to 10000"],
+    [{ migrations: {} }, "ignores migrations (an object), so the machine is not versioned"],
+  ])("%o, which earlier releases ignored, causes a warning and leaves the machine unversioned", (stray, message) => {
     const warn = vi.spyOn(process, "emitWarning").mockImplementation(() => undefined);
-    const stray: object = { version: "1.2.3" };
     expect(executorOf(defineMachine({ initial: {}, commands, ...stray })())).toBeNull();
-    expect(warn).toHaveBeenCalledWith(
-      expect.stringContaining('ignores version ("1.2.3"), so the machine is not'),
-      "QuorateWarning",
-    );
+    expect(warn).toHaveBeenCalledWith(expect.stringContaining(message), "QuorateWarning");
   });
 
   test("a generic function can extend an unversioned definition, whose commands can call each other", async () => {

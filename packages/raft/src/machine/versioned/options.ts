@@ -22,10 +22,10 @@ const MAX_LIMIT = 10_000_000;
 /** Returns null for a definition without `version`. */
 export function checkVersioning(options: VersioningOptions<never, unknown> & { readonly version?: unknown }): Versioning | null {
   const { migrations = {}, limits = {} } = options;
-  if (!isWhole(options.version, 1, MAX_VERSION) && options.migrations === undefined && options.holdAtVersion === undefined) {
+  if (!isWhole(options.version, 1, MAX_VERSION)) {
     // Released versions ignored unknown options, such as the `version` of a spread package.json, so these cannot be errors.
     for (const [name, value] of Object.entries(options))
-      if (value !== undefined && /^(versions?|verison|events)$/i.test(name))
+      if (value !== undefined && /^(versions?|verison|migrations|holdAtVersion|events)$/i.test(name))
         process.emitWarning(
           `defineMachine ignores ${name} (${shown(value)}), so the machine is not versioned: set version to a whole number from 1 to ${MAX_VERSION}`,
           "QuorateWarning",
@@ -34,7 +34,7 @@ export function checkVersioning(options: VersioningOptions<never, unknown> & { r
   }
   checkOptionNames("defineMachine", options, NAMES, "{ version }");
   checkOptionNames("limits", limits, ["timers", "events"], "{ timers } or { events }");
-  const version = checkWhole("version", options.version, 1, MAX_VERSION);
+  const { version } = options;
   return {
     version,
     allowed: checkWhole("holdAtVersion", options.holdAtVersion ?? version, 0, version),
