@@ -16,7 +16,7 @@ export interface ConnectionArgs {
 }
 
 export interface Connection {
-  /** Normalized addresses (see client/address.ts), or only the directory if there is one. channels.ts opens either. */
+  /** Normalized addresses (see client/transport/address.ts), or only the directory if there is one. channels.ts opens either. */
   readonly endpoints: readonly string[];
   /** The data directory of an embedded store to attach to. */
   readonly directory?: string;

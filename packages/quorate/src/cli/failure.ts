@@ -4,9 +4,10 @@
  * could not be written, regardless of any other result.
  */
 import { DiskError, type OptionNamer, StructuredError, type Wording } from "@quorate/raft/internal";
-import { isTokenMissing } from "../client/auth/rejections.js";
-import { CallError } from "../client/channel.js";
-import { authAdvice, StoreError } from "../client/errors.js";
+import { StoreError } from "../client/basics/errors.js";
+import { authAdvice } from "../client/calls/outcomes.js";
+import { isTokenMissing } from "../client/transport/auth/rejections.js";
+import { CallError } from "../client/transport/channel.js";
 
 /** `lock` and `lead` also pass on the exit codes of their command (hold/run.ts). */
 export type ExitCode = number;

@@ -1,7 +1,7 @@
 /** Parses option values: addresses, member lists and integers. An error gives the option, its value and the expected form. */
 import { type Founder, invalidOption, isEveryAddress, shown } from "@quorate/raft/internal";
 import { splitPeerUrl } from "../api/cluster/peer-url.js";
-import { normalizeAddress, parseAddress } from "../client/address.js";
+import { normalizeAddress, parseAddress } from "../client/transport/address.js";
 import { checkAddress, integer, isAddress } from "../server/options/types.js";
 
 export { checkAddress, shown };

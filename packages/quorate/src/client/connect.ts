@@ -1,14 +1,14 @@
 /** Connects a store to a remote Quorate or etcd cluster. */
 import { checkOptionNames } from "@quorate/raft/internal";
-import { normalizeAddress, parseAddress } from "./address.js";
-import { withLogin } from "./auth/login-channel.js";
-import { type ConnectAuthOptions, readAuthOptions } from "./auth/options.js";
-import { type Codec, text } from "./codec.js";
-import { fromRaftError, invalid } from "./errors.js";
-import { RemoteChannel } from "./http2/remote-channel.js";
-import { type Logger, logOf } from "./log.js";
+import { type Codec, text } from "./basics/codec.js";
+import { fromRaftError, invalid } from "./basics/errors.js";
+import { type Logger, logOf } from "./basics/log.js";
 import { Store } from "./store.js";
-import { type ConnectTlsOptions, clientCredentials } from "./tls.js";
+import { normalizeAddress, parseAddress } from "./transport/address.js";
+import { withLogin } from "./transport/auth/login-channel.js";
+import { type ConnectAuthOptions, readAuthOptions } from "./transport/auth/options.js";
+import { RemoteChannel } from "./transport/http2/remote-channel.js";
+import { type ConnectTlsOptions, clientCredentials } from "./transport/tls.js";
 
 /** Options of `connect`. */
 export interface ConnectOptions<Value = string, Input = Value> {

@@ -1,11 +1,41 @@
 /** The client API. It is the same whether the cluster member is in this process or across a network. */
 
 export type { Contender, LockOwner, LockStatus } from "../protocol/index.js";
-export { normalizeAddress, parseAddress, urlOf } from "./address.js";
-export { Login } from "./auth/login.js";
-export { withLogin } from "./auth/login-channel.js";
-export type { ConnectAuthOptions, Secret } from "./auth/options.js";
-export { MAX_TIMER_MS, type RequestOptions } from "./calls.js";
+export { type Clock, SYSTEM_CLOCK, type TimerOptions } from "./basics/clock.js";
+export { bytes, type Codec, text } from "./basics/codec.js";
+export { type Denial, describeValue, fromRaftError, invalid, StoreError, type StoreErrorCode } from "./basics/errors.js";
+export { msUntilFirstDeadline, setPauseChecks } from "./basics/expiry.js";
+export { json } from "./basics/json.js";
+export { createLog, createLogger, type Log, type Logger, type LogLevel, logOf } from "./basics/log.js";
+export type { StandardSchema } from "./basics/standard-schema.js";
+export { MAX_TIMER_MS, type RequestOptions } from "./calls/calls.js";
+export { authAdvice } from "./calls/outcomes.js";
+export type { CallTrace } from "./calls/tracing.js";
+export { type ConnectOptions, connect } from "./connect.js";
+export { listLocks } from "./coordination/inspect.js";
+export type { Leadership, LeadOptions } from "./coordination/lead.js";
+export type { Leader, ObserveOptions } from "./coordination/leader.js";
+export type { Lock, LockOptions, TryLockOptions } from "./coordination/lock.js";
+export type { UnlockOptions } from "./coordination/unlock.js";
+export type { IncrementOptions } from "./data/counter.js";
+export type { BadValue, BadValueOptions, Entry, LimitOptions, ListOptions, ReadOptions, ScanOptions } from "./data/entries.js";
+export type { LifetimeOptions } from "./data/expiring-keys.js";
+export type { Keys } from "./data/keys.js";
+export type { Lease, LeaseOptions } from "./data/lease.js";
+export type { LockKeyOptions } from "./data/lock-keys.js";
+export type { Mirror, MirrorOptions } from "./data/mirror.js";
+export type { Transaction } from "./data/transaction.js";
+export type { Change, WatchOptions } from "./data/watch/changes.js";
+export type { JobRun } from "./jobs/job.js";
+export type { JobMetricsOptions } from "./jobs/metrics.js";
+export type { RunJobOptions } from "./jobs/request.js";
+export type { ScheduledJob, ScheduleOptions } from "./jobs/schedule.js";
+export type { JobAttempt, JobStatus, JobsOptions } from "./jobs/status.js";
+export { Store, type WriteOptions } from "./store.js";
+export { normalizeAddress, parseAddress, urlOf } from "./transport/address.js";
+export { Login } from "./transport/auth/login.js";
+export { withLogin } from "./transport/auth/login-channel.js";
+export type { ConnectAuthOptions, Secret } from "./transport/auth/options.js";
 export {
   CallCode,
   CallError,
@@ -14,40 +44,11 @@ export {
   type ClientStream,
   RefusedCall,
   type StreamListener,
-} from "./channel.js";
-export { type Clock, SYSTEM_CLOCK, type TimerOptions } from "./clock.js";
-export { bytes, type Codec, text } from "./codec.js";
-export { type ConnectOptions, connect } from "./connect.js";
-export type { BadValue, BadValueOptions, Entry, LimitOptions, ListOptions, ReadOptions, ScanOptions } from "./entries.js";
-export { authAdvice, type Denial, describeValue, fromRaftError, invalid, StoreError, type StoreErrorCode } from "./errors.js";
-export type { LifetimeOptions } from "./expiring-keys.js";
-export { msUntilFirstDeadline, setPauseChecks } from "./expiry.js";
-export { httpRequest } from "./http-request.js";
-export { withPortHint } from "./http2/connection-errors.js";
-export { Endpoint } from "./http2/endpoint.js";
-export { RemoteChannel } from "./http2/remote-channel.js";
-export { json } from "./json.js";
-export type { Keys } from "./keys.js";
-export type { Lease, LeaseOptions } from "./lease.js";
-export type { LockKeyOptions } from "./lock-keys.js";
-export { createLog, createLogger, type Log, type Logger, type LogLevel, logOf } from "./log.js";
-export { MemberClient, type MemberSettings } from "./member-client.js";
-export { verdictOf } from "./outcomes.js";
-export type { IncrementOptions } from "./recipes/counter.js";
-export { listLocks } from "./recipes/inspect.js";
-export type { JobRun } from "./recipes/jobs/job.js";
-export type { JobMetricsOptions } from "./recipes/jobs/metrics.js";
-export type { RunJobOptions } from "./recipes/jobs/request.js";
-export type { ScheduledJob, ScheduleOptions } from "./recipes/jobs/schedule.js";
-export type { JobAttempt, JobStatus, JobsOptions } from "./recipes/jobs/status.js";
-export type { Leadership, LeadOptions } from "./recipes/lead.js";
-export type { Leader, ObserveOptions } from "./recipes/leader.js";
-export type { Lock, LockOptions, TryLockOptions } from "./recipes/lock.js";
-export type { Mirror, MirrorOptions } from "./recipes/mirror.js";
-export type { UnlockOptions } from "./recipes/unlock.js";
-export type { StandardSchema } from "./standard-schema.js";
-export { Store, type WriteOptions } from "./store.js";
-export { type ConnectTlsOptions, clientCredentials } from "./tls.js";
-export type { CallTrace } from "./tracing.js";
-export type { Transaction } from "./transaction.js";
-export type { Change, WatchOptions } from "./watch/changes.js";
+} from "./transport/channel.js";
+export { httpRequest } from "./transport/http-request.js";
+export { withPortHint } from "./transport/http2/connection-errors.js";
+export { Endpoint } from "./transport/http2/endpoint.js";
+export { RemoteChannel } from "./transport/http2/remote-channel.js";
+export { MemberClient, type MemberSettings } from "./transport/member-client.js";
+export { type ConnectTlsOptions, clientCredentials } from "./transport/tls.js";
+export { verdictOf } from "./transport/verdicts.js";

@@ -1,9 +1,20 @@
 /** The public interface of an embedded or remote store. */
 import { isAtRevision, type LockStatus, putOp } from "../protocol/index.js";
-import { type Method, warnAboutOptions } from "./call-options.js";
-import { Calls, type RequestOptions } from "./calls.js";
-import type { Channel } from "./channel.js";
-import { type Codec, isPending } from "./codec.js";
+import { type Method, warnAboutOptions } from "./basics/call-options.js";
+import { type Codec, isPending } from "./basics/codec.js";
+import { describeValue, invalid, type StoreError } from "./basics/errors.js";
+import type { Log } from "./basics/log.js";
+import { Calls, type RequestOptions } from "./calls/calls.js";
+import { createLockContext, type LockContext } from "./coordination/context.js";
+import { listLocks } from "./coordination/inspect.js";
+import { type Leadership, type LeadOptions, lead } from "./coordination/lead.js";
+import { type Leader, type ObserveOptions, observeLeader, readLeader } from "./coordination/leader.js";
+import { type Lock, type LockOptions, type TryLockOptions, workLocked } from "./coordination/lock.js";
+import { acquireLock, tryLock } from "./coordination/lock-queue.js";
+import { once } from "./coordination/once.js";
+import { acquirePermit } from "./coordination/semaphore.js";
+import { type UnlockOptions, unlock } from "./coordination/unlock.js";
+import { Counters, type IncrementOptions } from "./data/counter.js";
 import {
   type Entry,
   type ListOptions,
@@ -15,32 +26,21 @@ import {
   toEntryOrSkip,
   toWrite,
   type Write,
-} from "./entries.js";
-import { describeValue, invalid, type StoreError } from "./errors.js";
-import { ExpiringKeys, type LifetimeOptions, ttlSecondsOf } from "./expiring-keys.js";
-import { contains, type Keys, keyBytes, rangeOf } from "./keys.js";
-import { currentHeader, deleteRange, put, range, txn } from "./kv.js";
-import type { Lease, LeaseOptions } from "./lease.js";
-import type { Log } from "./log.js";
-import { createLockContext, type LockContext } from "./recipes/context.js";
-import { Counters, type IncrementOptions } from "./recipes/counter.js";
-import { listLocks } from "./recipes/inspect.js";
-import type { JobRun } from "./recipes/jobs/job.js";
-import { type JobMetricsOptions, jobMetrics } from "./recipes/jobs/metrics.js";
-import { removeJob } from "./recipes/jobs/remove.js";
-import { type RunJobOptions, runJob } from "./recipes/jobs/request.js";
-import { type ScheduledJob, type ScheduleOptions, schedule } from "./recipes/jobs/schedule.js";
-import { type JobAttempt, type JobStatus, type JobsOptions, listJobs, listRuns } from "./recipes/jobs/status.js";
-import { type Leadership, type LeadOptions, lead } from "./recipes/lead.js";
-import { type Leader, type ObserveOptions, observeLeader, readLeader } from "./recipes/leader.js";
-import { type Lock, type LockOptions, type TryLockOptions, workLocked } from "./recipes/lock.js";
-import { acquireLock, tryLock } from "./recipes/lock-queue.js";
-import { type Mirror, type MirrorOptions, openMirror } from "./recipes/mirror.js";
-import { once } from "./recipes/once.js";
-import { acquirePermit } from "./recipes/semaphore.js";
-import { type UnlockOptions, unlock } from "./recipes/unlock.js";
-import { type Transaction, transact } from "./transaction.js";
-import { type Change, type WatchOptions, watchChanges } from "./watch/changes.js";
+} from "./data/entries.js";
+import { ExpiringKeys, type LifetimeOptions, ttlSecondsOf } from "./data/expiring-keys.js";
+import { contains, type Keys, keyBytes, rangeOf } from "./data/keys.js";
+import { currentHeader, deleteRange, put, range, txn } from "./data/kv.js";
+import type { Lease, LeaseOptions } from "./data/lease.js";
+import { type Mirror, type MirrorOptions, openMirror } from "./data/mirror.js";
+import { type Transaction, transact } from "./data/transaction.js";
+import { type Change, type WatchOptions, watchChanges } from "./data/watch/changes.js";
+import type { JobRun } from "./jobs/job.js";
+import { type JobMetricsOptions, jobMetrics } from "./jobs/metrics.js";
+import { removeJob } from "./jobs/remove.js";
+import { type RunJobOptions, runJob } from "./jobs/request.js";
+import { type ScheduledJob, type ScheduleOptions, schedule } from "./jobs/schedule.js";
+import { type JobAttempt, type JobStatus, type JobsOptions, listJobs, listRuns } from "./jobs/status.js";
+import type { Channel } from "./transport/channel.js";
 
 /** Options of `store.put`. */
 export interface WriteOptions extends RequestOptions, LifetimeOptions {}

@@ -8,8 +8,8 @@ import { join } from "node:path";
 import { json } from "node:stream/consumers";
 import { setTimeout } from "node:timers/promises";
 import { isDirectoryLocked } from "@quorate/raft/internal";
-import { CallCode, CallError } from "../client/channel.js";
-import { httpRequest } from "../client/http-request.js";
+import { CallCode, CallError } from "../client/transport/channel.js";
+import { httpRequest } from "../client/transport/http-request.js";
 import { READINESS_PATH } from "../server/http/local-protocol.js";
 import { connectLocally, dialLocally, type SocketName, socketFolder } from "./local-socket.js";
 

@@ -8,7 +8,7 @@ import { chmodSync, lstatSync, mkdirSync, realpathSync, renameSync, unlinkSync }
 import { connect, createServer, type Socket } from "node:net";
 import { join } from "node:path";
 import { shortPathTo, watchFileIdentity } from "@quorate/raft/internal";
-import { StoreError } from "../client/errors.js";
+import { StoreError } from "../client/basics/errors.js";
 
 /**
  * `grpc` serves the etcd API, `http` serves ../server/local-http.ts, `control` serves control/protocol.ts, and `owner` is described

@@ -3,8 +3,8 @@
  * times in one process, so they are kept on the global object.
  */
 import { resolve } from "node:path";
+import { untilAborted } from "../client/basics/signals.js";
 import { type Codec, StoreError } from "../client/index.js";
-import { untilAborted } from "../client/signals.js";
 import { describeDifference, digestsOf, type OptionDigests } from "./option-digests.js";
 import type { StoreOptions } from "./options.js";
 

@@ -8,7 +8,7 @@ import { GuardedCommand } from "../../src/cli/hold/guarded-command.js";
 import type { ProcessTable } from "../../src/cli/hold/process-table.js";
 import { ProcessTree } from "../../src/cli/hold/process-tree.js";
 import type { HoldSettings } from "../../src/cli/hold/settings.js";
-import { Expiry, now } from "../../src/client/expiry.js";
+import { Expiry, now } from "../../src/client/basics/expiry.js";
 
 const guard = await vi.hoisted(async () => {
   const { EventEmitter } = await import("node:events");

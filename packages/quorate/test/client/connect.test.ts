@@ -4,8 +4,8 @@ import { createServer } from "node:net";
 import { freePorts } from "@quorate/test-support";
 import { connect } from "quorate";
 import { expect, onTestFinished, test, vi } from "vitest";
-import { Calls } from "../../src/client/calls.js";
-import { CallCode, CallError } from "../../src/client/channel.js";
+import { Calls } from "../../src/client/calls/calls.js";
+import { CallCode, CallError } from "../../src/client/transport/channel.js";
 import { openSingle } from "../server/single.js";
 
 test.each<[unknown, string]>([

@@ -1,7 +1,7 @@
 /** Increments against a server without sessions, like etcd, on a fake clock. */
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
-import { CallCode, CallError } from "../../src/client/channel.js";
-import { Counters, type IncrementOptions } from "../../src/client/recipes/counter.js";
+import { Counters, type IncrementOptions } from "../../src/client/data/counter.js";
+import { CallCode, CallError } from "../../src/client/transport/channel.js";
 import { ScriptedCluster, settle, track } from "./scripted-cluster.js";
 
 let cluster: ScriptedCluster;

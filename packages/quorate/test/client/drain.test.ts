@@ -1,11 +1,11 @@
 /** What each recipe does while its store closes, on a fake clock. */
 import { once } from "node:events";
 import { afterEach, beforeAll, beforeEach, describe, expect, test, vi } from "vitest";
-import { Calls } from "../../src/client/calls.js";
-import { CallCode, CallError } from "../../src/client/channel.js";
+import { Calls } from "../../src/client/calls/calls.js";
 import { type Lock, logOf, Store, text } from "../../src/client/index.js";
-import { parseTicks } from "../../src/client/recipes/jobs/cron.js";
-import { listJobs } from "../../src/client/recipes/jobs/status.js";
+import { parseTicks } from "../../src/client/jobs/cron.js";
+import { listJobs } from "../../src/client/jobs/status.js";
+import { CallCode, CallError } from "../../src/client/transport/channel.js";
 import { pauseOnFakeClock, ScriptedCluster, settle, track } from "./scripted-cluster.js";
 import { recordingLogger } from "./warnings.js";
 

@@ -1,10 +1,10 @@
 /** Writes in a session: lost responses, servers without sessions, ended sessions and the limits. */
 import type { RaftNodeOptions } from "@quorate/raft";
 import { expect, onTestFinished, test } from "vitest";
-import { Calls } from "../../src/client/calls.js";
-import { CallCode, CallError, type Channel, RefusedCall } from "../../src/client/channel.js";
+import { Calls } from "../../src/client/calls/calls.js";
+import { put, txn } from "../../src/client/data/kv.js";
 import { Store, text } from "../../src/client/index.js";
-import { put, txn } from "../../src/client/kv.js";
+import { CallCode, CallError, type Channel, RefusedCall } from "../../src/client/transport/channel.js";
 import { LocalChannel } from "../../src/embedded/local-channel.js";
 import { Lease, LeaseGrantResponseSchema } from "../../src/protocol/gen/lease_pb.js";
 import { type Call_Method, Session } from "../../src/protocol/gen/session_pb.js";

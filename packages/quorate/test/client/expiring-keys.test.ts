@@ -1,8 +1,8 @@
 /** How keys with a TTL share leases, on a fake clock. */
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
-import type { RequestOptions } from "../../src/client/calls.js";
-import { CallCode, RefusedCall } from "../../src/client/channel.js";
-import { ExpiringKeys } from "../../src/client/expiring-keys.js";
+import type { RequestOptions } from "../../src/client/calls/calls.js";
+import { ExpiringKeys } from "../../src/client/data/expiring-keys.js";
+import { CallCode, RefusedCall } from "../../src/client/transport/channel.js";
 import { ScriptedCluster, track } from "./scripted-cluster.js";
 
 const DAY_SECONDS = 86_400;

@@ -4,11 +4,11 @@ import { hostname } from "node:os";
 import { present, until } from "@quorate/test-support";
 import type { LockStatus, Store } from "quorate";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { Calls } from "../../src/client/calls.js";
+import { Calls } from "../../src/client/calls/calls.js";
+import { unlock } from "../../src/client/coordination/unlock.js";
+import { keyBytes, rangeOf } from "../../src/client/data/keys.js";
+import { put, range } from "../../src/client/data/kv.js";
 import type { Channel } from "../../src/client/index.js";
-import { keyBytes, rangeOf } from "../../src/client/keys.js";
-import { put, range } from "../../src/client/kv.js";
-import { unlock } from "../../src/client/recipes/unlock.js";
 import { etcdLauncher, etcdVersion, QUORATE, ROOT, SecuredCluster } from "./secured.js";
 import { type Reached, WAYS } from "./ways.js";
 

@@ -1,9 +1,9 @@
 /** Writes go straight to the leader once it has identified itself. */
 import { connect } from "quorate";
 import { expect, onTestFinished, test } from "vitest";
-import { Endpoint } from "../../src/client/http2/endpoint.js";
-import { RemoteChannel } from "../../src/client/http2/remote-channel.js";
 import { Store, text } from "../../src/client/index.js";
+import { Endpoint } from "../../src/client/transport/http2/endpoint.js";
+import { RemoteChannel } from "../../src/client/transport/http2/remote-channel.js";
 import { openSingle } from "../server/single.js";
 import { EMPTY_RESPONSE, GRPC_HEADERS, type Handler, mockServer, refuse, succeed } from "./mock-server.js";
 

@@ -1,9 +1,9 @@
 /** When leases are renewed and when their signals fire, by a clock of the test. */
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
-import { Calls } from "../../src/client/calls.js";
-import { CallCode, CallError, type Channel, type ClientStream, type StreamListener } from "../../src/client/channel.js";
-import { Expiry, now as moment } from "../../src/client/expiry.js";
-import { type Lease, Leases } from "../../src/client/lease.js";
+import { Expiry, now as moment } from "../../src/client/basics/expiry.js";
+import { Calls } from "../../src/client/calls/calls.js";
+import { type Lease, Leases } from "../../src/client/data/lease.js";
+import { CallCode, CallError, type Channel, type ClientStream, type StreamListener } from "../../src/client/transport/channel.js";
 import { WireWriter } from "../../src/protocol/index.js";
 
 const TTL_MS = 9000;

@@ -1,9 +1,9 @@
 /** A watch that starts after a revision must look up whether a deleted key was a lock key. */
 
 import { expect, test } from "vitest";
-import { Calls } from "../../src/client/calls.js";
-import { CallCode, type Channel, HttpError } from "../../src/client/channel.js";
-import { LockKeyFilter } from "../../src/client/lock-keys.js";
+import { Calls } from "../../src/client/calls/calls.js";
+import { LockKeyFilter } from "../../src/client/data/lock-keys.js";
+import { CallCode, type Channel, HttpError } from "../../src/client/transport/channel.js";
 import { encodeTxnResponse } from "../protocol/encoders.js";
 
 const LOCK_KEY = { key: Buffer.from("lock/2a"), value: Buffer.of(), lease: 0x2an, createRevision: 5, modRevision: 5, version: 1 };

@@ -1,9 +1,9 @@
 /** Locks and leadership under exact interleavings, on a fake clock. */
 import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
-import { CallCode, RefusedCall } from "../../src/client/channel.js";
-import { type Leadership, lead } from "../../src/client/recipes/lead.js";
-import { type Lock, type LockOptions, workLocked } from "../../src/client/recipes/lock.js";
-import { acquireLock } from "../../src/client/recipes/lock-queue.js";
+import { type Leadership, lead } from "../../src/client/coordination/lead.js";
+import { type Lock, type LockOptions, workLocked } from "../../src/client/coordination/lock.js";
+import { acquireLock } from "../../src/client/coordination/lock-queue.js";
+import { CallCode, RefusedCall } from "../../src/client/transport/channel.js";
 import { type LeaseList, ScriptedCluster, settle, type Tracked, TTL_MS, track } from "./scripted-cluster.js";
 import { collectWarnings } from "./warnings.js";
 

@@ -1,12 +1,12 @@
 /** Reused leases and shared transactions must not weaken a lock. These tests run on a fake clock. */
 import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
-import { CallCode, CallError, RefusedCall } from "../../src/client/channel.js";
-import { lead } from "../../src/client/recipes/lead.js";
-import { REUSE_MS } from "../../src/client/recipes/lease-pool.js";
-import { type Lock, type LockOptions, workLocked } from "../../src/client/recipes/lock.js";
-import { acquireLock, tryLock } from "../../src/client/recipes/lock-queue.js";
-import { once } from "../../src/client/recipes/once.js";
-import { acquirePermit } from "../../src/client/recipes/semaphore.js";
+import { lead } from "../../src/client/coordination/lead.js";
+import { REUSE_MS } from "../../src/client/coordination/lease-pool.js";
+import { type Lock, type LockOptions, workLocked } from "../../src/client/coordination/lock.js";
+import { acquireLock, tryLock } from "../../src/client/coordination/lock-queue.js";
+import { once } from "../../src/client/coordination/once.js";
+import { acquirePermit } from "../../src/client/coordination/semaphore.js";
+import { CallCode, CallError, RefusedCall } from "../../src/client/transport/channel.js";
 import { ScriptedCluster, settle, track } from "./scripted-cluster.js";
 
 let cluster: ScriptedCluster;

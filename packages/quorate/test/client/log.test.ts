@@ -1,7 +1,7 @@
 /** A store with a logger reports everything through it. */
 import { connect, type Lease } from "quorate";
 import { expect, test, vi } from "vitest";
-import { PROCESS_LOG } from "../../src/client/log.js";
+import { PROCESS_LOG } from "../../src/client/basics/log.js";
 import { mockServer, succeed } from "./mock-server.js";
 import { collectWarnings, recordingLogger } from "./warnings.js";
 

@@ -1,8 +1,8 @@
 /** How often a client logs in, and what it sends again, when a scripted server rejects its tokens. */
 import { expect, onTestFinished, test, vi } from "vitest";
-import { MAX_TOKENS } from "../../src/client/auth/login-channel.js";
-import { CallCode, CallError, type CallOptions, RefusedCall } from "../../src/client/channel.js";
 import { type ConnectAuthOptions, connect, RemoteChannel, Store, text, withLogin } from "../../src/client/index.js";
+import { MAX_TOKENS } from "../../src/client/transport/auth/login-channel.js";
+import { CallCode, CallError, type CallOptions, RefusedCall } from "../../src/client/transport/channel.js";
 import { Auth } from "../../src/protocol/gen/auth_pb.js";
 import { KV } from "../../src/protocol/gen/kv_pb.js";
 import { Session } from "../../src/protocol/gen/session_pb.js";

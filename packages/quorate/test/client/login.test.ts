@@ -2,7 +2,7 @@
 import { inspect } from "node:util";
 import { GENEROUS_MS, pause, until } from "@quorate/test-support";
 import { describe, expect, test } from "vitest";
-import { Calls } from "../../src/client/calls.js";
+import { Calls } from "../../src/client/calls/calls.js";
 import { listLocks, RemoteChannel, type Store, withLogin } from "../../src/client/index.js";
 import { Auth } from "../../src/protocol/gen/auth_pb.js";
 import { etcdLauncher, etcdVersion, type Launcher, QUORATE, ROOT, SecuredCluster } from "./secured.js";

@@ -1,7 +1,7 @@
 /** A mirror reloads when its watch cannot continue. These tests run on a fake clock. */
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
-import { text } from "../../src/client/codec.js";
-import { type Mirror, type MirrorOptions, openMirror } from "../../src/client/recipes/mirror.js";
+import { text } from "../../src/client/basics/codec.js";
+import { type Mirror, type MirrorOptions, openMirror } from "../../src/client/data/mirror.js";
 import { ScriptedCluster, settle } from "./scripted-cluster.js";
 
 let cluster: ScriptedCluster;

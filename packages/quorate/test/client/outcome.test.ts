@@ -2,8 +2,8 @@
 import { constants } from "node:http2";
 import { connect, type Store, type StoreError } from "quorate";
 import { expect, test } from "vitest";
-import { Calls } from "../../src/client/calls.js";
-import { CallCode, CallError, RefusedCall } from "../../src/client/channel.js";
+import { Calls } from "../../src/client/calls/calls.js";
+import { CallCode, CallError, RefusedCall } from "../../src/client/transport/channel.js";
 import { RESPONSE_TOO_LARGE } from "../../src/protocol/index.js";
 import { frame } from "../server/single.js";
 import { EMPTY_RESPONSE, GRPC_HEADERS, type Handler, mockServer, refuse, succeed } from "./mock-server.js";

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { Processes } from "@quorate/test-support";
 import { connect } from "quorate";
 import { afterAll, beforeAll, expect, test, vi } from "vitest";
-import { Expiry, exposeSignal, now } from "../../src/client/expiry.js";
+import { Expiry, exposeSignal, now } from "../../src/client/basics/expiry.js";
 import { openSingle, type Single } from "../server/single.js";
 
 const processes = new Processes();

@@ -6,10 +6,16 @@ import { Authority } from "../../src/api/auth/authority.js";
 import { DEFAULT_AUTH_SETTINGS } from "../../src/api/auth/settings.js";
 import type { Backend } from "../../src/api/backend.js";
 import { WatchService } from "../../src/api/watch/watch-service.js";
-import { Calls } from "../../src/client/calls.js";
-import { CallCode, type Channel, type ClientStream, RefusedCall, type StreamListener } from "../../src/client/channel.js";
-import type { Log } from "../../src/client/log.js";
-import { createLockContext, type LockContext } from "../../src/client/recipes/context.js";
+import type { Log } from "../../src/client/basics/log.js";
+import { Calls } from "../../src/client/calls/calls.js";
+import { createLockContext, type LockContext } from "../../src/client/coordination/context.js";
+import {
+  CallCode,
+  type Channel,
+  type ClientStream,
+  RefusedCall,
+  type StreamListener,
+} from "../../src/client/transport/channel.js";
 import {
   decodeRangeRequest,
   decodeTxnRequest,

@@ -2,11 +2,11 @@
 import { subscribe, unsubscribe } from "node:diagnostics_channel";
 import { bytes, json, type ScanOptions } from "quorate";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { Calls } from "../../src/client/calls.js";
-import type { Channel } from "../../src/client/channel.js";
-import { keyBytes, rangeOf } from "../../src/client/keys.js";
-import { range } from "../../src/client/kv.js";
-import { Counters } from "../../src/client/recipes/counter.js";
+import { Calls } from "../../src/client/calls/calls.js";
+import { Counters } from "../../src/client/data/counter.js";
+import { keyBytes, rangeOf } from "../../src/client/data/keys.js";
+import { range } from "../../src/client/data/kv.js";
+import type { Channel } from "../../src/client/transport/channel.js";
 import { Lease } from "../../src/protocol/gen/lease_pb.js";
 import { collectWarnings } from "./warnings.js";
 import { type Reached, WAYS } from "./ways.js";

@@ -1,7 +1,7 @@
 /** Transactions whose reads go on while others write, by a server that writes between two answers. */
 import { expect, test } from "vitest";
-import { CallCode, CallError, type Channel, RefusedCall } from "../../src/client/channel.js";
 import { Store } from "../../src/client/store.js";
+import { CallCode, CallError, type Channel, RefusedCall } from "../../src/client/transport/channel.js";
 import { text } from "../../src/index.js";
 import { decodeRangeRequest } from "../../src/protocol/index.js";
 import { decodeResult, encodeCommand, encodeResponseWithHeader } from "../../src/store/index.js";

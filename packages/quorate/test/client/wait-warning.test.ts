@@ -1,7 +1,7 @@
 /** A call that waits without an end says why, once. */
 import { afterEach, expect, test, vi } from "vitest";
-import { PROCESS_LOG } from "../../src/client/log.js";
-import { WaitWarning } from "../../src/client/wait-warning.js";
+import { PROCESS_LOG } from "../../src/client/basics/log.js";
+import { WaitWarning } from "../../src/client/calls/wait-warning.js";
 
 afterEach(() => {
   vi.useRealTimers();

@@ -1,8 +1,8 @@
 /** What `store.watch` yields around its initial listing, transactions and lock keys, on a fake clock. */
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
-import { text } from "../../src/client/codec.js";
-import { rangeOf } from "../../src/client/keys.js";
-import { type WatchOptions, watchChanges } from "../../src/client/watch/changes.js";
+import { text } from "../../src/client/basics/codec.js";
+import { rangeOf } from "../../src/client/data/keys.js";
+import { type WatchOptions, watchChanges } from "../../src/client/data/watch/changes.js";
 import { putRequest } from "../store/harness.js";
 import { ScriptedCluster } from "./scripted-cluster.js";
 

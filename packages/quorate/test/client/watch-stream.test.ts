@@ -1,6 +1,10 @@
 /** The shared watch stream, against a scripted server and on a fake clock. */
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
-import { Calls } from "../../src/client/calls.js";
+import { Calls } from "../../src/client/calls/calls.js";
+import { keyText, rangeOf } from "../../src/client/data/keys.js";
+import { hasOrderedProgress } from "../../src/client/data/watch/progress.js";
+import type { WatchStart } from "../../src/client/data/watch/watcher.js";
+import { Watches } from "../../src/client/data/watch/watches.js";
 import {
   CallCode,
   CallError,
@@ -8,11 +12,7 @@ import {
   type ClientStream,
   RefusedCall,
   type StreamListener,
-} from "../../src/client/channel.js";
-import { keyText, rangeOf } from "../../src/client/keys.js";
-import { hasOrderedProgress } from "../../src/client/watch/progress.js";
-import type { WatchStart } from "../../src/client/watch/watcher.js";
-import { Watches } from "../../src/client/watch/watches.js";
+} from "../../src/client/transport/channel.js";
 import { decodeWatchRequest, WireWriter, writeHeader } from "../../src/protocol/index.js";
 import { collectWarnings } from "./warnings.js";
 

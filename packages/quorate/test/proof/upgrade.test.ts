@@ -12,7 +12,7 @@ import { fileURLToPath, pathToFileURL } from "node:url";
 import { freePorts, Processes, until } from "@quorate/test-support";
 import fc from "fast-check";
 import { afterEach, expect, test, vi } from "vitest";
-import { RemoteChannel } from "../../src/client/http2/remote-channel.js";
+import { RemoteChannel } from "../../src/client/transport/http2/remote-channel.js";
 import { Auth } from "../../src/protocol/gen/auth_pb.js";
 import { Cluster } from "../../src/protocol/gen/cluster_pb.js";
 import { KV } from "../../src/protocol/gen/kv_pb.js";

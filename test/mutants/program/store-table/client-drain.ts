@@ -11,7 +11,7 @@ export const CLIENT_DRAIN: readonly StoreMutant[] = [
       replace: "leases.lose();\n  await calls.drain.finish(",
     },
   ]),
-  ...bugsIn("client/recipes/claim.ts", "client/drain.test.ts", [
+  ...bugsIn("client/coordination/claim.ts", "client/drain.test.ts", [
     {
       id: "CD02",
       title: "a holder is not told of a loss during the drain",
@@ -19,7 +19,7 @@ export const CLIENT_DRAIN: readonly StoreMutant[] = [
       replace: "if (!this.#isReleased && !this.#context.calls.drain.signal.aborted) this.lease.lose(",
     },
   ]),
-  ...bugsIn("client/recipes/lock.ts", "client/drain.test.ts", [
+  ...bugsIn("client/coordination/lock.ts", "client/drain.test.ts", [
     {
       id: "CD03",
       title: "a function that was asked to stop counts as complete",
@@ -33,7 +33,7 @@ export const CLIENT_DRAIN: readonly StoreMutant[] = [
       replace: "    return",
     },
   ]),
-  ...bugsIn("client/recipes/once.ts", "client/drain.test.ts", [
+  ...bugsIn("client/coordination/once.ts", "client/drain.test.ts", [
     {
       id: "CD05",
       title: "once records work that returned early at shutdown",
@@ -41,7 +41,7 @@ export const CLIENT_DRAIN: readonly StoreMutant[] = [
       replace: "claim.check();",
     },
   ]),
-  ...bugsIn("client/lease.ts", "client/drain.test.ts", [
+  ...bugsIn("client/data/lease.ts", "client/drain.test.ts", [
     {
       id: "CD06",
       title: "holders work on after their member has failed",

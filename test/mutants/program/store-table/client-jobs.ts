@@ -3,7 +3,7 @@ import type { StoreMutant } from "../mutant.js";
 import { bugsIn } from "./bugs-in.js";
 
 export const CLIENT_JOBS: readonly StoreMutant[] = [
-  ...bugsIn("client/recipes/jobs/claim-run.ts", "client/schedule.test.ts", [
+  ...bugsIn("client/jobs/claim-run.ts", "client/schedule.test.ts", [
     {
       id: "CX22",
       title: "two processes claim the same tick",
@@ -35,7 +35,7 @@ export const CLIENT_JOBS: readonly StoreMutant[] = [
       replace: "claim.hold(header);",
     },
   ]),
-  ...bugsIn("client/recipes/jobs/plans.ts", "client/schedule.test.ts", [
+  ...bugsIn("client/jobs/plans.ts", "client/schedule.test.ts", [
     {
       id: "CX33",
       title: "a tick that has run is claimed again",
@@ -43,7 +43,7 @@ export const CLIENT_JOBS: readonly StoreMutant[] = [
       replace: "job.unstarted.length >= 0",
     },
   ]),
-  ...bugsIn("client/recipes/jobs/run.ts", "client/schedule.test.ts", [
+  ...bugsIn("client/jobs/run.ts", "client/schedule.test.ts", [
     {
       id: "CX26",
       title: "the end of a lost run overwrites the record of a later one",
@@ -51,7 +51,7 @@ export const CLIENT_JOBS: readonly StoreMutant[] = [
       replace: "compare: [],",
     },
   ]),
-  ...bugsIn("client/recipes/jobs/claimed-ticks.ts", "client/schedule.test.ts", [
+  ...bugsIn("client/jobs/claimed-ticks.ts", "client/schedule.test.ts", [
     {
       id: "CX21",
       title: "a process with a slow clock runs a tick after a later one",
@@ -83,7 +83,7 @@ export const CLIENT_JOBS: readonly StoreMutant[] = [
       replace: "return [[Date.parse(tick), Date.parse(tick)]];",
     },
   ]),
-  ...bugsIn("client/recipes/jobs/plans.ts", "client/job-retries.test.ts", [
+  ...bugsIn("client/jobs/plans.ts", "client/job-retries.test.ts", [
     {
       id: "CJ01",
       title: "a new tick displaces a pending retry",
@@ -104,7 +104,7 @@ export const CLIENT_JOBS: readonly StoreMutant[] = [
       replace: "const run = { tick: manualTick > tick ? manualTick : tick, claimed, nextTick",
     },
   ]),
-  ...bugsIn("client/recipes/jobs/claim-run.ts", "client/schedule.test.ts", [
+  ...bugsIn("client/jobs/claim-run.ts", "client/schedule.test.ts", [
     {
       id: "CJ04",
       title: "a request runs although its sender has withdrawn it",
@@ -112,7 +112,7 @@ export const CLIENT_JOBS: readonly StoreMutant[] = [
       replace: "",
     },
   ]),
-  ...bugsIn("client/recipes/jobs/remove.ts", "client/job-retries.test.ts", [
+  ...bugsIn("client/jobs/remove.ts", "client/job-retries.test.ts", [
     {
       id: "CJ05",
       title: "the last tick of a removed job runs again",
@@ -120,7 +120,7 @@ export const CLIENT_JOBS: readonly StoreMutant[] = [
       replace: "if (keepMs !== 0) return",
     },
   ]),
-  ...bugsIn("client/recipes/jobs/run.ts", "client/job-retries.test.ts", [
+  ...bugsIn("client/jobs/run.ts", "client/job-retries.test.ts", [
     {
       id: "CJ06",
       title: "a shutdown during the last attempt drops the tick",
@@ -128,7 +128,7 @@ export const CLIENT_JOBS: readonly StoreMutant[] = [
       replace: "false",
     },
   ]),
-  ...bugsIn("client/recipes/jobs/catch-up.ts", "client/schedule.test.ts", [
+  ...bugsIn("client/jobs/catch-up.ts", "client/schedule.test.ts", [
     {
       id: "CX39",
       title: "missed ticks are computed from the edited pattern",

@@ -3,7 +3,7 @@ import type { StoreMutant } from "../mutant.js";
 import { bugsIn } from "./bugs-in.js";
 
 export const CLIENT_LEASES: readonly StoreMutant[] = [
-  ...bugsIn("client/lease.ts", "client/lease-time.test.ts", [
+  ...bugsIn("client/data/lease.ts", "client/lease-time.test.ts", [
     {
       id: "CE01",
       title: "the first deadline counts from the grant's response instead of its request",
@@ -59,7 +59,7 @@ export const CLIENT_LEASES: readonly StoreMutant[] = [
       replace: "this.#expiry.extend(now(), ms);",
     },
   ]),
-  ...bugsIn("client/keep-alive.ts", "client/lease-time.test.ts", [
+  ...bugsIn("client/data/keep-alive.ts", "client/lease-time.test.ts", [
     {
       id: "CE10",
       title: "an unrequested keep-alive response extends the lease",
@@ -85,7 +85,7 @@ export const CLIENT_LEASES: readonly StoreMutant[] = [
       replace: "() => this.#renew(lease)",
     },
   ]),
-  ...bugsIn("client/expiry.ts", "client/lease-time.test.ts", [
+  ...bugsIn("client/basics/expiry.ts", "client/lease-time.test.ts", [
     {
       id: "CE14",
       title: "time in which the machine was suspended does not count",

@@ -3,7 +3,7 @@ import type { StoreMutant } from "../mutant.js";
 import { bugsIn } from "./bugs-in.js";
 
 export const CLIENT_LOCKS: readonly StoreMutant[] = [
-  ...bugsIn("client/recipes/lock-queue.ts", "client/lock-races.test.ts", [
+  ...bugsIn("client/coordination/lock-queue.ts", "client/lock-races.test.ts", [
     {
       id: "CL01",
       title: "a candidate takes the lock as soon as its predecessor is gone",
@@ -41,7 +41,7 @@ export const CLIENT_LOCKS: readonly StoreMutant[] = [
       replace: "revision >= token",
     },
   ]),
-  ...bugsIn("client/recipes/queue.ts", "client/lock-races.test.ts", [
+  ...bugsIn("client/coordination/queue.ts", "client/lock-races.test.ts", [
     {
       id: "CL03",
       title: "a lock is returned although its lease expired during the last request",
@@ -67,7 +67,7 @@ export const CLIENT_LOCKS: readonly StoreMutant[] = [
       replace: "throw error;",
     },
   ]),
-  ...bugsIn("client/recipes/own-key.ts", "client/lock-races.test.ts", [
+  ...bugsIn("client/coordination/own-key.ts", "client/lock-races.test.ts", [
     {
       id: "CL10",
       title: "a holder waits for a read to confirm the deletion of its key",
@@ -87,7 +87,7 @@ export const CLIENT_LOCKS: readonly StoreMutant[] = [
       replace: "",
     },
   ]),
-  ...bugsIn("client/recipes/lock.ts", "client/lock-races.test.ts", [
+  ...bugsIn("client/coordination/lock.ts", "client/lock-races.test.ts", [
     {
       id: "CL14",
       title: "a function that outlived its lock is reported as successful",
@@ -107,7 +107,7 @@ export const CLIENT_LOCKS: readonly StoreMutant[] = [
       replace: "const result = work(lock);",
     },
   ]),
-  ...bugsIn("client/recipes/lead.ts", "client/lock-races.test.ts", [
+  ...bugsIn("client/coordination/lead.ts", "client/lock-races.test.ts", [
     {
       id: "CL17",
       title: "the result of a deposed leader counts",
@@ -139,7 +139,7 @@ export const CLIENT_LOCKS: readonly StoreMutant[] = [
       replace: "",
     },
   ]),
-  ...bugsIn("client/calls.ts", "client/outcome.test.ts", [
+  ...bugsIn("client/calls/calls.ts", "client/outcome.test.ts", [
     {
       id: "CL22",
       title: "a write with an unknown outcome is sent again",
@@ -161,7 +161,7 @@ export const CLIENT_LOCKS: readonly StoreMutant[] = [
       caughtBy: { file: "client/outcome.test.ts", test: "is reported as" },
     },
   ]),
-  ...bugsIn("client/outcomes.ts", "client/outcome.test.ts", [
+  ...bugsIn("client/transport/verdicts.ts", "client/outcome.test.ts", [
     {
       id: "CL25",
       title: "a call without a status is reported as not executed",

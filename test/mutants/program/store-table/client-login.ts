@@ -6,7 +6,7 @@ const RETRIES = "client/login-retries.test.ts";
 const CONSOLE = "server/console/auth.test.ts";
 
 export const CLIENT_LOGIN: readonly StoreMutant[] = [
-  ...bugsIn("client/auth/login.ts", RETRIES, [
+  ...bugsIn("client/transport/auth/login.ts", RETRIES, [
     {
       id: "LG01",
       title: "every waiting call logs in by itself",

@@ -3,7 +3,7 @@ import type { StoreMutant } from "../mutant.js";
 import { bugsIn } from "./bugs-in.js";
 
 export const CLIENT_RECIPES: readonly StoreMutant[] = [
-  ...bugsIn("client/recipes/claim.ts", "client/lock-reuse.test.ts", [
+  ...bugsIn("client/coordination/claim.ts", "client/lock-reuse.test.ts", [
     {
       id: "CX01",
       title: "a lease is reused although a copy of its acquisition may still arrive",
@@ -54,7 +54,7 @@ export const CLIENT_RECIPES: readonly StoreMutant[] = [
       replace: "this.wasDeletedUnnoticed = succeeded && !succeeded &&",
     },
   ]),
-  ...bugsIn("client/recipes/batcher.ts", "client/lock-reuse.test.ts", [
+  ...bugsIn("client/coordination/batcher.ts", "client/lock-reuse.test.ts", [
     {
       id: "CX09",
       title: "two callers of one name enter at the same revision",
@@ -86,7 +86,7 @@ export const CLIENT_RECIPES: readonly StoreMutant[] = [
       replace: "!succeeded && batch.length > 1000",
     },
   ]),
-  ...bugsIn("client/recipes/lease-pool.ts", "client/lock-reuse.test.ts", [
+  ...bugsIn("client/coordination/lease-pool.ts", "client/lock-reuse.test.ts", [
     {
       id: "CX11",
       title: "a lease is handed to two callers at once",
@@ -120,7 +120,7 @@ export const CLIENT_RECIPES: readonly StoreMutant[] = [
       replace: " }",
     },
   ]),
-  ...bugsIn("client/recipes/semaphore.ts", "client/lock-reuse.test.ts", [
+  ...bugsIn("client/coordination/semaphore.ts", "client/lock-reuse.test.ts", [
     {
       id: "CX16",
       title: "a semaphore admits one caller too many at once",
@@ -140,7 +140,7 @@ export const CLIENT_RECIPES: readonly StoreMutant[] = [
       replace: "",
     },
   ]),
-  ...bugsIn("client/recipes/once.ts", "client/lock-reuse.test.ts", [
+  ...bugsIn("client/coordination/once.ts", "client/lock-reuse.test.ts", [
     {
       id: "CX19",
       title: "a waiter repeats the work that the holder completed",
@@ -154,7 +154,7 @@ export const CLIENT_RECIPES: readonly StoreMutant[] = [
       replace: "compare: [],",
     },
   ]),
-  ...bugsIn("client/recipes/counter.ts", "client/counter.test.ts", [
+  ...bugsIn("client/data/counter.ts", "client/counter.test.ts", [
     {
       id: "CX27",
       title: "an increment with an unknown outcome is sent again",

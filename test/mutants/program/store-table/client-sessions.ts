@@ -5,7 +5,7 @@ import { bugsIn } from "./bugs-in.js";
 const TEST = "client/exactly-once.test.ts";
 
 export const CLIENT_SESSIONS: readonly StoreMutant[] = [
-  ...bugsIn("client/calls.ts", TEST, [
+  ...bugsIn("client/calls/calls.ts", TEST, [
     {
       id: "CS01",
       title: "a write that may have been executed is retried with a new sequence number",
@@ -25,7 +25,7 @@ export const CLIENT_SESSIONS: readonly StoreMutant[] = [
       replace: "ticket !== null &&",
     },
   ]),
-  ...bugsIn("client/session/write-session.ts", TEST, [
+  ...bugsIn("client/calls/write-session.ts", TEST, [
     {
       id: "CS03",
       title: "a finished write releases the results of earlier writes that are still retried",

@@ -3,7 +3,7 @@ import type { StoreMutant } from "../mutant.js";
 import { bugsIn } from "./bugs-in.js";
 
 export const CLIENT_WATCHES: readonly StoreMutant[] = [
-  ...bugsIn("client/watch/watcher.ts", "client/watch-stream.test.ts", [
+  ...bugsIn("client/data/watch/watcher.ts", "client/watch-stream.test.ts", [
     {
       id: "CW01",
       title: "a watch repeats the revision after which it starts",
@@ -72,7 +72,7 @@ export const CLIENT_WATCHES: readonly StoreMutant[] = [
       replace: "if (this.#end !== null) {",
     },
   ]),
-  ...bugsIn("client/watch/watch-stream.ts", "client/watch-stream.test.ts", [
+  ...bugsIn("client/data/watch/watch-stream.ts", "client/watch-stream.test.ts", [
     {
       id: "CW12",
       title: "progress advances a watcher whose confirmation overtook it",
@@ -122,7 +122,7 @@ export const CLIENT_WATCHES: readonly StoreMutant[] = [
       replace: "this.#silentTicks < 0",
     },
   ]),
-  ...bugsIn("client/watch/progress.ts", "client/watch-stream.test.ts", [
+  ...bugsIn("client/data/watch/progress.ts", "client/watch-stream.test.ts", [
     {
       id: "CW20",
       title: "another member's version decides whether progress is trusted",
@@ -136,7 +136,7 @@ export const CLIENT_WATCHES: readonly StoreMutant[] = [
       replace: "patch >= 12",
     },
   ]),
-  ...bugsIn("client/watch/restore-check.ts", "client/watch-stream.test.ts", [
+  ...bugsIn("client/data/watch/restore-check.ts", "client/watch-stream.test.ts", [
     {
       id: "CW22",
       title: "a revision that went back goes unnoticed",
@@ -156,7 +156,7 @@ export const CLIENT_WATCHES: readonly StoreMutant[] = [
       replace: "header.revision < watcher.clusterRevision",
     },
   ]),
-  ...bugsIn("client/watch/watch-lane.ts", "client/watch-stream.test.ts", [
+  ...bugsIn("client/data/watch/watch-lane.ts", "client/watch-stream.test.ts", [
     {
       id: "CW25",
       title: "only the first watcher resumes after a reconnect",
@@ -164,7 +164,7 @@ export const CLIENT_WATCHES: readonly StoreMutant[] = [
       replace: "for (const watcher of [...this.#watchers].slice(0, 1)) this.serve(watcher);",
     },
   ]),
-  ...bugsIn("client/watch/watches.ts", "client/watch-stream.test.ts", [
+  ...bugsIn("client/data/watch/watches.ts", "client/watch-stream.test.ts", [
     {
       id: "CW26",
       title: "a watcher whose buffer was full never resumes",
@@ -173,7 +173,7 @@ export const CLIENT_WATCHES: readonly StoreMutant[] = [
       caughtBy: { file: "client/watch-stream.test.ts", test: "a watcher that overflowed" },
     },
   ]),
-  ...bugsIn("client/watch/changes.ts", "client/watch-changes.test.ts", [
+  ...bugsIn("client/data/watch/changes.ts", "client/watch-changes.test.ts", [
     {
       id: "CW27",
       title: "a resume point skips the rest of a transaction",
@@ -193,7 +193,7 @@ export const CLIENT_WATCHES: readonly StoreMutant[] = [
       replace: "return currentHeader(calls, {});\n",
     },
   ]),
-  ...bugsIn("client/lock-keys.ts", "client/watch-changes.test.ts", [
+  ...bugsIn("client/data/lock-keys.ts", "client/watch-changes.test.ts", [
     {
       id: "CW30",
       title: "the deletion of data that is named like a lock key is hidden",

@@ -5,7 +5,7 @@ import { bugsIn } from "./bugs-in.js";
 const PAUSE_CHECKS = "embedded/pause-checks.test.ts";
 
 export const EMBEDDED: readonly StoreMutant[] = [
-  ...bugsIn("client/lease.ts", PAUSE_CHECKS, [
+  ...bugsIn("client/data/lease.ts", PAUSE_CHECKS, [
     {
       id: "EM01",
       title: "a lease's signal gets no pause checks",
@@ -13,7 +13,7 @@ export const EMBEDDED: readonly StoreMutant[] = [
       replace: "return void exposeSignal, this.#lost.signal;",
     },
   ]),
-  ...bugsIn("client/recipes/lock.ts", PAUSE_CHECKS, [
+  ...bugsIn("client/coordination/lock.ts", PAUSE_CHECKS, [
     {
       id: "EM02",
       title: "a lock's signal gets no pause checks",
@@ -21,7 +21,7 @@ export const EMBEDDED: readonly StoreMutant[] = [
       replace: "return this.#signal;",
     },
   ]),
-  ...bugsIn("client/recipes/lead.ts", PAUSE_CHECKS, [
+  ...bugsIn("client/coordination/lead.ts", PAUSE_CHECKS, [
     {
       id: "EM03",
       title: "a leader's signal gets no pause checks",

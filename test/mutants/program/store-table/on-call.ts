@@ -5,7 +5,7 @@ import { bugsIn } from "./bugs-in.js";
 const HOLDERS = "client/holders.test.ts";
 
 export const ON_CALL: readonly StoreMutant[] = [
-  ...bugsIn("client/recipes/unlock.ts", HOLDERS, [
+  ...bugsIn("client/coordination/unlock.ts", HOLDERS, [
     {
       id: "OC01",
       title: "unlock deletes a later holder's key of the same name",
@@ -21,7 +21,7 @@ export const ON_CALL: readonly StoreMutant[] = [
       caughtBy: { file: HOLDERS, test: "evicts only the holder with the token" },
     },
   ]),
-  ...bugsIn("client/recipes/queue.ts", HOLDERS, [
+  ...bugsIn("client/coordination/queue.ts", HOLDERS, [
     {
       id: "OC03",
       title: "a user who may not write holder records cannot lock",

@@ -22,7 +22,7 @@ const NOT_EXECUTABLE = 126;
 const NOT_FOUND = 127;
 export const SIGNAL_BASE = 128;
 
-/** The lock counts as lost when this fraction of its TTL is left (client/lease.ts). Until then nobody else can acquire it. */
+/** The lock counts as lost when this fraction of its TTL is left (client/data/lease.ts). Until then nobody else can acquire it. */
 const GRACE_FRACTION = 0.1;
 const HEARTBEAT_FRACTION = 0.1;
 /** A lease is renewed after a third of its TTL, so it normally outlasts a silence of this fraction. */

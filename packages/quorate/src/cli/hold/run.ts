@@ -1,7 +1,7 @@
 /** `quorate lock` and `quorate lead`: run a command under a named lock. */
 import { closeSync, constants as files, openSync } from "node:fs";
 import { constants, hostname } from "node:os";
-import { hasCode } from "../../client/errors.js";
+import { hasCode } from "../../client/basics/errors.js";
 import { Store, StoreError, text } from "../../client/index.js";
 import { openChannel } from "../channels.js";
 import { CommandFailure, type ExitCode, messageOf } from "../failure.js";

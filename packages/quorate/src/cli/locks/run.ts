@@ -1,8 +1,8 @@
 /** `quorate locks` prints who holds and who waits for each lock, and `quorate unlock` evicts a holder. */
-import { Calls } from "../../client/calls.js";
+import { Calls } from "../../client/calls/calls.js";
+import { locksNamed, withOwners } from "../../client/coordination/inspect.js";
+import { unlock } from "../../client/coordination/unlock.js";
 import { listLocks, StoreError } from "../../client/index.js";
-import { locksNamed, withOwners } from "../../client/recipes/inspect.js";
-import { unlock } from "../../client/recipes/unlock.js";
 import { type Contender, JOBS_PREFIX, type LockStatus } from "../../protocol/index.js";
 import { openChannel } from "../channels.js";
 import { CommandFailure, messageOf } from "../failure.js";

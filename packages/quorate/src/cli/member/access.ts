@@ -1,8 +1,6 @@
 /** Sends the HTTP requests of `quorate member` with a token, and logs in again if a node rejects it. */
 import { text } from "node:stream/consumers";
 import type { TlsCredentials } from "@quorate/raft/internal";
-import { MAX_TOKENS } from "../../client/auth/login-channel.js";
-import type { HttpResponse } from "../../client/http-request.js";
 import {
   CallCode,
   CallError,
@@ -14,6 +12,8 @@ import {
   RemoteChannel,
   verdictOf,
 } from "../../client/index.js";
+import { MAX_TOKENS } from "../../client/transport/auth/login-channel.js";
+import type { HttpResponse } from "../../client/transport/http-request.js";
 import { socketOf } from "../channels.js";
 import type { Connection } from "../connection.js";
 import { CommandFailure, HOW_TO_LOG_IN } from "../failure.js";

@@ -1,8 +1,8 @@
 /** The options and arguments that several offline commands have in common. */
 import { existsSync } from "node:fs";
 import type { Command } from "commander";
-import { normalizeAddress, parseAddress } from "../../client/address.js";
 import type { ConnectAuthOptions, ConnectTlsOptions } from "../../client/index.js";
+import { normalizeAddress, parseAddress } from "../../client/transport/address.js";
 import { MAX_BUMPED_REVISION } from "../../store/index.js";
 import { addLoginOptions } from "../auth/login-options.js";
 import { addDataOption, addTlsOptions, type ConnectionArgs, checkDirectory, tlsOf } from "../connection.js";

@@ -1,0 +1,122 @@
+/**
+ * The store's errors, discriminated by `code`. As in @quorate/raft, `outcome` says whether the request was executed (after
+ * "unknown", only a read can tell), and `retry` says whether the same request may succeed later ("now") or not ("never").
+ */
+import { inspect, types } from "node:util";
+import { type ErrorSubject, matchAcrossCopies, StructuredError, type Wording } from "@quorate/raft/internal";
+import { type Outcome, RaftError, type RaftErrorCode, type Retry } from "@quorate/raft/runtime";
+
+/** The possible values of a StoreError's `code`. */
+export type StoreErrorCode =
+  /** No server accepted the request in time: none was reachable, or the cluster has no leader. */
+  | "unavailable"
+  /** No response arrived in time, or a lock could not be acquired in time. */
+  | "timeout"
+  /** The caller's signal was aborted. */
+  | "aborted"
+  /** The store was closed. */
+  | "closed"
+  /** The cluster has too many pending requests. The request was not executed. */
+  | "overloaded"
+  /** The cluster has exceeded its storage quota. Reads and deletes still work. */
+  | "noSpace"
+  /** The request or its response is larger than the server allows. */
+  | "tooLarge"
+  /** The requested history is gone: it was compacted, or the cluster was restored from a backup. */
+  | "compacted"
+  /** A transaction kept conflicting with other writes until it timed out. */
+  | "conflict"
+  /** The lease was released or may have expired, so the lock or leadership that depends on it is lost. */
+  | "lost"
+  /** The codec could not encode or decode a value. */
+  | "badValue"
+  /** The server rejected the request. The message gives the reason, and so does `denial` if it was denied access. */
+  | "refused"
+  /** An option or argument is invalid. The message says which one, and how to fix it. */
+  | "invalidArgument"
+  /** Only with `openStore`: these codes mean the same as for `openRaftNode`. */
+  | Extract<RaftErrorCode, "dataDirectory" | "address" | "failed" | "removed">;
+
+/** Why a `refused` request was denied access. */
+export type Denial =
+  /** The cluster requires authentication, and the credentials are missing, wrong or expired. */
+  | "unauthenticated"
+  /** None of the user's roles allows the request. */
+  | "permissionDenied";
+
+export interface ErrorDetail extends ErrorSubject {
+  readonly outcome?: Outcome;
+  readonly retry?: Retry;
+  readonly cause?: unknown;
+}
+
+/** A failed call to the store. `code` says why it failed, and `outcome` says whether the request was executed. */
+export class StoreError extends StructuredError {
+  override readonly name = "StoreError";
+  readonly code: StoreErrorCode;
+  /** Only present if `code` is "refused" because of the caller's credentials or permissions. */
+  declare readonly denial?: Denial;
+  readonly outcome: Outcome;
+  readonly retry: Retry;
+
+  constructor(
+    code: StoreErrorCode | Denial,
+    message: string | Wording,
+    { outcome = "not-executed", retry = "never", ...detail }: ErrorDetail = {},
+  ) {
+    super(message, detail);
+    const isDenial = code === "unauthenticated" || code === "permissionDenied";
+    this.code = isDenial ? "refused" : code;
+    if (isDenial) this.denial = code;
+    this.outcome = outcome;
+    this.retry = retry;
+  }
+}
+matchAcrossCopies(StoreError, "StoreError");
+
+export function invalid(message: string): StoreError {
+  return new StoreError("invalidArgument", message);
+}
+
+/** Shows an argument in a message, so that the string "3" differs from the number 3. */
+export function describeValue(value: unknown): string {
+  return inspect(value, { depth: 0, breakLength: Number.POSITIVE_INFINITY, maxStringLength: 100, maxArrayLength: 3 });
+}
+
+export function messageOf(error: unknown): string {
+  if (error instanceof Error || types.isNativeError(error)) return error.message;
+  // Unlike `String`, this does not throw for an object without a prototype.
+  return typeof error === "string" ? error : describeValue(error);
+}
+
+/** Converts the errors of opening a member or checking its options. */
+export function fromRaftError(error: unknown): unknown {
+  if (!(error instanceof RaftError)) return error;
+  const { code, outcome, retry, reason, option, value } = error;
+  const known = code === "dataDirectory" || code === "address" || code === "invalidArgument" || code === "removed";
+  return new StoreError(known ? code : "failed", (name) => error.messageWith(name), {
+    outcome,
+    retry,
+    reason,
+    option,
+    value,
+    cause: error,
+  });
+}
+
+/** A denial has only its own code here, not "refused". */
+export function hasCode(error: unknown, code: StoreErrorCode | Denial): error is StoreError {
+  return error instanceof StoreError && (error.denial ?? error.code) === code;
+}
+
+/** Whether the server has rejected the request for a reason that a retry does not change. */
+export function isRefusal(error: unknown): error is StoreError {
+  return error instanceof StoreError && error.code === "refused";
+}
+
+/** Names the keys that a recipe needs, which the caller cannot tell from the server's error. Other errors pass through. */
+export function withNeededPrefix(error: unknown, user: string, prefix: string): unknown {
+  if (!hasCode(error, "permissionDenied")) return error;
+  const message = `permission denied: ${user} needs read and write permission on the prefix ${JSON.stringify(prefix)}`;
+  return new StoreError("permissionDenied", message, { outcome: error.outcome, cause: error.cause });
+}

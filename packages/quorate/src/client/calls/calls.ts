@@ -1,0 +1,227 @@
+/**
+ * Sends calls with a deadline, and retries them. Reads, idempotent writes and writes in a session (session/) are retried after
+ * any transient failure. Other writes are retried only if no earlier attempt can have been executed.
+ */
+import type { DescMessage, DescMethodUnary, MessageInitShape, MessageShape } from "@bufbuild/protobuf";
+import type { Outcome } from "@quorate/raft/runtime";
+import { decode, encode, pathOf } from "../../protocol/rpc.js";
+import { SESSION_METHODS } from "../../protocol/session.js";
+import { type Clock, SYSTEM_CLOCK } from "../basics/clock.js";
+import { StoreError } from "../basics/errors.js";
+import { type Log, PROCESS_LOG } from "../basics/log.js";
+import { allowManyListeners, createController, link } from "../basics/signals.js";
+import { MAX_TOKENS } from "../transport/auth/login-channel.js";
+import { needsNewToken } from "../transport/auth/rejections.js";
+import { CallCode, CallError, type Channel, RecordedRefusal } from "../transport/channel.js";
+import { isSessionEnded, isUnimplemented, verdictOf } from "../transport/verdicts.js";
+import { Drain } from "./drain.js";
+import { fromCallError } from "./outcomes.js";
+import { Sessions, type Ticket } from "./sessions.js";
+import { traced } from "./tracing.js";
+import { WaitWarning } from "./wait-warning.js";
+
+/** Options that every request to the store accepts. */
+export interface RequestOptions {
+  readonly signal?: AbortSignal | undefined;
+  /** How long the request may take, including retries. Default 10,000. */
+  readonly timeoutMs?: number | undefined;
+}
+
+export interface InternalOptions extends RequestOptions {
+  /** Called before each attempt that may execute again. A retry in a session may return the result of an earlier attempt. */
+  readonly onSend?: () => void;
+  /** Marks a cleanup call, which is still allowed while the store is closing. */
+  readonly whileClosing?: boolean;
+  /** Any member may respond, even without a leader. */
+  readonly isStale?: boolean;
+  /** Selects errors that are normally final, but transient for this request. */
+  readonly alsoRetry?: (error: CallError) => boolean;
+}
+
+/** `repeatable` is an idempotent write, which is safe to execute twice. A `write` is executed at most once. */
+export type CallKind = "read" | "repeatable" | "write";
+
+export const DEFAULT_TIMEOUT_MS = 10_000;
+/**
+ * The timeout of the first attempt of a retryable call, after which another server is tried. It doubles with each attempt,
+ * because some requests are legitimately slow.
+ */
+const FIRST_ATTEMPT_MS = 3000;
+/** A write in a session gets another millisecond per this many bytes, so that a slow upload is not restarted. */
+const SLOW_BYTES_PER_MS = 100;
+/** An attempt with less time would probably time out in flight, and turn a known outcome into an unknown one. */
+const MIN_ATTEMPT_MS = 100;
+const FIRST_PAUSE_MS = 20;
+const MAX_PAUSE_MS = 500;
+export const MAX_TIMER_MS = 2 ** 31 - 1;
+
+export class Calls {
+  readonly channel: Channel;
+  readonly clock: Clock;
+  readonly log: Log;
+  readonly drain: Drain;
+  readonly waitWarning: WaitWarning;
+  /** Set if the store's member has failed to start, so that no retry can succeed. */
+  startFailure: StoreError | null = null;
+  readonly #closing = createController();
+  readonly #sessions: Sessions;
+
+  constructor(channel: Channel, log = PROCESS_LOG, drainTimeoutMs?: number) {
+    this.channel = channel;
+    this.clock = channel.clock ?? SYSTEM_CLOCK;
+    this.log = log;
+    this.drain = new Drain(log, drainTimeoutMs);
+    this.#sessions = new Sessions(channel);
+    this.waitWarning = new WaitWarning(log.warn);
+  }
+
+  /** Aborted after the drain, when the store stops serving calls. */
+  get closing(): AbortSignal {
+    return this.#closing.signal;
+  }
+
+  call(path: string, request: Uint8Array, kind: CallKind, options: InternalOptions = {}): Promise<Uint8Array> {
+    return traced(path, request, () => this.#callWithRetries(path, request, kind, options));
+  }
+
+  async #callWithRetries(path: string, request: Uint8Array, kind: CallKind, options: InternalOptions): Promise<Uint8Array> {
+    const { signal, timeoutMs = DEFAULT_TIMEOUT_MS, onSend, whileClosing = false, isStale, alsoRetry } = options;
+    if (signal !== undefined) allowManyListeners(signal);
+    let now = this.clock.monotonicMs();
+    const deadline = now + timeoutMs;
+    const method = kind === "write" && !this.clock.isVirtual ? SESSION_METHODS.indexOf(path) : -1;
+    let attemptMs = FIRST_ATTEMPT_MS + (method < 0 ? 0 : 1000 * Math.floor(request.length / SLOW_BYTES_PER_MS / 1000));
+    let ticket: Ticket | null = null;
+    let known: CallError | null = null;
+    // The outcome covers all attempts, because a later rejection proves nothing about an earlier attempt.
+    let outcome: Outcome = "not-executed";
+    let rejectedTokens = 0;
+    let backoff: Generator<number, never> | null = null;
+    try {
+      for (; ; now = this.clock.monotonicMs()) {
+        if (!whileClosing) this.check(signal, outcome);
+        let isSent = false;
+        const { login } = this.channel;
+        const grant = login?.current ?? null;
+        try {
+          const isNew = ticket === null;
+          if (isNew && method >= 0) {
+            const taken = this.#sessions.take(now);
+            ticket = taken === undefined ? await this.#sessions.wait(timerMs(deadline - now), signal) : taken;
+            if (taken === undefined) now = this.clock.monotonicMs();
+          }
+          if (isNew) onSend?.();
+          // A plain write cannot be retried after a timeout, so it gets all the time.
+          const limitMs = timerMs(kind === "write" && ticket === null ? deadline - now : Math.min(attemptMs, deadline - now));
+          isSent = true;
+          const response = await (ticket === null
+            ? this.channel.unary(path, request, { timeoutMs: limitMs, signal, isStale, isWrite: kind !== "read" })
+            : ticket.session.send(ticket.sequence, method, request, limitMs, signal));
+          this.waitWarning.served();
+          return response;
+        } catch (error) {
+          if (!(error instanceof CallError)) throw error;
+          const verdict = verdictOf(error);
+          if (error instanceof RecordedRefusal) outcome = verdict.outcome;
+          else if (isSent && kind !== "read" && verdict.outcome !== "not-executed") outcome = verdict.outcome;
+          const isUnsupported = ticket !== null && isUnimplemented(error);
+          const isEnded = ticket !== null && isSessionEnded(error);
+          // The channel renews a token if a whole request is rejected. It cannot see the result of one call in a session's batch.
+          const isRenewed = login?.isRenewable === true && needsNewToken(error) && ++rejectedTokens <= MAX_TOKENS;
+          if (needsNewToken(error)) login?.expire(grant ?? login.current);
+          if (isUnsupported) this.#sessions.usePlainMethods();
+          else if (ticket !== null && isEnded) this.#sessions.ended(ticket);
+          else if (verdict.isTransient) this.waitWarning.failed(error.message);
+          // If an attempt may have been executed, only the same ticket makes another attempt safe. A usable ticket is kept even
+          // after a rejection, because a proxy that retries by itself shows only the last of its attempts.
+          const isUsable = !(isUnsupported || isEnded || error instanceof RecordedRefusal);
+          if (ticket !== null && !isUsable && outcome === "not-executed") {
+            this.#sessions.release(ticket);
+            ticket = null;
+          }
+          if (!whileClosing) this.check(signal, outcome);
+          const isSafe = kind !== "write" || outcome === "not-executed" || (ticket !== null && !isEnded);
+          const mayRepeat = isSafe && (verdict.isTransient || isUnsupported || isRenewed || alsoRetry?.(error) === true);
+          // If the last attempt timed out before it reached a server, the previous error is more informative.
+          const isVague = isUnsupported || (!error.reachedServer && error.code === CallCode.DEADLINE_EXCEEDED);
+          const reason: CallError = isVague ? (known ?? error) : error;
+          backoff ??= pauses();
+          const pause = backoff.next().value;
+          if (!mayRepeat || this.clock.monotonicMs() + pause + Math.min(MIN_ATTEMPT_MS, timeoutMs / 10) >= deadline)
+            throw fromCallError(reason, outcome);
+          known = reason;
+          // Only a timeout suggests that the request needs more time. After other failures, a frozen server is still left quickly.
+          if (error.code === CallCode.DEADLINE_EXCEEDED || method < 0) attemptMs *= 2;
+          await this.pause(pause, signal);
+        }
+      }
+    } finally {
+      if (ticket !== null) this.#sessions.release(ticket);
+    }
+  }
+
+  /** Like `call`, but decodes the response. If the response is malformed, the outcome of a write is unknown. */
+  async request<Response>(
+    path: string,
+    request: Uint8Array,
+    kind: CallKind,
+    decodeResponse: (bytes: Uint8Array) => Response,
+    options?: InternalOptions,
+  ): Promise<Response> {
+    const response = await this.call(path, request, kind, options);
+    try {
+      return decodeResponse(response);
+    } catch (error) {
+      const malformed = new CallError(CallCode.INTERNAL, `the response is malformed: ${(error as Error).message}`);
+      throw fromCallError(malformed, kind === "read" ? "not-executed" : "unknown");
+    }
+  }
+
+  /** Calls a method with its generated messages. */
+  rpc<Input extends DescMessage, Output extends DescMessage>(
+    method: DescMethodUnary<Input, Output>,
+    request: MessageInitShape<Input>,
+    kind: CallKind,
+    options?: InternalOptions,
+  ): Promise<MessageShape<Output>> {
+    return this.request(pathOf(method), encode(method.input, request), kind, (bytes) => decode(method.output, bytes), options);
+  }
+
+  /** Throws if the store is closed or could not start, or if the signal is aborted. */
+  check(signal: AbortSignal | undefined, outcome: Outcome = "not-executed"): void {
+    if (this.closing.aborted) throw new StoreError("closed", "the store is closed", { outcome });
+    if (this.startFailure !== null) throw new StoreError(this.startFailure.code, this.startFailure.message, { outcome });
+    if (signal?.aborted === true)
+      throw new StoreError("aborted", "the call was aborted by its signal", { outcome, cause: signal.reason });
+  }
+
+  /**
+   * Sleeps, and resolves early if the store is closed or the signal is aborted. A virtual clock may also end it early. With
+   * `isBackground`, the timer does not keep the process alive.
+   */
+  async pause(ms: number, signal?: AbortSignal, isBackground = false): Promise<void> {
+    using either = link(this.closing, signal);
+    await this.clock.pause(ms, either.signal, isBackground);
+  }
+
+  /** Rejects all further calls except cleanup calls. `close` cancels those too. */
+  beginToClose(): void {
+    this.drain.begin();
+    this.#closing.abort();
+  }
+
+  /** Frees the session, and closes the channel. */
+  async close(): Promise<void> {
+    await this.#sessions.close();
+    this.channel.close();
+  }
+}
+
+function timerMs(ms: number): number {
+  return Math.max(1, Math.min(ms, MAX_TIMER_MS));
+}
+
+/** Exponential backoff, with jitter so that clients do not retry in lockstep. */
+export function* pauses(): Generator<number, never> {
+  for (let ms = FIRST_PAUSE_MS; ; ms = Math.min(ms * 2, MAX_PAUSE_MS)) yield ms * (0.5 + Math.random() / 2);
+}

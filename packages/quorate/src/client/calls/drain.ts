@@ -1,0 +1,96 @@
+/**
+ * The first phase of closing a store. It admits no new work, asks running work to stop, and waits for it. Meanwhile, calls are
+ * served and leases are renewed, so that the work can save its progress and no other process takes over before it has ended.
+ */
+import type { Clock } from "../basics/clock.js";
+import { describeValue, hasCode, StoreError } from "../basics/errors.js";
+import type { Log } from "../basics/log.js";
+import { createController } from "../basics/signals.js";
+
+const DEFAULT_DRAIN_MS = 10_000;
+const MAX_DRAIN_MS = 24 * 3_600_000;
+const MAX_NAMED = 10;
+const CLOSING = "the store is closing";
+
+/** Whether a function threw this error because it was asked to stop, rather than because something went wrong. */
+export function isInterruption(error: unknown, { aborted, reason }: AbortSignal): boolean {
+  if (!aborted || !(error instanceof Object)) return aborted && error === reason;
+  const { name, cause } = error as Error;
+  return error === reason || cause === reason || name === "AbortError" || hasCode(error, "closed");
+}
+
+export class Drain {
+  /** How many watches the application has started. The drain ends them, which may make a function return early. */
+  watchCount = 0;
+  readonly #begun = createController();
+  readonly #running = new Set<{ readonly label: string }>();
+  readonly #log: Log;
+  readonly #timeoutMs: number | null;
+  #onIdle = (): void => undefined;
+
+  /** Earlier releases ignored the option `drainTimeoutMs`, so an invalid value causes a warning instead of an error. */
+  constructor(log: Log, timeoutMs: number | null = null) {
+    const isValid = timeoutMs === null || (typeof timeoutMs === "number" && timeoutMs >= 0 && timeoutMs <= MAX_DRAIN_MS);
+    if (!isValid)
+      log.warn(`drainTimeoutMs is ${describeValue(timeoutMs)}, so it is ignored: it must be a number from 0 to ${MAX_DRAIN_MS}`);
+    this.#log = log;
+    this.#timeoutMs = isValid ? timeoutMs : null;
+  }
+
+  /** Whether the application has set `drainTimeoutMs`, and so expects `close` to wait for it. */
+  get isConfigured(): boolean {
+    return this.#timeoutMs !== null;
+  }
+
+  /** Aborted when the store starts to close. */
+  get signal(): AbortSignal {
+    return this.#begun.signal;
+  }
+
+  /** Throws once the store has started to close. Call it before starting new work. */
+  check(): void {
+    if (this.signal.aborted) throw new StoreError("closed", CLOSING);
+  }
+
+  /** Makes the drain wait until the result is disposed of. `label` names the work in messages. */
+  enter(label: string): Disposable {
+    const work = { label };
+    this.#running.add(work);
+    return {
+      [Symbol.dispose]: () => {
+        this.#running.delete(work);
+        if (this.#running.size === 0) this.#onIdle();
+      },
+    };
+  }
+
+  begin(): void {
+    // The error interrupts the work at an unknown point.
+    this.#begun.abort(new StoreError("closed", CLOSING, { outcome: "unknown" }));
+  }
+
+  /** Resolves when all work has ended, or with a warning after the timeout. */
+  async finish(clock: Clock): Promise<void> {
+    if (this.#running.size === 0) return;
+    const timeoutMs = this.#timeoutMs ?? DEFAULT_DRAIN_MS;
+    this.#log.logger?.info({}, `${CLOSING}, and waits up to ${timeoutMs} ms for ${this.#describeRunning()}`);
+    let cancelTimer = (): void => undefined;
+    const isInTime = await new Promise<boolean>((resolve) => {
+      this.#onIdle = () => resolve(true);
+      cancelTimer = clock.setTimer(timeoutMs, () => resolve(false), { mayBeEarly: true });
+    });
+    cancelTimer();
+    if (isInTime) return;
+    this.#log.warn(
+      `close() stopped waiting for ${this.#describeRunning()} after ${timeoutMs} ms, so another process may take over while ` +
+        "that work is still running. Return or release the lock when the signal is aborted, or raise drainTimeoutMs. " +
+        "Code that holds a lock must not await close(), because it would wait for itself",
+    );
+  }
+
+  #describeRunning(): string {
+    const labels = [...new Set(Array.from(this.#running, ({ label }) => label))];
+    const more = labels.length > MAX_NAMED ? ` and ${labels.length - MAX_NAMED} more` : "";
+    return labels.slice(0, MAX_NAMED).join(", ") + more;
+  }
+}

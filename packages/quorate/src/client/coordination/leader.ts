@@ -1,0 +1,96 @@
+/** Reads and observes the leader of an election, which is the holder of the lock with that name. */
+import {
+  asDetached,
+  candidatesOf,
+  isCandidate,
+  type KeyValue,
+  leaseOfCandidate,
+  type ResponseHeader,
+  SortOrder,
+  SortTarget,
+} from "../../protocol/index.js";
+import { hasCode } from "../basics/errors.js";
+import type { Calls, RequestOptions } from "../calls/calls.js";
+import { readPages } from "../data/entries.js";
+import { keyBytes, keyText } from "../data/keys.js";
+import { range } from "../data/kv.js";
+import { untilChanged } from "../data/watch/until-changed.js";
+import type { LockContext } from "./context.js";
+import { isRevoked, POLL_MS } from "./own-key.js";
+
+/** The leader of an election. */
+export interface Leader {
+  /** The `value` option that the leader passed to `lead`, or "" if it passed none. */
+  readonly value: string;
+  /** The leader's fencing token. */
+  readonly token: number;
+}
+
+/** Options of `store.observeLeader`. */
+export type ObserveOptions = Pick<RequestOptions, "signal">;
+
+export async function readLeader(calls: Calls, name: string, options: RequestOptions): Promise<Leader | undefined> {
+  return toLeader((await findHolder(calls, keyBytes(name), options)).holder);
+}
+
+export async function* observeLeader(
+  { calls, watches }: LockContext,
+  name: string,
+  { signal }: ObserveOptions,
+): AsyncGenerator<Leader | undefined, void> {
+  const nameBytes = keyBytes(name);
+  let previous: Leader | undefined | null = null;
+  calls.drain.watchCount += 1;
+  try {
+    for (;;) {
+      calls.drain.check();
+      const { header, holder } = await findHolder(calls, nameBytes, { signal, timeoutMs: Number.POSITIVE_INFINITY });
+      const leader = toLeader(holder);
+      if (previous === null || leader?.token !== previous?.token || leader?.value !== previous?.value) yield leader;
+      previous = leader;
+      const isDetached = holder !== undefined && !isCandidate(nameBytes, holder);
+      await untilChanged(watches, holder?.key ?? candidatesOf(nameBytes), header, signal, isDetached ? POLL_MS : undefined);
+    }
+  } catch (error) {
+    if (!(watches.closing.aborted && hasCode(error, "closed"))) throw error;
+  }
+}
+
+function toLeader(holder: KeyValue | undefined): Leader | undefined {
+  return holder && { value: keyText(holder.value), token: holder.createRevision };
+}
+
+async function findHolder(
+  calls: Calls,
+  name: Uint8Array,
+  options: RequestOptions,
+): Promise<{ readonly header: ResponseHeader; readonly holder: KeyValue | undefined }> {
+  for (;;) {
+    const byAge = { ...candidatesOf(name), sortOrder: SortOrder.ASCEND, sortTarget: SortTarget.CREATE, limit: 1 };
+    const { header, response } = await range(calls, byAge, options);
+    const [oldest] = response.kvs;
+    if (oldest === undefined || isCandidate(name, oldest)) return { header, holder: oldest };
+    try {
+      return { header, holder: await findBehindData(calls, name, header.revision, options) };
+    } catch (error) {
+      if (!hasCode(error, "compacted")) throw error;
+    }
+  }
+}
+
+/** As for waiters, a key that was rewritten without its lease counts as long as that lease exists. */
+async function findBehindData(
+  calls: Calls,
+  name: Uint8Array,
+  revision: number,
+  options: RequestOptions,
+): Promise<KeyValue | undefined> {
+  const named: KeyValue[] = [];
+  for await (const { keyValues } of readPages(calls, candidatesOf(name), options, revision))
+    named.push(...keyValues.filter(({ key }) => leaseOfCandidate(name, key) !== null));
+  for (const each of named.sort((a, b) => a.createRevision - b.createRevision)) {
+    const detached = asDetached(name, each);
+    if (detached === null ? isCandidate(name, each) : !(await isRevoked(calls, detached.lease, options))) return each;
+  }
+  return undefined;
+}

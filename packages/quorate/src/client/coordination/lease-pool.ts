@@ -1,0 +1,73 @@
+/**
+ * Keeps the leases of released locks for the next lock, which saves a grant and a revocation. A lease serves one lock call at a
+ * time. Callers in one process therefore have different keys, and revoking a lease never affects a second lock.
+ */
+import type { Clock } from "../basics/clock.js";
+import { DEFAULT_TTL_MS, type Lease, type LeaseOptions, type Leases } from "../data/lease.js";
+
+/**
+ * How long after its grant a lease may be reused. This ends the renewals of a process that has stopped locking. A key that a
+ * proxy recreates, by replaying a request without the client's knowledge, lasts until then or until the lease's last lock ends.
+ */
+export const REUSE_MS = 30_000;
+const MAX_IDLE_LEASES = 1000;
+
+export class LeasePool {
+  readonly #leases: Leases;
+  readonly #clock: Clock;
+  /** The leases that may still be reused, with the TTL that was requested for them. */
+  readonly #reusable = new Map<Lease, { readonly ttlMs: number; readonly cancelTimer: () => void }>();
+  readonly #idleByTtl = new Map<number, Set<Lease>>();
+  #idleCount = 0;
+
+  constructor(leases: Leases, clock: Clock) {
+    this.#clock = clock;
+    this.#leases = leases;
+  }
+
+  takeIdle(ttlMs = DEFAULT_TTL_MS): Lease | undefined {
+    for (const lease of this.#idleByTtl.get(ttlMs) ?? []) {
+      this.#removeIdle(lease, ttlMs);
+      if (!lease.ended.aborted) return lease;
+    }
+    return undefined;
+  }
+
+  async grant(options: LeaseOptions): Promise<Lease> {
+    const { ttlMs = DEFAULT_TTL_MS } = options;
+    const lease = await this.#leases.grant(options);
+    const endReuse = (): void => {
+      this.#reusable.delete(lease);
+      if (this.#removeIdle(lease, ttlMs)) void lease.release();
+    };
+    const cancelTimer = this.#clock.setTimer(REUSE_MS, endReuse, { isBackground: true });
+    this.#reusable.set(lease, { ttlMs, cancelTimer });
+    return lease;
+  }
+
+  /** The caller must be certain that the lease has no lock key, and that no request in flight can attach one. */
+  giveBack(lease: Lease): void {
+    const ttlMs = this.#reusable.get(lease)?.ttlMs;
+    if (ttlMs === undefined || this.#idleCount >= MAX_IDLE_LEASES) {
+      void this.discard(lease);
+      return;
+    }
+    this.#idleByTtl.set(ttlMs, (this.#idleByTtl.get(ttlMs) ?? new Set<Lease>()).add(lease));
+    this.#idleCount += 1;
+  }
+
+  /** Stops renewing the lease and revokes it. */
+  discard(lease: Lease): Promise<void> {
+    this.#reusable.get(lease)?.cancelTimer();
+    this.#reusable.delete(lease);
+    return lease.release();
+  }
+
+  #removeIdle(lease: Lease, ttlMs: number): boolean {
+    const idle = this.#idleByTtl.get(ttlMs);
+    if (idle?.delete(lease) !== true) return false;
+    if (idle.size === 0) this.#idleByTtl.delete(ttlMs);
+    this.#idleCount -= 1;
+    return true;
+  }
+}

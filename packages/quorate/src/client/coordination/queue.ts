@@ -1,0 +1,168 @@
+/** What locks and semaphores have in common: taking a lease, joining the queue, retrying through outages, and giving up. */
+import { type Candidate, type Entered, enteredOf, entry, type RequestOp, type ResponseHeader } from "../../protocol/index.js";
+import { hasCode, StoreError, withNeededPrefix } from "../basics/errors.js";
+import { link } from "../basics/signals.js";
+import { DEFAULT_TIMEOUT_MS, type RequestOptions } from "../calls/calls.js";
+import { withOutcome } from "../calls/outcomes.js";
+import { keyBytes, keyText } from "../data/keys.js";
+import type { PartResult } from "./batcher.js";
+import { Claim } from "./claim.js";
+import type { LockContext } from "./context.js";
+import { RECORD_BYTES } from "./holder-records.js";
+import { Lock, type LockOptions } from "./lock.js";
+
+/** The minimum timeout of a request, however short `timeoutMs` is. It is long enough to outlast an election. */
+export const MIN_REQUEST_MS = 5000;
+/** How long a caller that gives up waits for its key to be removed, so that the key does not block its next attempt. */
+const WITHDRAW_MS = 1000;
+const NO_VALUE = new Uint8Array(0);
+
+/** One call's wait in a queue. */
+export abstract class Queue {
+  protected readonly context: LockContext;
+  protected readonly name: string;
+  /** The keys of the queue are below this name. */
+  protected readonly nameBytes: Uint8Array;
+  readonly #options: LockOptions;
+  readonly #value: Uint8Array;
+  /** When to stop waiting for other holders, as a time of the monotonic clock. */
+  readonly #deadline: number;
+  /** An attempt with a holder record was denied, so the next ones go without. */
+  #omitsRecord = false;
+
+  constructor(context: LockContext, name: string, options: LockOptions, storedName = name) {
+    this.context = context;
+    this.name = name;
+    this.nameBytes = keyBytes(storedName);
+    this.#options = options;
+    const { timeoutMs = Number.POSITIVE_INFINITY, value } = options;
+    this.#value = value === undefined ? NO_VALUE : new TextEncoder().encode(value);
+    this.#deadline = context.calls.clock.monotonicMs() + (Number(timeoutMs) || 0);
+  }
+
+  /** Names the queue in messages. */
+  protected abstract get label(): string;
+
+  /** Creates the claim's key. Resolves with the response's header if that response already proves ownership. */
+  protected abstract enter(claim: Claim): Promise<ResponseHeader | null>;
+
+  /** Resolves with the header of the read that confirmed ownership, or with null if the claim's key was deleted. */
+  protected abstract waitForTurn(claim: Claim, signal: AbortSignal): Promise<ResponseHeader | null>;
+
+  /** The claim's key is this name followed by its lease. */
+  protected keyName(): Uint8Array {
+    return this.nameBytes;
+  }
+
+  /** Always rejects with the outcome `not-executed`: whatever happened to individual requests, the caller holds nothing. */
+  async acquire(): Promise<Lock> {
+    try {
+      for (;;) {
+        const lock = await this.#attempt();
+        if (lock !== null) return lock;
+      }
+    } catch (error) {
+      throw withOutcome(error, "not-executed");
+    }
+  }
+
+  /** Returns null if the candidate's lease expired, its key was deleted, or its holder record may have been denied. */
+  async #attempt(): Promise<Lock | null> {
+    const { calls, pool, holderRecords } = this.context;
+    const { ttlMs, signal } = this.#options;
+    calls.check(signal);
+    calls.drain.check();
+    const lease = pool.takeIdle(ttlMs) ?? (await this.request(signal, (options) => pool.grant({ ...options, ttlMs })));
+    const claim = new Claim(this.context, this.name, this.keyName(), lease);
+    const enteredAt = calls.clock.monotonicMs();
+    try {
+      const header = (await this.enter(claim)) ?? (await this.#wait(claim));
+      claim.check();
+      calls.drain.check();
+      if (header !== null) {
+        claim.hold(header);
+        holderRecords.acquired(claim, calls.clock.monotonicMs() - enteredAt);
+        return new Lock(this.name, claim, calls.drain, this.label);
+      }
+    } catch (error) {
+      const mayBeRecord = hasCode(error, "permissionDenied") && holderRecords.has(lease);
+      this.#omitsRecord ||= mayBeRecord;
+      const isPlaceLost = claim.isOver || hasCode(error, "lost") || mayBeRecord;
+      if (!isPlaceLost || signal?.aborted === true || calls.drain.signal.aborted) {
+        const released = claim.release();
+        calls.drain.check();
+        if (hasCode(error, "timeout") && claim.token !== 0)
+          await Promise.race([released, calls.pause(WITHDRAW_MS, signal, true)]);
+        throw withNeededPrefix(error, this.label, `${keyText(this.nameBytes)}/`);
+      }
+    }
+    void claim.release();
+    if (this.remainingMs() < -MIN_REQUEST_MS) throw this.outage("its lease could not be kept alive");
+    return null;
+  }
+
+  async #wait(claim: Claim): Promise<ResponseHeader | null> {
+    using either = link(claim.ended, this.#options.signal, this.context.calls.drain.signal);
+    return await this.waitForTurn(claim, either.signal);
+  }
+
+  protected candidate({ key, lease }: Claim): Candidate {
+    return { key, value: this.#value, lease: lease.id };
+  }
+
+  /** Adds the claim's key to the end of the queue. */
+  protected async append(claim: Claim): Promise<Entered & { readonly header: ResponseHeader }> {
+    const { header, responses, isRepeated } = await this.submit(claim, entry(this.nameBytes, this.candidate(claim)));
+    const entered = enteredOf(this.nameBytes, responses, header.revision);
+    claim.answered(entered.token, isRepeated);
+    return { header, ...entered };
+  }
+
+  /** Sends operations that may write the claim's key. */
+  protected async submit(claim: Claim, own: readonly RequestOp[]): Promise<PartResult> {
+    const { holderRecords } = this.context;
+    const record = this.#omitsRecord ? null : holderRecords.dueFor(claim.lease);
+    const ops = record === null ? own : [...own, record];
+    const bytes = 5 * claim.key.length + this.#value.length + (record === null ? 0 : RECORD_BYTES);
+    // Different strings can have the same bytes, because every lone surrogate is encoded as U+FFFD.
+    const part = { name: keyText(this.nameBytes), ops, bytes };
+    const result = await this.request(this.#options.signal, (options) => {
+      claim.sending();
+      return this.context.entries.submit(part, options);
+    });
+    if (this.#omitsRecord) holderRecords.denied();
+    return result;
+  }
+
+  /** Retries the request until the deadline. Without `timeoutMs`, it waits out any outage. */
+  protected async request<T>(signal: AbortSignal | undefined, send: (options: RequestOptions) => Promise<T>): Promise<T> {
+    for (;;) {
+      try {
+        return await send({ signal, timeoutMs: Math.min(Math.max(this.remainingMs(), MIN_REQUEST_MS), DEFAULT_TIMEOUT_MS) });
+      } catch (error) {
+        if (!(error instanceof StoreError && error.retry === "now")) throw error;
+        if (this.remainingMs() <= 0)
+          throw error.code === "overloaded" || error.denial === "unauthenticated"
+            ? error
+            : this.outage((error.cause as Error).message, error);
+        await this.context.calls.pause(100, signal);
+      }
+    }
+  }
+
+  protected remainingMs(): number {
+    return this.#deadline - this.context.calls.clock.monotonicMs();
+  }
+
+  protected checkDeadline(reason: string): void {
+    if (this.remainingMs() > 0) return;
+    throw new StoreError("timeout", `${this.label} was not acquired within ${this.#options.timeoutMs} ms: ${reason}`, {
+      retry: "now",
+    });
+  }
+
+  protected outage(reason: string, cause?: unknown): StoreError {
+    const message = `${this.label} could not be acquired because the cluster is unavailable: ${reason}`;
+    return new StoreError("unavailable", message, { retry: "now", cause });
+  }
+}

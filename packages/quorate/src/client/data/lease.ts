@@ -1,0 +1,199 @@
+/** Leases. Keys attached to a lease exist as long as this process runs and can reach the cluster. */
+
+import { Lease as LeaseService } from "../../protocol/gen/lease_pb.js";
+import { LeaseRequest, type Validity } from "../../protocol/index.js";
+import { invalid, StoreError } from "../basics/errors.js";
+import { checkClockOnRead, Expiry, exposeSignal, fireExpired, type Moment, now } from "../basics/expiry.js";
+import { createController } from "../basics/signals.js";
+import type { Calls, RequestOptions } from "../calls/calls.js";
+import { KeepAlive, type RenewedLease } from "./keep-alive.js";
+
+/** Options of `store.lease`. */
+export interface LeaseOptions extends RequestOptions {
+  /**
+   * The time to live (TTL): how long the lease survives without a renewal. It is rounded up to whole seconds, and servers grant
+   * at least two. Default 10,000.
+   */
+  readonly ttlMs?: number | undefined;
+}
+
+export const DEFAULT_TTL_MS = 10_000;
+const MAX_TTL_MS = 24 * 3_600_000;
+/** How long closing a store waits for an unresponsive cluster to revoke a lease. */
+const CLOSE_TIMEOUT_MS = 2000;
+
+export function checkTtl(ttlMs: number): void {
+  if (!(ttlMs >= 1 && ttlMs <= MAX_TTL_MS)) throw invalid(`ttlMs is ${ttlMs}: it must be from 1 to ${MAX_TTL_MS}`);
+}
+
+/** All leases of a store. */
+export class Leases {
+  readonly #calls: Calls;
+  readonly #keepAlive: KeepAlive;
+  readonly #open = new Set<Lease>();
+
+  constructor(calls: Calls) {
+    this.#calls = calls;
+    this.#keepAlive = new KeepAlive(calls);
+  }
+
+  async grant(options: LeaseOptions = {}): Promise<Lease> {
+    const { ttlMs = DEFAULT_TTL_MS } = options;
+    checkTtl(ttlMs);
+    const request = new LeaseRequest(now);
+    const wanted = { TTL: BigInt(Math.ceil(ttlMs / 1000)) };
+    // If the response is lost, the granted lease expires by itself.
+    const { ID: id, TTL } = await this.#calls.rpc(LeaseService.method.leaseGrant, wanted, "repeatable", {
+      ...options,
+      onSend: () => request.sent(),
+    });
+    const ttl = Number(TTL);
+    const validity = request.answered(ttl * 1000);
+    // A member on a virtual clock keeps the lease for as long as this client exists.
+    const { isVirtual } = this.#calls.clock;
+    const lease = new Lease({
+      id,
+      validity: isVirtual ? { ...validity, ms: Number.POSITIVE_INFINITY } : validity,
+      ttlMs: ttl * 1000,
+      keepAlive: isVirtual ? null : this.#keepAlive,
+      revoke: () => this.#revoke(lease),
+      forget: () => this.#open.delete(lease),
+    });
+    this.#open.add(lease);
+    if (this.#calls.closing.aborted) lease.lose("closed", "the store was closed");
+    return lease;
+  }
+
+  /** Aborts the signals of all leases. */
+  lose(): void {
+    for (const lease of this.#open) lease.lose("closed", "the store was closed");
+  }
+
+  /** Aborts the signals of all leases, and leaves the leases to expire, because no request can revoke them anymore. */
+  abandon(reason: string): void {
+    for (const lease of this.#open) lease.abandon(reason);
+  }
+
+  /** A revocation that began before the store started to close may keep trying for a whole TTL, so it needs the timer. */
+  async releaseAll(): Promise<void> {
+    let timer: NodeJS.Timeout | undefined;
+    await new Promise((resolve) => {
+      timer = setTimeout(resolve, CLOSE_TIMEOUT_MS);
+      void Promise.all([...this.#open].map((lease) => lease.release())).then(resolve);
+    });
+    clearTimeout(timer);
+  }
+
+  async #revoke(lease: Lease): Promise<void> {
+    const isClosing = this.#calls.drain.signal.aborted;
+    const options = { timeoutMs: isClosing ? CLOSE_TIMEOUT_MS : lease.ttlMs, whileClosing: true };
+    // A lease that could not be revoked expires by itself.
+    await this.#calls.rpc(LeaseService.method.leaseRevoke, { ID: lease.id }, "repeatable", options).catch(() => undefined);
+    this.#open.delete(lease);
+  }
+}
+
+interface Granted {
+  readonly id: bigint;
+  readonly validity: Validity<Moment>;
+  readonly ttlMs: number;
+  readonly keepAlive: KeepAlive | null;
+  readonly revoke: () => Promise<void>;
+  /** Stops tracking the lease, so that closing the store does not try to revoke it. */
+  readonly forget: () => void;
+}
+
+/**
+ * A lease that is renewed automatically while this process runs and can reach the cluster. Keys attached to it are deleted when
+ * it expires or is released.
+ */
+export class Lease implements AsyncDisposable, RenewedLease {
+  readonly id: bigint;
+  #ttlMs: number;
+  readonly #keepAlive: KeepAlive | null;
+  readonly #revoke: () => Promise<void>;
+  readonly #forget: () => void;
+  readonly #lost = createController();
+  readonly #expiry: Expiry;
+  #released: Promise<void> | null = null;
+
+  /** Created by `store.lease()`. */
+  constructor({ id, validity, ttlMs, keepAlive, revoke, forget }: Granted) {
+    this.id = id;
+    this.#ttlMs = ttlMs;
+    this.#keepAlive = keepAlive;
+    this.#revoke = revoke;
+    this.#forget = forget;
+    this.#expiry = new Expiry(validity.from, validity.ms, () => {
+      this.#forget();
+      this.lose("lost", "the lease may have expired: it could not be renewed in time");
+    });
+    checkClockOnRead(this.#lost.signal);
+    keepAlive?.add(this);
+  }
+
+  /** The TTL that the server granted. */
+  get ttlMs(): number {
+    return this.#ttlMs;
+  }
+
+  /** Aborted before the lease can expire, as measured by this process's clock. Also aborted on release. */
+  get signal(): AbortSignal {
+    return exposeSignal(this.#lost.signal);
+  }
+
+  /** @internal The same signal for our own code, which does not need pause checks (see expiry.ts). */
+  get ended(): AbortSignal {
+    return this.#lost.signal;
+  }
+
+  /** Throws if the lease was released or may have expired. */
+  check(): void {
+    fireExpired();
+    this.ended.throwIfAborted();
+  }
+
+  /** Revokes the lease, which deletes its keys. If the cluster is unreachable, the keys are deleted when the lease expires. */
+  release(): Promise<void> {
+    this.lose("lost", "the lease was released");
+    this.#released ??= this.#revoke();
+    return this.#released;
+  }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.release();
+  }
+
+  /** @internal Does not revoke the lease, because its holder may need the remaining time to stop. */
+  lose(code: "lost" | "closed", reason: string): void {
+    this.#expiry.stop();
+    this.#keepAlive?.remove(this);
+    // The error interrupts the holder's work at an unknown point.
+    this.#lost.abort(new StoreError(code, reason, { outcome: "unknown" }));
+  }
+
+  /** @internal */
+  abandon(reason: string): void {
+    this.#released ??= Promise.resolve();
+    this.#forget();
+    this.lose("lost", reason);
+  }
+
+  /** @internal */
+  renewed({ from, ms }: Validity<Moment>, ttlMs: number): void {
+    this.#ttlMs = ttlMs;
+    this.#expiry.extend(from, ms);
+  }
+
+  /** @internal */
+  gone(): void {
+    this.#forget();
+    this.lose("lost", "the lease has expired or was revoked");
+  }
+
+  /** @internal */
+  denied(): void {
+    this.#forget();
+    this.lose("lost", "the lease cannot be renewed: permission denied, because the user may not write all of its keys");
+  }
+}

@@ -1,0 +1,113 @@
+/**
+ * Lock keys, which `list` and `watch` omit by default. In etcd's recipe, a lock key is attached to a lease and ends in `/` and
+ * that lease's ID. Nothing else marks it, so a program's own key of this form is omitted too.
+ */
+
+import type { KeyValue } from "../../protocol/index.js";
+import { isNamedAfterItsLease, leaseInName, MAX_TXN_OPS, rangeOp, SortTarget } from "../../protocol/index.js";
+import { hasCode, isRefusal } from "../basics/errors.js";
+import type { Log } from "../basics/log.js";
+import type { Calls } from "../calls/calls.js";
+import { HttpError } from "../transport/channel.js";
+import { type KeyRange, keyText } from "./keys.js";
+import { txn } from "./kv.js";
+import type { WatchEvent } from "./watch/messages.js";
+
+/**
+ * A proxy may reject requests briefly, for example with 404 while its routes change. These retries span a few seconds. They are
+ * limited because a read-only proxy may reject every transaction.
+ */
+const MAX_PROXY_RETRIES = 10;
+
+/** etcd 3.7 omits leases from `keys_only` responses, unless it has to read the records in order to sort them by value. */
+const WITH_LEASE_ONLY = { keysOnly: true, sortTarget: SortTarget.VALUE };
+
+/** Options of calls that return a range of keys. */
+export interface LockKeyOptions {
+  /** Also returns the keys of locks and elections: those that end in `/` and the hexadecimal ID of their own lease. */
+  readonly includeLockKeys?: boolean | undefined;
+}
+
+/** A watch or listing of a single key never omits that key. */
+export function omitsLockKeys({ rangeEnd }: KeyRange, { includeLockKeys = false }: LockKeyOptions): boolean {
+  return rangeEnd.length > 0 && !includeLockKeys;
+}
+
+export function warnIfOmitted(log: Log, write: Pick<KeyValue, "key" | "lease">): void {
+  if (!isNamedAfterItsLease(write)) return;
+  log.warnOnce(
+    `the key "${keyText(write.key)}" ends in its own lease ID, like a lock key, so list and watch omit it: pass includeLockKeys: true to them, or name the key differently`,
+    "omitted key",
+  );
+}
+
+/** Removes lock keys from a watch, so that it agrees with `list` at every revision. A deletion does not carry the key's lease. */
+export class LockKeyFilter {
+  readonly #calls: Calls;
+  readonly #signal: AbortSignal | undefined;
+  /** False if the watch started without a listing, in which case lock keys may exist that the filter has not seen. */
+  readonly #hasListing: boolean;
+  /** The lock keys that currently exist, as Latin-1 text, which preserves every byte. */
+  readonly #lockKeys = new Set<string>();
+
+  constructor(calls: Calls, hasListing: boolean, signal: AbortSignal | undefined) {
+    this.#calls = calls;
+    this.#hasListing = hasListing;
+    this.#signal = signal;
+  }
+
+  /** Whether a key is visible to the caller. Records the key if it is a lock key. */
+  admits(keyValue: KeyValue): boolean {
+    if (!isNamedAfterItsLease(keyValue)) return true;
+    this.#lockKeys.add(idOf(keyValue));
+    return false;
+  }
+
+  async filter(events: readonly WatchEvent[]): Promise<readonly WatchEvent[]> {
+    if (!this.#hasListing) await this.#lookUpUnseen(events);
+    return events.flatMap((event) => {
+      const { isDelete, keyValue } = event;
+      if (leaseInName(keyValue.key) === null) return event;
+      const wasLockKey = this.#lockKeys.delete(idOf(keyValue));
+      if (isDelete) return wasLockKey ? [] : event;
+      if (this.admits(keyValue)) return event;
+      // A visible key that turns into a lock key disappears from `list`.
+      return wasLockKey || keyValue.version === 1 ? [] : { isDelete: true, keyValue };
+    });
+  }
+
+  /** Reads the previous state of the keys that may have been lock keys before the watch started. */
+  async #lookUpUnseen(events: readonly WatchEvent[]): Promise<void> {
+    const seen = new Set<string>();
+    const unseen: KeyValue[] = [];
+    for (const { isDelete, keyValue } of events) {
+      if (leaseInName(keyValue.key) === null) continue;
+      const id = idOf(keyValue);
+      const dependsOnPast = isDelete || (keyValue.version > 1 && isNamedAfterItsLease(keyValue));
+      if (dependsOnPast && !seen.has(id) && !this.#lockKeys.has(id)) unseen.push(keyValue);
+      seen.add(id);
+    }
+    for (let start = 0; start < unseen.length; start += MAX_TXN_OPS) {
+      const success = unseen
+        .slice(start, start + MAX_TXN_OPS)
+        .map(({ key, modRevision }) => rangeOp({ ...WITH_LEASE_ONLY, key, revision: modRevision - 1 }));
+      let retries = 0;
+      try {
+        const { response } = await txn(this.#calls, { success }, "read", {
+          signal: this.#signal,
+          timeoutMs: Number.POSITIVE_INFINITY,
+          alsoRetry: (error) => error instanceof HttpError && ++retries <= MAX_PROXY_RETRIES,
+        });
+        for (const each of response.responses)
+          if (each.kind === "range") for (const found of each.response.kvs) this.admits(found);
+      } catch (error) {
+        // If the lookup is impossible, let the events through: reporting a lock key's deletion is safer than hiding a data key's.
+        if (!hasCode(error, "compacted") && !isRefusal(error)) throw error;
+      }
+    }
+  }
+}
+
+function idOf({ key }: KeyValue): string {
+  return Buffer.from(key.buffer, key.byteOffset, key.length).toString("latin1");
+}

@@ -1,0 +1,57 @@
+/** The ticks of a cron pattern, as milliseconds since the epoch. */
+import { describeValue, invalid, messageOf } from "../basics/errors.js";
+
+export interface Pattern {
+  readonly cron: string;
+  readonly timeZone: string;
+}
+
+export interface Ticks extends Pattern {
+  /** The first tick after this time, or null if there is none. */
+  after(time: number): number | null;
+}
+
+export function isSamePattern(a: Pattern, b: Pattern): boolean {
+  return a.cron === b.cron && a.timeZone === b.timeZone;
+}
+
+let library: Promise<typeof import("croner")> | undefined;
+
+/** Loads the cron library on first use, so that other programs do not pay for it. */
+export async function parseTicks(cron: string, timeZone: string, now = Date.now()): Promise<Ticks> {
+  const example = 'write five fields, like "0 3 * * *", or six to start with seconds';
+  // The library would read a string with a colon as a single date.
+  if (typeof cron !== "string" || cron.includes(":")) throw invalid(`the cron pattern is ${describeValue(cron)}: ${example}`);
+  try {
+    new Intl.DateTimeFormat("en", { timeZone }).format();
+  } catch {
+    throw invalid(`timeZone is ${describeValue(timeZone)}: pass an IANA name, like "Europe/Berlin"`);
+  }
+  library ??= import("croner");
+  const { Cron } = await library;
+  let pattern: InstanceType<typeof Cron>;
+  try {
+    // By default, the library treats a list of times as an interval, and skips or repeats those times when the clocks change.
+    pattern = new Cron(cron, { timezone: timeZone, fixedTimeRule: "no-wildcard" });
+  } catch (error) {
+    throw invalid(`the cron pattern is "${cron}": ${example} (${messageOf(error).replace(/^CronPattern: /, "")})`);
+  }
+  const after = (time: number): number | null => pattern.nextRun(new Date(time))?.getTime() ?? null;
+  if (after(now) === null) throw invalid(`the cron pattern is "${cron}", which matches no future date: check its day and month`);
+  return { cron, timeZone, after };
+}
+
+/**
+ * The latest tick that is not after `now`, given that `due` is such a tick. It bisects, because a process may have slept through
+ * millions of ticks.
+ */
+export function latestTick(ticks: Ticks, due: number, now: number): number {
+  let latest = due;
+  for (let end = now; end - latest >= 1000; ) {
+    const middle = Math.floor((latest + end) / 2);
+    const next = ticks.after(middle);
+    if (next !== null && next <= end) latest = next;
+    else end = middle;
+  }
+  return latest;
+}

@@ -1,0 +1,74 @@
+/**
+ * Adds an attempt to a job's history and totals. The writes join the transaction that records the attempt's end or, if its process
+ * could not do that, the claim of the next attempt. Both compare the record's revision, so no attempt is added twice.
+ */
+import {
+  isJobTime,
+  JobKey,
+  type JobPattern,
+  type JobRecord,
+  type JobTotals,
+  type PastRun,
+  putOp,
+  type RequestOp,
+  RUN_RESULTS,
+  runIdOf,
+} from "../../protocol/index.js";
+import { jobKey, jsonBytes } from "./records.js";
+
+/**
+ * The history keeps this many successful attempts, and as many others. With a single limit, a frequent job's successes would soon
+ * displace the failure that someone is looking for. Each attempt overwrites one slot, so its cost does not depend on this number.
+ */
+const HISTORY_SLOTS = 50;
+
+export function emptyTotals({ cron, timeZone }: JobPattern, dueAt: string | null): JobTotals {
+  const counts = { succeeded: 0, failed: 0, timedOut: 0, interrupted: 0 };
+  return { cron, timeZone, counts, timedCount: 0, durationMs: 0, lastSuccessAt: null, dueAt, lastRunId: null };
+}
+
+/** Returns undefined if the run has not recorded its end. The clock may have been set back during the run. */
+export function durationMsOf({ startedAt, finishedAt }: JobRecord): number | undefined {
+  const ms = Date.parse(finishedAt ?? "") - Date.parse(startedAt);
+  return Number.isNaN(ms) ? undefined : Math.max(0, ms);
+}
+
+export function totalsWith(before: JobTotals | null, ended: JobRecord): JobTotals {
+  const totals = before ?? emptyTotals(ended, null);
+  const result = RUN_RESULTS.find((each) => each === ended.state) ?? "interrupted";
+  const durationMs = durationMsOf(ended);
+  const outcome =
+    result === "succeeded"
+      ? { lastSuccessAt: ended.finishedAt ?? null, dueAt: isJobTime(ended.nextTick) ? ended.nextTick : null }
+      : { dueAt: earliestDue(totals.dueAt, ended) };
+  return {
+    ...totals,
+    ...outcome,
+    cron: ended.cron,
+    timeZone: ended.timeZone,
+    counts: { ...totals.counts, [result]: totals.counts[result] + 1 },
+    timedCount: totals.timedCount + (durationMs === undefined ? 0 : 1),
+    durationMs: totals.durationMs + (durationMs ?? 0),
+    lastRunId: runIdOf(ended),
+  };
+}
+
+/** A tick that did not succeed precedes the expected one if the pattern was edited. */
+function earliestDue(dueAt: string | null, { tick, manualTick }: JobRecord): string | null {
+  return manualTick === undefined && (dueAt === null || tick < dueAt) ? tick : dueAt;
+}
+
+export function archive(name: string, before: JobTotals | null, ended: JobRecord): { totals: JobTotals; writes: RequestOp[] } {
+  const totals = totalsWith(before, ended);
+  const { succeeded } = totals.counts;
+  const number = RUN_RESULTS.reduce((sum, result) => sum + totals.counts[result], 0);
+  const slot =
+    ended.state === "succeeded" ? `success-${succeeded % HISTORY_SLOTS}` : `other-${(number - succeeded) % HISTORY_SLOTS}`;
+  const { tick, runner, state, startedAt, finishedAt, error, attempt, manualTick, requestId } = ended;
+  const run: PastRun = { number, tick, runner, state, startedAt, finishedAt, error, attempt, manualTick, requestId };
+  const writes = [
+    putOp({ key: jobKey(name, JobKey.history + slot), value: jsonBytes(run) }),
+    putOp({ key: jobKey(name, JobKey.totals), value: jsonBytes(totals) }),
+  ];
+  return { totals, writes };
+}

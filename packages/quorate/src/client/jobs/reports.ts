@@ -1,0 +1,100 @@
+/** Tells the application about every run that did not succeed, and about ticks that could not run. */
+import { JOBS_PREFIX, type JobRecord, runIdOf } from "../../protocol/index.js";
+import { messageOf, withNeededPrefix } from "../basics/errors.js";
+import type { Log } from "../basics/log.js";
+
+/** A hung run blocks every tick, and a job may tick every second. */
+const BLOCKED_EVERY_MS = 60_000;
+
+export class JobReports {
+  readonly #log: Log;
+  readonly #name: string;
+  #blockedAt = Number.NEGATIVE_INFINITY;
+  #lastDead = "";
+
+  constructor(log: Log, name: string) {
+    this.#log = log;
+    this.#name = name;
+  }
+
+  failed(run: JobRecord, error: unknown): void {
+    this.#log.failure(`${this.#describe(run)} failed${sequelOf(run)}`, error, this.#fieldsOf(run));
+  }
+
+  interrupted(run: JobRecord, reason: unknown): void {
+    this.#warnAbout(run, `was interrupted${sequelOf(run)}: ${messageOf(reason)}`);
+  }
+
+  timedOut(run: JobRecord, timeoutMs: number): void {
+    this.#warnAbout(run, `has exceeded its timeout of ${timeoutMs} ms: no other run starts until its function has returned`);
+  }
+
+  dead(run: JobRecord): void {
+    if (this.#lastDead === runIdOf(run)) return;
+    this.#lastDead = runIdOf(run);
+    this.#warnAbout(run, `never recorded its end${sequelOf(run)}: its process (${run.runner}) died or lost its lease`);
+  }
+
+  superseded(run: JobRecord, by: JobRecord): void {
+    this.#warnAbout(run, `is not retried, because ${by.runner} has started a later tick: upgrade Quorate in that process`);
+  }
+
+  blocked(time: number, run: JobRecord): void {
+    this.#delayed(time, `because the run that ${run.runner} started at ${run.startedAt} is still in progress`);
+  }
+
+  waiting(time: number, run: JobRecord): void {
+    this.#delayed(time, `until the retries of its run for ${run.manualTick ?? run.tick} have ended`);
+  }
+
+  #delayed(time: number, why: string): void {
+    if (performance.now() - this.#blockedAt < BLOCKED_EVERY_MS) return;
+    this.#blockedAt = performance.now();
+    const tick = new Date(time).toISOString();
+    this.#log.warn(`job "${this.#name}" cannot run its tick ${tick}, ${why}`, { job: this.#name, tick });
+  }
+
+  ahead(last: JobRecord): void {
+    this.#log.warnOnce(
+      `job "${this.#name}" does not run in this process until after ${last.tick}, because ${last.runner} has already run that ` +
+        `tick. Check the clocks, and if that runner's clock was wrong, delete the key "${JOBS_PREFIX}${this.#name}"`,
+      `skew of job ${this.#name}`,
+    );
+  }
+
+  ranEarly(time: number): void {
+    this.#log.warnOnce(
+      `job "${this.#name}" skips ticks from ${new Date(time).toISOString()} on that have already run while a clock was ahead`,
+      `early ticks of job ${this.#name}`,
+    );
+  }
+
+  cannotStart(error: unknown): void {
+    const reason = withNeededPrefix(error, "it", JOBS_PREFIX + this.#name);
+    this.#log.warnOnce(`job "${this.#name}" cannot start, still retrying: ${messageOf(reason)}`);
+  }
+
+  scheduledTwice(hasSamePattern: boolean): void {
+    const effect = hasSamePattern ? "only the newest function runs" : "both patterns run, each with its own function";
+    const message = `job "${this.#name}" is already scheduled on this store, so ${effect}: stop the old job first, or use another name`;
+    this.#log.warn(message, { job: this.#name });
+  }
+
+  #warnAbout(run: JobRecord, what: string): void {
+    this.#log.warn(`${this.#describe(run)} ${what}`, this.#fieldsOf(run));
+  }
+
+  #describe({ tick, manualTick, attempt = 1 }: JobRecord): string {
+    const run = `the ${manualTick === undefined ? "run" : "manual run"} of job "${this.#name}" for ${manualTick ?? tick}`;
+    return attempt === 1 ? run : `attempt ${attempt} of ${run}`;
+  }
+
+  #fieldsOf({ tick, manualTick, attempt = 1 }: JobRecord): object {
+    return { job: this.#name, tick: manualTick ?? tick, attempt };
+  }
+}
+
+function sequelOf({ retryAt, attempt = 1 }: JobRecord): string {
+  if (retryAt !== undefined) return " and will be retried";
+  return attempt === 1 ? "" : " and will not be retried";
+}

@@ -1,0 +1,120 @@
+/**
+ * `store.runJob`. The request is a key that the job's timers watch, and the claim of the run deletes it. The key is attached to
+ * this process's lease, so a request that nobody is waiting for cannot start a run later.
+ */
+import { randomUUID } from "node:crypto";
+import { types } from "node:util";
+import {
+  deleteOp,
+  isJobTime,
+  JobKey,
+  type JobRequest,
+  putOp,
+  type RunFields,
+  type StoredJob,
+  wasCreatedAt,
+  whyJobDidNotStart,
+  whyJobIsBusy,
+} from "../../protocol/index.js";
+import { describeValue, invalid, StoreError } from "../basics/errors.js";
+import { DEFAULT_TIMEOUT_MS, type RequestOptions } from "../calls/calls.js";
+import { withOutcome } from "../calls/outcomes.js";
+import type { LockContext } from "../coordination/context.js";
+import { txn } from "../data/kv.js";
+import { untilChanged } from "../data/watch/until-changed.js";
+import { untilAnnounced } from "./presence.js";
+import { jobKey, jsonBytes, readJob } from "./records.js";
+import { attemptOf, type JobAttempt } from "./status.js";
+
+/** Options of `store.runJob`. `timeoutMs` limits the wait for the run to start. */
+export interface RunJobOptions extends RequestOptions {
+  /** The `tick` that the function gets, such as that of a run that you want to repeat. Default: the current time. */
+  readonly tick?: Date | undefined;
+  /** Waits for the run and its retries, and resolves with the last attempt, whether or not it succeeded. Default: false. */
+  readonly wait?: boolean | undefined;
+}
+
+/** How long a request waits if no process is known, because one may be just starting or reconnecting. */
+const GRACE_MS = 1000;
+/** The death of a run does not change its record, so it is detected by polling. */
+const POLL_MS = 1000;
+
+export async function runJob(context: LockContext, name: string, given: RunJobOptions): Promise<JobAttempt> {
+  const { calls, watches } = context;
+  const { tick, wait = false, signal, timeoutMs = DEFAULT_TIMEOUT_MS } = given;
+  const options = { signal, timeoutMs };
+  if (typeof wait !== "boolean") throw invalid(`wait is ${describeValue(wait)}: pass true or false`);
+  const request = { id: randomUUID(), tick: tick === undefined ? undefined : timeOf(tick) };
+  calls.drain.check();
+  await untilAnnounced(context, options);
+  if ((await offer(context, name, request, options)) === "withdrawn") {
+    calls.drain.check();
+    throw notStarted(name, (await readJob(calls, name, false, options)).job, request);
+  }
+  let hasStarted = false;
+  try {
+    for (;;) {
+      const { header, job } = await readJob(calls, name, true, options);
+      const runs = job?.runs ?? [];
+      const run = latestAttemptOf(request, runs);
+      if (run === undefined)
+        throw new StoreError("lost", `the run of job "${name}" is not in its history: check its latest runs`);
+      hasStarted = true;
+      const isOpen = run === runs[0] && (run.state === "running" || job?.retryAt !== null);
+      if (!wait || !isOpen) return attemptOf(run);
+      await untilChanged(watches, jobKey(name), header, signal, POLL_MS);
+      calls.drain.check();
+    }
+  } catch (error) {
+    throw withOutcome(error, hasStarted ? "executed" : "unknown");
+  }
+}
+
+/** Stores the request, and waits for a process to take it. If none does, withdraws it. */
+async function offer(
+  { calls, leases, watches }: LockContext,
+  name: string,
+  request: JobRequest,
+  options: RequestOptions & { readonly timeoutMs: number },
+): Promise<"gone" | "withdrawn"> {
+  const { signal, timeoutMs } = options;
+  const { job } = await readJob(calls, name, false, options);
+  const busy = job === null ? null : whyJobIsBusy(job, request.tick);
+  if (busy !== null) throw new StoreError("refused", busy);
+  const deadline = calls.clock.monotonicMs() + ((job?.processes.length ?? 0) > 0 ? timeoutMs : Math.min(timeoutMs, GRACE_MS));
+  const key = jobKey(name, JobKey.request);
+  const lease = await leases.grant(options);
+  // During an outage, waiting for the release would outlast the caller's timeout and signal.
+  using _release = { [Symbol.dispose]: () => void lease.release() };
+  // A repetition could recreate a request that has already been taken, so this is not repeatable.
+  const creation = { compare: [wasCreatedAt(key, 0)], success: [putOp({ key, value: jsonBytes(request), lease: lease.id })] };
+  const { header, response } = await txn(calls, creation, "write", options);
+  if (!response.succeeded)
+    throw new StoreError("refused", `a run of job "${name}" has already been requested: wait for that run`);
+  try {
+    if ((await untilChanged(watches, key, header, signal, deadline - calls.clock.monotonicMs())) === "deleted") return "gone";
+    const withdrawal = { compare: [wasCreatedAt(key, header.revision)], success: [deleteOp({ key })] };
+    return (await txn(calls, withdrawal, "write")).response.succeeded ? "withdrawn" : "gone";
+  } catch (error) {
+    throw withOutcome(error, "unknown");
+  }
+}
+
+/** `runs` are newest first. A later request may have started a retry of this run, which then carries the ID of that request. */
+function latestAttemptOf({ id }: JobRequest, runs: readonly RunFields[]): RunFields | undefined {
+  let place = runs.findIndex(({ requestId }) => requestId === id);
+  while ((runs[place - 1]?.attempt ?? 1) > 1) place -= 1;
+  return runs[place];
+}
+
+function notStarted(name: string, job: StoredJob | null, { tick }: JobRequest): StoreError {
+  const busy = job === null ? null : whyJobIsBusy(job, tick);
+  const code = busy === null && (job?.processes.length ?? 0) > 0 ? "timeout" : "refused";
+  return new StoreError(code, busy ?? whyJobDidNotStart(name, job));
+}
+
+function timeOf(tick: Date): string {
+  const time: unknown = types.isDate(tick) ? tick.toJSON() : null;
+  if (!isJobTime(time)) throw invalid(`tick is ${describeValue(tick)}: pass a valid Date`);
+  return tick.toISOString();
+}

@@ -1,0 +1,114 @@
+/** `store.schedule`: validates the arguments, and starts the job's timer. */
+import { JOB_KEY_SUFFIX } from "../../protocol/index.js";
+import { describeValue, invalid, StoreError } from "../basics/errors.js";
+import type { Log } from "../basics/log.js";
+import { link } from "../basics/signals.js";
+import { MAX_TIMER_MS } from "../calls/calls.js";
+import type { LockContext } from "../coordination/context.js";
+import { checkTtl, DEFAULT_TTL_MS } from "../data/lease.js";
+import { isSamePattern, parseTicks } from "./cron.js";
+import type { Job } from "./job.js";
+import { JobReports } from "./reports.js";
+import type { RetryPolicy } from "./retries.js";
+import { JobTimer } from "./timer.js";
+
+/** Options of `store.schedule`. */
+export interface ScheduleOptions {
+  /** The IANA time zone in which the pattern is read. The default is "UTC" on every machine, so that all processes agree. */
+  readonly timeZone?: string | undefined;
+  /** Runs the latest tick that was missed because no process was running the job. Default: false. */
+  readonly catchUp?: boolean | undefined;
+  /** How long a run whose process died keeps other runs from starting. Default 10,000. */
+  readonly ttlMs?: number | undefined;
+  /** How many times a run is retried, in any process, after it throws, times out or crashes. Default 0, at most 1,000. */
+  readonly retries?: number | undefined;
+  /** The delay before the first retry. It doubles for each further retry. Default 10,000. */
+  readonly retryDelayMs?: number | undefined;
+  /** The longest delay before a retry. Default: an hour, or `retryDelayMs` if that is longer. */
+  readonly maxRetryDelayMs?: number | undefined;
+  /** Aborts the `signal` of an attempt after this long. By default, there is no limit. */
+  readonly runTimeoutMs?: number | undefined;
+  /** Stops the job in this process. */
+  readonly signal?: AbortSignal | undefined;
+}
+
+/** A job that is scheduled in this process. It keeps the process alive until it is stopped or the store is closed. */
+export interface ScheduledJob extends AsyncDisposable {
+  /**
+   * Stops the job in this process. Aborts the signal of a run in progress, and resolves when that run has ended, so the job's own
+   * function must not await it.
+   */
+  stop(): Promise<void>;
+}
+
+const MAX_RETRIES = 1000;
+const DEFAULT_RETRY_DELAY_MS = 10_000;
+const DEFAULT_MAX_RETRY_DELAY_MS = 3_600_000;
+
+export async function schedule(
+  context: LockContext,
+  { name, cron, work }: Pick<Job, "name" | "work"> & { readonly cron: string },
+  { timeZone = "UTC", catchUp = false, ttlMs = DEFAULT_TTL_MS, signal, ...limits }: ScheduleOptions,
+): Promise<ScheduledJob> {
+  const { calls } = context;
+  checkTtl(ttlMs);
+  if (typeof catchUp !== "boolean") throw invalid(`catchUp is ${describeValue(catchUp)}: pass true or false`);
+  const start = calls.clock.wallMs();
+  const ticks = await parseTicks(cron, timeZone, start);
+  calls.check(signal);
+  calls.drain.check();
+  const stopped = new AbortController();
+  const any = link(stopped.signal, signal, calls.drain.signal);
+  const reports = new JobReports(calls.log, name);
+  if (JOB_KEY_SUFFIX.test(name))
+    calls.log.warnOnce(`job "${name}" shares its key with the job "${name.replace(JOB_KEY_SUFFIX, "")}": give it another name`);
+  const job = {
+    ...limitsOf(calls.log, name, limits),
+    name,
+    ticks,
+    clock: calls.clock,
+    catchUp,
+    ttlMs,
+    work,
+    signal: any.signal,
+    reports,
+    unstarted: [],
+  };
+  const ended = runTimer(context, new JobTimer(context, job, start)).finally(any[Symbol.dispose]);
+  const stop = (): Promise<void> => {
+    stopped.abort(new StoreError("aborted", `job "${name}" was stopped`, { outcome: "unknown" }));
+    return ended;
+  };
+  return { stop, [Symbol.asyncDispose]: stop };
+}
+
+/** Earlier releases ignored these options, so an invalid value causes a warning instead of an error. */
+function limitsOf(log: Log, name: string, options: ScheduleOptions): RetryPolicy & Pick<Job, "runTimeoutMs"> {
+  const read = (option: keyof RetryPolicy | "runTimeoutMs", min: number, max: number): number | undefined => {
+    const value = options[option];
+    if (value === undefined || (Number.isInteger(value) && value >= min && value <= max)) return value;
+    log.warnOnce(`job "${name}" ignores ${option}, which is ${describeValue(value)}: pass a whole number from ${min} to ${max}`);
+    return undefined;
+  };
+  const retryDelayMs = read("retryDelayMs", 0, MAX_TIMER_MS) ?? DEFAULT_RETRY_DELAY_MS;
+  return {
+    retries: read("retries", 0, MAX_RETRIES) ?? 0,
+    retryDelayMs,
+    maxRetryDelayMs: read("maxRetryDelayMs", 0, MAX_TIMER_MS) ?? Math.max(retryDelayMs, DEFAULT_MAX_RETRY_DELAY_MS),
+    runTimeoutMs: read("runTimeoutMs", 1, MAX_TIMER_MS),
+  };
+}
+
+async function runTimer({ calls, jobTimers, replacesByName }: LockContext, timer: JobTimer): Promise<void> {
+  const { name, ticks, reports } = timer.job;
+  using _running = calls.drain.enter(`job "${name}"`);
+  const timers = jobTimers.get(name) ?? [];
+  const others = timers.filter(({ job }) => !job.signal.aborted);
+  if (replacesByName) for (const other of others) other.retireFor(timer);
+  else if (others.length > 0) reports.scheduledTwice(others.every(({ job }) => isSamePattern(job.ticks, ticks)));
+  timers.push(timer);
+  jobTimers.set(name, timers);
+  await timer.run();
+  timers.splice(timers.indexOf(timer), 1);
+  if (timers.length === 0) jobTimers.delete(name);
+}

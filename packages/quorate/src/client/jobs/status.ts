@@ -1,0 +1,113 @@
+/** `store.jobs` and `store.jobRuns`. */
+import { isInTotals, type JobTotals, type RunFields, type StoredJob } from "../../protocol/index.js";
+import { describeValue, invalid } from "../basics/errors.js";
+import type { Calls, RequestOptions } from "../calls/calls.js";
+import type { LockContext } from "../coordination/context.js";
+import type { ReadOptions } from "../data/entries.js";
+import { parseTicks } from "./cron.js";
+import { totalsWith } from "./history.js";
+import { untilAnnounced } from "./presence.js";
+import { readJob, readJobs } from "./records.js";
+
+/** Options of `store.jobs`. */
+export interface JobsOptions extends ReadOptions {
+  /** Selects the jobs whose name starts with this text. A user who may read only some jobs needs it. */
+  readonly prefix?: string | undefined;
+}
+
+/** One attempt to run a job. Times are by the clock of the process that ran it. */
+export interface JobAttempt {
+  /** The time for which the run was scheduled or requested. */
+  readonly tick: Date;
+  /** 1 for the first attempt, 2 for the first retry, and so on. */
+  readonly attempt: number;
+  /** Whether `runJob`, the command line or the console started the run. */
+  readonly isManual: boolean;
+  /** `interrupted` means that its process was shutting down, died or lost its lease. */
+  readonly state: "running" | "succeeded" | "failed" | "timedOut" | "interrupted";
+  /** The host name and process ID. */
+  readonly runner: string;
+  readonly startedAt: Date;
+  /** Null while the attempt is running, and if its process died. */
+  readonly finishedAt: Date | null;
+  /** Why the attempt did not succeed, in at most 1,000 characters. */
+  readonly error: string | null;
+}
+
+/** A job, as the whole cluster sees it. */
+export interface JobStatus {
+  readonly name: string;
+  readonly cron: string;
+  readonly timeZone: string;
+  /** The host name and process ID of each process that has scheduled the job. One that has died is listed for up to 30 seconds. */
+  readonly processes: readonly string[];
+  /** The latest attempt, or null if the job has never run. */
+  readonly lastRun: JobAttempt | null;
+  /** When the latest successful attempt finished. */
+  readonly lastSuccessAt: Date | null;
+  /** When the next attempt is due, if the last run is waiting for one. */
+  readonly retryAt: Date | null;
+  /** The next time that matches the pattern. */
+  readonly nextTick: Date | null;
+  /** The first tick after the last success, or after the job was first scheduled. If it is long past, the job is late. */
+  readonly dueAt: Date | null;
+}
+
+export async function listJobs(context: LockContext, options: JobsOptions): Promise<JobStatus[]> {
+  await untilAnnounced(context, options);
+  const { calls } = context;
+  return await Promise.all((await selectJobs(calls, options)).map((job) => statusOf(job, calls.clock.wallMs())));
+}
+
+export async function listRuns(calls: Calls, name: string, options: RequestOptions): Promise<JobAttempt[]> {
+  return (await readJob(calls, name, true, options)).job?.runs.map(attemptOf) ?? [];
+}
+
+export function selectJobs(calls: Calls, { prefix = "", stale, signal, timeoutMs }: JobsOptions): Promise<StoredJob[]> {
+  if (typeof prefix !== "string") throw invalid(`prefix is ${describeValue(prefix)}: pass the start of a job's name`);
+  return readJobs(calls, prefix, { stale, signal, timeoutMs });
+}
+
+export async function statusOf(job: StoredJob, now: number): Promise<JobStatus> {
+  const { name, cron, timeZone, record, lastSuccessAt } = job;
+  // The stored pattern may have run out of dates, or come from a release that accepts more.
+  const ticks = await parseTicks(cron, timeZone, now).catch(() => null);
+  const stored = dateOf(currentTotalsOf(job)?.dueAt ?? (record?.state === "running" ? record.tick : null));
+  // The pattern may have been edited since, and the ticks during the successful run were skipped.
+  const covered = Math.max((stored?.getTime() ?? 0) - 1, dateOf(lastSuccessAt)?.getTime() ?? 0);
+  return {
+    name,
+    cron,
+    timeZone,
+    processes: job.processes.map(({ runner }) => runner).sort(),
+    lastRun: record === null ? null : attemptOf(record),
+    lastSuccessAt: dateOf(lastSuccessAt),
+    retryAt: dateOf(job.retryAt),
+    nextTick: dateOf(ticks?.after(now)),
+    dueAt: stored === null || ticks === null ? stored : dateOf(ticks.after(covered)),
+  };
+}
+
+/** Includes the last run if it has ended, but only the next claim will add it to the stored totals. */
+export function currentTotalsOf({ record, totals }: StoredJob): JobTotals | null {
+  return record === null || record.state === "running" || isInTotals(record, totals) ? totals : totalsWith(totals, record);
+}
+
+export function attemptOf(run: RunFields): JobAttempt {
+  const tick = dateOf(run.manualTick ?? run.tick) ?? new Date(0);
+  return {
+    tick,
+    attempt: run.attempt ?? 1,
+    isManual: run.manualTick !== undefined,
+    state: run.state,
+    runner: run.runner,
+    startedAt: dateOf(run.startedAt) ?? tick,
+    finishedAt: dateOf(run.finishedAt),
+    error: run.error ?? null,
+  };
+}
+
+function dateOf(time: string | number | null | undefined): Date | null {
+  const date = new Date(time ?? Number.NaN);
+  return Number.isNaN(date.getTime()) ? null : date;
+}

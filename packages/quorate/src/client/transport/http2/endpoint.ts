@@ -1,0 +1,211 @@
+/**
+ * One address of the cluster. It dials when first needed, redials with backoff, and tracks whether calls succeed.
+ *
+ * An address may lead to several members, through a load balancer or a name with several records. So if calls keep failing on a
+ * live connection, for example because its member is partitioned, the endpoint replaces the connection.
+ */
+import type { Socket } from "node:net";
+import type { TlsCredentials } from "@quorate/raft/internal";
+import { type Log, PROCESS_LOG } from "../../basics/log.js";
+import { parseAddress, urlOf } from "../address.js";
+import { CallCode, CallError, HttpError, type StreamListener } from "../channel.js";
+import { renew, warnIfPlaintext } from "../tls.js";
+import { verdictOf } from "../verdicts.js";
+import type { Http2Call } from "./call.js";
+import { Connection } from "./connection.js";
+import { dial } from "./dial.js";
+
+const MIN_BACKOFF_MS = 50;
+const MAX_BACKOFF_MS = 2000;
+/** Calls must fail for this long before the connection is replaced, so that an ordinary election causes no redials. */
+const REPLACE_AFTER_MS = 1000;
+/** A failing endpoint is avoided, and not redialed, for half the time that it has been failing, within these bounds. */
+const MIN_AVOID_MS = 250;
+const MAX_AVOID_MS = 5000;
+
+export interface EndpointOptions {
+  /** Default 2,000. */
+  readonly connectTimeoutMs?: number;
+  /** If false, the server responds even when it knows no leader. */
+  readonly needsLeader?: boolean;
+  /** The TLS credentials. If null, TLS connections use the CAs that Node.js trusts. */
+  readonly credentials?: TlsCredentials | null;
+  /** Opens the socket in place of TCP, in which case the address only appears in messages. Rejects with a CallError. */
+  readonly openSocket?: (() => Promise<Socket>) | undefined;
+  readonly log?: Log | undefined;
+}
+
+export interface CallTarget {
+  readonly path: string;
+  /** A member may respond even if it knows no leader. */
+  readonly isStale: boolean;
+  /** The call does not keep the process alive. */
+  readonly isBackground: boolean;
+  readonly token?: string | undefined;
+}
+
+export class Endpoint {
+  readonly address: string;
+  /** Why the last connection failed or was closed. */
+  failure = "no connection has been attempted yet";
+
+  readonly #connectTimeoutMs: number;
+  readonly #needsLeader: boolean;
+  readonly #credentials: TlsCredentials | null;
+  readonly #openSocket: (() => Promise<Socket>) | undefined;
+  readonly #log: Log;
+  /** The connection that takes new calls. */
+  #current: Connection | null = null;
+  /** All connections, including those that are still connecting or draining. */
+  readonly #connections = new Set<Connection>();
+  #dialing: Promise<void> | null = null;
+  #dials = 0;
+  #isClosed = false;
+  #failedDials = 0;
+  /** These are times of `performance.now()`. */
+  #backoffUntil = 0;
+  #avoidUntil = 0;
+  #lastDialAt = 0;
+  #failingSince: number | null = null;
+
+  /** The address must be normalized (see address.ts). */
+  constructor(address: string, options: EndpointOptions = {}) {
+    const { connectTimeoutMs = 2000, needsLeader = true, credentials = null, openSocket, log = PROCESS_LOG } = options;
+    warnIfPlaintext(address, credentials, log);
+    this.#log = log;
+    this.address = address;
+    this.#credentials = credentials;
+    this.#openSocket = openSocket;
+    this.#connectTimeoutMs = connectTimeoutMs;
+    this.#needsLeader = needsLeader;
+  }
+
+  get isConnected(): boolean {
+    return this.#current?.acceptsCalls === true;
+  }
+
+  /** Connected, and not known to be silent. */
+  get isResponsive(): boolean {
+    return this.isConnected && this.#current?.isSilent === false;
+  }
+
+  /** Responsive, and no call has failed recently. */
+  get isHealthy(): boolean {
+    return this.isResponsive && (this.#failingSince === null || performance.now() >= this.#avoidUntil);
+  }
+
+  /** The member last said that it is the leader, and no call to it has failed since. */
+  get isLeader(): boolean {
+    return this.#current?.isLeader === true && this.isHealthy;
+  }
+
+  /** Connects if necessary. Returns null while the endpoint is backing off after a failure. Rejects with a CallError. */
+  connect(): Promise<void> | null {
+    if (this.#dialing !== null) return this.#dialing;
+    if (this.isConnected) return Promise.resolve();
+    return this.#isClosed || performance.now() < this.#backoffUntil ? null : this.#redial();
+  }
+
+  open({ path, isStale, isBackground, token }: CallTarget, listener: StreamListener): Http2Call {
+    const connection = this.#current;
+    if (connection?.acceptsCalls !== true)
+      throw new CallError(CallCode.UNAVAILABLE, `${this.address}: the connection was lost`, false);
+    const call = connection.open(
+      { path, needsLeader: this.#needsLeader && !isStale, isBackground, token },
+      {
+        message: (bytes) => listener.message(bytes),
+        heard: () => listener.heard?.(),
+        ended: (error) => {
+          // A partitioned member still serves stale reads, so those do not show that it has recovered.
+          if (error === null && !isStale) this.#failingSince = null;
+          else if (error !== null && blamesServer(error)) this.#failed(connection);
+          listener.ended(error);
+        },
+      },
+    );
+    return {
+      ...call,
+      cancel: (reason) => {
+        call.cancel(reason);
+        if (reason === "silent") this.#failed(connection);
+      },
+    };
+  }
+
+  close(): void {
+    this.#isClosed = true;
+    for (const connection of this.#connections) connection.destroy(null);
+  }
+
+  #failed(connection: Connection): void {
+    connection.isLeader = false;
+    if (connection !== this.#current || !connection.acceptsCalls) return;
+    const now = performance.now();
+    this.#failingSince ??= now;
+    const failingMs = now - this.#failingSince;
+    const avoidMs = Math.min(Math.max(failingMs / 2, MIN_AVOID_MS), MAX_AVOID_MS);
+    this.#avoidUntil = now + avoidMs;
+    // The old connection stays in use until the new one is ready: the whole cluster may be failing, and stale reads still work.
+    if (failingMs >= REPLACE_AFTER_MS && now - this.#lastDialAt >= avoidMs) this.#redial().catch(() => undefined);
+  }
+
+  #redial(): Promise<void> {
+    this.#dialing ??= this.#dial().finally(() => {
+      this.#dialing = null;
+    });
+    return this.#dialing;
+  }
+
+  async #openConnection(): Promise<Connection> {
+    if (this.#openSocket !== undefined) {
+      const socket = await this.#openSocket().catch((error: CallError) => {
+        this.failure = error.message;
+        throw error;
+      });
+      return new Connection("http://localhost", socket, this.#connectTimeoutMs);
+    }
+    if (this.#credentials !== null) await renew(this.#credentials, this.#log);
+    const target = parseAddress(this.address);
+    // Validate before creating the socket: `http2.connect` throws for a host such as 127.0.0.256, which would leak the socket.
+    if (target === null || !URL.canParse(urlOf(this.address))) {
+      this.failure = "it is not a valid address: check the host";
+      throw new CallError(CallCode.UNAVAILABLE, this.failure, false);
+    }
+    if (this.#isClosed) throw new CallError(CallCode.CANCELLED, "the store is closed", false);
+    return new Connection(urlOf(this.address), dial(target, this.#credentials, this.#dials), this.#connectTimeoutMs);
+  }
+
+  async #dial(): Promise<void> {
+    this.#lastDialAt = performance.now();
+    const connection = await this.#openConnection();
+    if (this.#isClosed) connection.destroy(null);
+    this.#dials += 1;
+    this.#connections.add(connection);
+    // Also limits the rate of dials to a server that accepts each connection and drops it at once.
+    this.#backOff();
+    void connection.ended.then((reason) => {
+      this.#connections.delete(connection);
+      this.failure = reason;
+    });
+    try {
+      await connection.ready;
+    } catch (error) {
+      this.#failedDials += 1;
+      this.#backOff();
+      throw error;
+    }
+    this.#failedDials = 0;
+    this.#current?.drain();
+    this.#current = connection;
+  }
+
+  #backOff(): void {
+    const ms = Math.min(MIN_BACKOFF_MS * 2 ** this.#failedDials, MAX_BACKOFF_MS);
+    this.#backoffUntil = performance.now() + ms * (0.5 + Math.random() / 2);
+  }
+}
+
+/** Whether the error suggests trying another member. Overload does not, because it affects the whole cluster. */
+function blamesServer(error: CallError): boolean {
+  return error instanceof HttpError || verdictOf(error).code === "unavailable";
+}

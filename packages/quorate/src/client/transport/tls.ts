@@ -1,0 +1,53 @@
+/** Client-side TLS: the trusted CAs and the client certificate. */
+import { isIP } from "node:net";
+import type { ConnectionOptions } from "node:tls";
+import { checkOptionNames, checkServerName, TlsCredentials } from "@quorate/raft/internal";
+import type { Log } from "../basics/log.js";
+import { parseAddress } from "./address.js";
+
+/** The CA that a client trusts, and its client certificate. */
+export interface ConnectTlsOptions {
+  /** PEM file with the CA certificate that verifies the servers. Default: the CAs that Node.js trusts. */
+  readonly trustedCaFile?: string;
+  /** PEM file with the client certificate, for servers that require one. */
+  readonly certFile?: string;
+  /** PEM file with the certificate's private key. */
+  readonly keyFile?: string;
+}
+
+const NAMES = ["trustedCaFile", "certFile", "keyFile"];
+
+/**
+ * Returns null if there are no TLS options, which suffices for servers with publicly trusted certificates. Throws a RaftError if
+ * a file is invalid.
+ */
+export function clientCredentials(tls: ConnectTlsOptions | undefined): TlsCredentials | null {
+  if (tls === undefined) return null;
+  checkOptionNames("tls", tls, NAMES, '{ trustedCaFile: "ca.crt" }');
+  return new TlsCredentials(tls);
+}
+
+/** Options for a connection to this host, which is a name or an IP address. */
+export function secureOptions(host: string, credentials: TlsCredentials | null): ConnectionOptions {
+  return {
+    minVersion: "TLSv1.2",
+    ...credentials?.options,
+    // An IP address must not be sent as a server name (RFC 6066, section 3).
+    servername: isIP(host) === 0 ? host : "",
+    checkServerIdentity: (_name, certificate) => checkServerName(host, certificate),
+  };
+}
+
+/** Reloads the certificate files if they were replaced, and warns if they remain invalid. */
+export async function renew(credentials: TlsCredentials | null, log: Log): Promise<void> {
+  const message = (await credentials?.look()) ?? null;
+  if (message !== null) log.warn(message);
+}
+
+/** `http://` overrides TLS options. That is rarely intended, but released programs may depend on it. */
+export function warnIfPlaintext(address: string, credentials: TlsCredentials | null, log: Log): void {
+  if (credentials === null || parseAddress(address)?.isSecure !== false) return;
+  log.warnOnce(
+    `http://${address} is used without TLS although TLS options are set, so data is sent in plaintext: write https://${address}`,
+  );
+}
