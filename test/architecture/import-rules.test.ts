@@ -3,7 +3,7 @@
  * sources, so that none of them passes for nothing.
  */
 import { describe, expect, it } from "vitest";
-import { circles, wrongImports, wrongInRuntime } from "./import-rules.js";
+import { circles, wrongImports, wrongInLayers } from "./import-rules.js";
 import { readJson, readSources } from "./layout.js";
 import { findImports, tokenize } from "./scanner.js";
 
@@ -181,12 +181,14 @@ describe("the import rules", () => {
     ["group/sub/store.ts", 'import { createNodeApi } from "../../facade/node-api.js";', "group may not import facade"],
     ["extra/deep/file.ts", "", "no such part of the runtime"],
   ])("reject an import within the runtime: %s: %s", (path, text, complaint) => {
-    expect(wrongInRuntime(new Map([[`packages/raft/src/runtime/${path}`, text]]))).toEqual([expect.stringContaining(complaint)]);
+    expect(wrongInLayers("runtime", new Map([[`packages/raft/src/runtime/${path}`, text]]))).toEqual([
+      expect.stringContaining(complaint),
+    ]);
   });
 
   it("allow imports from lower layers of the runtime", () => {
     const text = 'import { openLog } from "../log/write-ahead-log.js";';
-    expect(wrongInRuntime(new Map([["packages/raft/src/runtime/group/group.ts", text]]))).toEqual([]);
+    expect(wrongInLayers("runtime", new Map([["packages/raft/src/runtime/group/group.ts", text]]))).toEqual([]);
   });
 
   it("find a file that imports itself", () => {
@@ -205,7 +207,13 @@ describe("the source tree", () => {
   });
 
   it("follows the order of the runtime's layers", () => {
-    expect(wrongInRuntime(sources)).toEqual([]);
+    expect(wrongInLayers("runtime", sources)).toEqual([]);
+  });
+
+  it("follows the order of the client's layers", () => {
+    expect(wrongInLayers("client", sources)).toEqual([]);
+    const upward = new Map([["packages/quorate/src/client/basics/a.ts", 'import type { A } from "../transport/channel.js";']]);
+    expect(wrongInLayers("client", upward)).toEqual([expect.stringContaining("basics may not import transport")]);
   });
 
   it("has no import cycles", () => {

@@ -1,6 +1,6 @@
 /** The import arrows, checked: each function takes sources and returns what is wrong with them, one line each. */
 import { posix } from "node:path";
-import { ENTRY_FOLDERS, type Folder, folderOf, PURE_FUNCTIONS, RULES, RUNTIME_PARTS, reachable } from "./layout.js";
+import { ENTRY_FOLDERS, type Folder, folderOf, LAYERED, type Part, PURE_FUNCTIONS, RULES, reachable } from "./layout.js";
 import { findImports, type Import, tokenize } from "./scanner.js";
 
 export type Sources = ReadonlyMap<string, string>;
@@ -59,16 +59,15 @@ export function circles(sources: Sources): string[] {
   return found;
 }
 
-const RUNTIME = "packages/raft/src/runtime/";
-
-/** Files of the runtime that import, even as a type, from a higher part or from another part of their own layer. */
-export function wrongInRuntime(sources: Sources): string[] {
-  const partOf = (path: string): (typeof RUNTIME_PARTS)[number] | undefined =>
-    path.startsWith(RUNTIME) ? RUNTIME_PARTS.find(({ files }) => files.test(path.slice(RUNTIME.length))) : undefined;
+/** Files of a layered folder that import, even as a type, from a higher part or from another part of their own layer. */
+export function wrongInLayers(name: keyof typeof LAYERED, sources: Sources): string[] {
+  const { folder, parts } = LAYERED[name];
+  const partOf = (path: string): Part | undefined =>
+    path.startsWith(folder) ? parts.find(({ files }) => files.test(path.slice(folder.length))) : undefined;
   const wrong: string[] = [];
   for (const [path, imports] of importsOf(sources)) {
     const own = partOf(path);
-    if (own === undefined && path.startsWith(RUNTIME)) wrong.push(`${path}: no such part of the runtime`);
+    if (own === undefined && path.startsWith(folder)) wrong.push(`${path}: no such part of the ${name}`);
     for (const { specifier, line } of imports) {
       const into = specifier === null ? undefined : partOf(fileOf(path, specifier) ?? "");
       if (own === undefined || into === undefined || into === own || into.layer < own.layer) continue;

@@ -51,8 +51,8 @@ export const RULES: Readonly<Record<Folder, Rule>> = {
   "raft/sim": { imports: ["raft/core", "raft/runtime", "raft/check"] },
   "quorate/protocol": { imports: [], importsTypes: ["raft/core"] },
   "quorate/store": { imports: ["quorate/protocol"], importsTypes: ["raft/core", "raft/runtime"] },
-  // Only for the socket and buffer helpers of `@quorate/raft/internal`.
-  "quorate/transport": { imports: ["raft"], node: true },
+  // Only for the socket and buffer helpers of `@quorate/raft/internal`, and for a status text.
+  "quorate/transport": { imports: ["raft", "quorate/protocol"], node: true },
   "quorate/api": { imports: ["raft", "quorate/store", "quorate/transport"], node: true },
   "quorate/server": { imports: ["quorate/api"], node: true },
   "quorate/client": { imports: ["raft", "quorate/protocol"], node: true },
@@ -62,10 +62,23 @@ export const RULES: Readonly<Record<Folder, Rule>> = {
   quorate: { imports: ["quorate/embedded", "quorate/testing"], node: true },
 };
 
-/**
- * The layers of the runtime. A file may import values and types only from its own part and from lower layers. The first match counts.
- */
-export const RUNTIME_PARTS: readonly { readonly part: string; readonly layer: number; readonly files: RegExp }[] = [
+/** A file may import values and types only from its own part and from lower layers. The first match counts. */
+export interface Part {
+  readonly part: string;
+  readonly layer: number;
+  readonly files: RegExp;
+}
+
+const CLIENT_PARTS: readonly Part[] = [
+  ...["basics", "transport", "calls", "data", "coordination", "jobs"].map((part, layer) => ({
+    part,
+    layer,
+    files: new RegExp(`^${part}/`),
+  })),
+  { part: "the facade", layer: 6, files: /^(store|connect|index)\.ts$/ },
+];
+
+const RUNTIME_PARTS: readonly Part[] = [
   { part: "the door", layer: 6, files: /^index\.ts$/ },
   { part: "facade", layer: 5, files: /^facade\// },
   { part: "offline", layer: 4, files: /^offline\// },
@@ -76,6 +89,12 @@ export const RUNTIME_PARTS: readonly { readonly part: string; readonly layer: nu
   { part: "wire", layer: 1, files: /^wire\// },
   { part: "options, errors and helpers", layer: 0, files: /^(api\/)?[^/]+\.ts$/ },
 ];
+
+/** The folders that are arranged in layers. */
+export const LAYERED = {
+  runtime: { folder: "packages/raft/src/runtime/", parts: RUNTIME_PARTS },
+  client: { folder: "packages/quorate/src/client/", parts: CLIENT_PARTS },
+};
 
 /** The doors of the packages: what an import of this specifier reaches. */
 export const ENTRY_FOLDERS: ReadonlyMap<string, Folder> = new Map<string, Folder>([

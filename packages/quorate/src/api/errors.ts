@@ -1,10 +1,10 @@
 /** The statuses that etcd's clients know, and the translation of the node's and the store's errors to them. */
 import { RaftError } from "@quorate/raft/runtime";
 import type { StoreFault } from "../protocol/index.js";
-import { RESULT_NOT_KEPT, SESSION_ENDED } from "../protocol/session.js";
+import { MEMBER_STARTING_TEXT, RESULT_NOT_KEPT, SESSION_ENDED } from "../protocol/status-texts.js";
 import { GrpcCode, GrpcError } from "../transport/grpc/status.js";
 
-export const MEMBER_STARTING = new GrpcError(GrpcCode.UNAVAILABLE, "etcdserver: the member is starting");
+export const MEMBER_STARTING = new GrpcError(GrpcCode.UNAVAILABLE, `etcdserver: ${MEMBER_STARTING_TEXT}`);
 export const NO_LEADER = new GrpcError(GrpcCode.UNAVAILABLE, "etcdserver: no leader");
 export const SERVER_STOPPED = new GrpcError(GrpcCode.UNAVAILABLE, "etcdserver: server stopped");
 export const TOO_MANY_REQUESTS = new GrpcError(GrpcCode.RESOURCE_EXHAUSTED, "etcdserver: too many requests");

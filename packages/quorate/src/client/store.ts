@@ -5,7 +5,6 @@ import { type Codec, isPending } from "./basics/codec.js";
 import { describeValue, invalid, type StoreError } from "./basics/errors.js";
 import type { Log } from "./basics/log.js";
 import { Calls, type RequestOptions } from "./calls/calls.js";
-import { createLockContext, type LockContext } from "./coordination/context.js";
 import { listLocks } from "./coordination/inspect.js";
 import { type Leadership, type LeadOptions, lead } from "./coordination/lead.js";
 import { type Leader, type ObserveOptions, observeLeader, readLeader } from "./coordination/leader.js";
@@ -34,6 +33,7 @@ import type { Lease, LeaseOptions } from "./data/lease.js";
 import { type Mirror, type MirrorOptions, openMirror } from "./data/mirror.js";
 import { type Transaction, transact } from "./data/transaction.js";
 import { type Change, type WatchOptions, watchChanges } from "./data/watch/changes.js";
+import { createJobContext, type JobContext } from "./jobs/context.js";
 import type { JobRun } from "./jobs/job.js";
 import { type JobMetricsOptions, jobMetrics } from "./jobs/metrics.js";
 import { removeJob } from "./jobs/remove.js";
@@ -65,7 +65,7 @@ interface StoreSettings {
 }
 
 /** Shared by all views of a store. */
-interface Shared extends LockContext {
+interface Shared extends JobContext {
   readonly counters: Counters;
   readonly expiring: ExpiringKeys;
   readonly member: EmbeddedMember | undefined;
@@ -90,9 +90,12 @@ export class Store<Value = string, Input = Value> implements AsyncDisposable {
   ): Store<Value, Input> {
     const calls = new Calls(channel, log, drainTimeoutMs);
     const expiring = new ExpiringKeys(calls);
-    const context = { ...createLockContext(calls, replacesByName), counters: new Counters(calls, expiring), expiring };
+    const context = { ...createJobContext(calls, replacesByName), counters: new Counters(calls, expiring), expiring };
     // The holders must not work on until their TTL has passed. If the directory was deleted, a new cluster may already be using it.
-    void member?.failed.then(({ message }) => context.leases.abandon(`the lease is lost, because the member failed: ${message}`));
+    void member?.failed.then(({ message }) => {
+      calls.hasMemberFailed = true;
+      context.leases.abandon(`the lease is lost, because the member failed: ${message}`);
+    });
     void member?.startFailure?.then((error) => {
       calls.startFailure = error;
     });
@@ -326,6 +329,7 @@ export class Store<Value = string, Input = Value> implements AsyncDisposable {
     this.#checkOptions("watch", options);
     const { calls, watches } = this.#shared;
     yield* watchChanges({ calls, watches, codec: this.#codec }, rangeOf(keys), options);
+    this.#endedByClose();
   }
 
   /**
@@ -359,7 +363,7 @@ export class Store<Value = string, Input = Value> implements AsyncDisposable {
   /**
    * Acquires the named lock, waiting for other holders if necessary. If you pass a function, `lock` runs it, releases the lock,
    * and resolves with its result. It rejects with code `lost` if the lock was lost before the function finished, and with
-   * code `closed` if `close` has asked the function to stop.
+   * code `closed` if `close` has told the function to stop, unless it has called `markFinished`.
    *
    * ```ts
    * await store.lock("orders/42", async ({ signal, token }) => console.log("order 42 is ours")); // order 42 is ours
@@ -393,7 +397,7 @@ export class Store<Value = string, Input = Value> implements AsyncDisposable {
       return Promise.reject(
         invalid(`tryLock("${name}") takes no function: use the lock that it resolves with, unless that is null`),
       );
-    return tryLock(this.#shared, name, options);
+    return this.#shared.callers.own(tryLock(this.#shared, name, options));
   }
 
   /**
@@ -459,7 +463,9 @@ export class Store<Value = string, Input = Value> implements AsyncDisposable {
   }
 
   #holding<Result>(acquired: Promise<Lock>, work: Work<Lock, Result> | undefined): Promise<Lock | Result> {
-    return work === undefined ? acquired : acquired.then((lock) => workLocked(lock, work));
+    return this.#shared.callers.own<Lock | Result>(
+      work === undefined ? acquired : acquired.then((lock) => workLocked(lock, work)),
+    );
   }
 
   /**
@@ -474,7 +480,7 @@ export class Store<Value = string, Input = Value> implements AsyncDisposable {
   async once(name: string, work: (lock: Lock) => unknown, options: LockOptions = {}): Promise<boolean> {
     this.#checkOptions("once", options);
     checkTask("once", name, work);
-    return await once(this.#shared, name, work, options);
+    return await this.#shared.callers.own(once(this.#shared, name, work, options));
   }
 
   /**
@@ -502,7 +508,7 @@ export class Store<Value = string, Input = Value> implements AsyncDisposable {
   ): Promise<ScheduledJob> {
     this.#checkOptions("schedule", options);
     checkTask("schedule", name, work);
-    return await schedule(this.#shared, { name, cron, work }, options);
+    return await this.#shared.callers.own(schedule(this.#shared, { name, cron, work }, options));
   }
 
   /**
@@ -543,7 +549,7 @@ export class Store<Value = string, Input = Value> implements AsyncDisposable {
   async runJob(name: string, options: RunJobOptions = {}): Promise<JobAttempt> {
     this.#checkOptions("runJob", options);
     checkName("runJob", name);
-    return await runJob(this.#shared, name, options);
+    return await this.#shared.callers.own(runJob(this.#shared, name, options));
   }
 
   /**
@@ -571,12 +577,12 @@ export class Store<Value = string, Input = Value> implements AsyncDisposable {
    */
   async jobMetrics(options: JobMetricsOptions = {}): Promise<string> {
     this.#checkOptions("jobMetrics", options);
-    return await jobMetrics(this.#shared.calls, options);
+    return await jobMetrics(this.#shared, options);
   }
 
   /**
    * Campaigns for leadership under this name, and runs the function once this process is the leader. Only one process leads at a
-   * time. Resolves with the function's result, or with undefined if the store was closed.
+   * time. Resolves with the function's result, or with undefined if `close` has stopped it.
    *
    * If leadership is lost before the function finishes, its result or error is ignored, and it runs again when this process is
    * reelected. If the function throws while this process is the leader, `lead` resigns and rejects with that error.
@@ -631,9 +637,16 @@ export class Store<Value = string, Input = Value> implements AsyncDisposable {
    * }
    * ```
    */
-  observeLeader(name: string, options: ObserveOptions = {}): AsyncGenerator<Leader | undefined, void> {
+  async *observeLeader(name: string, options: ObserveOptions = {}): AsyncGenerator<Leader | undefined, void> {
     this.#checkOptions("observeLeader", options);
-    return observeLeader(this.#shared, name, options);
+    yield* observeLeader(this.#shared, name, options);
+    this.#endedByClose();
+  }
+
+  /** Only `close` ends a watch without an error. The function that was reading it may now return early. */
+  #endedByClose(): void {
+    const { callers, calls } = this.#shared;
+    callers.current?.tell(calls.drain.signal.reason);
   }
 
   #checkOptions(method: Method, options: unknown): void {

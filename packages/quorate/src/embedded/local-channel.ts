@@ -12,6 +12,7 @@ import {
   RefusedCall,
   type StreamListener,
 } from "../client/index.js";
+import { MEMBER_STARTING_TEXT } from "../protocol/status-texts.js";
 import {
   type CallContext,
   countsOf,
@@ -102,7 +103,7 @@ export class LocalChannel implements Channel {
 
   #method<Kind extends Method["kind"]>(path: string, kind: Kind): Extract<Method, { readonly kind: Kind }> {
     if (this.#isClosed) throw new CallError(CallCode.CANCELLED, "the store is closed", false);
-    if (this.#isStarting) throw new RefusedCall(CallCode.UNAVAILABLE, "the member is starting");
+    if (this.#isStarting) throw new RefusedCall(CallCode.UNAVAILABLE, MEMBER_STARTING_TEXT);
     const method = this.#routes.get(path);
     if (method?.kind !== kind) throw new RefusedCall(CallCode.UNIMPLEMENTED, `the server has no method ${path}`);
     return method as Extract<Method, { readonly kind: Kind }>;

@@ -2,6 +2,7 @@
  * The errors of the store. Codes have gRPC's names. The messages are exactly etcd's, because clients tell errors apart by them
  * (api/v3rpc/rpctypes/error.go).
  */
+import { RESPONSE_TOO_LARGE_TEXT, TOO_MANY_LEASES_TEXT } from "./status-texts.js";
 
 /** The names of the gRPC status codes that the store uses. The API layer maps them to numbers. */
 export type FaultCode =
@@ -39,14 +40,13 @@ export const LEASE_TTL_TOO_LARGE = fault("OutOfRange", "too large lease TTL");
 /** Specific to Quorate. */
 export const TOO_MANY_LEASES: StoreFault = {
   code: "ResourceExhausted",
-  message: "quorate: there are a million leases, which is the limit: revoke some, or attach more keys to each",
+  message: TOO_MANY_LEASES_TEXT,
 };
 
 /** Specific to Quorate: the response would not fit in memory. A transaction's writes have still been applied. */
 export const RESPONSE_TOO_LARGE: StoreFault = {
   code: "ResourceExhausted",
-  message:
-    "quorate: the answer is too large; ask for less with limit, keys_only or a narrower range (a transaction's writes were made)",
+  message: RESPONSE_TOO_LARGE_TEXT,
 };
 
 /** Specific to Quorate: a log entry is not a valid command in this version. */

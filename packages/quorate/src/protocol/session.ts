@@ -15,11 +15,6 @@ export const SESSION_METHODS: readonly (string | undefined)[] = [
 
 export const MAX_CALLS_PER_WRITE = 256;
 
-/** The status text for a session that has ended. The attempt that receives it was not executed. */
-export const SESSION_ENDED = "quorate: the session has ended";
-/** The status text for a retry whose original result is gone. */
-export const RESULT_NOT_KEPT = "quorate: the response to the write was lost, and was too large to keep for a retry";
-
 export interface SessionCall {
   readonly sequence: number;
   /** An index into `SESSION_METHODS`. */

@@ -121,9 +121,11 @@ export class TestClock implements Clock {
     });
   }
 
-  noteRun(ended: Promise<void>): void {
+  runJob(_name: string, work: () => unknown): unknown {
+    const result = work();
+    const ended: Promise<void> = Promise.allSettled([result]).then(() => void this.#runs.delete(ended));
     this.#runs.add(ended);
-    void ended.then(() => this.#runs.delete(ended));
+    return result;
   }
 
   /** Fires the timers that are due. The alarm does not ring if the test has set the date, or has installed or removed fake timers. */

@@ -8,7 +8,8 @@ import { GuardedCommand } from "../../src/cli/hold/guarded-command.js";
 import type { ProcessTable } from "../../src/cli/hold/process-table.js";
 import { ProcessTree } from "../../src/cli/hold/process-tree.js";
 import type { HoldSettings } from "../../src/cli/hold/settings.js";
-import { Expiry, now } from "../../src/client/basics/expiry.js";
+import { now, SYSTEM_CLOCK } from "../../src/client/basics/clock.js";
+import { deadlinesOn } from "../../src/client/basics/expiry.js";
 
 const guard = await vi.hoisted(async () => {
   const { EventEmitter } = await import("node:events");
@@ -19,13 +20,13 @@ vi.mock("node:child_process", async (original) => ({ ...(await original<object>(
 
 test("a heartbeat lets the command run no longer than the lease lasts", async () => {
   const ttlMs = 1_000_000;
-  const lease = new Expiry(now(), 100_000, () => undefined);
+  const lease = deadlinesOn(SYSTEM_CLOCK).add(now(SYSTEM_CLOCK), 100_000, () => undefined);
   onTestFinished(() => lease.stop());
   const settings = { command: ["true"], ttlMs, waitsForChildren: true } as unknown as HoldSettings;
   const command = new GuardedCommand(settings, { signal: new AbortController().signal, token: 1, check() {} }, () => undefined);
   guard.emit("message", { type: "ready" });
   command.resume();
-  lease.extend(now(), 900_000);
+  lease.extend(now(SYSTEM_CLOCK), 900_000);
   command.resume();
   const allowed = (guard.sent as ToGuard[]).map((each) => ("pauseAt" in each ? (each.pauseAt - systemTimeMs()) / ttlMs : null));
   // What is left of the lease plus the grace period, and at most half of the TTL.

@@ -1,6 +1,7 @@
 /** When leases are renewed and when their signals fire, by a clock of the test. */
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
-import { Expiry, now as moment } from "../../src/client/basics/expiry.js";
+import { now as moment, SYSTEM_CLOCK } from "../../src/client/basics/clock.js";
+import { deadlinesOn, type Expiry } from "../../src/client/basics/expiry.js";
 import { Calls } from "../../src/client/calls/calls.js";
 import { type Lease, Leases } from "../../src/client/data/lease.js";
 import { CallCode, CallError, type Channel, type ClientStream, type StreamListener } from "../../src/client/transport/channel.js";
@@ -232,7 +233,8 @@ test("setting the wall clock back does not extend a lease", () => {
 test("each of several deadlines fires on time, whatever happens to the others", () => {
   const start = performance.now();
   const fired: number[] = [];
-  const add = (ms: number): Expiry => new Expiry(moment(), ms, () => fired.push(performance.now() - start));
+  const add = (ms: number): Expiry =>
+    deadlinesOn(SYSTEM_CLOCK).add(moment(SYSTEM_CLOCK), ms, () => fired.push(performance.now() - start));
   add(2500);
   add(500);
   add(1500).stop();

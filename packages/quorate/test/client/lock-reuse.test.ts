@@ -110,7 +110,7 @@ describe("a shared transaction", () => {
     await Promise.all([lock("a"), lock("b")]).then((locks) => Promise.all(locks.map((each) => each.release())));
     cluster.revoke(1n);
     const [, second] = await Promise.all([held(lock("a")), held(lock("b"))]);
-    expect([second.claim.lease.id, cluster.leases]).toEqual([2n, [2n, 3n]]);
+    expect([second.work.claim.lease.id, cluster.leases]).toEqual([2n, [2n, 3n]]);
   });
 });
 
@@ -122,7 +122,7 @@ describe("a reused lease", () => {
     await first.release();
     const second = await lock();
     await first.release();
-    first.claim.lose("a late event");
+    first.work.claim.lose("a late event");
     expect(() => first.check()).toThrow("the lock was released");
     expect([second.token > first.token, second.signal.aborted, queue()]).toEqual([true, false, ["lock/1"]]);
   });

@@ -4,7 +4,8 @@ import { join } from "node:path";
 import { Processes } from "@quorate/test-support";
 import { connect } from "quorate";
 import { afterAll, beforeAll, expect, test, vi } from "vitest";
-import { Expiry, exposeSignal, now } from "../../src/client/basics/expiry.js";
+import { now, SYSTEM_CLOCK } from "../../src/client/basics/clock.js";
+import { deadlinesOn } from "../../src/client/basics/expiry.js";
 import { openSingle, type Single } from "../server/single.js";
 
 const processes = new Processes();
@@ -69,10 +70,12 @@ test.concurrent.each(["idle", "busy"])("a holder that is paused by SIGSTOP while
 test("time in which the machine slept counts, although the monotonic clock was stopped", async () => {
   let fired = false;
   const lost = new AbortController();
-  exposeSignal(lost.signal).addEventListener("abort", () => {
-    fired = true;
-  });
-  const expiry = new Expiry(now(), 60_000, () => lost.abort());
+  deadlinesOn(SYSTEM_CLOCK)
+    .holderSignal(lost.signal)
+    .addEventListener("abort", () => {
+      fired = true;
+    });
+  const expiry = deadlinesOn(SYSTEM_CLOCK).add(now(SYSTEM_CLOCK), 60_000, () => lost.abort());
   const clock = vi.spyOn(Date, "now").mockReturnValue(Date.now() + 61_000);
   expect(fired).toBe(false);
   await Promise.resolve();

@@ -2,17 +2,18 @@
 import { readFileSync } from "node:fs";
 import { hostname } from "node:os";
 import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
+import { now } from "../../src/client/basics/clock.js";
 import { logOf } from "../../src/client/basics/log.js";
-import { createLockContext } from "../../src/client/coordination/context.js";
-import { claimRun } from "../../src/client/jobs/claim-run.js";
+import { createLockContext, type LockContext } from "../../src/client/coordination/context.js";
+import { Claims } from "../../src/client/jobs/claims.js";
 import { latestTick, parseTicks } from "../../src/client/jobs/cron.js";
 import type { JobRun } from "../../src/client/jobs/job.js";
-import { planTick } from "../../src/client/jobs/plans.js";
 import { readJobs } from "../../src/client/jobs/records.js";
 import { JobReports } from "../../src/client/jobs/reports.js";
 import { runJob } from "../../src/client/jobs/request.js";
-import { runClaimed } from "../../src/client/jobs/run.js";
+import { startRun } from "../../src/client/jobs/run.js";
 import { type ScheduledJob, type ScheduleOptions, schedule } from "../../src/client/jobs/schedule.js";
+import { decide, initialState } from "../../src/client/jobs/scheduler.js";
 import { listRuns } from "../../src/client/jobs/status.js";
 import { CallCode, CallError } from "../../src/client/transport/channel.js";
 import { ScriptedCluster, settle, TTL_MS, track } from "./scripted-cluster.js";
@@ -58,7 +59,7 @@ function recorded(work?: Work): Work {
 }
 
 function start(work?: Work, options: ScheduleOptions = {}, cron = EVERY_SECOND): Promise<ScheduledJob> {
-  return schedule({ ...cluster.context, jobTimers: new Map() }, { name: "job", cron, work: recorded(work) }, options);
+  return schedule({ ...cluster.context, jobLoops: new Map() }, { name: "job", cron, work: recorded(work) }, options);
 }
 
 /** Runs a process that catches up, for a moment at each of these times. */
@@ -82,28 +83,25 @@ function afterNextWrite(action: () => unknown): void {
 }
 
 /** Tries one tick, as a process does whose clock shows that time. */
-async function attempt(second: number, work?: Work, context = cluster.context): Promise<boolean> {
+async function attempt(second: number, work?: Work, context: LockContext = cluster.context): Promise<boolean> {
   const ticks = await parseTicks(EVERY_SECOND, "UTC");
   const { signal } = new AbortController();
   const reports = new JobReports(cluster.calls.log, "job");
   const options = { catchUp: false, ttlMs: 10_000, retries: 0, retryDelayMs: 0, maxRetryDelayMs: 0, runTimeoutMs: undefined };
-  const job = {
-    ...options,
-    name: "job",
-    ticks,
-    clock: cluster.calls.clock,
-    work: recorded(work),
-    signal,
-    reports,
-    unstarted: [],
-  };
-  const result = await claimRun(
-    context,
-    job,
-    planTick(cluster.calls, job, () => START + second * 1000),
-  );
-  if (result.is === "claimed") await runClaimed(cluster.calls, job, result);
-  return result.is === "claimed";
+  const job = { ...options, name: "job", ticks, work: recorded(work), signal, reports };
+  const claims = new Claims(context, job);
+  const tick = START + second * 1000;
+  const due = { ...initialState(job, 0), next: null, pending: { tick, waitsFor: "nothing" } } as const;
+  for (;;) {
+    const keys = await claims.read();
+    const { action, reports: published } = decide(job, due, { ...keys, siblings: [], retiredAt: null }, now(context.calls.clock));
+    for (const report of published) reports.publish(report);
+    if (action.type !== "claim") return false;
+    const claimed = await claims.claim(keys, action.run, false);
+    if (claimed === null) continue;
+    await startRun(context, job, claimed).recorded;
+    return true;
+  }
 }
 
 test("three processes run each tick once, with increasing tokens", async () => {

@@ -8,7 +8,7 @@ import type { Backend } from "../../src/api/backend.js";
 import { WatchService } from "../../src/api/watch/watch-service.js";
 import type { Log } from "../../src/client/basics/log.js";
 import { Calls } from "../../src/client/calls/calls.js";
-import { createLockContext, type LockContext } from "../../src/client/coordination/context.js";
+import { createJobContext, type JobContext } from "../../src/client/jobs/context.js";
 import {
   CallCode,
   type Channel,
@@ -79,7 +79,7 @@ export class ScriptedCluster implements Channel {
   readonly #watch = new WatchService(() => ({ ...ORIGIN, term: 1 }) as unknown as Backend, new Authority(DEFAULT_AUTH_SETTINGS));
   readonly store = new TestStore({ observer: this.#watch.hub });
   readonly calls: Calls;
-  readonly context: LockContext;
+  readonly context: JobContext;
   /** Responses to LeaseLeases that precede the true ones. */
   readonly staleLeaseLists: LeaseList[] = [];
   /** Runs between the execution of a request and its response. `Txn` is a write, and `ReadTxn` a read-only transaction. */
@@ -95,7 +95,7 @@ export class ScriptedCluster implements Channel {
 
   constructor(log?: Log) {
     this.calls = new FakeClockCalls(this, log);
-    this.context = createLockContext(this.calls);
+    this.context = createJobContext(this.calls);
   }
 
   /** Lease IDs count from 1, so the first candidate for "lock" has the key "lock/1". */

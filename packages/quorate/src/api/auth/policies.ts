@@ -27,7 +27,8 @@ import {
   type WatchCreateRequest,
 } from "../../protocol/index.js";
 import { pathOf } from "../../protocol/rpc.js";
-import { decodeSessionWrite, SESSION_ENDED } from "../../protocol/session.js";
+import { decodeSessionWrite } from "../../protocol/session.js";
+import { SESSION_ENDED } from "../../protocol/status-texts.js";
 import type { Access, Verdict } from "../../store/index.js";
 import type { CallContext } from "../../transport/context.js";
 import { GrpcCode, GrpcError } from "../../transport/grpc/status.js";

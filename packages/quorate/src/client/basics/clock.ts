@@ -13,13 +13,19 @@ export interface TimerOptions {
   readonly mayBeEarly?: boolean | undefined;
 }
 
+/** A moment on both clocks: the monotonic clock stops while the machine is suspended, and the wall clock can be set. */
+export interface Moment {
+  readonly monotonicMs: number;
+  readonly wallMs: number;
+}
+
 export interface Clock {
   /**
-   * The member is in this thread, shares this clock, and never loses a call. The client then sends no renewals or probes, and
-   * opens no session. Nothing happens while it is idle, so a test can skip a month at once.
+   * The member is in this thread, shares this clock, and never loses a call. The client then sends no renewals or probes.
+   * Nothing happens while it is idle, so a test can skip a month at once.
    */
   readonly isVirtual: boolean;
-  /** The longest `pause` for code that waits for a time of day, and must notice if the wall clock is set. */
+  /** How often code that waits for a time of day must check whether the wall clock was set. */
   readonly maxSleepMs: number;
   monotonicMs(): number;
   /** Milliseconds since 1970. */
@@ -30,8 +36,8 @@ export interface Clock {
   pause(ms: number, signal: AbortSignal, isBackground: boolean): Promise<void>;
   /** Calls back in a later turn of the event loop. */
   setImmediate(callback: () => void): void;
-  /** Reports a run of a job, so that a virtual clock can wait for it before it skips ahead. */
-  noteRun?(ended: Promise<void>): void;
+  /** Calls the function of a job, so that a virtual clock can wait for it before it skips ahead. */
+  runJob?(name: string, work: () => unknown): unknown;
 }
 
 export const SYSTEM_CLOCK: Clock = {
@@ -47,6 +53,10 @@ export const SYSTEM_CLOCK: Clock = {
   pause: (ms, signal, isBackground) => wait(ms, undefined, { signal, ref: !isBackground }).catch(() => undefined),
   setImmediate: (callback) => void setImmediate(callback),
 };
+
+export function now(clock: Clock): Moment {
+  return { monotonicMs: clock.monotonicMs(), wallMs: clock.wallMs() };
+}
 
 export function nextTurn(clock: Clock): Promise<void> {
   return new Promise((resolve) => clock.setImmediate(resolve));

@@ -32,6 +32,17 @@ function emitWarning(message: string): void {
   process.emitWarning(message, WARNING_NAME);
 }
 
+/** Node.js prints a warning's `detail`, but not its `cause`. */
+function emitFailure(message: string, cause: unknown): void {
+  const detail = inspect(cause);
+  try {
+    process.emitWarning(Object.assign(new Error(message, { cause }), { name: WARNING_NAME, detail }));
+  } catch {
+    // Node.js rejects an error of another realm, such as Jest's sandbox.
+    process.emitWarning(message, { type: WARNING_NAME, detail });
+  }
+}
+
 export function createLogger(write: (level: LogLevel, fields: object, message: string) => void): Logger {
   const at = (level: LogLevel) => (fields: object, message: string) => write(level, fields, message);
   return { debug: at("debug"), info: at("info"), warn: at("warn"), error: at("error") };
@@ -51,9 +62,9 @@ export function createLog(logger: Logger | null, fallback = emitWarning): Log {
     },
     failure(message, error, fields) {
       const text = `${message}: ${messageOf(error)}`;
-      // pino serializes the field `err` with its stack and causes. Node.js prints a warning's `detail`, but not its `cause`.
+      // pino serializes the field `err` with its stack and causes.
       if (logger !== null) logger.error({ ...fields, err: error }, text);
-      else process.emitWarning(Object.assign(new Error(text, { cause: error }), { name: WARNING_NAME, detail: inspect(error) }));
+      else emitFailure(text, error);
     },
   };
 }

@@ -1,5 +1,5 @@
 /**
- * Sends calls with a deadline, and retries them. Reads, idempotent writes and writes in a session (session/) are retried after
+ * Sends calls with a deadline, and retries them. Reads, idempotent writes and writes in a session (sessions.ts) are retried after
  * any transient failure. Other writes are retried only if no earlier attempt can have been executed.
  */
 import type { DescMessage, DescMethodUnary, MessageInitShape, MessageShape } from "@bufbuild/protobuf";
@@ -8,6 +8,7 @@ import { decode, encode, pathOf } from "../../protocol/rpc.js";
 import { SESSION_METHODS } from "../../protocol/session.js";
 import { type Clock, SYSTEM_CLOCK } from "../basics/clock.js";
 import { StoreError } from "../basics/errors.js";
+import { type Deadlines, deadlinesOn } from "../basics/expiry.js";
 import { type Log, PROCESS_LOG } from "../basics/log.js";
 import { allowManyListeners, createController, link } from "../basics/signals.js";
 import { MAX_TOKENS } from "../transport/auth/login-channel.js";
@@ -58,20 +59,24 @@ export const MAX_TIMER_MS = 2 ** 31 - 1;
 export class Calls {
   readonly channel: Channel;
   readonly clock: Clock;
+  readonly deadlines: Deadlines;
   readonly log: Log;
   readonly drain: Drain;
   readonly waitWarning: WaitWarning;
   /** Set if the store's member has failed to start, so that no retry can succeed. */
   startFailure: StoreError | null = null;
+  /** The store's member has failed, so waiting for the end of the outage is pointless. */
+  hasMemberFailed = false;
   readonly #closing = createController();
   readonly #sessions: Sessions;
 
   constructor(channel: Channel, log = PROCESS_LOG, drainTimeoutMs?: number) {
     this.channel = channel;
     this.clock = channel.clock ?? SYSTEM_CLOCK;
+    this.deadlines = deadlinesOn(this.clock);
     this.log = log;
     this.drain = new Drain(log, drainTimeoutMs);
-    this.#sessions = new Sessions(channel);
+    this.#sessions = new Sessions(channel, this.clock);
     this.waitWarning = new WaitWarning(log.warn);
   }
 
@@ -89,7 +94,7 @@ export class Calls {
     if (signal !== undefined) allowManyListeners(signal);
     let now = this.clock.monotonicMs();
     const deadline = now + timeoutMs;
-    const method = kind === "write" && !this.clock.isVirtual ? SESSION_METHODS.indexOf(path) : -1;
+    const method = kind === "write" ? SESSION_METHODS.indexOf(path) : -1;
     let attemptMs = FIRST_ATTEMPT_MS + (method < 0 ? 0 : 1000 * Math.floor(request.length / SLOW_BYTES_PER_MS / 1000));
     let ticket: Ticket | null = null;
     let known: CallError | null = null;
@@ -202,6 +207,14 @@ export class Calls {
   async pause(ms: number, signal?: AbortSignal, isBackground = false): Promise<void> {
     using either = link(this.closing, signal);
     await this.clock.pause(ms, either.signal, isBackground);
+  }
+
+  /** Like `pause`, but also resolves when the promise does. */
+  async waitFor(promise: Promise<unknown>, ms: number, signal?: AbortSignal): Promise<void> {
+    const resolved = new AbortController();
+    void promise.then(() => resolved.abort());
+    using either = link(resolved.signal, signal);
+    await this.pause(ms, either.signal);
   }
 
   /** Rejects all further calls except cleanup calls. `close` cancels those too. */

@@ -3,7 +3,7 @@
  * served and leases are renewed, so that the work can save its progress and no other process takes over before it has ended.
  */
 import type { Clock } from "../basics/clock.js";
-import { describeValue, hasCode, StoreError } from "../basics/errors.js";
+import { describeValue, StoreError } from "../basics/errors.js";
 import type { Log } from "../basics/log.js";
 import { createController } from "../basics/signals.js";
 
@@ -12,16 +12,7 @@ const MAX_DRAIN_MS = 24 * 3_600_000;
 const MAX_NAMED = 10;
 const CLOSING = "the store is closing";
 
-/** Whether a function threw this error because it was asked to stop, rather than because something went wrong. */
-export function isInterruption(error: unknown, { aborted, reason }: AbortSignal): boolean {
-  if (!aborted || !(error instanceof Object)) return aborted && error === reason;
-  const { name, cause } = error as Error;
-  return error === reason || cause === reason || name === "AbortError" || hasCode(error, "closed");
-}
-
 export class Drain {
-  /** How many watches the application has started. The drain ends them, which may make a function return early. */
-  watchCount = 0;
   readonly #begun = createController();
   readonly #running = new Set<{ readonly label: string }>();
   readonly #log: Log;

@@ -7,6 +7,7 @@
  */
 import { Session } from "../../protocol/gen/session_pb.js";
 import { decode, encode, pathOf } from "../../protocol/rpc.js";
+import type { Clock } from "../basics/clock.js";
 import { CallCode, CallError, type Channel, HttpError } from "../transport/channel.js";
 import { verdictOf } from "../transport/verdicts.js";
 import { WriteSession } from "./write-session.js";
@@ -36,6 +37,7 @@ interface Waiter {
 
 export class Sessions {
   readonly #channel: Channel;
+  readonly #clock: Clock;
   #current: WriteSession | null = null;
   #usableMs = 0;
   #isOpening = false;
@@ -46,7 +48,8 @@ export class Sessions {
   /** Writes that wait for a session or for space in its window, oldest first. */
   readonly #waiters = new Set<Waiter>();
 
-  constructor(channel: Channel) {
+  constructor(channel: Channel, clock: Clock) {
+    this.#clock = clock;
     this.#channel = channel;
   }
 
@@ -69,7 +72,7 @@ export class Sessions {
         <T>(settle: (value: T) => void) =>
         (value: T): void => {
           this.#waiters.delete(waiter);
-          clearTimeout(timer);
+          cancelTimer();
           signal?.removeEventListener("abort", abort);
           settle(value);
         };
@@ -77,7 +80,7 @@ export class Sessions {
       const abort = (): void => waiter.reject(new CallError(CallCode.CANCELLED, "the call was aborted", false));
       const expire = (): void =>
         waiter.reject(new CallError(CallCode.DEADLINE_EXCEEDED, `no response within ${Math.round(timeoutMs)} ms`, false));
-      const timer = setTimeout(expire, Math.ceil(timeoutMs));
+      const cancelTimer = this.#clock.setTimer(Math.ceil(timeoutMs), expire);
       signal?.addEventListener("abort", abort, { once: true });
       this.#waiters.add(waiter);
       this.#serve();
@@ -98,7 +101,7 @@ export class Sessions {
 
   /** A server does not know sessions, or has none to give. */
   usePlainMethods(): void {
-    const now = performance.now();
+    const now = this.#clock.monotonicMs();
     if (this.#plainUntil === null || now >= this.#plainUntil) {
       this.#plainUntil = now + this.#plainMs;
       this.#plainMs = Math.min(2 * this.#plainMs, MAX_PLAIN_MS);
@@ -130,12 +133,12 @@ export class Sessions {
   async #open(timeoutMs: number): Promise<void> {
     if (this.#isOpening) return;
     this.#isOpening = true;
-    const sentAt = performance.now();
+    const sentAt = this.#clock.monotonicMs();
     try {
       const response = await this.#channel.unary(OPEN, new Uint8Array(0), { timeoutMs });
       const { session, window, ttlMs } = decode(Session.method.open.output, response);
       if (session === 0n || window === 0) return this.usePlainMethods();
-      this.#current = new WriteSession(this.#channel, Number(session), window, sentAt);
+      this.#current = new WriteSession(this.#channel, this.#clock, Number(session), window, sentAt);
       this.#usableMs = ttlMs * USABLE_SHARE;
       this.#plainUntil = null;
       this.#serve();

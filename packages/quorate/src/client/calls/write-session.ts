@@ -3,7 +3,6 @@
  * the writes of one turn of the event loop in one request.
  */
 import { randomInt } from "node:crypto";
-import { setImmediate } from "node:timers";
 import { Session } from "../../protocol/gen/session_pb.js";
 import { pathOf } from "../../protocol/rpc.js";
 import {
@@ -13,6 +12,7 @@ import {
   MAX_CALLS_PER_WRITE,
   type SessionCall,
 } from "../../protocol/session.js";
+import type { Clock } from "../basics/clock.js";
 import { CallCode, CallError, type Channel, RecordedRefusal, RefusedCall } from "../transport/channel.js";
 
 const WRITE = pathOf(Session.method.write);
@@ -35,9 +35,10 @@ interface Batch {
 
 export class WriteSession {
   readonly id: number;
-  /** When a write was last sent that the cluster then confirmed, on the clock of `performance.now()`. */
+  /** When a write was last sent that the cluster then confirmed, on the monotonic clock. */
   usedAt: number;
   readonly #channel: Channel;
+  readonly #clock: Clock;
   readonly #window: number;
   /**
    * A cluster that was restored or recreated can give this session's ID to another client. With sequence numbers that are far
@@ -50,8 +51,9 @@ export class WriteSession {
   /** The batch that is being filled. There is only one, so that writes are sent in call order. */
   #batch: Batch | null = null;
 
-  constructor(channel: Channel, id: number, window: number, openedAt: number) {
+  constructor(channel: Channel, clock: Clock, id: number, window: number, openedAt: number) {
     this.#channel = channel;
+    this.#clock = clock;
     this.id = id;
     this.#window = window;
     this.usedAt = openedAt;
@@ -84,7 +86,7 @@ export class WriteSession {
   }
 
   #add(attempt: Attempt, timeoutMs: number): void {
-    if (this.#batch === null) setImmediate(this.flush);
+    if (this.#batch === null) this.#clock.setImmediate(this.flush);
     const { length } = attempt.request;
     let batch = this.#batch;
     if (
@@ -114,7 +116,7 @@ export class WriteSession {
     });
     if (calls.length === 0) return;
     const aborts = calls.some(({ signal }) => signal !== undefined) ? watchSignals(calls) : null;
-    const sentAt = performance.now();
+    const sentAt = this.#clock.monotonicMs();
     try {
       const request = encodeSessionWrite({ session: this.id, lowestWaiting: this.#lowestWaiting, calls });
       const response = await this.#channel.unary(WRITE, request, { timeoutMs, signal: aborts?.all, isWrite: true });

@@ -8,11 +8,11 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { candidateKey, type ResponseHeader, rangeOp, withdrawalOfUntouched } from "../../protocol/index.js";
 import { nextTurn } from "../basics/clock.js";
 import { StoreError } from "../basics/errors.js";
-import { checkClockOnRead } from "../basics/expiry.js";
 import { createController } from "../basics/signals.js";
 import type { Lease } from "../data/lease.js";
 import type { LockContext } from "./context.js";
 import { followOwnKey } from "./own-key.js";
+import type { Work } from "./work.js";
 
 /** A lock that is released sooner never watches its key. The watch starts in the past, so the delay loses no event. */
 export const WATCH_AFTER_MS = 20;
@@ -28,6 +28,8 @@ export class Claim {
   token = 0;
   /** The release found that the key had been deleted before the holder began to watch it. */
   wasDeletedUnnoticed = false;
+  /** Set once a lock or a permit is held. */
+  holder: Work | null = null;
   readonly #context: LockContext;
   readonly #name: string;
   /** The requests that may write the key and have not been answered. */
@@ -50,14 +52,13 @@ export class Claim {
   }
 
   get isOver(): boolean {
-    return this.#isReleased || this.lease.ended.aborted;
+    return this.#isReleased || this.lease.isOver;
   }
 
   /** Aborted when the lease is lost or the claim is released. */
   get ended(): AbortSignal {
     if (this.#controller === null) {
       this.#controller = createController();
-      checkClockOnRead(this.#controller.signal);
       if (this.isOver) this.#abort();
       else this.lease.ended.addEventListener("abort", this.#abort);
     }
@@ -117,7 +118,7 @@ export class Claim {
   /** Never rejects. */
   release(): Promise<void> {
     if (!this.#isReleased) {
-      if (this.lease.ended.aborted) this.#reason = this.lease.ended.reason;
+      if (this.lease.isOver) this.#reason = this.lease.ended.reason;
       this.#isReleased = true;
       this.#context.held.delete(this);
       this.#cancelWatchTimer?.();
@@ -130,7 +131,7 @@ export class Claim {
 
   async #giveUpLease(): Promise<void> {
     const { pool } = this.#context;
-    const isSettled = this.#unanswered === 0 && !this.lease.ended.aborted;
+    const isSettled = this.#unanswered === 0 && !this.lease.isOver;
     if (isSettled && (this.token === 0 || (await this.#withdraw()))) pool.giveBack(this.lease);
     else await pool.discard(this.lease);
   }

@@ -2,12 +2,12 @@
 import type { Calls } from "../calls/calls.js";
 import { Leases } from "../data/lease.js";
 import { Watches } from "../data/watch/watches.js";
-import type { JobTimer } from "../jobs/timer.js";
 import { Batcher } from "./batcher.js";
 import type { Claim } from "./claim.js";
 import { HolderRecords } from "./holder-records.js";
 import { LeasePool } from "./lease-pool.js";
 import { QueueViews } from "./queue-views.js";
+import { Callers } from "./work.js";
 
 export interface LockContext {
   readonly calls: Calls;
@@ -22,8 +22,7 @@ export interface LockContext {
   readonly entries: Batcher;
   readonly withdrawals: Batcher;
   readonly queueViews: QueueViews;
-  /** The timers of the scheduled jobs by name, oldest first. */
-  readonly jobTimers: Map<string, JobTimer[]>;
+  readonly callers: Callers;
   /** Whether `schedule` and `lead` replace an earlier call with the same name, as code that is reloaded needs. */
   readonly replacesByName: boolean;
   /** With `replacesByName`: ends the latest call of `lead` for each name. */
@@ -44,7 +43,7 @@ export function createLockContext(calls: Calls, replacesByName = false): LockCon
     entries: new Batcher(calls),
     withdrawals: new Batcher(calls),
     queueViews: new QueueViews(calls, watches),
-    jobTimers: new Map(),
+    callers: new Callers(),
     replacesByName,
     campaigns: new Map(),
   };

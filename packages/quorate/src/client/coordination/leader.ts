@@ -40,7 +40,6 @@ export async function* observeLeader(
 ): AsyncGenerator<Leader | undefined, void> {
   const nameBytes = keyBytes(name);
   let previous: Leader | undefined | null = null;
-  calls.drain.watchCount += 1;
   try {
     for (;;) {
       calls.drain.check();

@@ -28,7 +28,7 @@ export class LeasePool {
   takeIdle(ttlMs = DEFAULT_TTL_MS): Lease | undefined {
     for (const lease of this.#idleByTtl.get(ttlMs) ?? []) {
       this.#removeIdle(lease, ttlMs);
-      if (!lease.ended.aborted) return lease;
+      if (!lease.isOver) return lease;
     }
     return undefined;
   }

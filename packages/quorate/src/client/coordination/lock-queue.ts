@@ -21,11 +21,11 @@ import { txn } from "../data/kv.js";
 import { untilChanged } from "../data/watch/until-changed.js";
 import type { Claim } from "./claim.js";
 import type { LockContext } from "./context.js";
-import type { Lock, LockOptions, TryLockOptions } from "./lock.js";
+import type { Lock, TryLockOptions } from "./lock.js";
 import { POLL_MS } from "./own-key.js";
-import { MIN_REQUEST_MS, Queue } from "./queue.js";
+import { MIN_REQUEST_MS, Queue, type QueueOptions } from "./queue.js";
 
-export async function acquireLock(context: LockContext, name: string, options: LockOptions): Promise<Lock> {
+export async function acquireLock(context: LockContext, name: string, options: QueueOptions): Promise<Lock> {
   return await new LockQueue(context, name, options).acquire();
 }
 

@@ -1,16 +1,27 @@
-/** Runs a function to completion once per cluster. A lock picks the process, and a key records the completion. */
-import { ONCE_PREFIX, putOp, wasCreatedAt } from "../../protocol/index.js";
+/**
+ * Runs a function to completion once per cluster. A lock picks the process, and a marker records the completion.
+ *
+ * A lock leaves no trace, so each attempt also writes its name to a key without a lease. An attempt whose lease has expired can
+ * tell from that key whether a later one has started.
+ */
+import { deleteOp, hasValue, ONCE_ATTEMPT, ONCE_PREFIX, putOp, rangeOp, wasCreatedAt } from "../../protocol/index.js";
 import { timestamp } from "../basics/clock.js";
-import { hasCode, StoreError, withNeededPrefix } from "../basics/errors.js";
+import { StoreError, withNeededPrefix } from "../basics/errors.js";
 import type { Calls, RequestOptions } from "../calls/calls.js";
 import { withOutcome } from "../calls/outcomes.js";
 import { keyBytes, keyText } from "../data/keys.js";
 import { range, txn } from "../data/kv.js";
 import type { LockContext } from "./context.js";
-import type { Lock, LockOptions } from "./lock.js";
+import { type Lock, type LockOptions, resultOf } from "./lock.js";
 import { acquireLock } from "./lock-queue.js";
-import { KEY_DELETED } from "./own-key.js";
 import { MIN_REQUEST_MS } from "./queue.js";
+import { FINISH_MS, recordResult } from "./record-result.js";
+
+interface Attempt {
+  readonly marker: Uint8Array;
+  readonly key: Uint8Array;
+  readonly id: Uint8Array;
+}
 
 /** Resolves with whether this call ran the function. */
 export async function once(
@@ -24,16 +35,20 @@ export async function once(
   const { signal, timeoutMs = Number.POSITIVE_INFINITY } = options;
   const deadline = calls.clock.monotonicMs() + timeoutMs;
   const remainingMs = (): number => Math.max(0, Math.ceil(deadline - calls.clock.monotonicMs()));
-  const reading = (): RequestOptions => ({ signal, timeoutMs: Math.max(remainingMs(), MIN_REQUEST_MS) });
-  while (!(await exists(calls, marker, reading()))) {
+  const waiting = (): RequestOptions => ({ signal, timeoutMs: Math.max(remainingMs(), MIN_REQUEST_MS) });
+  while (!(await exists(calls, marker, waiting()))) {
     await using lock = await acquireLock(context, ONCE_PREFIX + name, { ...options, timeoutMs: remainingMs() });
+    const { claim } = lock.work;
+    const id = keyBytes(`${claim.lease.id.toString(16)} ${claim.token}`);
+    const attempt = { marker, key: keyBytes(ONCE_PREFIX + name + ONCE_ATTEMPT), id };
     // The previous holder may have completed the work.
-    if (await exists(calls, marker, reading())) break;
-    if (lock.claim.isOver) continue;
-    await lock.runAndRelease(async () => {
-      await work(lock);
-      await recordCompletion(calls, marker, lock);
+    const compare = [wasCreatedAt(marker, 0), wasCreatedAt(claim.key, claim.token)];
+    const start = txn(calls, { compare, success: [putOp({ key: attempt.key, value: id })] }, "repeatable", waiting());
+    const { response } = await start.catch((error: unknown) => {
+      throw withOutcome(withNeededPrefix(error, "once", keyText(marker)), "not-executed");
     });
+    if (!response.succeeded || claim.isOver) continue;
+    await lock.runAndRelease(() => run(calls, attempt, lock, work));
     return true;
   }
   return false;
@@ -46,21 +61,23 @@ async function exists(calls: Calls, key: Uint8Array, options: RequestOptions): P
   return response.count > 0;
 }
 
-/**
- * A function may have returned early if it lost its lock, or if the store is closing. It can learn of a shutdown in ways that the
- * store cannot see, such as a flag of the application, and a wrong marker is permanent. The next caller therefore runs it again.
- */
-async function recordCompletion(calls: Calls, marker: Uint8Array, lock: Lock): Promise<void> {
-  const { claim } = lock;
-  const request = {
-    compare: [wasCreatedAt(claim.key, claim.token)],
-    success: [putOp({ key: marker, value: keyBytes(timestamp(calls.clock)) })],
-  };
-  try {
-    lock.check();
-    const { response } = await txn(calls, request, "repeatable", { signal: claim.ended, timeoutMs: Number.POSITIVE_INFINITY });
-    if (!response.succeeded) throw new StoreError("lost", KEY_DELETED);
-  } catch (error) {
-    throw withOutcome(hasCode(error, "aborted") ? error.cause : error, "executed");
-  }
+async function run(calls: Calls, { marker, key, id }: Attempt, lock: Lock, work: (lock: Lock) => unknown): Promise<void> {
+  const end = await lock.work.run(() => work(lock));
+  const withdrawal = { compare: [hasValue(key, id)], success: [deleteOp({ key })] };
+  // If this fails, the next attempt replaces the key.
+  if (end.is !== "finished") await txn(calls, withdrawal, "repeatable", { timeoutMs: FINISH_MS }).catch(() => undefined);
+  resultOf(end);
+  const value = keyBytes(timestamp(calls.clock));
+  const { succeeded, responses } = await recordResult(calls, {
+    compare: withdrawal.compare,
+    success: [putOp({ key: marker, value }), ...withdrawal.success],
+    failure: [rangeOp({ key: marker })],
+  }).catch((error: unknown) => {
+    throw withOutcome(error, "executed");
+  });
+  // If a response was lost, the repetition finds the marker that the first copy wrote.
+  const [found] = responses[0]?.kind === "range" ? responses[0].response.kvs : [];
+  if (succeeded || (found !== undefined && Buffer.compare(found.value, value) === 0)) return;
+  const message = `the function has finished, but it had lost ${lock.work.label}, and another caller has started it again`;
+  throw new StoreError("lost", message, { outcome: "executed" });
 }

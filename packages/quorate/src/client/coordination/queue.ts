@@ -10,12 +10,22 @@ import { Claim } from "./claim.js";
 import type { LockContext } from "./context.js";
 import { RECORD_BYTES } from "./holder-records.js";
 import { Lock, type LockOptions } from "./lock.js";
+import { Work } from "./work.js";
 
 /** The minimum timeout of a request, however short `timeoutMs` is. It is long enough to outlast an election. */
 export const MIN_REQUEST_MS = 5000;
 /** How long a caller that gives up waits for its key to be removed, so that the key does not block its next attempt. */
 const WITHDRAW_MS = 1000;
+/** How long a call waits for a lock that its own caller may hold, before a warning. */
+const SELF_WAIT_MS = 5000;
+/** The holders that have been warned about, so that many waiters cause one warning. */
+const reported = new WeakSet<Claim>();
 const NO_VALUE = new Uint8Array(0);
+
+export interface QueueOptions extends LockOptions {
+  /** Aborts the `signal` of the acquired lock. */
+  readonly stop?: AbortSignal | undefined;
+}
 
 /** One call's wait in a queue. */
 export abstract class Queue {
@@ -23,18 +33,22 @@ export abstract class Queue {
   protected readonly name: string;
   /** The keys of the queue are below this name. */
   protected readonly nameBytes: Uint8Array;
-  readonly #options: LockOptions;
+  protected readonly permits: number;
+  readonly #options: QueueOptions;
   readonly #value: Uint8Array;
   /** When to stop waiting for other holders, as a time of the monotonic clock. */
   readonly #deadline: number;
+  readonly #caller: Work | null;
   /** An attempt with a holder record was denied, so the next ones go without. */
   #omitsRecord = false;
 
-  constructor(context: LockContext, name: string, options: LockOptions, storedName = name) {
+  constructor(context: LockContext, name: string, options: QueueOptions, storedName = name, permits = 1) {
+    this.permits = permits;
     this.context = context;
     this.name = name;
     this.nameBytes = keyBytes(storedName);
     this.#options = options;
+    this.#caller = context.callers.current;
     const { timeoutMs = Number.POSITIVE_INFINITY, value } = options;
     this.#value = value === undefined ? NO_VALUE : new TextEncoder().encode(value);
     this.#deadline = context.calls.clock.monotonicMs() + (Number(timeoutMs) || 0);
@@ -82,7 +96,8 @@ export abstract class Queue {
       if (header !== null) {
         claim.hold(header);
         holderRecords.acquired(claim, calls.clock.monotonicMs() - enteredAt);
-        return new Lock(this.name, claim, calls.drain, this.label);
+        claim.holder = new Work(this.context, claim, { label: this.label, caller: this.#caller, request: this.#options.stop });
+        return new Lock(this.name, claim.holder, calls.drain);
       }
     } catch (error) {
       const mayBeRecord = hasCode(error, "permissionDenied") && holderRecords.has(lease);
@@ -103,7 +118,29 @@ export abstract class Queue {
 
   async #wait(claim: Claim): Promise<ResponseHeader | null> {
     using either = link(claim.ended, this.#options.signal, this.context.calls.drain.signal);
-    return await this.waitForTurn(claim, either.signal);
+    const { clock } = this.context.calls;
+    const since = clock.monotonicMs();
+    const cancelTimer = clock.setTimer(SELF_WAIT_MS, () => this.#warnIfSelfBlocked(since), { isBackground: true });
+    try {
+      return await this.waitForTurn(claim, either.signal);
+    } finally {
+      cancelTimer();
+    }
+  }
+
+  /** It is not an error, because the holder may not be awaiting this call. */
+  #warnIfSelfBlocked(since: number): void {
+    const { calls, held } = this.context;
+    const isSuspect = ({ holder }: Claim): boolean =>
+      holder?.label === this.label && holder.heldSince <= since && holder.mayAwait(this.#caller);
+    const suspects = [...held].filter(isSuspect);
+    if (suspects.length < this.permits || suspects.every((claim) => reported.has(claim))) return;
+    for (const claim of suspects) reported.add(claim);
+    calls.log.warn(
+      `a call has waited ${SELF_WAIT_MS} ms for ${this.label}, which this process holds. Locks are not reentrant, so if the ` +
+        "holder awaits that call, it waits forever: pass the held lock to the inner code instead",
+      { lock: this.name },
+    );
   }
 
   protected candidate({ key, lease }: Claim): Candidate {

@@ -17,43 +17,36 @@ export async function acquirePermit(context: LockContext, name: string, permits:
     throw invalid(
       `semaphore "${name}" was given ${describeValue(permits)} permits: pass a whole number from 1 to ${MAX_PERMITS}`,
     );
-  return await new SemaphoreQueue(context, name, permits, options).acquire();
+  return await new SemaphoreQueue(context, name, options, semaphorePrefix(name), permits).acquire();
 }
 
 class SemaphoreQueue extends Queue {
-  readonly #permits: number;
-
-  constructor(context: LockContext, name: string, permits: number, options: LockOptions) {
-    super(context, name, options, semaphorePrefix(name));
-    this.#permits = permits;
-  }
-
   protected get label(): string {
     return `semaphore "${this.name}"`;
   }
 
   /** The number of permits is part of the key, so that a listing can tell holders from waiters. */
   protected override keyName(): Uint8Array {
-    return keyBytes(`${semaphorePrefix(this.name)}/${this.#permits}`);
+    return keyBytes(`${semaphorePrefix(this.name)}/${this.permits}`);
   }
 
   protected async enter(claim: Claim): Promise<ResponseHeader | null> {
     const { header, keysBefore } = await this.append(claim);
-    return keysBefore < this.#permits ? header : null;
+    return keysBefore < this.permits ? header : null;
   }
 
   protected async waitForTurn({ key, token }: Claim, signal: AbortSignal): Promise<ResponseHeader | null> {
     const { calls, queueViews } = this.context;
     const queue = candidatesOf(this.nameBytes);
-    const older = rangeOp({ ...queue, maxCreateRevision: token - 1, keysOnly: true, limit: this.#permits });
+    const older = rangeOp({ ...queue, maxCreateRevision: token - 1, keysOnly: true, limit: this.permits });
     const success = [older, rangeOp({ key, keysOnly: true })];
     for (;;) {
       const { header, response } = await this.request(signal, (options) => txn(calls, { success }, "read", options));
       const [ahead = [], [own] = []] = response.responses.map((each) => (each.kind === "range" ? each.response.kvs : []));
       if (own?.createRevision !== token) return null;
-      if (ahead.length < this.#permits) return header;
-      this.checkDeadline(`all ${this.#permits} permits are taken`);
-      await queueViews.untilNearFront(queue, { token, places: this.#permits }, signal, this.remainingMs());
+      if (ahead.length < this.permits) return header;
+      this.checkDeadline(`all ${this.permits} permits are taken`);
+      await queueViews.untilNearFront(queue, { token, places: this.permits }, signal, this.remainingMs());
     }
   }
 }

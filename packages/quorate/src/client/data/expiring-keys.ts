@@ -3,8 +3,8 @@
  * long TTL share a lease, because servers limit the number of leases.
  */
 import { Lease as LeaseService } from "../../protocol/gen/lease_pb.js";
+import { type Moment, now } from "../basics/clock.js";
 import { describeValue, hasCode } from "../basics/errors.js";
-import { type Moment, now } from "../basics/expiry.js";
 import type { Log } from "../basics/log.js";
 import { link } from "../basics/signals.js";
 import { type Calls, DEFAULT_TIMEOUT_MS, MAX_TIMER_MS, type RequestOptions } from "../calls/calls.js";
@@ -52,8 +52,7 @@ interface SharedLease {
 }
 
 /** Both clocks count: the monotonic clock stops while the machine is suspended, and the wall clock can be set back. */
-function ageMsOf({ requestedAt }: SharedLease): number {
-  const { monotonicMs, wallMs } = now();
+function ageMsOf({ requestedAt }: SharedLease, { monotonicMs, wallMs }: Moment): number {
   return Math.max(monotonicMs - requestedAt.monotonicMs, wallMs - requestedAt.wallMs);
 }
 
@@ -92,7 +91,7 @@ export class ExpiringKeys {
     // A test expects a key to be gone as soon as it has advanced the time by the TTL.
     if (extra === 0 || this.#calls.clock.isVirtual) return await this.#grant(seconds, remaining());
     const shared = this.#shared.get(seconds);
-    if (shared === undefined || shared.keys >= MAX_KEYS_PER_LEASE || ageMsOf(shared) >= extra * 1000)
+    if (shared === undefined || shared.keys >= MAX_KEYS_PER_LEASE || ageMsOf(shared, now(this.#calls.clock)) >= extra * 1000)
       return await this.#grantShared(seconds, extra, remaining());
     shared.keys += 1;
     if (shared.id === null) {
@@ -107,7 +106,7 @@ export class ExpiringKeys {
   /** The lease is offered before it is granted, because otherwise each write of a burst would request its own. */
   async #grantShared(seconds: number, extra: number, options: RequestOptions): Promise<bigint> {
     const answered = new AbortController();
-    const shared: SharedLease = { id: null, answered: answered.signal, requestedAt: now(), keys: 1 };
+    const shared: SharedLease = { id: null, answered: answered.signal, requestedAt: now(this.#calls.clock), keys: 1 };
     if (this.#shared.size >= MAX_SHARED_LEASES) this.#shared.clear();
     this.#shared.set(seconds, shared);
     try {

@@ -3,7 +3,7 @@
 import { Lease } from "../../protocol/gen/lease_pb.js";
 import { LeaseRequest, type Validity } from "../../protocol/index.js";
 import { decode, encode, pathOf } from "../../protocol/rpc.js";
-import { type Moment, now } from "../basics/expiry.js";
+import { type Moment, now } from "../basics/clock.js";
 import type { Calls } from "../calls/calls.js";
 import { pauses } from "../calls/calls.js";
 import { authAdvice } from "../calls/outcomes.js";
@@ -48,7 +48,7 @@ export class KeepAlive {
   }
 
   add(lease: RenewedLease): void {
-    this.#renewals.set(lease.id, { lease, request: new LeaseRequest(now), timer: this.#later(lease) });
+    this.#renewals.set(lease.id, { lease, request: new LeaseRequest(() => now(this.#calls.clock)), timer: this.#later(lease) });
   }
 
   remove({ id }: RenewedLease): void {

@@ -2,8 +2,9 @@
 
 import { Lease as LeaseService } from "../../protocol/gen/lease_pb.js";
 import { LeaseRequest, type Validity } from "../../protocol/index.js";
+import { type Moment, now } from "../basics/clock.js";
 import { invalid, StoreError } from "../basics/errors.js";
-import { checkClockOnRead, Expiry, exposeSignal, fireExpired, type Moment, now } from "../basics/expiry.js";
+import type { Deadlines, Expiry } from "../basics/expiry.js";
 import { createController } from "../basics/signals.js";
 import type { Calls, RequestOptions } from "../calls/calls.js";
 import { KeepAlive, type RenewedLease } from "./keep-alive.js";
@@ -40,7 +41,7 @@ export class Leases {
   async grant(options: LeaseOptions = {}): Promise<Lease> {
     const { ttlMs = DEFAULT_TTL_MS } = options;
     checkTtl(ttlMs);
-    const request = new LeaseRequest(now);
+    const request = new LeaseRequest(() => now(this.#calls.clock));
     const wanted = { TTL: BigInt(Math.ceil(ttlMs / 1000)) };
     // If the response is lost, the granted lease expires by itself.
     const { ID: id, TTL } = await this.#calls.rpc(LeaseService.method.leaseGrant, wanted, "repeatable", {
@@ -53,6 +54,7 @@ export class Leases {
     const { isVirtual } = this.#calls.clock;
     const lease = new Lease({
       id,
+      deadlines: this.#calls.deadlines,
       validity: isVirtual ? { ...validity, ms: Number.POSITIVE_INFINITY } : validity,
       ttlMs: ttl * 1000,
       keepAlive: isVirtual ? null : this.#keepAlive,
@@ -95,6 +97,7 @@ export class Leases {
 
 interface Granted {
   readonly id: bigint;
+  readonly deadlines: Deadlines;
   readonly validity: Validity<Moment>;
   readonly ttlMs: number;
   readonly keepAlive: KeepAlive | null;
@@ -114,21 +117,23 @@ export class Lease implements AsyncDisposable, RenewedLease {
   readonly #revoke: () => Promise<void>;
   readonly #forget: () => void;
   readonly #lost = createController();
+  readonly #deadlines: Deadlines;
   readonly #expiry: Expiry;
+  #signal: AbortSignal | undefined;
   #released: Promise<void> | null = null;
 
   /** Created by `store.lease()`. */
-  constructor({ id, validity, ttlMs, keepAlive, revoke, forget }: Granted) {
+  constructor({ id, deadlines, validity, ttlMs, keepAlive, revoke, forget }: Granted) {
     this.id = id;
     this.#ttlMs = ttlMs;
     this.#keepAlive = keepAlive;
     this.#revoke = revoke;
     this.#forget = forget;
-    this.#expiry = new Expiry(validity.from, validity.ms, () => {
+    this.#deadlines = deadlines;
+    this.#expiry = deadlines.add(validity.from, validity.ms, () => {
       this.#forget();
       this.lose("lost", "the lease may have expired: it could not be renewed in time");
     });
-    checkClockOnRead(this.#lost.signal);
     keepAlive?.add(this);
   }
 
@@ -139,18 +144,24 @@ export class Lease implements AsyncDisposable, RenewedLease {
 
   /** Aborted before the lease can expire, as measured by this process's clock. Also aborted on release. */
   get signal(): AbortSignal {
-    return exposeSignal(this.#lost.signal);
+    this.#signal ??= this.#deadlines.holderSignal(this.ended);
+    return this.#signal;
   }
 
-  /** @internal The same signal for our own code, which does not need pause checks (see expiry.ts). */
+  /** @internal Like `signal`, but it may be late after a pause. Use `isOver` to decide anything. */
   get ended(): AbortSignal {
     return this.#lost.signal;
   }
 
+  /** @internal */
+  get isOver(): boolean {
+    this.#deadlines.fireExpired();
+    return this.ended.aborted;
+  }
+
   /** Throws if the lease was released or may have expired. */
   check(): void {
-    fireExpired();
-    this.ended.throwIfAborted();
+    if (this.isOver) throw this.ended.reason;
   }
 
   /** Revokes the lease, which deletes its keys. If the cluster is unreachable, the keys are deleted when the lease expires. */

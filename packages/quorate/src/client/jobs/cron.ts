@@ -9,6 +9,8 @@ export interface Pattern {
 export interface Ticks extends Pattern {
   /** The first tick after this time, or null if there is none. */
   after(time: number): number | null;
+  /** The ticks of a stored pattern, or null if it comes from a release that accepts more. */
+  withPattern(pattern: Pattern): Ticks | null;
 }
 
 export function isSamePattern(a: Pattern, b: Pattern): boolean {
@@ -29,16 +31,30 @@ export async function parseTicks(cron: string, timeZone: string, now = Date.now(
   }
   library ??= import("croner");
   const { Cron } = await library;
-  let pattern: InstanceType<typeof Cron>;
-  try {
+  const ticksOf = (given: Pattern): Ticks => {
     // By default, the library treats a list of times as an interval, and skips or repeats those times when the clocks change.
-    pattern = new Cron(cron, { timezone: timeZone, fixedTimeRule: "no-wildcard" });
+    const pattern = new Cron(given.cron, { timezone: given.timeZone, fixedTimeRule: "no-wildcard" });
+    const after = (time: number): number | null => pattern.nextRun(new Date(time))?.getTime() ?? null;
+    // The library checks the time zone on first use.
+    after(now);
+    return { cron: given.cron, timeZone: given.timeZone, after, withPattern };
+  };
+  const withPattern = (stored: Pattern): Ticks | null => {
+    try {
+      return ticksOf(stored);
+    } catch {
+      return null;
+    }
+  };
+  let ticks: Ticks;
+  try {
+    ticks = ticksOf({ cron, timeZone });
   } catch (error) {
     throw invalid(`the cron pattern is "${cron}": ${example} (${messageOf(error).replace(/^CronPattern: /, "")})`);
   }
-  const after = (time: number): number | null => pattern.nextRun(new Date(time))?.getTime() ?? null;
-  if (after(now) === null) throw invalid(`the cron pattern is "${cron}", which matches no future date: check its day and month`);
-  return { cron, timeZone, after };
+  if (ticks.after(now) === null)
+    throw invalid(`the cron pattern is "${cron}", which matches no future date: check its day and month`);
+  return ticks;
 }
 
 /**

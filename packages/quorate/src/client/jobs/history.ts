@@ -33,6 +33,10 @@ export function durationMsOf({ startedAt, finishedAt }: JobRecord): number | und
   return Number.isNaN(ms) ? undefined : Math.max(0, ms);
 }
 
+export function attemptCountOf(totals: JobTotals | null | undefined): number {
+  return RUN_RESULTS.reduce((sum, result) => sum + (totals?.counts[result] ?? 0), 0);
+}
+
 export function totalsWith(before: JobTotals | null, ended: JobRecord): JobTotals {
   const totals = before ?? emptyTotals(ended, null);
   const result = RUN_RESULTS.find((each) => each === ended.state) ?? "interrupted";
@@ -61,7 +65,7 @@ function earliestDue(dueAt: string | null, { tick, manualTick }: JobRecord): str
 export function archive(name: string, before: JobTotals | null, ended: JobRecord): { totals: JobTotals; writes: RequestOp[] } {
   const totals = totalsWith(before, ended);
   const { succeeded } = totals.counts;
-  const number = RUN_RESULTS.reduce((sum, result) => sum + totals.counts[result], 0);
+  const number = attemptCountOf(totals);
   const slot =
     ended.state === "succeeded" ? `success-${succeeded % HISTORY_SLOTS}` : `other-${(number - succeeded) % HISTORY_SLOTS}`;
   const { tick, runner, state, startedAt, finishedAt, error, attempt, manualTick, requestId } = ended;

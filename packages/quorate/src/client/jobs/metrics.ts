@@ -1,11 +1,12 @@
 /**
  * `store.jobMetrics`. The values come from the stored totals instead of this process's memory, so they survive restarts and count
- * the runs of processes that died.
+ * the runs of processes that died. Such a run counts once the next attempt starts, because until then it may still record its end.
  */
-import { type JobTotals, RUN_RESULTS } from "../../protocol/index.js";
-import type { Calls, RequestOptions } from "../calls/calls.js";
-import { durationMsOf } from "./history.js";
-import { currentTotalsOf, type JobStatus, selectJobs, statusOf } from "./status.js";
+import { type JobTotals, RUN_RESULTS, type StoredJob } from "../../protocol/index.js";
+import type { RequestOptions } from "../calls/calls.js";
+import type { JobContext } from "./context.js";
+import { attemptCountOf, durationMsOf } from "./history.js";
+import { type JobStatus, selectJobs, statusOf } from "./status.js";
 
 /** Options of `store.jobMetrics`. */
 export interface JobMetricsOptions extends RequestOptions {
@@ -27,13 +28,15 @@ interface Sample {
 
 type Family = readonly [name: string, type: "counter" | "gauge" | "summary", help: string, read: (job: Facts) => Sample[]];
 
+const CONFIRM_MS = 500;
+
 const seconds = (ms: number | undefined): number | undefined => (ms === undefined ? undefined : ms / 1000);
 
 const FAMILIES: readonly Family[] = [
   [
     "runs_total",
     "counter",
-    "Attempts that have ended, by result.",
+    "Attempts whose result is final, by result.",
     ({ totals }) => RUN_RESULTS.map((result) => ({ result, value: totals?.counts[result] ?? 0 })),
   ],
   [
@@ -67,17 +70,35 @@ const FAMILIES: readonly Family[] = [
   ["processes", "gauge", "The processes that have scheduled the job.", ({ processes }) => [{ value: processes.length }]],
 ];
 
-export async function jobMetrics(calls: Calls, options: JobMetricsOptions): Promise<string> {
-  // A stale read works without a quorum, which is when jobs stop running and the alert must fire.
-  const stored = await selectJobs(calls, { ...options, stale: true });
+export async function jobMetrics(context: JobContext, options: JobMetricsOptions): Promise<string> {
+  const { calls } = context;
+  const stored = await readWithoutGoingBack(context, options);
   if (stored.length === 0) return "";
   const jobs = await Promise.all(
     stored.map(async (job): Promise<Facts> => {
       const lastDurationMs = job.record === null ? undefined : durationMsOf(job.record);
-      return { ...(await statusOf(job, calls.clock.wallMs())), totals: currentTotalsOf(job), lastDurationMs };
+      return { ...(await statusOf(job, calls.clock.wallMs())), totals: job.totals, lastDurationMs };
     }),
   );
   return FAMILIES.map((family) => familyText(family, jobs)).join("");
+}
+
+/**
+ * A stale read works without a quorum, which is when jobs stop running and the alert must fire. But it may come from a member that
+ * lags, and a counter must not decrease unless its job was removed or the cluster was restored. Only the leader can confirm that.
+ */
+async function readWithoutGoingBack({ calls, reportedTotals }: JobContext, options: JobMetricsOptions): Promise<StoredJob[]> {
+  const isBehind = ({ name, totals }: StoredJob): boolean => attemptCountOf(totals) < attemptCountOf(reportedTotals.get(name));
+  let jobs = await selectJobs(calls, { ...options, stale: true });
+  if (jobs.some(isBehind)) {
+    const stale = jobs;
+    jobs = await selectJobs(calls, { ...options, timeoutMs: CONFIRM_MS }).catch(() =>
+      stale.map((job) => (isBehind(job) ? { ...job, totals: reportedTotals.get(job.name) ?? null } : job)),
+    );
+  }
+  for (const name of reportedTotals.keys()) if (name.startsWith(options.prefix ?? "")) reportedTotals.delete(name);
+  for (const { name, totals } of jobs) reportedTotals.set(name, totals);
+  return jobs;
 }
 
 function familyText([shortName, type, help, read]: Family, jobs: readonly Facts[]): string {

@@ -12,20 +12,20 @@ import {
 } from "../../protocol/index.js";
 import { StoreError } from "../basics/errors.js";
 import type { Calls, RequestOptions } from "../calls/calls.js";
-import type { LockContext } from "../coordination/context.js";
 import { rangeOf } from "../data/keys.js";
 import { txn } from "../data/kv.js";
 import { MAX_SKEW_MS } from "./claimed-ticks.js";
-import { PRESENCE_TTL_MS, untilAnnounced } from "./presence.js";
+import type { JobContext } from "./context.js";
+import { PRESENCE_TTL_MS } from "./presence.js";
 import { jobKey, jsonBytes, readJob } from "./records.js";
 
 const MAX_KEEP_MS = 366 * 24 * 3_600_000;
 
-export async function removeJob(context: LockContext, name: string, options: RequestOptions): Promise<boolean> {
+export async function removeJob(context: JobContext, name: string, options: RequestOptions): Promise<boolean> {
   const { calls } = context;
   const history = rangeOf({ prefix: JOBS_PREFIX + name + JobKey.history });
   const processes = rangeOf({ prefix: JOBS_PREFIX + name + JobKey.process });
-  await untilAnnounced(context, options);
+  await context.presence.untilAnnounced(options);
   for (;;) {
     const { header, job } = await readJob(calls, name, false, options);
     if (job === null) return false;

@@ -1,7 +1,8 @@
 /** Tells the application about every run that did not succeed, and about ticks that could not run. */
-import { JOBS_PREFIX, type JobRecord, runIdOf } from "../../protocol/index.js";
+import { JOBS_PREFIX, type JobRecord } from "../../protocol/index.js";
 import { messageOf, withNeededPrefix } from "../basics/errors.js";
 import type { Log } from "../basics/log.js";
+import type { Report } from "./scheduler.js";
 
 /** A hung run blocks every tick, and a job may tick every second. */
 const BLOCKED_EVERY_MS = 60_000;
@@ -10,7 +11,6 @@ export class JobReports {
   readonly #log: Log;
   readonly #name: string;
   #blockedAt = Number.NEGATIVE_INFINITY;
-  #lastDead = "";
 
   constructor(log: Log, name: string) {
     this.#log = log;
@@ -29,22 +29,45 @@ export class JobReports {
     this.#warnAbout(run, `has exceeded its timeout of ${timeoutMs} ms: no other run starts until its function has returned`);
   }
 
-  dead(run: JobRecord): void {
-    if (this.#lastDead === runIdOf(run)) return;
-    this.#lastDead = runIdOf(run);
-    this.#warnAbout(run, `never recorded its end${sequelOf(run)}: its process (${run.runner}) died or lost its lease`);
+  unrecorded(run: JobRecord, error: unknown): void {
+    this.#warnAbout(
+      run,
+      `has ended as ${run.state}, but counts as interrupted, because that cannot be stored: ${messageOf(error)}`,
+    );
   }
 
-  superseded(run: JobRecord, by: JobRecord): void {
-    this.#warnAbout(run, `is not retried, because ${by.runner} has started a later tick: upgrade Quorate in that process`);
-  }
-
-  blocked(time: number, run: JobRecord): void {
-    this.#delayed(time, `because the run that ${run.runner} started at ${run.startedAt} is still in progress`);
-  }
-
-  waiting(time: number, run: JobRecord): void {
-    this.#delayed(time, `until the retries of its run for ${run.manualTick ?? run.tick} have ended`);
+  publish(report: Report): void {
+    const { record } = report;
+    switch (report.type) {
+      case "dead":
+        return this.#warnAbout(
+          record,
+          `never recorded its end${sequelOf(record)}: its process (${record.runner}) died or lost its lease`,
+        );
+      case "superseded":
+        return this.#warnAbout(
+          record,
+          `is not retried, because ${report.by.runner} has started a later tick: upgrade Quorate in that process`,
+        );
+      case "blocked":
+        return this.#delayed(
+          report.tick,
+          `because the run that ${record.runner} started at ${record.startedAt} is still in progress`,
+        );
+      case "waiting":
+        return this.#delayed(report.tick, `until the retries of its run for ${record.manualTick ?? record.tick} have ended`);
+      case "ahead":
+        return this.#log.warnOnce(
+          `job "${this.#name}" does not run in this process until after ${record.tick}, because ${record.runner} has already run ` +
+            `that tick. Check the clocks, and if that runner's clock was wrong, delete the key "${JOBS_PREFIX}${this.#name}"`,
+          `skew of job ${this.#name}`,
+        );
+      case "ranEarly":
+        return this.#log.warnOnce(
+          `job "${this.#name}" skips ticks from ${new Date(report.tick).toISOString()} on that have already run while a clock was ahead`,
+          `early ticks of job ${this.#name}`,
+        );
+    }
   }
 
   #delayed(time: number, why: string): void {
@@ -52,21 +75,6 @@ export class JobReports {
     this.#blockedAt = performance.now();
     const tick = new Date(time).toISOString();
     this.#log.warn(`job "${this.#name}" cannot run its tick ${tick}, ${why}`, { job: this.#name, tick });
-  }
-
-  ahead(last: JobRecord): void {
-    this.#log.warnOnce(
-      `job "${this.#name}" does not run in this process until after ${last.tick}, because ${last.runner} has already run that ` +
-        `tick. Check the clocks, and if that runner's clock was wrong, delete the key "${JOBS_PREFIX}${this.#name}"`,
-      `skew of job ${this.#name}`,
-    );
-  }
-
-  ranEarly(time: number): void {
-    this.#log.warnOnce(
-      `job "${this.#name}" skips ticks from ${new Date(time).toISOString()} on that have already run while a clock was ahead`,
-      `early ticks of job ${this.#name}`,
-    );
   }
 
   cannotStart(error: unknown): void {

@@ -1,5 +1,5 @@
 /**
- * `store.runJob`. The request is a key that the job's timers watch, and the claim of the run deletes it. The key is attached to
+ * `store.runJob`. The request is a key that the job's loops watch, and the claim of the run deletes it. The key is attached to
  * this process's lease, so a request that nobody is waiting for cannot start a run later.
  */
 import { randomUUID } from "node:crypto";
@@ -19,10 +19,9 @@ import {
 import { describeValue, invalid, StoreError } from "../basics/errors.js";
 import { DEFAULT_TIMEOUT_MS, type RequestOptions } from "../calls/calls.js";
 import { withOutcome } from "../calls/outcomes.js";
-import type { LockContext } from "../coordination/context.js";
 import { txn } from "../data/kv.js";
 import { untilChanged } from "../data/watch/until-changed.js";
-import { untilAnnounced } from "./presence.js";
+import type { JobContext } from "./context.js";
 import { jobKey, jsonBytes, readJob } from "./records.js";
 import { attemptOf, type JobAttempt } from "./status.js";
 
@@ -39,14 +38,14 @@ const GRACE_MS = 1000;
 /** The death of a run does not change its record, so it is detected by polling. */
 const POLL_MS = 1000;
 
-export async function runJob(context: LockContext, name: string, given: RunJobOptions): Promise<JobAttempt> {
+export async function runJob(context: JobContext, name: string, given: RunJobOptions): Promise<JobAttempt> {
   const { calls, watches } = context;
   const { tick, wait = false, signal, timeoutMs = DEFAULT_TIMEOUT_MS } = given;
   const options = { signal, timeoutMs };
   if (typeof wait !== "boolean") throw invalid(`wait is ${describeValue(wait)}: pass true or false`);
   const request = { id: randomUUID(), tick: tick === undefined ? undefined : timeOf(tick) };
   calls.drain.check();
-  await untilAnnounced(context, options);
+  await context.presence.untilAnnounced(options);
   if ((await offer(context, name, request, options)) === "withdrawn") {
     calls.drain.check();
     throw notStarted(name, (await readJob(calls, name, false, options)).job, request);
@@ -72,7 +71,7 @@ export async function runJob(context: LockContext, name: string, given: RunJobOp
 
 /** Stores the request, and waits for a process to take it. If none does, withdraws it. */
 async function offer(
-  { calls, leases, watches }: LockContext,
+  { calls, leases, watches }: JobContext,
   name: string,
   request: JobRequest,
   options: RequestOptions & { readonly timeoutMs: number },

@@ -1,90 +1,53 @@
 /** Runs a job's function for a claimed attempt, and records how it ended. */
-import { getEventListeners } from "node:events";
-import { isAtRevision, type JobRecord, putOp } from "../../protocol/index.js";
-import { messageOf, StoreError } from "../basics/errors.js";
-import { checkClockOnRead, exposeSignal } from "../basics/expiry.js";
-import { createController, linkUntilAborted } from "../basics/signals.js";
-import type { Calls } from "../calls/calls.js";
-import { type Drain, isInterruption } from "../calls/drain.js";
-import { txn } from "../data/kv.js";
-import type { Claimed } from "./claim-run.js";
+import { hasValue, isAtRevision, type JobRecord, putOp, type RunResult } from "../../protocol/index.js";
+import type { Clock } from "../basics/clock.js";
+import { hasCode, StoreError } from "../basics/errors.js";
+import { type Linked, link } from "../basics/signals.js";
+import type { LockContext } from "../coordination/context.js";
+import { recordResult } from "../coordination/record-result.js";
+import { type End, Work } from "../coordination/work.js";
+import { endedRecord } from "./attempts.js";
+import type { Claimed } from "./claims.js";
 import { archive } from "./history.js";
 import type { Job } from "./job.js";
 import { jobKey, jsonBytes } from "./records.js";
-import { retryAfterShutdown, retryAtAfter } from "./retries.js";
 
-const MAX_ERROR_LENGTH = 1000;
-/** How long a run that was stopped tries to record its end. */
-const FINISH_MS = 2000;
-
-type End = { readonly state: "succeeded" } | { readonly state: "failed" | "timedOut" | "interrupted"; readonly reason: unknown };
-
-/** Resolves with the record as far as it is known to be stored. */
-export async function runClaimed(calls: Calls, job: Job, claimed: Claimed): Promise<JobRecord> {
-  const { claim, record } = claimed;
-  try {
-    const end = await execute(calls.drain, job, claimed);
-    const ended = endedRecord(job, record, end);
-    if (end.state === "interrupted") job.reports.interrupted(ended, end.reason);
-    else if (end.state !== "succeeded") job.reports.failed(ended, end.reason);
-    return (await recordEnd(calls, job, claimed, ended)) ? ended : record;
-  } finally {
-    await claim.release();
-  }
+/** Neither promise rejects. */
+export interface Run {
+  /** Resolves when the function has ended. */
+  readonly ended: Promise<unknown>;
+  /** Resolves when its result is stored or cannot be stored, and its claim is released. */
+  readonly recorded: Promise<void>;
 }
 
-async function execute(drain: Drain, job: Job, { claim, record }: Claimed): Promise<End> {
-  using timeout = startTimeout(job, record);
-  const stop = checkClockOnRead(linkUntilAborted(claim.ended, job.signal, timeout?.signal));
-  const { watchCount } = drain;
-  let hasHeard = false;
-  const signal = observed(stop, () => {
-    hasHeard = true;
+export function startRun(context: LockContext, job: Job, claimed: Claimed): Run {
+  const running = context.calls.drain.enter(`job "${job.name}"`);
+  const ended = execute(context, job, claimed);
+  const recorded = ended
+    .then((end) => recordEnd(context, job, claimed, end))
+    .finally(() => claimed.claim.release())
+    .finally(running[Symbol.dispose]);
+  return { ended, recorded };
+}
+
+async function execute(context: LockContext, job: Job, { claim, record }: Claimed): Promise<End<unknown>> {
+  const { clock, drain } = context.calls;
+  using timeout = startTimeout(clock, job, record);
+  using stop = link(drain.signal, timeout?.signal);
+  const work = new Work(context, claim, { label: `job "${job.name}"`, stop: stop.signal, request: job.signal });
+  const run = work.argument({
+    tick: new Date(record.manualTick ?? record.tick),
+    attempt: record.attempt ?? 1,
+    isManual: record.manualTick !== undefined,
   });
-  try {
-    await job.work({
-      tick: new Date(record.manualTick ?? record.tick),
-      attempt: record.attempt ?? 1,
-      isManual: record.manualTick !== undefined,
-      get signal() {
-        exposeSignal(stop);
-        return signal;
-      },
-      get lost() {
-        return exposeSignal(claim.ended);
-      },
-      token: claim.token,
-      check() {
-        claim.check();
-        if (drain.signal.aborted || timeout?.signal.aborted === true) signal.throwIfAborted();
-      },
-    });
-    // A function that never heard the request to stop has done all of its work.
-    const hasLostWatch = drain.signal.aborted && drain.watchCount !== watchCount;
-    if (!claim.isOver && !hasHeard && !hasLostWatch) return { state: "succeeded" };
-  } catch (error) {
-    if (!isInterruption(error, stop)) return { state: "failed", reason: error };
-  }
-  if (timeout?.signal.aborted === true && stop.reason === timeout.signal.reason)
-    return { state: "timedOut", reason: stop.reason };
-  return { state: "interrupted", reason: claim.isOver ? claim.ended.reason : stop.reason };
-}
-
-function endedRecord(job: Job, record: JobRecord, end: End): JobRecord {
-  const now = job.clock.wallMs();
-  const ended = { ...record, state: end.state, finishedAt: new Date(now).toISOString(), retryAt: undefined };
-  if (end.state === "succeeded") return ended;
-  // A shutdown can also make the function fail, for example by closing its database pool.
-  const isShutdown = job.signal.aborted && end.state !== "timedOut";
-  const retry = isShutdown ? retryAfterShutdown(job, record, now) : { retryAt: retryAtAfter(job, record, now) };
-  // An error's `message` can be set to anything.
-  return { ...ended, ...retry, error: messageOf(messageOf(end.reason)).slice(0, MAX_ERROR_LENGTH) };
+  const body = (): unknown => job.work(run);
+  return await work.run(() => (clock.runJob === undefined ? body() : clock.runJob(job.name, body)));
 }
 
 /** A timeout only asks the function to stop. The run keeps its lease until then, because the next attempt must not overlap it. */
-function startTimeout({ runTimeoutMs, reports, clock }: Job, record: JobRecord): (Disposable & { signal: AbortSignal }) | null {
+function startTimeout(clock: Clock, { runTimeoutMs, reports }: Job, record: JobRecord): Linked | null {
   if (runTimeoutMs === undefined) return null;
-  const controller = createController();
+  const controller = new AbortController();
   const cancel = clock.setTimer(runTimeoutMs, () => {
     reports.timedOut(record, runTimeoutMs);
     controller.abort(new StoreError("timeout", `it took longer than ${runTimeoutMs} ms`, { outcome: "unknown" }));
@@ -92,52 +55,22 @@ function startTimeout({ runTimeoutMs, reports, clock }: Job, record: JobRecord):
   return { signal: controller.signal, [Symbol.dispose]: cancel };
 }
 
-/** Returns a copy of the signal. Calls `onHeard` if its abort reaches anyone, or if its user finds it aborted. */
-function observed(source: AbortSignal, onHeard: () => void): AbortSignal {
-  const controller = createController();
-  const abort = (): void => {
-    if (hasObservers(controller.signal)) onHeard();
-    controller.abort(source.reason);
-  };
-  const isAborted = (): boolean => {
-    if (source.aborted) onHeard();
-    return source.aborted;
-  };
-  if (source.aborted) abort();
-  else source.addEventListener("abort", abort, { once: true });
-  return Object.defineProperties(controller.signal, {
-    aborted: { get: isAborted },
-    throwIfAborted: {
-      value(): void {
-        if (isAborted()) throw source.reason;
-      },
-    },
-  });
+function resultOf(end: End<unknown>): { readonly state: RunResult; readonly reason?: unknown } {
+  if (end.is === "finished") return { state: "succeeded" };
+  if (end.is === "failed") return { state: "failed", reason: end.error };
+  return { state: hasCode(end.reason, "timeout") ? "timedOut" : "interrupted", reason: end.reason };
 }
 
-/** `AbortSignal.any` adds no listener. Node.js keeps the signals that it derives in a private property of their source. */
-function hasObservers(signal: AbortSignal): boolean {
-  const hasDerived = Object.getOwnPropertySymbols(signal).some(({ description }) => description === "kDependantSignals");
-  return hasDerived || getEventListeners(signal, "abort").length > 0;
-}
-
-/**
- * Keeps trying for as long as the run holds its lease. If it fails, the record stays `running` without the run's key. Readers
- * report that as interrupted, so even a successful attempt is then retried.
- */
-async function recordEnd(calls: Calls, job: Job, { claim, totals }: Claimed, record: JobRecord): Promise<boolean> {
+/** Until this succeeds, the record stays `running`. Once the lease is gone too, other processes take the run for dead. */
+async function recordEnd({ calls }: LockContext, job: Job, { claim, record, totals }: Claimed, end: End<unknown>): Promise<void> {
+  const { state, reason } = resultOf(end);
+  const ended = endedRecord(job, record, { state, reason, isStopping: job.signal.aborted }, calls.clock.wallMs());
+  if (state === "interrupted") job.reports.interrupted(ended, reason);
+  else if (state !== "succeeded") job.reports.failed(ended, reason);
   const key = jobKey(job.name);
-  const request = {
-    compare: [isAtRevision(key, claim.token)],
-    success: [putOp({ key, value: jsonBytes(record) }), ...archive(job.name, totals, record).writes],
-  };
-  const isStopped = (): boolean => job.signal.aborted || claim.isOver;
-  for (;;) {
-    const options = isStopped() ? { timeoutMs: FINISH_MS, whileClosing: true } : {};
-    try {
-      return (await txn(calls, request, "repeatable", options)).response.succeeded;
-    } catch (error) {
-      if (isStopped() || !(error instanceof StoreError && error.retry === "now")) return false;
-    }
-  }
+  await recordResult(calls, {
+    // A cluster that was restored from a backup uses the same revisions again.
+    compare: [isAtRevision(key, claim.token), hasValue(key, jsonBytes(record))],
+    success: [putOp({ key, value: jsonBytes(ended) }), ...archive(job.name, totals, ended).writes],
+  }).catch((error: unknown) => job.reports.unrecorded(ended, error));
 }

@@ -1,16 +1,16 @@
-/** `store.schedule`: validates the arguments, and starts the job's timer. */
+/** `store.schedule`: validates the arguments, and starts the job's loop. */
 import { JOB_KEY_SUFFIX } from "../../protocol/index.js";
 import { describeValue, invalid, StoreError } from "../basics/errors.js";
 import type { Log } from "../basics/log.js";
 import { link } from "../basics/signals.js";
 import { MAX_TIMER_MS } from "../calls/calls.js";
-import type { LockContext } from "../coordination/context.js";
 import { checkTtl, DEFAULT_TTL_MS } from "../data/lease.js";
+import type { RetryPolicy } from "./attempts.js";
+import type { JobContext } from "./context.js";
 import { isSamePattern, parseTicks } from "./cron.js";
 import type { Job } from "./job.js";
+import { JobLoop } from "./loop.js";
 import { JobReports } from "./reports.js";
-import type { RetryPolicy } from "./retries.js";
-import { JobTimer } from "./timer.js";
 
 /** Options of `store.schedule`. */
 export interface ScheduleOptions {
@@ -46,7 +46,7 @@ const DEFAULT_RETRY_DELAY_MS = 10_000;
 const DEFAULT_MAX_RETRY_DELAY_MS = 3_600_000;
 
 export async function schedule(
-  context: LockContext,
+  context: JobContext,
   { name, cron, work }: Pick<Job, "name" | "work"> & { readonly cron: string },
   { timeZone = "UTC", catchUp = false, ttlMs = DEFAULT_TTL_MS, signal, ...limits }: ScheduleOptions,
 ): Promise<ScheduledJob> {
@@ -62,19 +62,8 @@ export async function schedule(
   const reports = new JobReports(calls.log, name);
   if (JOB_KEY_SUFFIX.test(name))
     calls.log.warnOnce(`job "${name}" shares its key with the job "${name.replace(JOB_KEY_SUFFIX, "")}": give it another name`);
-  const job = {
-    ...limitsOf(calls.log, name, limits),
-    name,
-    ticks,
-    clock: calls.clock,
-    catchUp,
-    ttlMs,
-    work,
-    signal: any.signal,
-    reports,
-    unstarted: [],
-  };
-  const ended = runTimer(context, new JobTimer(context, job, start)).finally(any[Symbol.dispose]);
+  const job = { ...limitsOf(calls.log, name, limits), name, ticks, catchUp, ttlMs, work, signal: any.signal, reports };
+  const ended = runLoop(context, new JobLoop(context, job, start)).finally(any[Symbol.dispose]);
   const stop = (): Promise<void> => {
     stopped.abort(new StoreError("aborted", `job "${name}" was stopped`, { outcome: "unknown" }));
     return ended;
@@ -99,16 +88,23 @@ function limitsOf(log: Log, name: string, options: ScheduleOptions): RetryPolicy
   };
 }
 
-async function runTimer({ calls, jobTimers, replacesByName }: LockContext, timer: JobTimer): Promise<void> {
-  const { name, ticks, reports } = timer.job;
+async function runLoop({ calls, jobLoops, replacesByName }: JobContext, loop: JobLoop): Promise<void> {
+  const { name, ticks, reports, signal } = loop.job;
   using _running = calls.drain.enter(`job "${name}"`);
-  const timers = jobTimers.get(name) ?? [];
-  const others = timers.filter(({ job }) => !job.signal.aborted);
-  if (replacesByName) for (const other of others) other.retireFor(timer);
+  const loops = jobLoops.get(name) ?? [];
+  const others = loops.filter(({ job }) => !job.signal.aborted);
+  if (replacesByName) for (const other of others) other.retireFor(loop);
   else if (others.length > 0) reports.scheduledTwice(others.every(({ job }) => isSamePattern(job.ticks, ticks)));
-  timers.push(timer);
-  jobTimers.set(name, timers);
-  await timer.run();
-  timers.splice(timers.indexOf(timer), 1);
-  if (timers.length === 0) jobTimers.delete(name);
+  // What each loop is responsible for depends on the others.
+  const wakeAll = (): void => {
+    for (const each of loops) each.wake();
+  };
+  jobLoops.set(name, loops);
+  loops.push(loop);
+  signal.addEventListener("abort", wakeAll);
+  wakeAll();
+  await loop.run();
+  loops.splice(loops.indexOf(loop), 1);
+  wakeAll();
+  if (loops.length === 0) jobLoops.delete(name);
 }

@@ -2,11 +2,10 @@
 import { isInTotals, type JobTotals, type RunFields, type StoredJob } from "../../protocol/index.js";
 import { describeValue, invalid } from "../basics/errors.js";
 import type { Calls, RequestOptions } from "../calls/calls.js";
-import type { LockContext } from "../coordination/context.js";
 import type { ReadOptions } from "../data/entries.js";
+import type { JobContext } from "./context.js";
 import { parseTicks } from "./cron.js";
 import { totalsWith } from "./history.js";
-import { untilAnnounced } from "./presence.js";
 import { readJob, readJobs } from "./records.js";
 
 /** Options of `store.jobs`. */
@@ -53,8 +52,8 @@ export interface JobStatus {
   readonly dueAt: Date | null;
 }
 
-export async function listJobs(context: LockContext, options: JobsOptions): Promise<JobStatus[]> {
-  await untilAnnounced(context, options);
+export async function listJobs(context: JobContext, options: JobsOptions): Promise<JobStatus[]> {
+  await context.presence.untilAnnounced(options);
   const { calls } = context;
   return await Promise.all((await selectJobs(calls, options)).map((job) => statusOf(job, calls.clock.wallMs())));
 }
@@ -89,7 +88,7 @@ export async function statusOf(job: StoredJob, now: number): Promise<JobStatus> 
 }
 
 /** Includes the last run if it has ended, but only the next claim will add it to the stored totals. */
-export function currentTotalsOf({ record, totals }: StoredJob): JobTotals | null {
+function currentTotalsOf({ record, totals }: StoredJob): JobTotals | null {
   return record === null || record.state === "running" || isInTotals(record, totals) ? totals : totalsWith(totals, record);
 }
 

@@ -5,7 +5,14 @@
  * server version or proxy can make the client less precise, but never wrong.
  */
 import type { Outcome } from "@quorate/raft/runtime";
-import { RESULT_NOT_KEPT, SESSION_ENDED } from "../../protocol/session.js";
+import {
+  isReceiveLimitText,
+  MEMBER_STARTING_TEXT,
+  RESPONSE_TOO_LARGE_TEXT,
+  RESULT_NOT_KEPT,
+  SESSION_ENDED,
+  TOO_MANY_LEASES_TEXT,
+} from "../../protocol/status-texts.js";
 import type { Denial, StoreErrorCode } from "../basics/errors.js";
 import { isPermissionDenied, isTokenOutdated, LoginError, needsNewToken } from "./auth/rejections.js";
 import { CallCode, type CallError, HttpError, RefusedCall } from "./channel.js";
@@ -38,10 +45,12 @@ function says(pattern: RegExp): Match {
   return (error) => error instanceof RefusedCall && pattern.test(error.message.replace(/^etcdserver: /, ""));
 }
 
+/** Quorate's own texts come only from protocol/status-texts.ts. */
 function saysExactly(text: string): Match {
-  return (error) => error instanceof RefusedCall && error.message === text;
+  return (error) => error instanceof RefusedCall && error.message.replace(/^etcdserver: /, "") === text;
 }
 
+const isOverReceiveLimit: Match = (error) => error instanceof RefusedCall && isReceiveLimitText(error.message);
 export const isSessionEnded = saysExactly(SESSION_ENDED);
 export const isUnimplemented = status(CallCode.UNIMPLEMENTED);
 
@@ -70,9 +79,11 @@ const TABLE: readonly (readonly [Match, StoreErrorCode | Denial, Outcome, "trans
   [noStatus, "unavailable", "unknown", "transient"],
 
   // The server rejected the request before it entered the log.
-  [says(/^(no leader|the member is starting|raft proposal dropped)$/), "unavailable", "not-executed", "transient"],
+  [says(/^(no leader|raft proposal dropped)$/), "unavailable", "not-executed", "transient"],
+  [saysExactly(MEMBER_STARTING_TEXT), "unavailable", "not-executed", "transient"],
   [says(/^rpc not supported for learner$/i), "unavailable", "not-executed", "transient"],
-  [says(/^too many requests$|^the server holds \d+ bytes of unfinished requests/), "overloaded", "not-executed", "transient"],
+  [says(/^too many requests$/), "overloaded", "not-executed", "transient"],
+  [isOverReceiveLimit, "overloaded", "not-executed", "transient"],
   [says(/^request is too large$|^grpc: received message .*larger than max/), "tooLarge", "not-executed", "final"],
 
   [isTokenOutdated, "unauthenticated", "not-executed", "transient"],
@@ -86,12 +97,12 @@ const TABLE: readonly (readonly [Match, StoreErrorCode | Denial, Outcome, "trans
   // The state machine rejected the request.
   [says(/^mvcc: required revision has been compacted$/), "compacted", "not-executed", "final"],
   [says(/^requested lease not found$/), "lost", "not-executed", "final"],
-  [says(/^quorate: there are a million leases/), "refused", "not-executed", "final"],
+  [saysExactly(TOO_MANY_LEASES_TEXT), "refused", "not-executed", "final"],
   [status(...REJECTED), "refused", "not-executed", "final"],
 
   // etcd applies the write that crosses its quota, and then reports this error for it (quotaApplierV3).
   [says(/^mvcc: database space exceeded$/), "noSpace", "unknown", "final"],
-  [says(/a transaction's writes were made/), "tooLarge", "executed", "final"],
+  [saysExactly(RESPONSE_TOO_LARGE_TEXT), "tooLarge", "executed", "final"],
   [says(/trying to send message larger than max/), "tooLarge", "unknown", "final"],
 
   // The server timed out or is shutting down, or a gRPC proxy lost its connection to the server.

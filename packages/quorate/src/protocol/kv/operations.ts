@@ -75,6 +75,11 @@ export function hasVersion(key: Uint8Array, version: number): Compare {
   return compare(CompareTarget.VERSION, key, version);
 }
 
+/** The key exists, and has this value. */
+export function hasValue(key: Uint8Array, value: Uint8Array): Compare {
+  return { ...compare(CompareTarget.VALUE, key), value };
+}
+
 export function isNotAttachedTo(key: Uint8Array, lease: bigint): Compare {
   return { ...compare(CompareTarget.LEASE, key), result: CompareResult.NOT_EQUAL, lease };
 }

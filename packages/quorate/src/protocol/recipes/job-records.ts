@@ -15,7 +15,7 @@ export const JobKey = {
   totals: "/@totals",
   /** A `JobRequest`, attached to the lease of its sender. */
   request: "/@request",
-  /** Followed by a lease ID: a `JobProcess`, attached to that lease. */
+  /** Followed by a lease ID and a number: a `JobProcess`, attached to that lease. */
   process: "/@process-",
   /** Followed by a slot: a `PastRun`. */
   history: "/@history-",

@@ -10,6 +10,8 @@ import { HOLDERS_PREFIX, type LockOwner } from "./holder-record.js";
 export const JOBS_PREFIX = "_quorate/jobs/";
 /** `_quorate/once/<name>` exists once the function has completed. It is also the name of the lock that guards the function. */
 export const ONCE_PREFIX = "_quorate/once/";
+/** Follows that key in the key that names the latest attempt, until its process has seen it end. */
+export const ONCE_ATTEMPT = "/@attempt";
 /** `_quorate/semaphores/<escaped name>/<permits>/<lease>` is a holder or a waiter. */
 export const SEMAPHORES_PREFIX = "_quorate/semaphores/";
 

@@ -10,7 +10,7 @@ import { Maintenance } from "../../../src/protocol/gen/maintenance_pb.js";
 import { Session } from "../../../src/protocol/gen/session_pb.js";
 import { Watch } from "../../../src/protocol/gen/watch_pb.js";
 import { encode } from "../../../src/protocol/rpc.js";
-import { SESSION_ENDED } from "../../../src/protocol/session.js";
+import { SESSION_ENDED } from "../../../src/protocol/status-texts.js";
 import { bytes, text } from "../../store/harness.js";
 import { openSingle, type Single } from "../single.js";
 import { BAD_TOKEN, Caller, DENIED, FAST, NO_USER, prefix } from "./caller.js";

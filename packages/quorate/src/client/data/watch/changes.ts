@@ -46,7 +46,6 @@ export async function* watchChanges<Value>(
   const { calls, watches, codec } = context;
   const { after, signal } = options;
   const lockKeys = omitsLockKeys(range, options) ? new LockKeyFilter(calls, after === undefined, signal) : null;
-  calls.drain.watchCount += 1;
   try {
     calls.drain.check();
     const start =

@@ -1,0 +1,61 @@
+/**
+ * Runs a check between all callbacks and continuations of the process. After a pause, Node.js runs pending I/O callbacks and older
+ * timers before the timer of a lease, so a holder would keep working under a lock that another process has since acquired.
+ *
+ * The async hook slows down every `await`, so it is enabled only while the application has a signal that it could be listening
+ * to. Bun and Deno do not call it for every callback.
+ */
+import { createHook, executionAsyncResource } from "node:async_hooks";
+import { setImmediate } from "node:timers";
+
+export class PauseChecks {
+  readonly #check: () => void;
+  readonly #hook = createHook({ before: () => this.#before(), after: () => this.#after() });
+  #users = 0;
+  #isAllowed = true;
+  #isImmediatePending = false;
+
+  constructor(check: () => void) {
+    this.#check = check;
+  }
+
+  /** Enables the checks until the result is disposed of. */
+  require(): Disposable {
+    this.#addUsers(1);
+    return { [Symbol.dispose]: () => this.#addUsers(-1) };
+  }
+
+  allow(isAllowed: boolean): void {
+    this.#isAllowed = isAllowed;
+    this.#addUsers(0);
+  }
+
+  #addUsers(count: number): void {
+    this.#users += count;
+    if (this.#isAllowed && this.#users > 0) this.#hook.enable();
+    else this.#hook.disable();
+  }
+
+  /** Node.js crashes if a timer is cleared between this hook and its callback, and an abort listener may well clear it. */
+  #before(): void {
+    if (!isTimer(executionAsyncResource())) this.#check();
+  }
+
+  /**
+   * Timers are covered from the other side: by a check after the preceding callback, and by an immediate, which runs between
+   * the event loop's wait and its timers. An unreferenced immediate does not shorten that wait.
+   */
+  #after(): void {
+    this.#check();
+    if (this.#isImmediatePending) return;
+    this.#isImmediatePending = true;
+    setImmediate(() => {
+      this.#isImmediatePending = false;
+    }).unref();
+  }
+}
+
+/** Timeouts and immediates are the only resources that have both of these public methods. */
+function isTimer(resource: object): boolean {
+  return "hasRef" in resource && Symbol.dispose in resource;
+}

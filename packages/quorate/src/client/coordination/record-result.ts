@@ -1,0 +1,23 @@
+/** Stores the result of a function. Finished work stays finished, so this does not depend on the function's lease. */
+import type { TxnRequest, TxnResponse } from "../../protocol/index.js";
+import { StoreError } from "../basics/errors.js";
+import type { Calls } from "../calls/calls.js";
+import { txn } from "../data/kv.js";
+
+/** How long a result may delay a caller that wants to stop. */
+export const FINISH_MS = 2000;
+
+/**
+ * Keeps trying through any outage, until the store is closed or its member has failed. The request must be safe to repeat, and its
+ * comparison must fail if a later attempt has started.
+ */
+export async function recordResult(calls: Calls, request: Partial<TxnRequest>): Promise<TxnResponse> {
+  for (;;) {
+    const isLast = calls.closing.aborted || calls.hasMemberFailed;
+    try {
+      return (await txn(calls, request, "repeatable", isLast ? { timeoutMs: FINISH_MS, whileClosing: true } : {})).response;
+    } catch (error) {
+      if (isLast || !(error instanceof StoreError && error.retry === "now")) throw error;
+    }
+  }
+}

@@ -1,0 +1,27 @@
+/** The state that the jobs of one store share. */
+import type { JobTotals } from "../../protocol/index.js";
+import type { Calls } from "../calls/calls.js";
+import { createLockContext, type LockContext } from "../coordination/context.js";
+import { Alarms } from "./alarms.js";
+import type { JobLoop } from "./loop.js";
+import { Presence } from "./presence.js";
+
+export interface JobContext extends LockContext {
+  /** The loops of the scheduled jobs by name, oldest first. */
+  readonly jobLoops: Map<string, JobLoop[]>;
+  readonly alarms: Alarms;
+  readonly presence: Presence;
+  /** The totals in the latest result of `jobMetrics`, by name. */
+  readonly reportedTotals: Map<string, JobTotals | null>;
+}
+
+export function createJobContext(calls: Calls, replacesByName = false): JobContext {
+  const context = createLockContext(calls, replacesByName);
+  return {
+    ...context,
+    jobLoops: new Map(),
+    alarms: new Alarms(calls.clock),
+    presence: new Presence(calls, context.leases),
+    reportedTotals: new Map(),
+  };
+}

@@ -1,0 +1,145 @@
+/** The I/O around the scheduler of one job: observe, decide, act. Watches and timers only wake it, and never change its state. */
+import { JobKey, putOp } from "../../protocol/index.js";
+import { now } from "../basics/clock.js";
+import { hasCode, StoreError } from "../basics/errors.js";
+import { link } from "../basics/signals.js";
+import { MAX_TIMER_MS } from "../calls/calls.js";
+import { FINISH_MS } from "../coordination/record-result.js";
+import { txn } from "../data/kv.js";
+import { type Replica, replicate } from "../data/watch/replica.js";
+import { type Claimed, Claims } from "./claims.js";
+import type { JobContext } from "./context.js";
+import type { Job } from "./job.js";
+import { jobKey, jsonBytes } from "./records.js";
+import { startRun } from "./run.js";
+import { type Action, decide, initialState, type Observation, type SchedulerState } from "./scheduler.js";
+
+const RETRY_MS = 250;
+
+export class JobLoop {
+  readonly job: Job;
+  readonly #context: JobContext;
+  readonly #claims: Claims;
+  #state: SchedulerState;
+  #retiredAt: number | null = null;
+  /** The latest revision at which something has changed since the last observation began. */
+  #changedAt = 0;
+  #wake = (): void => undefined;
+
+  constructor(context: JobContext, job: Job, start: number) {
+    this.#context = context;
+    this.job = job;
+    this.#claims = new Claims(context, job);
+    this.#state = initialState(job, start);
+  }
+
+  /** Resolves when the job was stopped or has no more ticks, and its function has ended. Never rejects. */
+  async run(): Promise<void> {
+    const { calls, presence } = this.#context;
+    const { signal, reports } = this.job;
+    const exited = new AbortController();
+    using active = link(signal, exited.signal);
+    active.signal.addEventListener("abort", () => this.wake());
+    const announcement = presence.announce(this.job, active.signal);
+    for (const suffix of [JobKey.record, JobKey.request]) this.#watch(suffix, active.signal);
+    while (!active.signal.aborted) {
+      try {
+        if ((await this.#step()) === "exit") exited.abort();
+      } catch (error) {
+        // Calls warns about a long outage.
+        const isExpected = signal.aborted || hasCode(error, "lost") || (error instanceof StoreError && error.retry === "now");
+        if (!isExpected) reports.cannotStart(error);
+        await calls.pause(RETRY_MS, signal);
+      }
+    }
+    await announcement;
+  }
+
+  /** Makes the loop observe again, unless its last observation already included this revision. */
+  wake(revision = Number.POSITIVE_INFINITY): void {
+    this.#changedAt = Math.max(this.#changedAt, revision);
+    this.#wake();
+  }
+
+  /** Leaves all further work to the newer loop. Unlike stopping the job, this lets a run in progress finish. */
+  retireFor(newer: JobLoop): void {
+    this.#retiredAt ??= newer.#state.start;
+  }
+
+  async #step(): Promise<Action["type"]> {
+    const { name, signal } = this.job;
+    this.#changedAt = 0;
+    const keys = await this.#claims.read();
+    const action = this.#decide(keys);
+    if (action.type === "sleep") await this.#sleep(action.ms, () => this.#changedAt > keys.revision);
+    else if (action.type === "register") {
+      const success = [putOp({ key: jobKey(name, JobKey.schedule), value: jsonBytes(action.schedule) })];
+      await txn(this.#context.calls, { success }, "repeatable", { signal });
+    } else if (action.type === "claim") {
+      const claimed = await this.#claims.claim(keys, action.run, action.takesRequest);
+      if (claimed !== null) await this.#execute(claimed);
+    }
+    return action.type;
+  }
+
+  /** The scheduler keeps deciding while the function runs, because it must skip and report the ticks that come meanwhile. */
+  async #execute(claimed: Claimed): Promise<void> {
+    const { calls } = this.#context;
+    const { signal } = this.job;
+    const own = { last: { is: "own", record: claimed.record }, request: null, schedule: null } as const;
+    const { ended, recorded } = startRun(this.#context, this.job, claimed);
+    let hasEnded = false;
+    void ended.then(() => {
+      hasEnded = true;
+      this.#wake();
+    });
+    while (!signal.aborted) {
+      const action = this.#decide(own);
+      if (hasEnded || action.type !== "sleep") break;
+      await this.#sleep(action.ms, () => hasEnded || signal.aborted);
+    }
+    await ended;
+    // An outage may delay the recording indefinitely. It continues after the job was stopped.
+    await calls.waitFor(recorded, MAX_TIMER_MS, signal);
+    if (signal.aborted) await calls.waitFor(recorded, FINISH_MS);
+  }
+
+  #decide(keys: Pick<Observation, "last" | "request" | "schedule">): Action {
+    const { job } = this;
+    const loops = this.#context.jobLoops.get(job.name) ?? [];
+    const siblings = loops
+      .filter((each) => each !== this && !each.job.signal.aborted && each.#retiredAt === null)
+      .map((each) => ({
+        ...each.job.ticks,
+        isNewer: loops.indexOf(each) > loops.indexOf(this),
+        since: each.job.catchUp ? Number.NEGATIVE_INFINITY : each.#state.start,
+      }));
+    const observation = { ...keys, siblings, retiredAt: this.#retiredAt };
+    const { state, action, reports } = decide(job, this.#state, observation, now(this.#context.calls.clock));
+    this.#state = state;
+    for (const report of reports) job.reports.publish(report);
+    return action;
+  }
+
+  #sleep(ms: number, isOver: () => boolean): Promise<void> {
+    return new Promise((resolve) => {
+      const end = (): void => {
+        cancel();
+        resolve();
+      };
+      const cancel = this.#context.alarms.set(ms, end);
+      this.#wake = () => {
+        if (isOver()) end();
+      };
+      this.#wake();
+    });
+  }
+
+  #watch(suffix: string, signal: AbortSignal): void {
+    const { calls, backgroundWatches: watches } = this.#context;
+    const range = { key: jobKey(this.job.name, suffix), rangeEnd: new Uint8Array(0) };
+    // After a restore from a backup, the revision of a snapshot is lower than the last one that was observed.
+    const replica: Replica = { reset: () => this.wake(), apply: (events) => this.wake(events.at(-1)?.keyValue.modRevision) };
+    void replicate({ calls, watches }, range, replica, signal);
+  }
+}
