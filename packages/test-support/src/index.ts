@@ -3,6 +3,7 @@ export * from "./certificates.js";
 export * from "./dns.js";
 export * from "./etcd.js";
 export * from "./fixtures.js";
+export * from "./golden-script.js";
 export * from "./ports.js";
 export * from "./processes.js";
 export * from "./waiting.js";

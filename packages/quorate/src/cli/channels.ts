@@ -1,10 +1,11 @@
 /** Opens what a `Connection` describes: the client ports of a cluster, or the local socket in a data directory. */
 import type { Socket } from "node:net";
-import { CallError, type Channel, clientCredentials, Endpoint, MemberClient, RemoteChannel, withLogin } from "../client/index.js";
+import { CallError, type Channel, clientCredentials, Endpoint, RemoteChannel, withLogin } from "../client/index.js";
 import { attach } from "../embedded/attach.js";
 import type { SocketName } from "../embedded/local-socket.js";
 import type { Connection } from "./connection.js";
 import { CommandFailure, type ExitCode } from "./failure.js";
+import { MemberClient } from "./member-client.js";
 
 /** A channel for `Calls` or a `Store`. It follows the cluster across failovers, and a shared directory across takeovers. */
 export async function openChannel({ endpoints, directory, tls, auth }: Connection, exitCode?: ExitCode): Promise<Channel> {

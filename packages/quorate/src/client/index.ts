@@ -45,10 +45,8 @@ export {
   RefusedCall,
   type StreamListener,
 } from "./transport/channel.js";
-export { httpRequest } from "./transport/http-request.js";
 export { withPortHint } from "./transport/http2/connection-errors.js";
 export { Endpoint } from "./transport/http2/endpoint.js";
 export { RemoteChannel } from "./transport/http2/remote-channel.js";
-export { MemberClient, type MemberSettings } from "./transport/member-client.js";
 export { type ConnectTlsOptions, clientCredentials } from "./transport/tls.js";
 export { verdictOf } from "./transport/verdicts.js";

@@ -1,6 +1,6 @@
 /** The public interface of an embedded or remote store. */
 import { isAtRevision, type LockStatus, putOp } from "../protocol/index.js";
-import { type Method, warnAboutOptions } from "./basics/call-options.js";
+import { checkName, type Method, warnAboutOptions } from "./basics/call-options.js";
 import { type Codec, isPending } from "./basics/codec.js";
 import { describeValue, invalid, type StoreError } from "./basics/errors.js";
 import type { Log } from "./basics/log.js";
@@ -30,7 +30,7 @@ import { ExpiringKeys, type LifetimeOptions, ttlSecondsOf } from "./data/expirin
 import { contains, type Keys, keyBytes, rangeOf } from "./data/keys.js";
 import { currentHeader, deleteRange, put, range, txn } from "./data/kv.js";
 import type { Lease, LeaseOptions } from "./data/lease.js";
-import { type Mirror, type MirrorOptions, openMirror } from "./data/mirror.js";
+import { type Mirror, MirrorMap, type MirrorOptions } from "./data/mirror.js";
 import { type Transaction, transact } from "./data/transaction.js";
 import { type Change, type WatchOptions, watchChanges } from "./data/watch/changes.js";
 import { createJobContext, type JobContext } from "./jobs/context.js";
@@ -344,7 +344,7 @@ export class Store<Value = string, Input = Value> implements AsyncDisposable {
    */
   mirror(keys: Keys, options: MirrorOptions = {}): Promise<Mirror<Value>> {
     this.#checkOptions("mirror", options);
-    return openMirror(this.#shared, this.#codec, keys, options);
+    return MirrorMap.open(this.#shared, this.#codec, keys, options);
   }
 
   /**
@@ -672,11 +672,6 @@ export class Store<Value = string, Input = Value> implements AsyncDisposable {
   [Symbol.asyncDispose](): Promise<void> {
     return this.close();
   }
-}
-
-function checkName(method: string, name: unknown): asserts name is string {
-  if (typeof name !== "string" || name === "")
-    throw invalid(`${method} was given the name ${describeValue(name)}: pass a non-empty string`);
 }
 
 function checkTask(method: string, name: unknown, work: unknown): void {

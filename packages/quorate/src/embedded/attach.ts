@@ -9,8 +9,8 @@ import { json } from "node:stream/consumers";
 import { setTimeout } from "node:timers/promises";
 import { isDirectoryLocked } from "@quorate/raft/internal";
 import { CallCode, CallError } from "../client/transport/channel.js";
-import { httpRequest } from "../client/transport/http-request.js";
 import { READINESS_PATH } from "../server/http/local-protocol.js";
+import { httpRequest } from "./http-request.js";
 import { connectLocally, dialLocally, type SocketName, socketFolder } from "./local-socket.js";
 
 const RETRY_MS = 50;

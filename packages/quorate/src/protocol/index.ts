@@ -14,6 +14,7 @@ export {
 export * from "./kv/index.js";
 export * from "./kv/messages.js";
 export * from "./kv/operations.js";
+export * from "./recipes/batches.js";
 export * from "./recipes/candidate-search.js";
 export * from "./recipes/candidates.js";
 export * from "./recipes/entry.js";

@@ -56,3 +56,21 @@ export function endOfPrefix(prefix: Uint8Array): Uint8Array {
   if (last === -1) return Uint8Array.of(0);
   return Uint8Array.from(prefix.subarray(0, last + 1), (byte, at) => (at === last ? byte + 1 : byte));
 }
+
+export interface KeyRange {
+  readonly key: Uint8Array;
+  /** If empty, the range is just `key`. If a single zero byte, it is all keys greater than or equal to `key`. */
+  readonly rangeEnd: Uint8Array;
+}
+
+export function contains({ key: start, rangeEnd }: KeyRange, key: Uint8Array): boolean {
+  if (rangeEnd.length === 0) return compareBytes(key, start) === 0;
+  return compareBytes(key, start) >= 0 && (isOpenEnd(rangeEnd) || compareBytes(key, rangeEnd) < 0);
+}
+
+/** The next possible key. */
+export function keyAfter(key: Uint8Array): Uint8Array {
+  const next = new Uint8Array(key.length + 1);
+  next.set(key);
+  return next;
+}

@@ -9,7 +9,7 @@ import { CallCode, CallError } from "../../src/client/transport/channel.js";
 import { pauseOnFakeClock, ScriptedCluster, settle, track } from "./scripted-cluster.js";
 import { recordingLogger } from "./warnings.js";
 
-type Held = Pick<Lock, "signal" | "lost" | "check">;
+type Held = Pick<Lock, "signal" | "lost" | "check" | "markFinished">;
 type Work = (held: Held) => unknown;
 
 let cluster: ScriptedCluster;
@@ -182,39 +182,66 @@ describe("a function that returns during the drain", () => {
     await sleep(5000);
     expect(() => held.check()).toThrow("closing");
   };
+  const drained = async (items: AsyncIterable<unknown>): Promise<void> => {
+    for await (const _ of items);
+  };
   const CASES: readonly [string, boolean, Work][] = [
     ["could not know of it", true, () => sleep(5000)],
     ["listened to its signal", false, ({ signal }) => once(signal, "abort")],
     ["polled its signal", false, (held) => sleep(5000).then(() => held.signal.aborted)],
     ["was stopped by check()", false, checkUntilClosing],
     ["waited for a watch", false, () => store.watch("y").next()],
+    ["waited for a change of leader", false, () => drained(store.observeLeader("y"))],
+    ["had taken its signal, but no longer used it", false, ({ signal }) => sleep(signal.aborted ? 0 : 5000)],
+    ["had taken only lost", true, ({ lost }) => sleep(lost.aborted ? 0 : 5000)],
+    ["said that it had finished", true, ({ signal, markFinished }) => once(signal, "abort").then(markFinished)],
+    ["followed the signal of another lock", false, () => store.lock("y").then(({ signal }) => once(signal, "abort"))],
+    ["ignored the rejection of a lock", false, () => sleep(5000).then(() => Promise.allSettled([store.lock("y", () => 0)]))],
+    ["waited for a campaign", false, () => store.lead("y", ({ signal }) => once(signal, "abort"))],
+    [
+      "had left a watch before",
+      true,
+      () =>
+        store
+          .observeLeader("y")
+          .next()
+          .then(() => sleep(5000)),
+    ],
+    [
+      "had an inner function finish",
+      true,
+      () => store.lock("y", (inner) => once(inner.signal, "abort").then(inner.markFinished)),
+    ],
   ];
   const INTERRUPTED = { error: { code: "closed", outcome: "executed" } };
 
   async function closeDuring(call: Promise<unknown>): Promise<unknown> {
     const result = await track(call);
+    // Neither of these calls is the function's own.
+    void store.watch("unrelated").next();
     void store.close();
+    await expect(store.lock("unrelated")).rejects.toMatchObject({ code: "closed" });
     await settle(6000);
     return result;
   }
 
-  test.each<[string, Work]>([
-    ...CASES.map(([name, , work]): [string, Work] => [name, work]),
-    ["followed the signal of another lock", () => store.lock("y").then(({ signal }) => once(signal, "abort"))],
-    ["ignored the rejection of a lock", () => sleep(5000).then(() => Promise.allSettled([store.lock("y", () => undefined)]))],
-  ])("and %s does not complete once", async (_, work) => {
-    expect(await closeDuring(store.once("x", work))).toMatchObject(INTERRUPTED);
-    expect(cluster.store.list({ key: "_quorate/once/x" })).toBe("");
+  test.each(CASES)("and %s completes once: %s", async (_, isComplete, work) => {
+    expect(await closeDuring(store.once("x", work))).toMatchObject(isComplete ? { value: true } : INTERRUPTED);
+    expect(cluster.store.list({ key: "_quorate/once/x" }) !== "").toBe(isComplete);
+  });
+
+  test.each(CASES)("and %s gives lead a result: %s", async (_, isComplete, work) => {
+    const result = await closeDuring(store.lead("x", (held) => Promise.resolve(work(held)).then(() => "result")));
+    expect(result).toEqual({ value: isComplete ? "result" : undefined });
   });
 
   test.each(CASES)("and %s resolves lock: %s", async (_, isComplete, work) => {
-    expect(await closeDuring(store.lock("x", work))).toMatchObject(isComplete ? { value: undefined } : INTERRUPTED);
+    expect(await closeDuring(store.lock("x", async (held) => void (await work(held))))).toMatchObject(
+      isComplete ? { value: undefined } : INTERRUPTED,
+    );
   });
 
-  test.each<[string, boolean, Work]>([
-    ...CASES,
-    ["had stopped using its signal", true, ({ signal }) => sleep(signal.aborted ? 0 : 5000)],
-  ])("and %s is a successful run: %s", async (_, isComplete, work) => {
+  test.each(CASES)("and %s is a successful run: %s", async (_, isComplete, work) => {
     await closeDuring(store.schedule("x", "1 * * * * *", work));
     expect(await jobState()).toBe(isComplete ? "succeeded" : "interrupted");
     expect(logged("warn")).toEqual(isComplete ? [] : [expect.stringContaining("was interrupted: the store is closing")]);
@@ -283,4 +310,26 @@ test("an outage does not make close wait for a TTL", async () => {
 test.each([-1, Number.NaN, Number.POSITIVE_INFINITY, "5000"])("drainTimeoutMs %o causes a warning", (given) => {
   store = open(given as number);
   expect(logged("warn")).toEqual([expect.stringContaining("so it is ignored: it must be a number from 0 to 86400000")]);
+});
+
+describe("a call that waits for a lock of this process", () => {
+  const WARNING = expect.stringContaining('"x", which this process holds');
+
+  test.each<[string, () => Promise<unknown>]>([
+    ["its own lock", () => store.lock("x", () => store.lock("y", () => store.lock("x")))],
+    ["its own leadership", () => store.lead("x", () => store.lock("x"))],
+    ["its own permit", () => store.semaphore("x", 1, () => store.semaphore("x", 1))],
+    ["a lock without a function", () => store.lock("x").then(() => Promise.all([store.lock("x"), store.lock("x")]))],
+  ])("is reported once if that is %s", async (_, nest) => {
+    await track(nest());
+    await settle(20_000);
+    expect(logged("warn")).toEqual([WARNING]);
+  });
+
+  test("is not reported if another function holds it", async () => {
+    await track(Promise.all([store.lock("x", forever), store.lock("y", () => store.lock("x"))]));
+    await track(Promise.all([store.semaphore("z", 2, forever), store.semaphore("z", 2, () => store.semaphore("z", 2))]));
+    await settle(20_000);
+    expect(logged("warn")).toEqual([]);
+  });
 });

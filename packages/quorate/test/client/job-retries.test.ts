@@ -110,7 +110,8 @@ describe("retries", () => {
     runner.kill();
     await until(2 * HOUR - 1);
     const counted = 'quorate_job_runs_total{job_name="job",result="interrupted"} 1\n';
-    expect(await store.jobMetrics()).toContain(counted);
+    // The run could still record another result, and a counter must not decrease.
+    expect(await store.jobMetrics()).not.toContain(counted);
     expect(messages()).toContainEqual(expect.stringContaining("never recorded its end and will not be retried"));
     await until(2 * HOUR);
     expect(await history()).toEqual(["3600#1 failed", "3600#2 interrupted", "7200#1 failed"]);
@@ -249,8 +250,11 @@ describe("a timeout", () => {
     expect(await history()).toEqual(["3600#1 timedOut", "3600#2 succeeded"]);
   });
 
-  test("does not repeat the work of a function that never noticed it", async () => {
-    await start(({ signal }) => signal.aborted || sleep(100), OPTIONS);
+  test.each<[string, Work]>([
+    ["never took its signal", () => sleep(100)],
+    ["says that it has finished", ({ signal, markFinished }) => once(signal, "abort").then(markFinished)],
+  ])("does not repeat the work of a function that %s", async (_, work) => {
+    await start(work, OPTIONS);
     await until(HOUR + 300);
     expect(await history()).toEqual(["3600#1 succeeded"]);
   });

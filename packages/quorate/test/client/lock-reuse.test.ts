@@ -232,11 +232,35 @@ describe("a key that is deleted before its holder watches it", () => {
     expect(terms).toBe(2);
   });
 
-  test("keeps `once` from recording the completion", async () => {
-    const robbed = once(cluster.context, "task", () => cluster.store.delete({ key: "_quorate/once/task/1" }), {});
-    await expect(robbed).rejects.toMatchObject({ code: "lost", outcome: "executed" });
+  const robbed = (then: () => unknown): Promise<boolean> => {
+    const work = (): unknown => {
+      cluster.store.delete({ key: "_quorate/once/task/1" });
+      return then();
+    };
+    return once(cluster.context, "task", work, {});
+  };
+
+  test("does not keep `once` from recording the completion", async () => {
+    expect(await robbed(() => undefined)).toBe(true);
+    expect(await once(cluster.context, "task", () => undefined, {})).toBe(false);
+    expect(cluster.store.list({ key: "_quorate/once/task/@attempt" })).toBe("");
+  });
+
+  test("keeps `once` from recording the completion if a later attempt has started, even one that has failed", async () => {
+    const failing = () => once(cluster.context, "task", () => Promise.reject(new Error("half done")), {}).catch(() => undefined);
+    await expect(robbed(failing)).rejects.toMatchObject({ code: "lost", outcome: "executed" });
     expect(await once(cluster.context, "task", () => undefined, {})).toBe(true);
   });
+});
+
+test("`once` resolves if the response to its completion is lost", async () => {
+  const work = (): void => {
+    cluster.beforeResponse = () => {
+      cluster.beforeResponse = () => undefined;
+      throw reset();
+    };
+  };
+  expect(await track(once(cluster.context, "task", work, {}))).toEqual({ value: true });
 });
 
 test("a waiter in `once` does not repeat what the holder has completed", async () => {

@@ -1,7 +1,7 @@
 /** A mirror reloads when its watch cannot continue. These tests run on a fake clock. */
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import { text } from "../../src/client/basics/codec.js";
-import { type Mirror, type MirrorOptions, openMirror } from "../../src/client/data/mirror.js";
+import { type Mirror, MirrorMap, type MirrorOptions } from "../../src/client/data/mirror.js";
 import { ScriptedCluster, settle } from "./scripted-cluster.js";
 
 let cluster: ScriptedCluster;
@@ -15,7 +15,7 @@ afterEach(() => {
   vi.useRealTimers();
 });
 
-const open = (options: MirrorOptions = {}): Promise<Mirror<string>> => openMirror(cluster.context, text, "config/", options);
+const open = (options: MirrorOptions = {}): Promise<Mirror<string>> => MirrorMap.open(cluster.context, text, "config/", options);
 
 test("after a compaction, it keeps its contents until it has reloaded, and then follows changes again", async () => {
   const mirror = await open();

@@ -32,12 +32,16 @@ createHook({ before: () => { calledAt = performance.now(); } }).enable();
 const store = connect({ endpoints: process.argv[1] });
 const lock = await store.lock("job " + process.argv[2], { ttlMs: 2000 });
 let heard = false;
+let lateTimers = 0;
 const timers = [];
 lock.signal.addEventListener("abort", () => { heard = true; for (const timer of timers) clearTimeout(timer); });
 const work = (what) => {
   const isAfter = existsSync(process.argv[3]);
   // What the pause itself has interrupted can't have heard: it was called before.
-  if (isAfter && performance.now() - calledAt < 500) console.log("after the pause: " + what + ", " + (heard ? "heard" : "not heard"));
+  if (!isAfter || performance.now() - calledAt >= 500) return;
+  // Neither can the one timer that Node.js was about to call when the pause began.
+  if (what === "timer" && !heard && lateTimers++ === 0) return;
+  console.log("after the pause: " + what + ", " + (heard ? "heard" : "not heard"));
 };
 process.stdin.on("data", () => work("input"));
 if (process.argv[2] === "busy") {

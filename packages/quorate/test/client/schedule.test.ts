@@ -530,13 +530,47 @@ describe("reports", () => {
     expect([runs, messages()]).toEqual([[1], []]);
   });
 
-  test("a run that lost its lease is reported and not recorded as successful", async () => {
-    await start(() => sleep(5000), {}, "1 0 0 * * *");
+  test("a run that was told of the loss of its lease is reported and not recorded as successful", async () => {
+    await start(({ lost }) => sleep(lost.aborted ? 0 : 5000), {}, "1 0 0 * * *");
     await settle();
     await expireRun();
     await settle(6000);
     expect([await state(), messages()]).toEqual(["interrupted", [expect.stringContaining("was interrupted: the lock was lost")]]);
   });
+
+  test("a run that finishes after the loss of its lease is recorded as successful", async () => {
+    await start(() => sleep(5000), {}, "1 0 0 * * *");
+    await settle();
+    await expireRun();
+    await settle(6000);
+    expect([await state(), messages()]).toEqual(["succeeded", []]);
+  });
+});
+
+test("stop does not wait for an outage that keeps a result from being recorded, and the result is recorded afterward", async () => {
+  const refuse = (): never => {
+    throw new CallError(CallCode.UNAVAILABLE, "connection refused", false);
+  };
+  const job = await start(() => Object.assign(cluster, { beforeRequest: refuse }), {}, "1 0 0 * * *");
+  await settle();
+  const stopped = await track(job.stop());
+  await settle(60_000);
+  expect(stopped).toHaveProperty("value");
+  cluster.beforeRequest = () => undefined;
+  await settle();
+  expect(await state()).toBe("succeeded");
+});
+
+test("idle jobs share one lease and send no requests, and stopping one leaves the others announced", async () => {
+  const jobs = [];
+  for (const name of ["a", "b", "c"]) jobs.push(await schedule(cluster.context, { name, cron: "0 3 * * *", work: forever }, {}));
+  await settle();
+  cluster.requests.length = 0;
+  await settle(60_000);
+  expect([cluster.leases, cluster.requests]).toEqual([[1n], []]);
+  await track(jobs[1]?.stop() ?? forever());
+  const announced = (await readJobs(cluster.calls, "", {})).map(({ processes }) => processes.length);
+  expect([cluster.leases, announced]).toEqual([[1n], [1, 0, 1]]);
 });
 
 test("stop does not wait for an outage to end", async () => {

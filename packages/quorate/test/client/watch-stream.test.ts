@@ -2,7 +2,6 @@
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import { Calls } from "../../src/client/calls/calls.js";
 import { keyText, rangeOf } from "../../src/client/data/keys.js";
-import { hasOrderedProgress } from "../../src/client/data/watch/progress.js";
 import type { WatchStart } from "../../src/client/data/watch/watcher.js";
 import { Watches } from "../../src/client/data/watch/watches.js";
 import {
@@ -14,6 +13,7 @@ import {
   type StreamListener,
 } from "../../src/client/transport/channel.js";
 import { decodeWatchRequest, WireWriter, writeHeader } from "../../src/protocol/index.js";
+import { hasOrderedProgress } from "../../src/protocol/watch-client.js";
 import { collectWarnings } from "./warnings.js";
 
 interface Response {

@@ -3,7 +3,8 @@ import { spawnSync } from "node:child_process";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { type Child, freePorts, type Processes, present, until } from "@quorate/test-support";
-import { type ConnectAuthOptions, type ConnectTlsOptions, clientCredentials, MemberClient } from "../../src/client/index.js";
+import { MemberClient } from "../../src/cli/member-client.js";
+import { type ConnectAuthOptions, type ConnectTlsOptions, clientCredentials } from "../../src/client/index.js";
 import { Maintenance } from "../../src/protocol/gen/maintenance_pb.js";
 
 /** A program and its first arguments. */

@@ -3,8 +3,9 @@
  * They are the documentation of the core. `npx vitest run packages/raft/test/core/golden.test.ts --update` writes what
  * happens now; read the difference before you keep it.
  */
+
+import { replayScript, scriptsIn } from "@quorate/test-support";
 import { describe, expect, it } from "vitest";
-import { replayScript, testScripts } from "../golden-script.js";
 import { GoldenCluster } from "./golden-cluster.js";
 
 const folder = new URL("./golden/", import.meta.url);
@@ -15,7 +16,7 @@ function replay(script: string): string {
 }
 
 describe("golden scripts of the core", () => {
-  testScripts(folder, replay);
+  for (const { title, path, text } of scriptsIn(folder)) it(title, () => expect(replay(text)).toMatchFileSnapshot(path));
 
   it("a script with a wrong expectation fails", () => {
     const right = replay("cluster a\n");

@@ -1,9 +1,10 @@
 /** Runs `quorate user`, `role` and `auth` with etcd's Auth service, so they work with etcd too. */
-import { type MemberClient, RefusedCall } from "../../client/index.js";
+import { RefusedCall } from "../../client/index.js";
 import { Auth } from "../../protocol/gen/auth_pb.js";
 import { ProtobufError } from "../../protocol/index.js";
 import { CommandFailure } from "../failure.js";
 import { withFailover } from "../kv/failover.js";
+import type { MemberClient } from "../member-client.js";
 import { printable } from "../table.js";
 import { type PasswordHost, readNewPassword } from "./new-password.js";
 import type { AuthCommand, AuthSettings } from "./settings.js";

@@ -6,14 +6,14 @@ import {
   CallError,
   clientCredentials,
   Endpoint,
-  httpRequest,
   Login,
   parseAddress,
   RemoteChannel,
   verdictOf,
 } from "../../client/index.js";
 import { MAX_TOKENS } from "../../client/transport/auth/login-channel.js";
-import type { HttpResponse } from "../../client/transport/http-request.js";
+import type { HttpResponse } from "../../embedded/http-request.js";
+import { httpRequest } from "../../embedded/http-request.js";
 import { socketOf } from "../channels.js";
 import type { Connection } from "../connection.js";
 import { CommandFailure, HOW_TO_LOG_IN } from "../failure.js";

@@ -1,8 +1,8 @@
 /** `quorate watch`: prints changes as raw bytes or JSON until it is interrupted. */
 import { Calls } from "../../client/calls/calls.js";
 import { range } from "../../client/data/kv.js";
-import type { WatchEvent } from "../../client/data/watch/messages.js";
 import { Watches } from "../../client/data/watch/watches.js";
+import type { WatchEvent } from "../../protocol/watch-client.js";
 import { openChannel } from "../channels.js";
 import type { ExitCode } from "../failure.js";
 import { bytesJson, keyValueFields } from "../kv/view.js";

@@ -1,4 +1,5 @@
 /** The options that each method of the store accepts. A misspelled option would otherwise leave its default in force silently. */
+import { describeValue, invalid } from "./errors.js";
 import type { Log } from "./log.js";
 
 const REQUEST = ["signal", "timeoutMs"];
@@ -52,4 +53,9 @@ export function warnAboutOptions(log: Log, method: Method, options: unknown): vo
   for (const [name, value] of Object.entries(options))
     if (value !== undefined && !known.includes(name))
       log.warnOnce(`${method} ignores the unknown option ${JSON.stringify(name)}: it accepts ${known.join(", ")}`);
+}
+
+export function checkName(method: string, name: unknown): asserts name is string {
+  if (typeof name !== "string" || name === "")
+    throw invalid(`${method} was given the name ${describeValue(name)}: pass a non-empty string`);
 }

@@ -209,12 +209,12 @@ export class Calls {
     await this.clock.pause(ms, either.signal, isBackground);
   }
 
-  /** Like `pause`, but also resolves when the promise does. */
+  /** Like `pause`, but also resolves when the promise is settled. */
   async waitFor(promise: Promise<unknown>, ms: number, signal?: AbortSignal): Promise<void> {
     const resolved = new AbortController();
-    void promise.then(() => resolved.abort());
+    void Promise.allSettled([promise]).then(() => resolved.abort());
     using either = link(resolved.signal, signal);
-    await this.pause(ms, either.signal);
+    await this.pause(timerMs(Math.ceil(ms)), either.signal);
   }
 
   /** Rejects all further calls except cleanup calls. `close` cancels those too. */

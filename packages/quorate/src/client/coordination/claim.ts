@@ -5,7 +5,7 @@
  * renewed and is revoked, so a failed request never leaves a lock held by a lease that lives on.
  */
 import { setTimeout as sleep } from "node:timers/promises";
-import { candidateKey, type ResponseHeader, rangeOp, withdrawalOfUntouched } from "../../protocol/index.js";
+import { candidateKey, keyValuesOf, type ResponseHeader, rangeOp, withdrawalOfUntouched } from "../../protocol/index.js";
 import { nextTurn } from "../basics/clock.js";
 import { StoreError } from "../basics/errors.js";
 import { createController } from "../basics/signals.js";
@@ -144,7 +144,7 @@ export class Claim {
     const part = { name: this.#name, ops: success, condition, bytes: 3 * key.length };
     try {
       const { succeeded, responses, isRepeated } = await this.#context.withdrawals.submit(part, { timeoutMs: WITHDRAW_MS });
-      const found = responses[0]?.kind === "range" ? responses[0].response.kvs[0] : undefined;
+      const [found] = keyValuesOf(responses[0]);
       const wasUnwatched = this.#cancelWatchTimer !== null && this.#ownDeletion === null;
       this.wasDeletedUnnoticed = !succeeded && !isRepeated && wasUnwatched && found?.createRevision !== token;
       return succeeded;

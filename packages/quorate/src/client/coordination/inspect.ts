@@ -9,6 +9,7 @@ import {
   isNotAttachedTo,
   JOBS_PREFIX,
   type KeyValue,
+  keyValuesOf,
   LOCK_KINDS,
   type LockStatus,
   leaseInName,
@@ -31,11 +32,8 @@ import { txn } from "../data/kv.js";
 export async function listLocks(calls: Calls, prefix = "", options: RequestOptions = {}): Promise<LockStatus[]> {
   const prefixes = prefix === "" ? [""] : [prefix, JOBS_PREFIX + prefix, ONCE_PREFIX + prefix, semaphorePrefix(prefix)];
   const locks = groupLocks(await findLockKeys(calls, prefixes, options), keyText);
-  return await withOwners(
-    calls,
-    locks.filter(({ name }) => name.startsWith(prefix)),
-    options,
-  );
+  const selected = locks.filter(({ name }) => name.startsWith(prefix));
+  return await withOwners(calls, selected, options);
 }
 
 /** The queues with exactly this name, without their owners, and the keys from which they were read. */
@@ -47,11 +45,8 @@ export async function locksNamed(
 ): Promise<{ readonly locks: LockStatus[]; readonly keys: KeyValue[] }> {
   const stored = { lock: name, semaphore: semaphorePrefix(name), once: ONCE_PREFIX + name, job: JOBS_PREFIX + name };
   const kinds = kind === undefined ? LOCK_KINDS : [kind];
-  const keys = await findLockKeys(
-    calls,
-    kinds.map((each) => `${stored[each]}/`),
-    options,
-  );
+  const prefixes = kinds.map((each) => `${stored[each]}/`);
+  const keys = await findLockKeys(calls, prefixes, options);
   return { keys, locks: groupLocks(keys, keyText).filter((lock) => lock.name === name && kinds.includes(lock.kind)) };
 }
 
@@ -93,8 +88,7 @@ async function readLockKeys(calls: Calls, listed: readonly KeyValue[], options: 
     const keys = named.slice(start, start + MAX_TXN_OPS).map(({ key }) => key);
     const compare = keys.map((key) => isNotAttachedTo(key, leaseInName(key) ?? 0n));
     const { response } = await txn(calls, { compare, failure: keys.map((key) => rangeOp({ key })) }, "read", options);
-    for (const each of response.responses)
-      if (each.kind === "range") found.push(...each.response.kvs.filter(isNamedAfterItsLease));
+    found.push(...response.responses.flatMap(keyValuesOf).filter(isNamedAfterItsLease));
   }
   return found;
 }

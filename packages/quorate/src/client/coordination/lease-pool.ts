@@ -17,8 +17,8 @@ export class LeasePool {
   readonly #clock: Clock;
   /** The leases that may still be reused, with the TTL that was requested for them. */
   readonly #reusable = new Map<Lease, { readonly ttlMs: number; readonly cancelTimer: () => void }>();
-  readonly #idleByTtl = new Map<number, Set<Lease>>();
-  #idleCount = 0;
+  /** Those of them that no lock uses, with that TTL. */
+  readonly #idle = new Map<Lease, number>();
 
   constructor(leases: Leases, clock: Clock) {
     this.#clock = clock;
@@ -26,8 +26,9 @@ export class LeasePool {
   }
 
   takeIdle(ttlMs = DEFAULT_TTL_MS): Lease | undefined {
-    for (const lease of this.#idleByTtl.get(ttlMs) ?? []) {
-      this.#removeIdle(lease, ttlMs);
+    for (const [lease, requestedMs] of this.#idle) {
+      if (requestedMs !== ttlMs) continue;
+      this.#idle.delete(lease);
       if (!lease.isOver) return lease;
     }
     return undefined;
@@ -38,7 +39,7 @@ export class LeasePool {
     const lease = await this.#leases.grant(options);
     const endReuse = (): void => {
       this.#reusable.delete(lease);
-      if (this.#removeIdle(lease, ttlMs)) void lease.release();
+      if (this.#idle.delete(lease)) void lease.release();
     };
     const cancelTimer = this.#clock.setTimer(REUSE_MS, endReuse, { isBackground: true });
     this.#reusable.set(lease, { ttlMs, cancelTimer });
@@ -48,12 +49,8 @@ export class LeasePool {
   /** The caller must be certain that the lease has no lock key, and that no request in flight can attach one. */
   giveBack(lease: Lease): void {
     const ttlMs = this.#reusable.get(lease)?.ttlMs;
-    if (ttlMs === undefined || this.#idleCount >= MAX_IDLE_LEASES) {
-      void this.discard(lease);
-      return;
-    }
-    this.#idleByTtl.set(ttlMs, (this.#idleByTtl.get(ttlMs) ?? new Set<Lease>()).add(lease));
-    this.#idleCount += 1;
+    if (ttlMs === undefined || this.#idle.size >= MAX_IDLE_LEASES) void this.discard(lease);
+    else this.#idle.set(lease, ttlMs);
   }
 
   /** Stops renewing the lease and revokes it. */
@@ -61,13 +58,5 @@ export class LeasePool {
     this.#reusable.get(lease)?.cancelTimer();
     this.#reusable.delete(lease);
     return lease.release();
-  }
-
-  #removeIdle(lease: Lease, ttlMs: number): boolean {
-    const idle = this.#idleByTtl.get(ttlMs);
-    if (idle?.delete(lease) !== true) return false;
-    if (idle.size === 0) this.#idleByTtl.delete(ttlMs);
-    this.#idleCount -= 1;
-    return true;
   }
 }

@@ -4,7 +4,16 @@
  * A lock leaves no trace, so each attempt also writes its name to a key without a lease. An attempt whose lease has expired can
  * tell from that key whether a later one has started.
  */
-import { deleteOp, hasValue, ONCE_ATTEMPT, ONCE_PREFIX, putOp, rangeOp, wasCreatedAt } from "../../protocol/index.js";
+import {
+  deleteOp,
+  hasValue,
+  keyValuesOf,
+  ONCE_ATTEMPT,
+  ONCE_PREFIX,
+  putOp,
+  rangeOp,
+  wasCreatedAt,
+} from "../../protocol/index.js";
 import { timestamp } from "../basics/clock.js";
 import { StoreError, withNeededPrefix } from "../basics/errors.js";
 import type { Calls, RequestOptions } from "../calls/calls.js";
@@ -76,7 +85,7 @@ async function run(calls: Calls, { marker, key, id }: Attempt, lock: Lock, work:
     throw withOutcome(error, "executed");
   });
   // If a response was lost, the repetition finds the marker that the first copy wrote.
-  const [found] = responses[0]?.kind === "range" ? responses[0].response.kvs : [];
+  const [found] = keyValuesOf(responses[0]);
   if (succeeded || (found !== undefined && Buffer.compare(found.value, value) === 0)) return;
   const message = `the function has finished, but it had lost ${lock.work.label}, and another caller has started it again`;
   throw new StoreError("lost", message, { outcome: "executed" });

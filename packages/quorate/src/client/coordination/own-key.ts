@@ -2,6 +2,7 @@
 import { Lease as LeaseService } from "../../protocol/gen/lease_pb.js";
 import type { ResponseHeader } from "../../protocol/index.js";
 import type { Calls, RequestOptions } from "../calls/calls.js";
+import { LEASE_GONE } from "../data/keep-alive.js";
 import { range } from "../data/kv.js";
 import { untilChanged } from "../data/watch/until-changed.js";
 import type { Claim } from "./claim.js";
@@ -32,7 +33,7 @@ export async function followOwnKey(
     seen = read.header;
     // Revoking the lease does not delete a key that was rewritten without it, so no event would tell the holder.
     isDetached = own?.lease !== lease.id;
-    if (isDetached && (await isRevoked(calls, lease.id, { signal }).catch(() => false))) lease.gone();
+    if (isDetached && (await isRevoked(calls, lease.id, { signal }).catch(() => false))) lease.forget(LEASE_GONE);
   }
 }
 

@@ -3,10 +3,9 @@
  * of one store share that watch. A view only tells a waiter when to read again; it never grants a permit.
  */
 
-import { link } from "../basics/signals.js";
-import { type Calls, MAX_TIMER_MS } from "../calls/calls.js";
+import type { WatchEvent } from "../../protocol/watch-client.js";
+import type { Calls } from "../calls/calls.js";
 import { type KeyRange, keyText } from "../data/keys.js";
-import type { WatchEvent } from "../data/watch/messages.js";
 import { type Replica, replicate, type Snapshot } from "../data/watch/replica.js";
 import type { Watches } from "../data/watch/watches.js";
 
@@ -62,11 +61,9 @@ export class QueueViews {
   async untilNearFront(queue: KeyRange, position: Position, signal: AbortSignal, timeoutMs: number): Promise<void> {
     const id = keyText(queue.key);
     const view = this.#views.get(id) ?? this.#open(id, queue);
-    const due = new AbortController();
-    view.waiters.set(position, () => due.abort());
+    const due = new Promise<void>((resolve) => view.waiters.set(position, resolve));
     view.wakeDue([position]);
-    using either = link(signal, due.signal);
-    await this.#calls.pause(Math.max(1, Math.min(Math.ceil(timeoutMs), MAX_TIMER_MS)), either.signal);
+    await this.#calls.waitFor(due, timeoutMs, signal);
     view.waiters.delete(position);
     if (view.waiters.size > 0) return;
     view.stop.abort();

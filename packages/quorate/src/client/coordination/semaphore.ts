@@ -1,5 +1,5 @@
 /** A fair semaphore. Callers queue as for a lock, and a caller holds a permit once fewer than `permits` older keys are left. */
-import { candidatesOf, type ResponseHeader, rangeOp, semaphorePrefix } from "../../protocol/index.js";
+import { candidatesOf, keyValuesOf, type ResponseHeader, rangeOp, semaphorePrefix } from "../../protocol/index.js";
 import { describeValue, invalid } from "../basics/errors.js";
 import { keyBytes } from "../data/keys.js";
 import { txn } from "../data/kv.js";
@@ -42,7 +42,7 @@ class SemaphoreQueue extends Queue {
     const success = [older, rangeOp({ key, keysOnly: true })];
     for (;;) {
       const { header, response } = await this.request(signal, (options) => txn(calls, { success }, "read", options));
-      const [ahead = [], [own] = []] = response.responses.map((each) => (each.kind === "range" ? each.response.kvs : []));
+      const [ahead = [], [own] = []] = response.responses.map(keyValuesOf);
       if (own?.createRevision !== token) return null;
       if (ahead.length < this.permits) return header;
       this.checkDeadline(`all ${this.permits} permits are taken`);

@@ -1,5 +1,6 @@
 /** Evicts one holder of a lock, by deleting its key. The holder watches that key (own-key.ts). */
-import { deleteOp, isAtRevision, type KeyValue, LOCK_KINDS, type LockStatus } from "../../protocol/index.js";
+import { deleteOp, isAtRevision, LOCK_KINDS, type LockStatus } from "../../protocol/index.js";
+import { checkName } from "../basics/call-options.js";
 import { describeValue, invalid } from "../basics/errors.js";
 import type { Calls, RequestOptions } from "../calls/calls.js";
 import { keyText } from "../data/keys.js";
@@ -17,36 +18,21 @@ export interface UnlockOptions extends RequestOptions {
  * attached, and a revocation cannot be made conditional.
  */
 export async function unlock(calls: Calls, name: string, token: number, { kind, ...options }: UnlockOptions): Promise<boolean> {
-  if (typeof name !== "string" || name === "")
-    throw invalid(`unlock was given the name ${describeValue(name)}: pass a non-empty string`);
+  checkName("unlock", name);
   if (!Number.isSafeInteger(token) || token < 1)
     throw invalid(`unlock("${name}") was given the token ${describeValue(token)}: pass the holder's token, as locks() lists it`);
   if (kind !== undefined && !LOCK_KINDS.includes(kind))
     throw invalid(`kind is ${describeValue(kind)}: it must be one of ${LOCK_KINDS.join(", ")}`);
   for (;;) {
-    const holder = await findHolder(calls, name, token, kind, options);
-    if (holder === null) return false;
-    // Any change since the read could have turned the key into data, or into the key of a later holder.
+    const { locks, keys } = await locksNamed(calls, name, kind, options);
+    const matches = locks.filter(({ holders }) => holders.some((each) => each.token === token));
+    const kinds = matches.map((each) => each.kind).join(" and as a ");
+    if (matches.length > 1) throw invalid(`"${name}" has a holder with token ${token} as a ${kinds}: specify the kind`);
+    const wanted = matches[0]?.holders.find((each) => each.token === token);
+    const holder = keys.find(({ key }) => keyText(key) === wanted?.key);
+    if (holder === undefined) return false;
+    // A holder remains one for as long as its key exists. Any change could turn the key into data, or into a later holder's key.
     const request = { compare: [isAtRevision(holder.key, holder.modRevision)], success: [deleteOp({ key: holder.key })] };
     if ((await txn(calls, request, "write", options)).response.succeeded) return true;
   }
-}
-
-/** A holder remains one for as long as its key exists, so only a change of that key can outdate the result. */
-async function findHolder(
-  calls: Calls,
-  name: string,
-  token: number,
-  kind: UnlockOptions["kind"],
-  options: RequestOptions,
-): Promise<KeyValue | null> {
-  const { locks, keys } = await locksNamed(calls, name, kind, options);
-  const matches = locks.flatMap((lock) =>
-    lock.holders.filter((each) => each.token === token).map(({ key }) => ({ key, kind: lock.kind })),
-  );
-  if (matches.length > 1)
-    throw invalid(
-      `"${name}" has a holder with token ${token} as a ${matches.map((each) => each.kind).join(" and as a ")}: specify the kind`,
-    );
-  return keys.find(({ key }) => keyText(key) === matches[0]?.key) ?? null;
 }

@@ -13,8 +13,8 @@ import type { Claim } from "./claim.js";
 /** What every function that runs under a lease gets. */
 export interface Held {
   /**
-   * Aborted when the function should stop. The `code` of its reason is `lost` if `lost` was aborted first. With any other code,
-   * such as `closed` for a shutdown, nobody takes over until the function has ended or `lost` is aborted.
+   * Aborted when the function should stop. The `code` of its reason is `closed` if the store is closing, `aborted` after a job's
+   * `stop()`, `timeout` after its `runTimeoutMs`, and `lost` if `lost` was aborted first. Nobody takes over until `lost` is.
    */
   readonly signal: AbortSignal;
   /**

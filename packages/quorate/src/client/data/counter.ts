@@ -2,7 +2,7 @@
  * Counters. etcd's protocol cannot add to a value, so an increment is a compare-and-swap. To keep the callers of one store from
  * conflicting with each other, one loop per key writes the sum of all increments that are waiting.
  */
-import { isAtRevision, type KeyValue, putOp, rangeOp, type TxnResponse } from "../../protocol/index.js";
+import { isAtRevision, type KeyValue, keyValuesOf, putOp, rangeOp, type TxnResponse } from "../../protocol/index.js";
 import { type Codec, text } from "../basics/codec.js";
 import { describeValue, invalid, StoreError } from "../basics/errors.js";
 import type { Log } from "../basics/log.js";
@@ -27,18 +27,16 @@ export interface IncrementOptions extends RequestOptions {
   readonly ttlMs?: number | undefined;
 }
 
-interface Request {
+interface Increment {
   readonly by: number;
   readonly ttlSeconds: number | null;
   /** The codec of the caller's view. Its schema must accept the new value. */
   readonly codec: Codec<unknown, never>;
   readonly deadline: number;
-}
-
-interface Increment extends Request {
   /** Whether a write that includes this increment is in flight. */
   isSent: boolean;
   hasConflicted: boolean;
+  /** Settling an increment removes it from those that are waiting. */
   readonly resolve: (value: number) => void;
   readonly reject: (error: unknown) => void;
 }
@@ -62,7 +60,17 @@ export class Counters {
     const waiting = this.#waiting.get(key) ?? new Set();
     const { clock, log } = this.#calls;
     const request = { by, ttlSeconds: ttlSecondsOf(log, { ttlMs }), codec, deadline: clock.monotonicMs() + timeoutMs };
-    const { increment, result } = createIncrement(request, waiting);
+    let increment!: Increment;
+    const result = new Promise<number>((resolve, reject) => {
+      increment = {
+        ...request,
+        isSent: false,
+        hasConflicted: false,
+        resolve: (value) => waiting.delete(increment) && resolve(value),
+        reject: (error) => waiting.delete(increment) && reject(error),
+      };
+    });
+    waiting.add(increment);
     if (!this.#waiting.has(key)) {
       this.#waiting.set(key, waiting);
       void this.#drain(key, bytes, waiting);
@@ -115,8 +123,7 @@ export class Counters {
           return true;
         }
         for (const each of batch) Object.assign(each, { isSent: false, hasConflicted: true });
-        const [reread] = response.responses;
-        current = reread?.kind === "range" ? reread.response.kvs[0] : undefined;
+        [current] = keyValuesOf(response.responses[0]);
       } catch (error) {
         // The write may have been applied, so these increments must not be part of another one.
         for (const each of batch) each.reject(error);
@@ -158,25 +165,6 @@ export class Counters {
     const deadline = batch.reduce((latest, each) => Math.max(latest, each.deadline), 0);
     return { timeoutMs: Math.max(1, deadline - this.#calls.clock.monotonicMs()) };
   }
-}
-
-/** Adds an increment to `waiting`. Settling it removes it. */
-function createIncrement(
-  request: Request,
-  waiting: Set<Increment>,
-): { readonly increment: Increment; readonly result: Promise<number> } {
-  let increment!: Increment;
-  const result = new Promise<number>((resolve, reject) => {
-    increment = {
-      ...request,
-      isSent: false,
-      hasConflicted: false,
-      resolve: (value) => waiting.delete(increment) && resolve(value),
-      reject: (error) => waiting.delete(increment) && reject(error),
-    };
-  });
-  waiting.add(increment);
-  return { increment, result };
 }
 
 /** The value of the counter after each increment. Rejects the increments that cannot be applied. */

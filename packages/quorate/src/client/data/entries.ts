@@ -5,7 +5,7 @@ import { type Codec, isPending, validationOf } from "../basics/codec.js";
 import { describeValue, invalid, messageOf, StoreError } from "../basics/errors.js";
 import type { Log } from "../basics/log.js";
 import type { Calls, RequestOptions } from "../calls/calls.js";
-import { type KeyRange, keyAfter, keyBytes, keyText } from "./keys.js";
+import { contains, type KeyRange, keyAfter, keyBytes, keyText } from "./keys.js";
 import { range } from "./kv.js";
 import type { Lease } from "./lease.js";
 import { type LockKeyOptions, omitsLockKeys, warnIfOmitted } from "./lock-keys.js";
@@ -250,6 +250,5 @@ export function rangeAfter({ key, rangeEnd }: KeyRange, startAfter: string | und
     throw invalid(`startAfter is ${describeValue(startAfter)}: pass the last key that you have seen`);
   const start = keyAfter(new TextEncoder().encode(startAfter));
   if (Buffer.compare(start, key) <= 0) return { key, rangeEnd };
-  const isUnbounded = rangeEnd.length === 1 && rangeEnd[0] === 0;
-  return isUnbounded || Buffer.compare(start, rangeEnd) < 0 ? { key: start, rangeEnd } : null;
+  return contains({ key, rangeEnd }, start) ? { key: start, rangeEnd } : null;
 }

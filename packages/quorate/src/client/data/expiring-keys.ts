@@ -6,8 +6,7 @@ import { Lease as LeaseService } from "../../protocol/gen/lease_pb.js";
 import { type Moment, now } from "../basics/clock.js";
 import { describeValue, hasCode } from "../basics/errors.js";
 import type { Log } from "../basics/log.js";
-import { link } from "../basics/signals.js";
-import { type Calls, DEFAULT_TIMEOUT_MS, MAX_TIMER_MS, type RequestOptions } from "../calls/calls.js";
+import { type Calls, DEFAULT_TIMEOUT_MS, type RequestOptions } from "../calls/calls.js";
 import { withOutcome } from "../calls/outcomes.js";
 import type { Lease } from "./lease.js";
 
@@ -45,8 +44,7 @@ export function ttlSecondsOf(log: Log, options: LifetimeOptions | undefined): nu
 interface SharedLease {
   /** Null until the lease is granted. */
   id: bigint | null;
-  /** Aborted when the grant has succeeded or failed. */
-  readonly answered: AbortSignal;
+  readonly granted: Promise<bigint>;
   readonly requestedAt: Moment;
   keys: number;
 }
@@ -94,27 +92,27 @@ export class ExpiringKeys {
     if (shared === undefined || shared.keys >= MAX_KEYS_PER_LEASE || ageMsOf(shared, now(this.#calls.clock)) >= extra * 1000)
       return await this.#grantShared(seconds, extra, remaining());
     shared.keys += 1;
-    if (shared.id === null) {
-      const { signal, timeoutMs = DEFAULT_TIMEOUT_MS } = remaining();
-      using either = link(shared.answered, signal);
-      await this.#calls.pause(Math.min(timeoutMs, MAX_TIMER_MS), either.signal);
-    }
+    const { signal, timeoutMs = DEFAULT_TIMEOUT_MS } = remaining();
+    if (shared.id === null) await this.#calls.waitFor(shared.granted, timeoutMs, signal);
     // The grant may have failed only because of its own caller's signal or timeout.
     return shared.id ?? (await this.#grant(seconds, remaining()));
   }
 
   /** The lease is offered before it is granted, because otherwise each write of a burst would request its own. */
   async #grantShared(seconds: number, extra: number, options: RequestOptions): Promise<bigint> {
-    const answered = new AbortController();
-    const shared: SharedLease = { id: null, answered: answered.signal, requestedAt: now(this.#calls.clock), keys: 1 };
+    const shared: SharedLease = {
+      id: null,
+      requestedAt: now(this.#calls.clock),
+      granted: this.#grant(seconds + extra, options),
+      keys: 1,
+    };
     if (this.#shared.size >= MAX_SHARED_LEASES) this.#shared.clear();
     this.#shared.set(seconds, shared);
     try {
-      shared.id = await this.#grant(seconds + extra, options);
+      shared.id = await shared.granted;
       return shared.id;
     } finally {
       if (shared.id === null && this.#shared.get(seconds) === shared) this.#shared.delete(seconds);
-      answered.abort();
     }
   }
 

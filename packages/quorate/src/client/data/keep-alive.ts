@@ -11,16 +11,15 @@ import { isPermissionDenied, isTokenMissing, LoginError } from "../transport/aut
 import type { CallError, ClientStream } from "../transport/channel.js";
 
 const KEEP_ALIVE = Lease.method.leaseKeepAlive;
+export const LEASE_GONE = "the lease has expired or was revoked";
 
 export interface RenewedLease {
   readonly id: bigint;
   readonly ttlMs: number;
   /** The server has renewed the lease. */
   renewed(validity: Validity<Moment>, ttlMs: number): void;
-  /** The server does not know the lease. */
-  gone(): void;
-  /** The user may not write all keys of the lease, and so may not renew it. */
-  denied(): void;
+  /** The server has rejected a renewal. */
+  forget(reason: string): void;
 }
 
 interface Renewal {
@@ -112,7 +111,7 @@ export class KeepAlive {
     const denied = isDenied && this.#queued !== null ? this.#renewals.get(only ?? 0n) : undefined;
     if (isDenied) this.#queued = new Set();
     this.#restart();
-    denied?.lease.denied();
+    denied?.lease.forget("the lease cannot be renewed: permission denied, because the user may not write all of its keys");
   }
 
   #open(): ClientStream {
@@ -137,11 +136,7 @@ export class KeepAlive {
     if (renewal === undefined || !renewal.request.isUnderWay) return;
     this.#pauses = pauses();
     clearTimeout(renewal.timer);
-    if (ttl <= 0) {
-      this.remove(renewal.lease);
-      renewal.lease.gone();
-      return;
-    }
+    if (ttl <= 0) return renewal.lease.forget(LEASE_GONE);
     renewal.lease.renewed(renewal.request.answered(ttl * 1000), ttl * 1000);
     renewal.timer = this.#later(renewal.lease);
   }

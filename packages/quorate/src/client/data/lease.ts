@@ -30,12 +30,15 @@ export function checkTtl(ttlMs: number): void {
 /** All leases of a store. */
 export class Leases {
   readonly #calls: Calls;
-  readonly #keepAlive: KeepAlive;
-  readonly #open = new Set<Lease>();
+  readonly deadlines: Deadlines;
+  readonly keepAlive: KeepAlive;
+  /** The leases that `close` must revoke. */
+  readonly open = new Set<Lease>();
 
   constructor(calls: Calls) {
     this.#calls = calls;
-    this.#keepAlive = new KeepAlive(calls);
+    this.deadlines = calls.deadlines;
+    this.keepAlive = new KeepAlive(calls);
   }
 
   async grant(options: LeaseOptions = {}): Promise<Lease> {
@@ -52,28 +55,21 @@ export class Leases {
     const validity = request.answered(ttl * 1000);
     // A member on a virtual clock keeps the lease for as long as this client exists.
     const { isVirtual } = this.#calls.clock;
-    const lease = new Lease({
-      id,
-      deadlines: this.#calls.deadlines,
-      validity: isVirtual ? { ...validity, ms: Number.POSITIVE_INFINITY } : validity,
-      ttlMs: ttl * 1000,
-      keepAlive: isVirtual ? null : this.#keepAlive,
-      revoke: () => this.#revoke(lease),
-      forget: () => this.#open.delete(lease),
-    });
-    this.#open.add(lease);
+    const lease = new Lease(this, id, ttl * 1000, isVirtual ? { ...validity, ms: Number.POSITIVE_INFINITY } : validity);
+    if (!isVirtual) this.keepAlive.add(lease);
+    this.open.add(lease);
     if (this.#calls.closing.aborted) lease.lose("closed", "the store was closed");
     return lease;
   }
 
   /** Aborts the signals of all leases. */
   lose(): void {
-    for (const lease of this.#open) lease.lose("closed", "the store was closed");
+    for (const lease of this.open) lease.lose("closed", "the store was closed");
   }
 
   /** Aborts the signals of all leases, and leaves the leases to expire, because no request can revoke them anymore. */
   abandon(reason: string): void {
-    for (const lease of this.#open) lease.abandon(reason);
+    for (const lease of this.open) lease.abandon(reason);
   }
 
   /** A revocation that began before the store started to close may keep trying for a whole TTL, so it needs the timer. */
@@ -81,29 +77,18 @@ export class Leases {
     let timer: NodeJS.Timeout | undefined;
     await new Promise((resolve) => {
       timer = setTimeout(resolve, CLOSE_TIMEOUT_MS);
-      void Promise.all([...this.#open].map((lease) => lease.release())).then(resolve);
+      void Promise.all([...this.open].map((lease) => lease.release())).then(resolve);
     });
     clearTimeout(timer);
   }
 
-  async #revoke(lease: Lease): Promise<void> {
+  async revoke(lease: Lease): Promise<void> {
     const isClosing = this.#calls.drain.signal.aborted;
     const options = { timeoutMs: isClosing ? CLOSE_TIMEOUT_MS : lease.ttlMs, whileClosing: true };
     // A lease that could not be revoked expires by itself.
     await this.#calls.rpc(LeaseService.method.leaseRevoke, { ID: lease.id }, "repeatable", options).catch(() => undefined);
-    this.#open.delete(lease);
+    this.open.delete(lease);
   }
-}
-
-interface Granted {
-  readonly id: bigint;
-  readonly deadlines: Deadlines;
-  readonly validity: Validity<Moment>;
-  readonly ttlMs: number;
-  readonly keepAlive: KeepAlive | null;
-  readonly revoke: () => Promise<void>;
-  /** Stops tracking the lease, so that closing the store does not try to revoke it. */
-  readonly forget: () => void;
 }
 
 /**
@@ -113,28 +98,20 @@ interface Granted {
 export class Lease implements AsyncDisposable, RenewedLease {
   readonly id: bigint;
   #ttlMs: number;
-  readonly #keepAlive: KeepAlive | null;
-  readonly #revoke: () => Promise<void>;
-  readonly #forget: () => void;
+  readonly #leases: Leases;
   readonly #lost = createController();
-  readonly #deadlines: Deadlines;
   readonly #expiry: Expiry;
   #signal: AbortSignal | undefined;
   #released: Promise<void> | null = null;
 
-  /** Created by `store.lease()`. */
-  constructor({ id, deadlines, validity, ttlMs, keepAlive, revoke, forget }: Granted) {
+  /** @internal Created by `store.lease()`. */
+  constructor(leases: Leases, id: bigint, ttlMs: number, { from, ms }: Validity<Moment>) {
     this.id = id;
     this.#ttlMs = ttlMs;
-    this.#keepAlive = keepAlive;
-    this.#revoke = revoke;
-    this.#forget = forget;
-    this.#deadlines = deadlines;
-    this.#expiry = deadlines.add(validity.from, validity.ms, () => {
-      this.#forget();
-      this.lose("lost", "the lease may have expired: it could not be renewed in time");
-    });
-    keepAlive?.add(this);
+    this.#leases = leases;
+    this.#expiry = leases.deadlines.add(from, ms, () =>
+      this.forget("the lease may have expired: it could not be renewed in time"),
+    );
   }
 
   /** The TTL that the server granted. */
@@ -144,7 +121,7 @@ export class Lease implements AsyncDisposable, RenewedLease {
 
   /** Aborted before the lease can expire, as measured by this process's clock. Also aborted on release. */
   get signal(): AbortSignal {
-    this.#signal ??= this.#deadlines.holderSignal(this.ended);
+    this.#signal ??= this.#leases.deadlines.holderSignal(this.ended);
     return this.#signal;
   }
 
@@ -155,7 +132,7 @@ export class Lease implements AsyncDisposable, RenewedLease {
 
   /** @internal */
   get isOver(): boolean {
-    this.#deadlines.fireExpired();
+    this.#leases.deadlines.fireExpired();
     return this.ended.aborted;
   }
 
@@ -167,7 +144,7 @@ export class Lease implements AsyncDisposable, RenewedLease {
   /** Revokes the lease, which deletes its keys. If the cluster is unreachable, the keys are deleted when the lease expires. */
   release(): Promise<void> {
     this.lose("lost", "the lease was released");
-    this.#released ??= this.#revoke();
+    this.#released ??= this.#leases.revoke(this);
     return this.#released;
   }
 
@@ -178,7 +155,7 @@ export class Lease implements AsyncDisposable, RenewedLease {
   /** @internal Does not revoke the lease, because its holder may need the remaining time to stop. */
   lose(code: "lost" | "closed", reason: string): void {
     this.#expiry.stop();
-    this.#keepAlive?.remove(this);
+    this.#leases.keepAlive.remove(this);
     // The error interrupts the holder's work at an unknown point.
     this.#lost.abort(new StoreError(code, reason, { outcome: "unknown" }));
   }
@@ -186,8 +163,7 @@ export class Lease implements AsyncDisposable, RenewedLease {
   /** @internal */
   abandon(reason: string): void {
     this.#released ??= Promise.resolve();
-    this.#forget();
-    this.lose("lost", reason);
+    this.forget(reason);
   }
 
   /** @internal */
@@ -196,15 +172,9 @@ export class Lease implements AsyncDisposable, RenewedLease {
     this.#expiry.extend(from, ms);
   }
 
-  /** @internal */
-  gone(): void {
-    this.#forget();
-    this.lose("lost", "the lease has expired or was revoked");
-  }
-
-  /** @internal */
-  denied(): void {
-    this.#forget();
-    this.lose("lost", "the lease cannot be renewed: permission denied, because the user may not write all of its keys");
+  /** @internal Loses the lease, and keeps `close` from revoking it. */
+  forget(reason: string): void {
+    this.#leases.open.delete(this);
+    this.lose("lost", reason);
   }
 }

@@ -3,15 +3,22 @@
  * that lease's ID. Nothing else marks it, so a program's own key of this form is omitted too.
  */
 
-import type { KeyValue } from "../../protocol/index.js";
-import { isNamedAfterItsLease, leaseInName, MAX_TXN_OPS, rangeOp, SortTarget } from "../../protocol/index.js";
+import {
+  isNamedAfterItsLease,
+  type KeyValue,
+  keyValuesOf,
+  leaseInName,
+  MAX_TXN_OPS,
+  rangeOp,
+  SortTarget,
+} from "../../protocol/index.js";
+import type { WatchEvent } from "../../protocol/watch-client.js";
 import { hasCode, isRefusal } from "../basics/errors.js";
 import type { Log } from "../basics/log.js";
 import type { Calls } from "../calls/calls.js";
 import { HttpError } from "../transport/channel.js";
 import { type KeyRange, keyText } from "./keys.js";
 import { txn } from "./kv.js";
-import type { WatchEvent } from "./watch/messages.js";
 
 /**
  * A proxy may reject requests briefly, for example with 404 while its routes change. These retries span a few seconds. They are
@@ -98,8 +105,7 @@ export class LockKeyFilter {
           timeoutMs: Number.POSITIVE_INFINITY,
           alsoRetry: (error) => error instanceof HttpError && ++retries <= MAX_PROXY_RETRIES,
         });
-        for (const each of response.responses)
-          if (each.kind === "range") for (const found of each.response.kvs) this.admits(found);
+        for (const found of response.responses.flatMap(keyValuesOf)) this.admits(found);
       } catch (error) {
         // If the lookup is impossible, let the events through: reporting a lock key's deletion is safer than hiding a data key's.
         if (!hasCode(error, "compacted") && !isRefusal(error)) throw error;

@@ -35,7 +35,7 @@ interface MirrorContext {
 /** Decoding a large snapshot at once would block the event loop. */
 const DECODED_PER_TURN = 2000;
 
-class MirrorMap<Value> extends Map<string, Value> implements Mirror<Value> {
+export class MirrorMap<Value> extends Map<string, Value> implements Mirror<Value> {
   readonly #stopped = new AbortController();
   #revision = 0;
 
@@ -113,13 +113,4 @@ class MirrorMap<Value> extends Map<string, Value> implements Mirror<Value> {
       },
     };
   }
-}
-
-export function openMirror<Value>(
-  context: MirrorContext,
-  codec: Codec<Value, never>,
-  keys: Keys,
-  options: MirrorOptions,
-): Promise<Mirror<Value>> {
-  return MirrorMap.open(context, codec, keys, options);
 }

@@ -144,7 +144,8 @@ export async function transact<Value, Input, Result>(
 ): Promise<Result> {
   const { timeoutMs = DEFAULT_TIMEOUT_MS, signal } = options;
   const deadline = calls.clock.monotonicMs() + timeoutMs;
-  for (const pause of pauses()) {
+  for (const backoff = pauses(); ; ) {
+    const pause = backoff.next().value;
     const attempt = new Attempt(calls, codec, options);
     try {
       const result = await work(attempt);
@@ -153,15 +154,10 @@ export async function transact<Value, Input, Result>(
       // If the transaction's revision was compacted, retry at a newer one.
       if (!(error instanceof StoreError && error.code === "compacted")) throw error;
     }
-    if (calls.clock.monotonicMs() + pause >= deadline)
-      throw new StoreError(
-        "conflict",
-        `the transaction kept conflicting with other writes until it timed out after ${timeoutMs} ms`,
-        {
-          retry: "now",
-        },
-      );
+    if (calls.clock.monotonicMs() + pause >= deadline) {
+      const message = `the transaction kept conflicting with other writes until it timed out after ${timeoutMs} ms`;
+      throw new StoreError("conflict", message, { retry: "now" });
+    }
     await calls.pause(pause, signal);
   }
-  throw new Error("unreachable");
 }

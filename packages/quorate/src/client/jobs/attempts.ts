@@ -23,26 +23,15 @@ export type PlannedRun = Attempt & Pick<JobRecord, "tick" | "nextTick" | "claime
 export function startedRecord(
   policy: RetryPolicy & { readonly ticks: Pattern },
   run: PlannedRun,
-  { runner, lease }: Pick<JobRecord, "runner" | "lease">,
+  owner: Pick<JobRecord, "runner" | "lease">,
   now: number,
 ): JobRecord {
+  const { cron, timeZone } = policy.ticks;
+  // `run` may be the whole record of an earlier attempt, whose other fields must not carry over.
   const { tick, nextTick, claimed, attempt = 1, shutdowns, manualTick, requestId } = run;
-  return {
-    cron: policy.ticks.cron,
-    timeZone: policy.ticks.timeZone,
-    tick,
-    nextTick,
-    runner,
-    lease,
-    state: "running",
-    startedAt: new Date(now).toISOString(),
-    claimed,
-    attempt,
-    shutdowns,
-    retryAt: retryAtAfter(policy, run, now),
-    manualTick,
-    requestId,
-  };
+  const planned = { cron, timeZone, tick, nextTick, claimed, attempt, shutdowns, manualTick, requestId };
+  const startedAt = new Date(now).toISOString();
+  return { ...planned, ...owner, state: "running", startedAt, retryAt: retryAtAfter(policy, run, now) };
 }
 
 export function endedRecord(

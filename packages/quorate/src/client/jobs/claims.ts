@@ -8,6 +8,7 @@ import {
   JobKey,
   type JobRecord,
   type JobTotals,
+  keyValuesOf,
   parseJobRecord,
   parseJobRequest,
   parseJobSchedule,
@@ -69,8 +70,7 @@ export class Claims {
         rangeOp({ key: jobKey(name, each) }),
       );
       const { header, response } = await txn(this.#context.calls, { success }, "read", { signal });
-      const found = response.responses.map((each) => (each.kind === "range" ? each.response.kvs[0] : undefined));
-      const [stored, totals, request, schedule, held] = found;
+      const [stored, totals, request, schedule, held] = response.responses.map((each) => keyValuesOf(each)[0]);
       const record = parseStored(stored, parseJobRecord);
       if (record?.state === "running" && record.lease !== lease) {
         lease = record.lease;
@@ -115,7 +115,7 @@ export class Claims {
       this.#unstarted = [...this.#unstarted, runIdOf(record)].slice(-MAX_UNSTARTED);
       // Stopping the job does not abort this request, because no other process would run a tick that it has claimed.
       const { header, response } = await txn(calls, request, "repeatable", { onSend: () => void ++sends });
-      const [current] = response.responses[0]?.kind === "range" ? response.responses[0].response.kvs : [];
+      const [current] = keyValuesOf(response.responses[0]);
       // If a response was lost, the repetition finds the record that the first copy wrote.
       const isOwn = current !== undefined && Buffer.compare(current.value, value) === 0;
       claim.answered(response.succeeded ? header.revision : isOwn ? current.modRevision : 0, sends > 1);

@@ -17,11 +17,6 @@ export interface JobContext extends LockContext {
 
 export function createJobContext(calls: Calls, replacesByName = false): JobContext {
   const context = createLockContext(calls, replacesByName);
-  return {
-    ...context,
-    jobLoops: new Map(),
-    alarms: new Alarms(calls.clock),
-    presence: new Presence(calls, context.leases),
-    reportedTotals: new Map(),
-  };
+  const presence = new Presence(calls, context.leases);
+  return { ...context, presence, jobLoops: new Map(), alarms: new Alarms(calls.clock), reportedTotals: new Map() };
 }

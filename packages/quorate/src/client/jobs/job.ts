@@ -16,12 +16,6 @@ export interface JobRun extends Held {
   readonly attempt: number;
   /** Whether `runJob`, the command line or the console started this run. */
   readonly isManual: boolean;
-  /**
-   * Aborted when the run should stop. The `code` of its reason is `closed` if the store is closing, `aborted` after `stop()`, or
-   * `timeout` after `runTimeoutMs`. In these cases, no other run starts until the function returns. The code is `lost` if `lost`
-   * was aborted first.
-   */
-  readonly signal: AbortSignal;
 }
 
 /** The options that the scheduler's decisions depend on. */

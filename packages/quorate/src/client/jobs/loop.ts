@@ -3,7 +3,6 @@ import { JobKey, putOp } from "../../protocol/index.js";
 import { now } from "../basics/clock.js";
 import { hasCode, StoreError } from "../basics/errors.js";
 import { link } from "../basics/signals.js";
-import { MAX_TIMER_MS } from "../calls/calls.js";
 import { FINISH_MS } from "../coordination/record-result.js";
 import { txn } from "../data/kv.js";
 import { type Replica, replicate } from "../data/watch/replica.js";
@@ -100,7 +99,7 @@ export class JobLoop {
     }
     await ended;
     // An outage may delay the recording indefinitely. It continues after the job was stopped.
-    await calls.waitFor(recorded, MAX_TIMER_MS, signal);
+    await calls.waitFor(recorded, Number.POSITIVE_INFINITY, signal);
     if (signal.aborted) await calls.waitFor(recorded, FINISH_MS);
   }
 

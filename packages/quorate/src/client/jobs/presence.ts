@@ -44,7 +44,7 @@ export class Presence {
       const lease = await untilAborted(this.#currentLease(), signal, () => calls.check(signal));
       const request = registration(job, keyUnder(lease), lease, calls.clock.wallMs());
       await txn(calls, request, "repeatable", { signal, onSend: () => void ++unanswered }).catch((error: unknown) => {
-        if (hasCode(error, "lost")) lease.gone();
+        if (hasCode(error, "lost")) void lease.release();
         throw error;
       });
       unanswered -= 1;

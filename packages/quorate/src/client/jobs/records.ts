@@ -5,6 +5,7 @@ import {
   jobNamesIn,
   jobRanges,
   type KeyValue,
+  keyValuesOf,
   rangeOp,
   type StoredJob,
   storedJobIn,
@@ -33,8 +34,7 @@ export function parseStored<Value>(stored: KeyValue | undefined, parse: (text: s
 export async function readJob(calls: Calls, name: string, withHistory: boolean, options: RequestOptions) {
   const success = jobRanges(name, withHistory, keyBytes).map(rangeOp);
   const { header, response } = await txn(calls, { success }, "read", options);
-  const found = response.responses.flatMap((each) => (each.kind === "range" ? each.response.kvs : []));
-  return { header, job: storedJobIn(name, found, keyText) };
+  return { header, job: storedJobIn(name, response.responses.flatMap(keyValuesOf), keyText) };
 }
 
 /** Reads the jobs whose name starts with `prefix`, sorted by name, without transferring their histories. */
@@ -50,8 +50,7 @@ export async function readJobs(calls: Calls, prefix: string, options: ReadOption
     const success = batch.flatMap(({ ranges }) => ranges.map((each) => rangeOp({ ...each, serializable: stale })));
     const responses = [...(await txn(calls, { success }, "read", { signal, timeoutMs, isStale: stale })).response.responses];
     for (const { name, ranges } of batch) {
-      const found = responses.splice(0, ranges.length).flatMap((each) => (each.kind === "range" ? each.response.kvs : []));
-      const job = storedJobIn(name, found, keyText);
+      const job = storedJobIn(name, responses.splice(0, ranges.length).flatMap(keyValuesOf), keyText);
       if (job !== null) jobs.push(job);
     }
   }

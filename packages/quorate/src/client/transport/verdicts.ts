@@ -5,14 +5,7 @@
  * server version or proxy can make the client less precise, but never wrong.
  */
 import type { Outcome } from "@quorate/raft/runtime";
-import {
-  isReceiveLimitText,
-  MEMBER_STARTING_TEXT,
-  RESPONSE_TOO_LARGE_TEXT,
-  RESULT_NOT_KEPT,
-  SESSION_ENDED,
-  TOO_MANY_LEASES_TEXT,
-} from "../../protocol/status-texts.js";
+import * as ours from "../../protocol/status-texts.js";
 import type { Denial, StoreErrorCode } from "../basics/errors.js";
 import { isPermissionDenied, isTokenOutdated, LoginError, needsNewToken } from "./auth/rejections.js";
 import { CallCode, type CallError, HttpError, RefusedCall } from "./channel.js";
@@ -50,8 +43,8 @@ function saysExactly(text: string): Match {
   return (error) => error instanceof RefusedCall && error.message.replace(/^etcdserver: /, "") === text;
 }
 
-const isOverReceiveLimit: Match = (error) => error instanceof RefusedCall && isReceiveLimitText(error.message);
-export const isSessionEnded = saysExactly(SESSION_ENDED);
+const isOverReceiveLimit: Match = (error) => error instanceof RefusedCall && ours.isReceiveLimitText(error.message);
+export const isSessionEnded = saysExactly(ours.SESSION_ENDED);
 export const isUnimplemented = status(CallCode.UNIMPLEMENTED);
 
 /** Codes with which a server rejects a request as a whole. gRPC libraries never produce them for a request in flight. */
@@ -80,7 +73,7 @@ const TABLE: readonly (readonly [Match, StoreErrorCode | Denial, Outcome, "trans
 
   // The server rejected the request before it entered the log.
   [says(/^(no leader|raft proposal dropped)$/), "unavailable", "not-executed", "transient"],
-  [saysExactly(MEMBER_STARTING_TEXT), "unavailable", "not-executed", "transient"],
+  [saysExactly(ours.MEMBER_STARTING_TEXT), "unavailable", "not-executed", "transient"],
   [says(/^rpc not supported for learner$/i), "unavailable", "not-executed", "transient"],
   [says(/^too many requests$/), "overloaded", "not-executed", "transient"],
   [isOverReceiveLimit, "overloaded", "not-executed", "transient"],
@@ -92,17 +85,17 @@ const TABLE: readonly (readonly [Match, StoreErrorCode | Denial, Outcome, "trans
 
   [isSessionEnded, "unavailable", "not-executed", "transient"],
   // The lost result may have been a rejection or a failed comparison.
-  [saysExactly(RESULT_NOT_KEPT), "tooLarge", "unknown", "final"],
+  [saysExactly(ours.RESULT_NOT_KEPT), "tooLarge", "unknown", "final"],
 
   // The state machine rejected the request.
   [says(/^mvcc: required revision has been compacted$/), "compacted", "not-executed", "final"],
   [says(/^requested lease not found$/), "lost", "not-executed", "final"],
-  [saysExactly(TOO_MANY_LEASES_TEXT), "refused", "not-executed", "final"],
+  [saysExactly(ours.TOO_MANY_LEASES_TEXT), "refused", "not-executed", "final"],
   [status(...REJECTED), "refused", "not-executed", "final"],
 
   // etcd applies the write that crosses its quota, and then reports this error for it (quotaApplierV3).
   [says(/^mvcc: database space exceeded$/), "noSpace", "unknown", "final"],
-  [saysExactly(RESPONSE_TOO_LARGE_TEXT), "tooLarge", "executed", "final"],
+  [saysExactly(ours.RESPONSE_TOO_LARGE_TEXT), "tooLarge", "executed", "final"],
   [says(/trying to send message larger than max/), "tooLarge", "unknown", "final"],
 
   // The server timed out or is shutting down, or a gRPC proxy lost its connection to the server.

@@ -4,9 +4,11 @@ import {
   CompareResult,
   CompareTarget,
   type DeleteRangeRequest,
+  type KeyValue,
   type PutRequest,
   type RangeRequest,
   type RequestOp,
+  type ResponseOp,
   type TxnRequest,
 } from "./messages.js";
 
@@ -55,6 +57,11 @@ export const deleteOp = (request: Asking<DeleteRangeRequest>): RequestOp => ({
   kind: "deleteRange",
   request: deleteRequest(request),
 });
+
+/** The keys that an operation has read. */
+export function keyValuesOf(op: ResponseOp | undefined): readonly KeyValue[] {
+  return op?.kind === "range" ? op.response.kvs : [];
+}
 
 /** The key was last written at this revision. 0: no such key. */
 export function isAtRevision(key: Uint8Array, revision: number): Compare {

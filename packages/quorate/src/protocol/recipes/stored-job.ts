@@ -1,5 +1,5 @@
 /** Interprets the keys of one job, in the same way for the client and the console. */
-import { endOfPrefix } from "../keys.js";
+import { endOfPrefix, type KeyRange } from "../keys.js";
 import type { KeyValue } from "../kv/messages.js";
 import {
   JOB_KEY_SUFFIX,
@@ -30,18 +30,13 @@ export interface StoredJob extends JobPattern {
   readonly runs: readonly RunFields[];
 }
 
-interface Range {
-  readonly key: Uint8Array;
-  readonly rangeEnd: Uint8Array;
-}
-
 /** The names that these keys may belong to, sorted. The key of a run looks like a name too, but `storedJobIn` finds no job there. */
 export function jobNamesIn(keys: readonly string[]): string[] {
   return [...new Set(keys.map((key) => key.slice(JOBS_PREFIX.length).replace(JOB_KEY_SUFFIX, "")))].sort();
 }
 
 /** Read these ranges in one transaction. Otherwise, a run that ends in between would look dead. */
-export function jobRanges(name: string, withHistory: boolean, encode: (text: string) => Uint8Array): Range[] {
+export function jobRanges(name: string, withHistory: boolean, encode: (text: string) => Uint8Array): KeyRange[] {
   const key = JOBS_PREFIX + name;
   const record = { key: encode(key), rangeEnd: new Uint8Array(0) };
   const [start, history] = [encode(`${key}/`), encode(key + JobKey.history)];

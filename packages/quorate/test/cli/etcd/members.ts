@@ -2,7 +2,8 @@
 import { fileURLToPath } from "node:url";
 import type { DescMessage, DescMethodUnary, MessageInitShape, MessageShape } from "@bufbuild/protobuf";
 import { type Certificate, type Child, type Processes, until } from "@quorate/test-support";
-import { clientCredentials, MemberClient } from "../../../src/client/index.js";
+import { MemberClient } from "../../../src/cli/member-client.js";
+import { clientCredentials } from "../../../src/client/index.js";
 import { KV } from "../../../src/protocol/gen/kv_pb.js";
 
 export const MAIN = fileURLToPath(new URL("../../../dist/cli/main.js", import.meta.url));

@@ -3,6 +3,7 @@
  * reconnect, and would fail if that revision had been compacted, even though it missed nothing.
  */
 import { Maintenance } from "../../../protocol/gen/maintenance_pb.js";
+import { hasOrderedProgress } from "../../../protocol/watch-client.js";
 import type { Calls } from "../../calls/calls.js";
 
 /** Calls are spread over all members, so it takes a few to reach the one that serves the stream. */
@@ -16,14 +17,4 @@ export async function reportsProgressSafely(calls: Calls, memberId: bigint): Pro
     if (status.header?.memberId === memberId) return hasOrderedProgress(status.version);
   }
   return null;
-}
-
-/**
- * Before 3.4.31 and 3.5.13, etcd could report progress ahead of events that it had not sent yet (etcd-io/etcd#15220 and #17507).
- * A watch that resumed from there would lose them. Kubernetes requires the same versions.
- */
-export function hasOrderedProgress(version: string): boolean {
-  const [major = 0, minor = 0, patch = 0] = version.split(".").map((part) => Number.parseInt(part, 10));
-  if (major !== 3) return major > 3;
-  return minor > 5 || (minor === 5 && patch >= 13) || (minor === 4 && patch >= 31);
 }

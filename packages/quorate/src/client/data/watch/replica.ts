@@ -1,10 +1,10 @@
 /** Follows a range for a local copy: a snapshot, then its changes, and a new snapshot whenever the watch cannot continue. */
 import type { KeyValue } from "../../../protocol/index.js";
+import type { WatchEvent } from "../../../protocol/watch-client.js";
 import { hasCode, isRefusal, messageOf } from "../../basics/errors.js";
 import type { Calls } from "../../calls/calls.js";
 import { type PageOptions, readPages } from "../entries.js";
 import { type KeyRange, keyText } from "../keys.js";
-import type { WatchEvent } from "./messages.js";
 import type { Watches } from "./watches.js";
 
 const RETRY_MS = 1000;

@@ -1,10 +1,6 @@
 /** An etcdserverpb.Watch stream, shared by any number of watchers. If it fails, its WatchLane opens a new stream. */
 import { Watch } from "../../../protocol/gen/watch_pb.js";
 import { pathOf } from "../../../protocol/rpc.js";
-import type { Calls } from "../../calls/calls.js";
-import { isPermissionDenied, needsNewToken } from "../../transport/auth/rejections.js";
-import type { Grant } from "../../transport/channel.js";
-import { CallCode, CallError, type ClientStream, RefusedCall } from "../../transport/channel.js";
 import {
   decodeWatchResponse,
   encodeWatchCancel,
@@ -12,7 +8,11 @@ import {
   NO_WATCH_ID,
   PROGRESS_REQUEST,
   type WatchResponse,
-} from "./messages.js";
+} from "../../../protocol/watch-client.js";
+import type { Calls } from "../../calls/calls.js";
+import { isPermissionDenied, needsNewToken } from "../../transport/auth/rejections.js";
+import type { Grant } from "../../transport/channel.js";
+import { CallCode, CallError, type ClientStream, RefusedCall } from "../../transport/channel.js";
 import { reportsProgressSafely } from "./progress.js";
 import type { Watcher } from "./watcher.js";
 

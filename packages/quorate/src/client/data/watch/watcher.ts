@@ -1,8 +1,8 @@
 /** The state of one watch: its position in the history, and the events buffered for its consumer. */
 import type { ResponseHeader } from "../../../protocol/index.js";
+import type { WatchEvent, WatchResponse } from "../../../protocol/watch-client.js";
 import { StoreError } from "../../basics/errors.js";
 import type { KeyRange } from "../keys.js";
-import type { WatchEvent, WatchResponse } from "./messages.js";
 
 /** A watcher whose consumer is this far behind receives nothing more until the consumer reads. */
 const MAX_BUFFERED_BYTES = 4 * 1024 * 1024;

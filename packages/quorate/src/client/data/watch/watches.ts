@@ -7,11 +7,11 @@
  * same events many times.
  */
 
+import type { WatchEvent } from "../../../protocol/watch-client.js";
 import type { Clock } from "../../basics/clock.js";
 import { allowManyListeners } from "../../basics/signals.js";
 import type { Calls } from "../../calls/calls.js";
 import type { KeyRange } from "../keys.js";
-import type { WatchEvent } from "./messages.js";
 import { RestoreCheck } from "./restore-check.js";
 import { WatchLane } from "./watch-lane.js";
 import { Watcher, type WatchStart } from "./watcher.js";

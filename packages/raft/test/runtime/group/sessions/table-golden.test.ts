@@ -2,13 +2,15 @@
  * Golden scripts of the session table: each line is an entry of the log. `npx vitest run
  * packages/raft/test/runtime/group/sessions/table-golden.test.ts --update` writes what happens now; read the difference before you keep it.
  */
-import { describe } from "vitest";
-import { replayScript, testScripts } from "../../../golden-script.js";
+
+import { replayScript, scriptsIn } from "@quorate/test-support";
+import { describe, expect, it } from "vitest";
 import { TableScript } from "./table-script.js";
 
 describe("golden scripts of the session table", () => {
-  testScripts(new URL("./golden/", import.meta.url), (script) => {
-    const table = new TableScript();
-    return replayScript(script, (line) => table.run(line));
-  });
+  for (const { title, path, text } of scriptsIn(new URL("./golden/", import.meta.url)))
+    it(title, async () => {
+      const table = new TableScript();
+      await expect(replayScript(text, (line) => table.run(line))).toMatchFileSnapshot(path);
+    });
 });

@@ -5,12 +5,12 @@
 import type { Socket } from "node:net";
 import type { DescMessage, DescMethodServerStreaming, DescMethodUnary, MessageInitShape, MessageShape } from "@bufbuild/protobuf";
 import type { TlsCredentials } from "@quorate/raft/internal";
-import { decode, encode, pathOf } from "../../protocol/rpc.js";
-import { type LoginChannel, withLogin } from "./auth/login-channel.js";
-import type { ConnectAuthOptions } from "./auth/options.js";
-import { CallCode, CallError } from "./channel.js";
-import { Endpoint } from "./http2/endpoint.js";
-import { RemoteChannel } from "./http2/remote-channel.js";
+import { type LoginChannel, withLogin } from "../client/transport/auth/login-channel.js";
+import type { ConnectAuthOptions } from "../client/transport/auth/options.js";
+import { CallCode, CallError } from "../client/transport/channel.js";
+import { Endpoint } from "../client/transport/http2/endpoint.js";
+import { RemoteChannel } from "../client/transport/http2/remote-channel.js";
+import { decode, encode, pathOf } from "../protocol/rpc.js";
 
 export interface MemberSettings {
   /** Applies to connecting, to each call, and to silence on a stream. */

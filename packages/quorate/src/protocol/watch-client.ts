@@ -1,6 +1,7 @@
-/** The watch messages that the client uses, in terms of the shared codec. */
-import * as protocol from "../../../protocol/index.js";
-import type { KeyRange } from "../keys.js";
+/** The watch messages that a client sends and receives, in terms of the shared codec. */
+import type { KeyRange } from "./keys.js";
+import type { KeyValue } from "./kv/messages.js";
+import * as protocol from "./watch.js";
 
 export interface WatchRequest extends KeyRange {
   readonly startRevision: number;
@@ -25,7 +26,7 @@ export const NO_WATCH_ID = -1;
 
 export interface WatchEvent {
   readonly isDelete: boolean;
-  readonly keyValue: protocol.KeyValue;
+  readonly keyValue: KeyValue;
 }
 
 export interface WatchResponse extends Omit<protocol.WatchResponse, "watchId" | "events"> {
@@ -40,4 +41,14 @@ export function decodeWatchResponse(bytes: Uint8Array): WatchResponse {
     watchId: Number(watchId),
     events: events.map(({ type, kv }) => ({ isDelete: type === protocol.EventType.DELETE, keyValue: kv })),
   };
+}
+
+/**
+ * Before 3.4.31 and 3.5.13, etcd could report progress ahead of events that it had not sent yet (etcd-io/etcd#15220 and #17507).
+ * A watch that resumed from there would lose them. Kubernetes requires the same versions.
+ */
+export function hasOrderedProgress(version: string): boolean {
+  const [major = 0, minor = 0, patch = 0] = version.split(".").map((part) => Number.parseInt(part, 10));
+  if (major !== 3) return major > 3;
+  return minor > 5 || (minor === 5 && patch >= 13) || (minor === 4 && patch >= 31);
 }

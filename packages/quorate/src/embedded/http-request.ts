@@ -1,14 +1,19 @@
 /** Requests to the HTTP routes of a member, with the same addresses, TLS settings and error texts as gRPC calls. */
 import { type IncomingMessage, request } from "node:http";
 import { request as secureRequest } from "node:https";
-import { PROCESS_LOG } from "../basics/log.js";
-import { parseAddress, urlOf } from "./address.js";
-import { CallCode, CallError } from "./channel.js";
-import { describeConnectionError } from "./http2/connection-errors.js";
-import type { MemberSettings } from "./member-client.js";
-import { secureOptions, warnIfPlaintext } from "./tls.js";
+import type { Socket } from "node:net";
+import type { TlsCredentials } from "@quorate/raft/internal";
+import { PROCESS_LOG } from "../client/basics/log.js";
+import { parseAddress, urlOf } from "../client/transport/address.js";
+import { CallCode, CallError } from "../client/transport/channel.js";
+import { describeConnectionError } from "../client/transport/http2/connection-errors.js";
+import { secureOptions, warnIfPlaintext } from "../client/transport/tls.js";
 
-export interface HttpSettings extends Omit<MemberSettings, "auth"> {
+export interface HttpSettings {
+  readonly timeoutMs: number;
+  readonly credentials: TlsCredentials | null;
+  /** Opens the socket in place of TCP, in which case the address only appears in messages. */
+  readonly openSocket?: () => Promise<Socket>;
   /** Sent in the Authorization header. */
   readonly token?: string | undefined;
 }

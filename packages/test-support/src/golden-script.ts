@@ -1,7 +1,6 @@
 /** Golden scripts: text with commands and what came of them, which a person can read and a test can run again. */
 import { readdirSync, readFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
-import { expect, it } from "vitest";
 
 /** Runs a script: lines before `----` are commands (`#` comments stay); what follows up to an empty line is replaced. */
 export function replayScript(script: string, run: (line: string) => string): string {
@@ -17,13 +16,13 @@ export function replayScript(script: string, run: (line: string) => string): str
   return written.join("\n");
 }
 
-/** A test for each script of a folder: played again, it gives what stands in it. */
-export function testScripts(folder: URL, replay: (script: string) => string): void {
+/** The scripts in a folder, sorted by name. A test passes if replaying `text` gives the contents of `path`. */
+export function scriptsIn(folder: URL): { readonly title: string; readonly path: string; readonly text: string }[] {
   const names = readdirSync(folder).filter((each) => each.endsWith(".txt"));
-  for (const name of names.sort((a, b) => (a < b ? -1 : 1))) {
-    it(name.replace(/\.txt$/, "").replaceAll("-", " "), async () => {
+  return names
+    .sort((a, b) => (a < b ? -1 : 1))
+    .map((name) => {
       const path = fileURLToPath(new URL(name, folder));
-      await expect(replay(readFileSync(path, "utf8"))).toMatchFileSnapshot(path);
+      return { title: name.replace(/\.txt$/, "").replaceAll("-", " "), path, text: readFileSync(path, "utf8") };
     });
-  }
 }
