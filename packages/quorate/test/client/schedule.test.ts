@@ -562,7 +562,7 @@ test("stop does not wait for an outage that keeps a result from being recorded, 
 });
 
 test("idle jobs share one lease and send no requests, and stopping one leaves the others announced", async () => {
-  const jobs = [];
+  const jobs: ScheduledJob[] = [];
   for (const name of ["a", "b", "c"]) jobs.push(await schedule(cluster.context, { name, cron: "0 3 * * *", work: forever }, {}));
   await settle();
   cluster.requests.length = 0;

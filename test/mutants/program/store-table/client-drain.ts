@@ -21,32 +21,34 @@ export const CLIENT_DRAIN: readonly StoreMutant[] = [
   ]),
   ...bugsIn("client/coordination/lock.ts", "client/drain.test.ts", [
     {
-      id: "CD03",
-      title: "a function that was asked to stop counts as complete",
-      find: "if (mayHaveHeard) this.#drain.signal.throwIfAborted();",
-      replace: "void mayHaveHeard;",
-    },
-    {
       id: "CD04",
       title: "a lock is released before its await using block has ended",
-      find: "    this.#claim.delayClose(this.#label);\n    return",
-      replace: "    return",
+      find: "    this.#delayClose();\n    return () =>",
+      replace: "    return () =>",
     },
   ]),
   ...bugsIn("client/coordination/once.ts", "client/drain.test.ts", [
     {
       id: "CD05",
       title: "once records work that returned early at shutdown",
-      find: "lock.check();",
-      replace: "claim.check();",
+      find: "  resultOf(end);\n",
+      replace: '  if (end.is === "failed") resultOf(end);\n',
     },
   ]),
   ...bugsIn("client/data/lease.ts", "client/drain.test.ts", [
     {
       id: "CD06",
       title: "holders work on after their member has failed",
-      find: "for (const lease of this.#open) lease.abandon(reason);",
+      find: "for (const lease of this.open) lease.abandon(reason);",
       replace: "void reason;",
+    },
+  ]),
+  ...bugsIn("client/coordination/work.ts", "client/drain.test.ts", [
+    {
+      id: "CD03",
+      title: "a function that was asked to stop counts as complete",
+      find: "(!isTold || isMarkedFinished)",
+      replace: "(!isTold || isMarkedFinished || isTold)",
     },
   ]),
 ];

@@ -3,52 +3,12 @@ import type { StoreMutant } from "../mutant.js";
 import { bugsIn } from "./bugs-in.js";
 
 export const CLIENT_JOBS: readonly StoreMutant[] = [
-  ...bugsIn("client/jobs/claim-run.ts", "client/schedule.test.ts", [
-    {
-      id: "CX22",
-      title: "two processes claim the same tick",
-      find: "compare: [isAtRevision(key, revision), ...noOverlap]",
-      replace: "compare: noOverlap",
-    },
-    {
-      id: "CX23",
-      title: "a run starts while the previous one is in progress",
-      find: "compare: [isAtRevision(key, revision), ...noOverlap]",
-      replace: "compare: [isAtRevision(key, revision)]",
-    },
-    {
-      id: "CX24",
-      title: "a tick is dropped if the response to its claim is lost",
-      find: "isOwn ? current.modRevision : 0",
-      replace: "0",
-    },
-    {
-      id: "CX25",
-      title: "a run starts although its lease expired after the claim",
-      find: "result.claim.isOver",
-      replace: "result.claim.token === 0",
-    },
-    {
-      id: "CX34",
-      title: "a run misses a deletion of its key that preceded the repetition of its claim",
-      find: "claim.hold({ ...header, revision: claim.token });",
-      replace: "claim.hold(header);",
-    },
-  ]),
-  ...bugsIn("client/jobs/plans.ts", "client/schedule.test.ts", [
-    {
-      id: "CX33",
-      title: "a tick that has run is claimed again",
-      find: "job.unstarted.includes(runIdOf(last))",
-      replace: "job.unstarted.length >= 0",
-    },
-  ]),
   ...bugsIn("client/jobs/run.ts", "client/schedule.test.ts", [
     {
       id: "CX26",
       title: "the end of a lost run overwrites the record of a later one",
-      find: "compare: [isAtRevision(key, claim.token)],",
-      replace: "compare: [],",
+      find: "compare: [isAtRevision(key, claim.token), hasValue(key, jsonBytes(record))],",
+      replace: "compare: [isAtRevision(key, claim.token), hasValue(key, jsonBytes(record))].slice(2),",
     },
   ]),
   ...bugsIn("client/jobs/claimed-ticks.ts", "client/schedule.test.ts", [
@@ -83,35 +43,6 @@ export const CLIENT_JOBS: readonly StoreMutant[] = [
       replace: "return [[Date.parse(tick), Date.parse(tick)]];",
     },
   ]),
-  ...bugsIn("client/jobs/plans.ts", "client/job-retries.test.ts", [
-    {
-      id: "CJ01",
-      title: "a new tick displaces a pending retry",
-      find: "if (last.retryAt !== undefined && !isUnstarted(job, last)) return",
-      replace: 'if (last.retryAt === "" && !isUnstarted(job, last)) return',
-    },
-    {
-      id: "CJ02",
-      title: "a process with an outdated record retries a later attempt",
-      find: "last?.retryAt === undefined || runIdOf(last) !== runIdOf(failed)",
-      replace: "last === null || failed.retryAt === undefined",
-      caughtBy: { file: "client/schedule.test.ts" },
-    },
-    {
-      id: "CJ03",
-      title: "a manual run advances the schedule to its own tick",
-      find: "const run = { tick, claimed, nextTick",
-      replace: "const run = { tick: manualTick > tick ? manualTick : tick, claimed, nextTick",
-    },
-  ]),
-  ...bugsIn("client/jobs/claim-run.ts", "client/schedule.test.ts", [
-    {
-      id: "CJ04",
-      title: "a request runs although its sender has withdrawn it",
-      find: "request.compare.push(isAtRevision(requestKey, state.requestRevision));",
-      replace: "",
-    },
-  ]),
   ...bugsIn("client/jobs/remove.ts", "client/job-retries.test.ts", [
     {
       id: "CJ05",
@@ -120,20 +51,85 @@ export const CLIENT_JOBS: readonly StoreMutant[] = [
       replace: "if (keepMs !== 0) return",
     },
   ]),
-  ...bugsIn("client/jobs/run.ts", "client/job-retries.test.ts", [
-    {
-      id: "CJ06",
-      title: "a shutdown during the last attempt drops the tick",
-      find: 'job.signal.aborted && end.state !== "timedOut"',
-      replace: "false",
-    },
-  ]),
   ...bugsIn("client/jobs/catch-up.ts", "client/schedule.test.ts", [
     {
       id: "CX39",
       title: "missed ticks are computed from the edited pattern",
-      find: "parseTicks(pattern.cron, pattern.timeZone)",
-      replace: "parseTicks(job.ticks.cron, job.ticks.timeZone)",
+      find: "job.ticks.withPattern(pattern)",
+      replace: "job.ticks",
+    },
+  ]),
+  ...bugsIn("client/jobs/claims.ts", "client/schedule.test.ts", [
+    {
+      id: "CX22",
+      title: "two processes claim the same tick",
+      find: "compare: [isAtRevision(key, keys.recordRevision)],",
+      replace: "compare: [isAtRevision(key, keys.recordRevision)].slice(1),",
+    },
+    {
+      id: "CX23",
+      title: "a run starts while the previous one is in progress",
+      find: 'isHeld ? "alive" : "dead"',
+      replace: 'isHeld ? "dead" : "dead"',
+    },
+    {
+      id: "CX24",
+      title: "a tick is dropped if the response to its claim is lost",
+      find: "this.#unstarted = [...this.#unstarted, runIdOf(record)].slice(-MAX_UNSTARTED);",
+      replace: "void MAX_UNSTARTED;",
+    },
+    {
+      id: "CX25",
+      title: "a run starts although its lease expired after the claim",
+      find: "claim.token !== 0 && !claim.isOver",
+      replace: "claim.token !== 0",
+    },
+    {
+      id: "CX34",
+      title: "a run misses a deletion of its key that preceded the repetition of its claim",
+      find: "claim.hold({ ...header, revision: claim.token });",
+      replace: "claim.hold(header);",
+    },
+    {
+      id: "CX33",
+      title: "an attempt that has run is claimed again if its end is not recorded",
+      find: "        this.#unstarted = [];\n",
+      replace: "",
+    },
+    {
+      id: "CJ04",
+      title: "a request runs although its sender has withdrawn it",
+      find: "request.compare.push(isAtRevision(requestKey, keys.requestRevision));",
+      replace: "",
+    },
+  ]),
+  ...bugsIn("client/jobs/scheduler.ts", "client/job-retries.test.ts", [
+    {
+      id: "CJ01",
+      title: "a new tick displaces a pending retry",
+      find: 'waitsFor: isOwed ? "retries" : "nothing"',
+      replace: 'waitsFor: "nothing"',
+    },
+    {
+      id: "CJ02",
+      title: "a process that has missed an attempt retries the next one early",
+      find: "if (seen.is === last.is && runIdOf(seen.record) === runIdOf(last.record)) return;",
+      replace: "if (seen.is === last.is) return;",
+      caughtBy: { file: "client/schedule.test.ts" },
+    },
+    {
+      id: "CJ03",
+      title: "a manual run advances the schedule to its own tick",
+      find: "claim({ tick, claimed, nextTick",
+      replace: "claim({ tick: manualTick > tick ? manualTick : tick, claimed, nextTick",
+    },
+  ]),
+  ...bugsIn("client/jobs/attempts.ts", "client/job-retries.test.ts", [
+    {
+      id: "CJ06",
+      title: "a shutdown during the last attempt drops the tick",
+      find: 'isStopping && state !== "timedOut"',
+      replace: 'isStopping && state === "timedOut"',
     },
   ]),
 ];

@@ -91,46 +91,34 @@ export const CLIENT_LOCKS: readonly StoreMutant[] = [
     {
       id: "CL14",
       title: "a function that outlived its lock is reported as successful",
-      find: "lock.checkCompletion();",
-      replace: "",
+      find: 'if ("result" in end && work.claim.isOver) throw',
+      replace: 'if ("error" in end && work.claim.isOver) throw',
     },
     {
       id: "CL15",
       title: "a function that outlived its lock is reported as not executed",
-      find: 'withOutcome(error, "executed")',
-      replace: 'withOutcome(error, "not-executed")',
+      find: 'work.claim.ended.reason, "executed"',
+      replace: 'work.claim.ended.reason, "not-executed"',
     },
     {
       id: "CL16",
       title: "the lock is released while the function still runs",
-      find: "const result = await work(lock);",
-      replace: "const result = work(lock);",
+      find: "work.run(() => body(lock));",
+      replace: "work.run(() => void body(lock) as Result);",
     },
   ]),
   ...bugsIn("client/coordination/lead.ts", "client/lock-races.test.ts", [
     {
       id: "CL17",
       title: "the result of a deposed leader counts",
-      find: "return isOver(lock) ? null : { result };",
-      replace: "return { result };",
+      find: "if (work.claim.isOver || (",
+      replace: 'if ((work.claim.isOver && "error" in end) || (',
     },
     {
       id: "CL18",
       title: "the error of a deposed leader ends the campaign",
-      find: "if (isOver(lock) || signal?.aborted === true)",
-      replace: "if (signal?.aborted === true)",
-    },
-    {
-      id: "CL19",
-      title: "a leader's signal ignores the loss of the lock",
-      find: "linkUntilAborted(lock.ended, drain.signal, signal)",
-      replace: "linkUntilAborted(drain.signal, signal)",
-    },
-    {
-      id: "CL20",
-      title: "reading a leader's signal does not check the clock",
-      find: "checkClockOnRead(stop);",
-      replace: "",
+      find: "if (work.claim.isOver || (",
+      replace: 'if ((work.claim.isOver && "result" in end) || (',
     },
     {
       id: "CL21",
@@ -181,6 +169,20 @@ export const CLIENT_LOCKS: readonly StoreMutant[] = [
       find: '"noSpace", "unknown"',
       replace: '"noSpace", "not-executed"',
       caughtBy: { file: "client/outcome.test.ts", test: "is reported as" },
+    },
+  ]),
+  ...bugsIn("client/coordination/work.ts", "client/lock-races.test.ts", [
+    {
+      id: "CL19",
+      title: "a leader's signal ignores the loss of the lock",
+      find: "holderSignal(this.#lostSignal(), this.#stop,",
+      replace: "holderSignal(this.#stop,",
+    },
+    {
+      id: "CL20",
+      title: "reading a leader's signal does not check the clock",
+      find: "this.#calls.deadlines.holderSignal(this.#lostSignal(), this.#stop, this.#request)",
+      replace: "AbortSignal.any([this.claim.ended, this.#stop, this.#request ?? this.#stop])",
     },
   ]),
 ];

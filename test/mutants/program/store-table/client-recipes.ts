@@ -56,24 +56,6 @@ export const CLIENT_RECIPES: readonly StoreMutant[] = [
   ]),
   ...bugsIn("client/coordination/batcher.ts", "client/lock-reuse.test.ts", [
     {
-      id: "CX09",
-      title: "two callers of one name enter at the same revision",
-      find: "const { name } = each.part;",
-      replace: "const name = String(batch.length);",
-    },
-    {
-      id: "CX32",
-      title: "callers of nested names enter at the same revision",
-      find: "this.#names.has(name) || this.#ancestors.has(name)",
-      replace: "this.#names.has(name)",
-    },
-    {
-      id: "CX70",
-      title: "a name enters at the same revision as an earlier name above it",
-      find: "this.#names.has(ancestor)",
-      replace: "this.#names.has(name + ancestor)",
-    },
-    {
       id: "CX10",
       title: "one rejected caller fails all callers of its transaction",
       find: "batch.length > 1 && error",
@@ -90,13 +72,13 @@ export const CLIENT_RECIPES: readonly StoreMutant[] = [
     {
       id: "CX11",
       title: "a lease is handed to two callers at once",
-      find: "      this.#removeIdle(lease, ttlMs);\n",
+      find: "      this.#idle.delete(lease);\n",
       replace: "",
     },
     {
       id: "CX12",
       title: "a lease is retired under its holder",
-      find: "if (this.#removeIdle(lease, ttlMs)) void",
+      find: "if (this.#idle.delete(lease)) void",
       replace: "void",
     },
   ]),
@@ -124,14 +106,14 @@ export const CLIENT_RECIPES: readonly StoreMutant[] = [
     {
       id: "CX16",
       title: "a semaphore admits one caller too many at once",
-      find: "keysBefore < this.#permits",
-      replace: "keysBefore <= this.#permits",
+      find: "keysBefore < this.permits",
+      replace: "keysBefore <= this.permits",
     },
     {
       id: "CX17",
       title: "a semaphore admits a waiter too early",
-      find: "ahead.length < this.#permits",
-      replace: "ahead.length <= this.#permits",
+      find: "ahead.length < this.permits",
+      replace: "ahead.length <= this.permits",
     },
     {
       id: "CX18",
@@ -144,13 +126,13 @@ export const CLIENT_RECIPES: readonly StoreMutant[] = [
     {
       id: "CX19",
       title: "a waiter repeats the work that the holder completed",
-      find: "if (await exists(calls, marker, reading())) break;",
-      replace: "",
+      find: "[wasCreatedAt(marker, 0), ",
+      replace: "[",
     },
     {
       id: "CX20",
-      title: "work that lost its lock is recorded as complete",
-      find: "compare: [wasCreatedAt(claim.key, claim.token)],",
+      title: "work is recorded as complete although a later attempt has started",
+      find: "compare: withdrawal.compare,",
       replace: "compare: [],",
     },
   ]),
@@ -191,6 +173,26 @@ export const CLIENT_RECIPES: readonly StoreMutant[] = [
       find: "if (lease !== 0n || ttl === null)",
       replace: "if (ttl === null)",
       caughtBy: { file: "client/store.test.ts", test: "later ones do not extend it" },
+    },
+  ]),
+  ...bugsIn("protocol/recipes/batches.ts", "client/lock-reuse.test.ts", [
+    {
+      id: "CX09",
+      title: "two callers of one name enter at the same revision",
+      find: "const { name } = each.part;",
+      replace: "const name = String(batch.length);",
+    },
+    {
+      id: "CX32",
+      title: "callers of nested names enter at the same revision",
+      find: "this.#names.has(name) || this.#ancestors.has(name)",
+      replace: "this.#names.has(name)",
+    },
+    {
+      id: "CX70",
+      title: "a name enters at the same revision as an earlier name above it",
+      find: "this.#names.has(ancestor)",
+      replace: "this.#names.has(name + ancestor)",
     },
   ]),
 ];

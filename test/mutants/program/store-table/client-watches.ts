@@ -129,12 +129,6 @@ export const CLIENT_WATCHES: readonly StoreMutant[] = [
       find: "if (status.header?.memberId === memberId) return",
       replace: "return",
     },
-    {
-      id: "CW21",
-      title: "etcd 3.5.12 is trusted to order progress",
-      find: "patch >= 13",
-      replace: "patch >= 12",
-    },
   ]),
   ...bugsIn("client/data/watch/restore-check.ts", "client/watch-stream.test.ts", [
     {
@@ -217,6 +211,14 @@ export const CLIENT_WATCHES: readonly StoreMutant[] = [
       title: "a deleted key is looked up at the revision of its deletion",
       find: "revision: modRevision - 1",
       replace: "revision: modRevision",
+    },
+  ]),
+  ...bugsIn("protocol/watch-client.ts", "client/watch-stream.test.ts", [
+    {
+      id: "CW21",
+      title: "etcd 3.5.12 is trusted to order progress",
+      find: "patch >= 13",
+      replace: "patch >= 12",
     },
   ]),
 ];

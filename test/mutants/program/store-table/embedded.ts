@@ -9,24 +9,8 @@ export const EMBEDDED: readonly StoreMutant[] = [
     {
       id: "EM01",
       title: "a lease's signal gets no pause checks",
-      find: "return exposeSignal(this.#lost.signal);",
-      replace: "return void exposeSignal, this.#lost.signal;",
-    },
-  ]),
-  ...bugsIn("client/coordination/lock.ts", PAUSE_CHECKS, [
-    {
-      id: "EM02",
-      title: "a lock's signal gets no pause checks",
-      find: "return exposeSignal(this.#signal);",
-      replace: "return this.#signal;",
-    },
-  ]),
-  ...bugsIn("client/coordination/lead.ts", PAUSE_CHECKS, [
-    {
-      id: "EM03",
-      title: "a leader's signal gets no pause checks",
-      find: "return exposeSignal(stop);",
-      replace: "return void exposeSignal, stop;",
+      find: "this.#leases.deadlines.holderSignal(this.ended)",
+      replace: "this.ended",
     },
   ]),
   ...bugsIn("embedded/local-socket.ts", "embedded/placements.test.ts", [
@@ -45,6 +29,20 @@ export const EMBEDDED: readonly StoreMutant[] = [
       find: "await host.close(ownership.successors() > 0);",
       replace: "await host.close(false);",
       caughtBy: { file: "embedded/discovery.test.ts", test: "in the main thread" },
+    },
+  ]),
+  ...bugsIn("client/basics/expiry.ts", PAUSE_CHECKS, [
+    {
+      id: "EM02",
+      title: "a holder's signal gets no pause checks",
+      find: "this === SYSTEM_DEADLINES ?",
+      replace: "this !== SYSTEM_DEADLINES ?",
+    },
+    {
+      id: "EM03",
+      title: "a store's deadlines are not among those that the pause checks read",
+      find: "clock === SYSTEM_CLOCK ?",
+      replace: "clock !== SYSTEM_CLOCK ?",
     },
   ]),
 ];

@@ -16,8 +16,9 @@ export const ON_CALL: readonly StoreMutant[] = [
     {
       id: "OC02",
       title: "unlock evicts a waiter",
-      find: "lock.holders.filter(",
-      replace: "[...lock.holders, ...lock.waiters].filter(",
+      find: "locksNamed(calls, name, kind, options);\n",
+      replace:
+        "locksNamed(calls, name, kind, options);\n    for (const lock of locks) Object.assign(lock, { holders: [...lock.holders, ...lock.waiters] });\n",
       caughtBy: { file: HOLDERS, test: "evicts only the holder with the token" },
     },
   ]),
