@@ -58,8 +58,7 @@ export async function openRaftNode<Machine extends StateMachine>(
       () => portsOf(own, extras),
       (error, node) => {
         if (error !== null || node === null) return refused(error ?? new Error("the node could not be opened"));
-        const write = writerOf(options.logger);
-        if (write !== null) logNode(node, write);
+        logNode(node, writerOf(options.logger));
         opened(createNodeApi(node));
       },
       extras.clusterId,
@@ -84,8 +83,7 @@ export async function openRaftHost<Machine extends StateMachine>(
     const host = createGroupHost(own, () => portsOf(own, extras));
     host.open((error) => {
       if (error !== null) return refused(error);
-      const write = writerOf(options.logger);
-      if (write !== null) logHost(host, write);
+      logHost(host, writerOf(options.logger));
       opened(createHostApi(host));
     });
   }).catch(rethrow);

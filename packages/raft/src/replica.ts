@@ -119,7 +119,7 @@ export async function openReplica<Machine extends StateMachine>(
   let node: RaftNode<Machine> | null = null;
   const host = new ReplicaHost(settings, ports, options.stateMachine, {
     started(opened) {
-      if (write !== null) logNode(opened, write);
+      logNode(opened, write);
       node = createNodeApi(opened);
       started.resolve(node);
     },

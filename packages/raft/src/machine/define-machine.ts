@@ -8,10 +8,11 @@ import { Rejection } from "./errors.js";
 import { decodeResult, encodeCommand, MAX_NAME_BYTES } from "./messages.js";
 import { roundTrip } from "./round-trip.js";
 import { InvalidValue, kindOf } from "./values.js";
+import { createAdmin } from "./versioned/admin.js";
 import { VersionedDefinition } from "./versioned/definition.js";
 import { EventDelivery } from "./versioned/event-delivery.js";
 import { VersionedMachine } from "./versioned/machine.js";
-import { checkVersioning } from "./versioned/options.js";
+import { checkTimeLimit, checkVersioning } from "./versioned/options.js";
 import { readState, watch } from "./watch.js";
 
 const NEEDED = "{ version: 1, initial: { count: 0 }, commands: { add: (state, by) => (state.count += by) } }";
@@ -45,6 +46,7 @@ export function defineMachine<
       `initial is ${shown(options.initial)}: it must be a plain object, an array, a Map or a Set, such as { count: 0 }`,
     );
   const initial = new Uint8Array(asArgument("defineMachine", () => roundTrip(codec, options.initial, "initial").bytes));
+  const timeLimitMs = checkTimeLimit(options.timeLimitMs);
   const versioned = checkVersioning(options);
   const definition = versioned === null ? null : new VersionedDefinition(versioned, initial, functions, codec);
   // Bound, so that a command can call another through `this`.
@@ -78,16 +80,27 @@ export function defineMachine<
     ]);
     const { caller: _caller, onlyInTerm: _term, ...readOptions } = callOptions;
     const read = (query: (state: State) => unknown, own?: ReadOptions): Promise<unknown> =>
-      readState(node, query, { ...readOptions, ...own });
+      readState(node, query, { ...readOptions, ...own, ...limitOf(query, timeLimitMs) });
     return { ...Object.fromEntries(methods), read };
   };
   const handle: Definition["handle"] = (node, handlers, handleOptions) => {
     if (definition === null) throw invalid("handle needs a versioned machine: add version to defineMachine");
     return new EventDelivery(node, codec, handlers, handleOptions);
   };
+  const admin = (...[node, adminOptions]: Parameters<Definition["admin"]>): object => {
+    if (definition === null) throw invalid("admin needs a versioned machine: add version to defineMachine");
+    return createAdmin(node, codec, adminOptions);
+  };
+  const watchQuery: Definition["watch"] = (node, query, watchOptions) =>
+    watch(node, query, watchOptions, limitOf(query, timeLimitMs));
   const create = (): Machine<State> =>
     definition === null ? new Machine(initial, commands, codec) : new VersionedMachine(definition);
-  return Object.assign(create, { client, prepare, operation, watch, handle }) as Definition;
+  return Object.assign(create, { client, prepare, operation, watch: watchQuery, handle, admin }) as Definition;
+}
+
+/** Most queries are anonymous, so an error names those by the start of their source. */
+function limitOf(query: (state: never) => unknown, ms: number | undefined): ReadOptions {
+  return { timeLimit: { ms, name: () => query.name || String(query).replaceAll(/\s+/g, " ").slice(0, 80) } };
 }
 
 function checkCodec(codec: MachineCodec): MachineCodec {

@@ -7,6 +7,8 @@ import type {
   EventHandlers,
   EventHandling,
   HandleOptions,
+  MachineAdmin,
+  MachineAdminOptions,
   VersionedCommands,
   VersioningOptions,
 } from "./versioned/types.js";
@@ -42,6 +44,11 @@ export interface MachineOptions<State, Commands, Events = Record<never, never>, 
    * bigint, Date, Map, Set, Uint8Array and Buffer.
    */
   readonly codec?: MachineCodec;
+  /**
+   * A query, or a versioned machine's command, timer or migration, is stopped after this time, and fails without changing anything.
+   * The default is half of `electionTimeoutMs`, or no limit while the cluster has one member. `Infinity` turns the limit off.
+   */
+  readonly timeLimitMs?: number | undefined;
 }
 
 /** Options that apply to every call of a client. */
@@ -122,6 +129,17 @@ export interface MachineDefinition<State, Commands, Events = Record<never, never
     handlers: EventHandlers<Events>,
     options?: HandleOptions,
   ): EventHandling;
+  /**
+   * Returns methods that inspect and repair a running versioned machine.
+   *
+   * ```ts
+   * await bank.admin(node).repair((accounts) => accounts.delete("typo"));
+   * ```
+   */
+  admin(
+    node: Pick<RaftNode<DefinedMachine<State>>, "propose" | "read" | "status">,
+    options?: MachineAdminOptions,
+  ): MachineAdmin<State>;
   /**
    * Encodes a command, for callers that need its bytes or its log index. Throws a RaftError if the codec would corrupt an argument.
    *

@@ -10,5 +10,11 @@ export type {
   EventHandlers,
   EventHandling,
   HandleOptions,
+  MachineAdmin,
+  MachineAdminOptions,
+  PageOptions,
+  PendingEvent,
+  PendingTimer,
+  RepairContext,
   VersioningOptions,
 } from "./versioned/types.js";

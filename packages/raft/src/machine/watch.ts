@@ -79,6 +79,7 @@ export async function* watch<State, Result>(
   node: WatchedNode<State>,
   query: (state: State) => Result,
   { signal }: WatchQueryOptions = {},
+  readOptions: ReadOptions = {},
 ): AsyncGenerator<Result, void> {
   if (typeof query !== "function") throw invalid(`the query is ${shown(query)}: pass a function, such as (state) => state.count`);
   const feed = ChangeFeed.of(node);
@@ -91,6 +92,7 @@ export async function* watch<State, Result>(
     for (let last: { readonly copy: unknown } | null = null; !isAborted(); ) {
       const seen = feed.count;
       const result: Result = await readState(node, query, {
+        ...readOptions,
         consistency: last === null ? "linearizable" : "stale",
         ...(signal && { signal }),
       });

@@ -24,6 +24,11 @@ export interface Clock {
   clearTimer(handle: TimerHandle): void;
   /** Calls back in a later turn of the event loop, after what has arrived on the sockets was read. */
   setImmediate(callback: () => void): void;
+  /**
+   * Calls `body`, and terminates it after `limitMs` without running its `catch` or `finally` blocks. Returns false if the time ran
+   * out. If the method is absent, user code has no time limit.
+   */
+  runWithin?(limitMs: number, body: () => void): boolean;
 }
 
 /** Randomness, for election timeouts and identities. */

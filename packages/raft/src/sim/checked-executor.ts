@@ -83,5 +83,7 @@ function checkedBatch(batch: Batch, owner: ExecutorOwner): Batch {
       );
     },
     decline: (command) => entryOf(numberOf(command), batch.decline(command.subarray(NUMBER_BYTES))),
+    slice: (step) => batch.slice(step),
+    isBroken: () => batch.isBroken(),
   };
 }

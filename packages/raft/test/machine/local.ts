@@ -1,7 +1,8 @@
 /** Runs a defined machine without a node. */
+import { setTimeout as sleep } from "node:timers/promises";
 import type { DefinedMachine, MachineDefinition } from "../../src/index.js";
 import { type Executor, executorOf, type LeaderContext, type MachineLeader } from "../../src/runtime/api/executor.js";
-import type { RaftNode } from "../../src/runtime/index.js";
+import type { RaftNode, ReadOptions } from "../../src/runtime/index.js";
 
 export function localClient<State, Commands>(definition: MachineDefinition<State, Commands>, machine = definition()) {
   const node: Pick<RaftNode<DefinedMachine<State>>, "propose" | "read"> = {
@@ -60,7 +61,11 @@ export class LocalLeader<State, Commands> {
   batch(commands: readonly Uint8Array[] = []): Uint8Array[] {
     const batch = this.leader.begin();
     const own = [...batch.own].filter((entry) => entry !== null);
-    return [...own, ...commands.map((command) => (batch.commands === "log" ? command : batch.execute(command)))];
+    if (batch.commands === "log") return [...own, ...commands];
+    const entries: Uint8Array[] = [];
+    while (entries.length < commands.length && !batch.isBroken())
+      batch.slice(() => entries.push(batch.execute(commands[entries.length] as Uint8Array)) < commands.length);
+    return batch.isBroken() ? [] : [...own, ...entries];
   }
 
   apply(entries: readonly Uint8Array[]): readonly (Uint8Array | undefined)[] {
@@ -78,6 +83,21 @@ export class LocalLeader<State, Commands> {
     this.settle();
     return this.apply(this.batch(commands)).slice(-commands.length);
   }
+}
+
+/** The part of a node that `handle` and `admin` use, on top of a local leader. Change `status` to depose it. */
+export function localNode<State, Commands>(leader: LocalLeader<State, Commands>) {
+  const status = { id: "a", role: "leader", currentTerm: 1, leader: { name: "a", address: "" } };
+  const node = {
+    status: () => ({ ...status, lastApplied: leader.log.length }),
+    propose: async (data: Uint8Array) => ({ result: leader.run([data])[0], index: leader.log.length, term: 1 }),
+    async read(query: (machine: unknown) => unknown, options?: ReadOptions) {
+      // A wait for the next entry may end early, because its caller only looks at the state again.
+      if (typeof options?.consistency === "object") await sleep(1, null, { ref: false });
+      return query(leader.machine);
+    },
+  };
+  return { node: node as unknown as RaftNode<DefinedMachine<State>>, status };
 }
 
 /** Returns a new instance that has applied the entries. */

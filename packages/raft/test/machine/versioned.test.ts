@@ -2,7 +2,7 @@
 import { deepStrictEqual } from "node:assert";
 import { randomUUID } from "node:crypto";
 import { inspect } from "node:util";
-import { afterEach, beforeEach, describe, expect, expectTypeOf, test, vi } from "vitest";
+import { afterEach, describe, expect, expectTypeOf, test, vi } from "vitest";
 import { CommandError, defineMachine, type MachineCommands, type MachineOptions, Rejection } from "../../src/index.js";
 import { classicSnapshot } from "../../src/machine/classic-snapshot.js";
 import { defaultCodec } from "../../src/machine/codec.js";
@@ -454,60 +454,6 @@ describe("migrations", () => {
       expect(leader.machine.state.prices.get("item 3")).toEqual({ amount: 3 });
       expect(leader.leader.warnings()).toEqual([expect.stringMatching(message)]);
     }
-  });
-});
-
-describe("work that blocks the leader for an election timeout", () => {
-  const block = vi.fn<() => void>(() => void vi.advanceTimersByTime(1500));
-  const slow = (version: number) =>
-    defineMachine({
-      version,
-      initial: { sweeps: 0 },
-      migrations: version === 2 ? { 2: block } : {},
-      commands: {
-        arm() {
-          this.after(0, "sweep");
-        },
-        sweep(state) {
-          block();
-          state.sweeps += 1;
-        },
-      },
-    });
-  const [v1, v2] = [slow(1), slow(2)];
-
-  beforeEach(() => {
-    vi.useFakeTimers();
-    block.mockClear();
-  });
-
-  test("a timer that cost a member its leadership is postponed when that member leads again", async () => {
-    const deposed = new LocalLeader(v1);
-    await deposed.client.arm();
-    deposed.batch();
-    const again = new LocalLeader(v1, deposed.machine).settle();
-    expect(block).toHaveBeenCalledTimes(1);
-    expect(again.leader.warnings()).toEqual([expect.stringContaining("the command sweep blocked this member for 1500 ms")]);
-    vi.advanceTimersByTime(300_000);
-    expect(again.settle().machine.state.sweeps).toBe(1);
-  });
-
-  test("a migration that cost a member its leadership fails when that member leads again", () => {
-    const deposed = new LocalLeader(v2, replayed(v2, new LocalLeader(v1).settle().log));
-    deposed.batch();
-    const again = new LocalLeader(v2, deposed.machine).settle();
-    expect(block).toHaveBeenCalledTimes(1);
-    expect(again.leader.warnings()).toEqual([expect.stringContaining("migrations[2] blocked this member for 1500 ms")]);
-  });
-
-  test("a stall that the leader survives postpones nothing", () => {
-    const arm = v1.prepare("arm").command;
-    const first = new LocalLeader(v1);
-    first.run([arm, arm]);
-    expect(first.settle().machine.state.sweeps).toBe(2);
-    const second = new LocalLeader(v1, first.machine);
-    second.run([arm]);
-    expect(second.settle().machine.state.sweeps).toBe(3);
   });
 });
 

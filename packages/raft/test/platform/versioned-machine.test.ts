@@ -167,6 +167,62 @@ describe("commands", () => {
   });
 });
 
+describe("time limits", () => {
+  const block = (ms: number): void => void Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, ms);
+
+  test("a single member has no default limit", async () => {
+    const { deployAll } = await startCluster(1, { electionTimeoutMs: 200, heartbeatIntervalMs: 20 });
+    const machine = counter({ version: 1 }, () => block(300));
+    const client = machine.client((await deployAll(machine))[0], PATIENT);
+    expect(await client.add(1)).toBe(1);
+    expect(await client.read(({ count }) => block(300) ?? count)).toBe(1);
+  });
+
+  test.each([undefined, 1])("with version %s, a slow query or watch fails alone", async (version) => {
+    const machine = defineMachine({ version, timeLimitMs: 250, initial: { count: 7 }, commands: { noop() {} } });
+    const [node] = await (await startCluster(1)).deployAll(machine);
+    const { read } = machine.client(node, PATIENT);
+    const report = (): void => block(GENEROUS_MS);
+    const message = expect.stringContaining("the query report failed: it was stopped after 250 ms (timeLimitMs)");
+    for (const consistency of ["linearizable", "lease", "stale"] as const) {
+      const queries = [({ count }: { count: number }) => count, report, () => 8];
+      expect(await Promise.allSettled(queries.map((query) => read<unknown>(query, { consistency })))).toMatchObject([
+        { value: 7 },
+        { reason: { code: "timeout", retry: "never", message } },
+        { value: 8 },
+      ]);
+    }
+    await expect(machine.watch(node, report).next()).rejects.toMatchObject({ message });
+  });
+
+  test("a classic command is never stopped, because every member must finish it", async () => {
+    const machine = defineMachine({ timeLimitMs: 1, initial: {}, commands: { slow: () => block(100) ?? "done" } });
+    const [node] = await (await startCluster(1)).deployAll(machine);
+    expect(await machine.client(node, PATIENT).slow()).toBe("done");
+  });
+
+  test("a repair runs on the leader, reaches every member, and is refused elsewhere", async () => {
+    const machine = counter({ version: 1 });
+    const [a, b] = await (await startCluster(3)).deployAll(machine);
+    expect(await machine.admin(a, PATIENT).repair((state) => (state.count = 5))).toBe(5);
+    await expect(machine.admin(b, PATIENT).repair((state) => (state.count = 6))).rejects.toMatchObject({
+      code: "notLeader",
+      leader: { name: "a" },
+    });
+    expect(await machine.client(b, PATIENT).read(({ count }) => count)).toBe(5);
+  });
+});
+
+test("a classic machine's divergence is printed without a logger", async () => {
+  const warn = vi.spyOn(process, "emitWarning").mockImplementation(() => undefined);
+  onTestFinished(() => warn.mockRestore());
+  let calls = 0;
+  const machine = defineMachine({ initial: { last: 0 }, commands: { draw: (state) => (state.last = ++calls) } });
+  const [a] = await (await startCluster(3)).deployAll(machine);
+  await machine.client(a, PATIENT).draw();
+  await eventually(() => warn.mock.calls).toContainEqual([expect.stringContaining("have diverged"), "QuorateWarning"]);
+});
+
 describe("deploys", () => {
   test("a member that is rolled back after the migration refuses calls, says why, and does not keep leading", async () => {
     const { deploy, deployAll } = await startCluster(3);
@@ -331,7 +387,7 @@ describe("timers and events", () => {
     );
     const handling = post.handle(node, { letter }, { concurrency: 2 });
     await eventually(() => letter.mock.calls.length).toBe(2);
-    await handling.close();
+    await handling.close({ timeoutMs: 0 });
     expect([letter.mock.calls.length, node.status().machine?.events]).toEqual([2, 3]);
   });
 });

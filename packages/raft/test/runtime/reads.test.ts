@@ -1,7 +1,17 @@
 /** Reads that wait: each question has a number of its own, and nobody looks before the index is applied (dissertation 6.4). */
 import { expect, test } from "vitest";
+import { createClock } from "../../src/platform/clock.js";
 import { notExecuted } from "../../src/runtime/group/proposals.js";
 import { type Read, Reads } from "../../src/runtime/group/reads.js";
+import { TimeSlices } from "../../src/runtime/group/time-slices.js";
+
+function newReads(): Reads {
+  const slices = new TimeSlices(createClock(), 100);
+  return new Reads(
+    () => slices,
+    () => undefined,
+  );
+}
 
 function read(expiresAt = 1000): { readonly read: Read; readonly told: string[] } {
   const told: string[] = [];
@@ -19,7 +29,7 @@ function ask(reads: Reads, now: number, answer: "accepted" | "notLeader" = "acce
 }
 
 test("reads in one turn share a ReadIndex request, and run only once its index is applied", () => {
-  const reads = new Reads();
+  const reads = newReads();
   const [one, two] = [read(), read()];
   for (const each of [one, two]) reads.add(each.read, null);
   const [id = 0] = ask(reads, 0);
@@ -32,7 +42,7 @@ test("reads in one turn share a ReadIndex request, and run only once its index i
 });
 
 test("a retried ReadIndex request gets a new ID, so a late response to the first confirms nothing", () => {
-  const reads = new Reads();
+  const reads = newReads();
   const { read: waiting, told } = read();
   reads.add(waiting, null);
   const [first = 0] = ask(reads, 0);
@@ -52,7 +62,7 @@ test("a retried ReadIndex request gets a new ID, so a late response to the first
 });
 
 test("without a leader, a read stays queued, and times out exactly once", () => {
-  const reads = new Reads();
+  const reads = newReads();
   const { read: waiting, told } = read();
   reads.add(waiting, null);
   ask(reads, 0, "notLeader");
@@ -67,7 +77,7 @@ test("without a leader, a read stays queued, and times out exactly once", () => 
 });
 
 test("a read at an index waits until that index is applied", () => {
-  const reads = new Reads();
+  const reads = newReads();
   const { read: waiting, told } = read();
   reads.add(waiting, 3);
   reads.applied(2);

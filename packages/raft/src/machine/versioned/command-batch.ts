@@ -2,9 +2,9 @@
  * Runs commands on the leader, and encodes their effects as log entries. Each command sees the effects of the earlier ones through
  * overlays. The applied state is never touched, so nothing uncommitted is visible to reads, snapshots, watchers or handlers.
  */
-import type { LeaderContext } from "../../runtime/api/executor.js";
+import { exceededTimeLimit, type LeaderContext } from "../../runtime/api/executor.js";
 import { shown } from "../../runtime/api/given-options.js";
-import { NOT_A_COMMAND, RETURNED_PROMISE } from "../defined-machine.js";
+import { type Handler, NOT_A_COMMAND, RETURNED_PROMISE } from "../defined-machine.js";
 import { Draft, type DraftChange } from "../draft.js";
 import { Rejection } from "../errors.js";
 import { encodeFailure, encodeRefusal, encodeRejection, encodeResult, type RefusalCode, splitCommand } from "../messages.js";
@@ -12,22 +12,33 @@ import { Overlay, type Overlays } from "../overlay.js";
 import { decode } from "../round-trip.js";
 import { InvalidValue, isPromise } from "../values.js";
 import { Agenda, BacklogFull } from "./agenda.js";
+import { decodeRepair } from "./definition.js";
 import { decodeAcknowledgement, encodeChanges, encodeEffects, encodePart, type Link, type Part, type Step } from "./entries.js";
 import type { Item } from "./ledger.js";
 import { describeFailure } from "./location.js";
 import type { Applied } from "./machine.js";
 
 const EMPTY = new Uint8Array(0);
+/** Names the entry of a repair, for tools that display the log. */
+const REPAIR_NAME = Buffer.from("(repair)");
 
 export interface BatchListener {
   /** A command has a bug, or this leader does not know it. */
-  failed(message: string): void;
+  failed(command: Uint8Array, message: string): void;
   /** A likely cause of failures, to append to their messages. */
   hint(): string;
 }
 
 /** Why a command produced no entry of its own. */
 export type Failure = { readonly message: string; readonly code?: RefusalCode };
+
+/** A command or a repair. */
+interface Work {
+  readonly title: string;
+  readonly name: Uint8Array;
+  readonly handler: Handler;
+  readonly args: () => unknown[];
+}
 
 export class CommandBatch {
   readonly #applied: Applied;
@@ -36,6 +47,10 @@ export class CommandBatch {
   readonly #overlays: Overlays = new Map();
   readonly #agenda: Agenda;
   #link: Link;
+  /** The command in progress, for as long as it has changed nothing in this batch. Only then can it be stopped safely. */
+  #running: Uint8Array | null = null;
+  #stopped: { readonly command: Uint8Array; readonly limitMs: number } | null = null;
+  isBroken = false;
 
   constructor(applied: Applied, context: LeaderContext, listener: BatchListener) {
     this.#applied = applied;
@@ -47,12 +62,34 @@ export class CommandBatch {
     this.#link = { base: applied.header.stamp, stamp };
   }
 
+  get timeLimitMs(): number {
+    return this.#applied.definition.versioning.timeLimitMs ?? this.#context.slices?.defaultLimitMs() ?? Number.POSITIVE_INFINITY;
+  }
+
+  /** Runs a slice of steps under the time limit. Returns false if one was stopped. */
+  limited(step: () => boolean): boolean {
+    const { slices } = this.#context;
+    // A step that is stopped skips its own `within`, so this one restores the scope.
+    if (slices !== undefined) return this.#applied.definition.within(null, () => slices.run(this.timeLimitMs, step));
+    while (step());
+    return true;
+  }
+
+  /** Runs a slice of steps that call `execute` or `fire`. Returns false if one was stopped, and must be repeated. */
+  slice(step: () => boolean): boolean {
+    if (this.limited(step)) return true;
+    if (this.#running === null) this.isBroken = true;
+    else this.#stopped = { command: this.#running, limitMs: this.timeLimitMs };
+    this.#running = null;
+    return false;
+  }
+
   execute(command: Uint8Array): Uint8Array {
     const handled = decodeAcknowledgement(command);
     const outcome = handled === null ? this.#run(command, []) : this.#acknowledge(handled);
     if (outcome instanceof Uint8Array) return outcome;
     if (outcome.code !== undefined) return this.refuse(command, outcome.code, outcome.message);
-    this.#listener.failed(outcome.message);
+    this.#listener.failed(command, outcome.message);
     return this.#resultOnly(command, encodeFailure(outcome.message));
   }
 
@@ -62,12 +99,12 @@ export class CommandBatch {
 
   /** Runs a timer's command, in the entry that removes the timer. Returns null, or the failure, if the timer did not fire. */
   fire({ id, message }: Item): Uint8Array | Failure | null {
-    return this.#agenda.hasTimer(id) ? this.#run(message, [{ kind: "remove", ledger: "timers", id }]) : null;
+    return this.#agenda.has("timers", id) ? this.#run(message, [{ kind: "remove", ledger: "timers", id }]) : null;
   }
 
   /** Returns null if the changes do not fit in an entry. */
-  migration(version: number, changes: readonly DraftChange[]): Uint8Array | null {
-    const entry = this.#entry(EMPTY, EMPTY, changes, [{ kind: "version", version }]);
+  migration(version: number, changes: readonly DraftChange[], steps: readonly Step[]): Uint8Array | null {
+    const entry = this.#entry(EMPTY, EMPTY, changes, [...steps, { kind: "version", version }]);
     return entry instanceof Uint8Array ? entry : null;
   }
 
@@ -84,31 +121,62 @@ export class CommandBatch {
 
   /** `before` are the effects that remain even if the command is rejected. */
   #run(command: Uint8Array, before: readonly Step[]): Uint8Array | Failure {
-    const { definition, tree } = this.#applied;
-    const { codec } = definition;
+    const work = this.#workOf(command);
+    if ("message" in work) return work;
+    const failed = (reason: string): Failure => ({ message: `${work.title} failed and changed nothing: ${reason}` });
+    if (command === this.#stopped?.command) return failed(exceededTimeLimit(this.#stopped.limitMs));
+    this.#running = command;
+    const outcome = this.#call(work, before, failed);
+    this.#running = null;
+    return outcome;
+  }
+
+  #workOf(command: Uint8Array): Work | Failure {
+    const { codec, commands, repairs } = this.#applied.definition;
     const split = splitCommand(command);
-    if (split === null) return { message: NOT_A_COMMAND };
-    const handler = definition.commands.get(split.name);
+    if (split === null) {
+      const handler = repairs.get(decodeRepair(command) ?? "");
+      return handler === undefined
+        ? { message: NOT_A_COMMAND }
+        : { title: "the repair", name: REPAIR_NAME, handler, args: () => [] };
+    }
+    const handler = commands.get(split.name);
     if (handler === undefined)
       return {
         message: `the leader, ${this.#context.name}, has no command ${shown(split.name)}, so nothing changed: call it once the leader runs code that defines it`,
       };
-    const failed = (reason: string): Failure => ({ message: `the command ${split.name} failed and changed nothing: ${reason}` });
+    return {
+      title: `the command ${split.name}`,
+      name: nameOf(command),
+      handler,
+      args: () => decode(codec, split.args) as unknown[],
+    };
+  }
+
+  #call(
+    { title, name, handler, args }: Work,
+    before: readonly Step[],
+    failed: (reason: string) => Failure,
+  ): Uint8Array | Failure {
+    const { definition, header, tree } = this.#applied;
+    const { codec } = definition;
     const draft = new Draft(tree.draftBase, { codec, overlays: this.#overlays });
     const scope = this.#agenda.scope(before);
     let entry: Uint8Array | Failure;
     let result: unknown;
     let rejection: Rejection | null = null;
     try {
-      result = definition.within(scope, () => handler(draft.view, ...(decode(codec, split.args) as unknown[])));
+      result = definition.within(scope, () => handler(draft.view, ...args()));
     } catch (error) {
       if (error instanceof BacklogFull) return { ...failed(error.message), code: "overloaded" };
       if (!(error instanceof Rejection)) return failed(`${describeFailure(error)}${this.#listener.hint()}`);
+      // A timer has no caller that could try again after the migration, so a check of the version must not discard it.
+      if (before.length > 0 && scope.hasReadVersion && header.version < definition.versioning.version)
+        return { message: `${title} was rejected after it read this.version${this.#listener.hint()}` };
       rejection = error;
     }
     try {
       if (isPromise(result)) throw new InvalidValue(RETURNED_PROMISE);
-      const name = nameOf(command);
       if (rejection !== null) entry = this.#entry(name, encodeRejection(codec, rejection), [], before);
       else {
         const changes = draft.changes();
@@ -134,6 +202,7 @@ export class CommandBatch {
       return {
         message: `its changes and result take ${entry.length} bytes, more than maxEntryBytes (${maxEntryBytes}): split the work into several commands`,
       };
+    this.#running = null;
     for (const { container, deleted, members, length } of changes) {
       const overlay = this.#overlays.get(container) ?? new Overlay(container);
       this.#overlays.set(container, overlay);
@@ -141,7 +210,7 @@ export class CommandBatch {
       for (const [key, value] of members) overlay.set(key, value);
       overlay.length = length;
     }
-    this.#agenda.record(steps);
+    this.#agenda.record(steps, this.#link.stamp);
     this.#advance();
     return entry;
   }

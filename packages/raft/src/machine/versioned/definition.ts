@@ -1,16 +1,33 @@
-/** A versioned definition, and the `this` of its commands. */
+/** A versioned definition, and the `this` of its commands, migrations and repairs. */
 import { shown } from "../../runtime/api/given-options.js";
 import type { MachineCodec } from "../codec.js";
 import type { Handler } from "../defined-machine.js";
 import { encodeCommand, MAX_NAME_BYTES } from "../messages.js";
+import type { LedgerName } from "./entries.js";
+import type { Item } from "./ledger.js";
 import type { Versioning } from "./options.js";
+import { pendingEvent, pendingTimer } from "./pending.js";
+import type { RepairContext } from "./types.js";
 
 /** Receives what the running command does through `this`. */
 export interface CommandScope {
-  readonly version: number;
-  addTimer(delayMs: number, command: Uint8Array): number;
-  cancelTimer(id: number): boolean;
-  addEvent(message: Uint8Array): void;
+  version(): number;
+  /** Returns the new item's ID. */
+  add(ledger: LedgerName, delayMs: number, message: Uint8Array): number;
+  remove(ledger: LedgerName, id: number): boolean;
+  pending(ledger: LedgerName): Iterable<Item>;
+}
+
+/** Starts a request to run a repair. The leader replaces the request with the repair's effects, so it is never stored. */
+const REPAIR = 0xcf;
+
+export function encodeRepair(token: string): Uint8Array {
+  return Uint8Array.of(REPAIR, ...Buffer.from(token));
+}
+
+/** Returns the token, or null for any other bytes. */
+export function decodeRepair(data: Uint8Array): string | null {
+  return data[0] === REPAIR ? Buffer.from(data.subarray(1)).toString() : null;
 }
 
 /** 100 years. */
@@ -21,6 +38,10 @@ export class VersionedDefinition {
   readonly initial: Uint8Array;
   readonly codec: MachineCodec;
   readonly commands: ReadonlyMap<string, Handler>;
+  /** The `this` of migrations and repairs. */
+  readonly repairContext: RepairContext;
+  /** The repairs that this process has proposed, by token. */
+  readonly repairs = new Map<string, Handler>();
   #scope: CommandScope | null = null;
 
   constructor(
@@ -35,10 +56,15 @@ export class VersionedDefinition {
     // The commands are own properties, so a command named like a method of the context hides that method.
     const self: unknown = Object.create(this.#context(), Object.getOwnPropertyDescriptors(Object.fromEntries(functions)));
     this.commands = new Map(functions.map(([name, command]) => [name, command.bind(self)]));
+    this.repairContext = Object.assign(this.#context(), {
+      timers: () => mapped(this.#current("timers").pending("timers"), (item) => pendingTimer(codec, item)),
+      events: () => mapped(this.#current("events").pending("events"), (item) => pendingEvent(codec, item)),
+      dropEvent: (id: number) => this.#current("dropEvent").remove("events", id),
+    });
   }
 
   /** Calls `body`, during which `this` in a command refers to `scope`. */
-  within<Result>(scope: CommandScope, body: () => Result): Result {
+  within<Result>(scope: CommandScope | null, body: () => Result): Result {
     const outer = this.#scope;
     this.#scope = scope;
     try {
@@ -48,28 +74,34 @@ export class VersionedDefinition {
     }
   }
 
-  #context(): object {
-    const scope = (name: string): CommandScope => {
-      if (this.#scope === null) throw new Error(`this.${name} was used after the command had returned: commands are synchronous`);
-      return this.#scope;
-    };
+  #current(name: string): CommandScope {
+    if (this.#scope === null) throw new Error(`this.${name} was used after the command had returned: commands are synchronous`);
+    return this.#scope;
+  }
+
+  #context(): Omit<RepairContext, "timers" | "events" | "dropEvent"> {
+    const scope = (name: string): CommandScope => this.#current(name);
     return {
       get version(): number {
-        return scope("version").version;
+        return scope("version").version();
       },
       after: (delayMs: unknown, name: string, ...args: unknown[]): number => {
         if (typeof delayMs !== "number" || !(delayMs <= MAX_DELAY_MS))
           throw new RangeError(`the delay of a timer is ${shown(delayMs)}: it must be a number of milliseconds, up to 100 years`);
         if (!this.commands.has(name)) throw new TypeError(`a timer cannot run ${shown(name)}: there is no such command`);
         // A deadline that has passed gives a negative delay, and such a timer is simply due.
-        return scope("after").addTimer(Math.max(0, delayMs), encodeCommand(this.codec, name, args));
+        return scope("after").add("timers", Math.max(0, delayMs), encodeCommand(this.codec, name, args));
       },
-      cancelTimer: (id: number): boolean => scope("cancelTimer").cancelTimer(id),
+      cancelTimer: (id: number): boolean => scope("cancelTimer").remove("timers", id),
       emit: (name: unknown, payload: unknown): void => {
         if (typeof name !== "string" || Buffer.byteLength(name) > MAX_NAME_BYTES)
           throw new TypeError(`the name of an event is ${shown(name)}: it must be a string of at most ${MAX_NAME_BYTES} bytes`);
-        scope("emit").addEvent(encodeCommand(this.codec, name, [payload]));
+        scope("emit").add("events", 0, encodeCommand(this.codec, name, [payload]));
       },
     };
   }
+}
+
+function* mapped<Described>(items: Iterable<Item>, describe: (item: Item) => Described): Generator<Described, void> {
+  for (const item of items) yield describe(item);
 }

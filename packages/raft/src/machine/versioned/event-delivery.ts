@@ -1,41 +1,44 @@
 /**
  * Passes a versioned machine's events to their handlers while this node leads. An event leaves the replicated state only after its
  * handler has succeeded, so a crash at any point makes the next leader deliver it again.
+ *
+ * Handlers have no time limit for their synchronous part. They have side effects, so terminating one could leave a connection pool
+ * or a stream of the program half updated.
  */
 import { setMaxListeners } from "node:events";
-import { setTimeout as sleep } from "node:timers/promises";
+import { setImmediate as nextTurn, setTimeout as sleep } from "node:timers/promises";
 import { RaftError } from "../../runtime/api/errors.js";
 import { checkOptionNames, invalid, shown } from "../../runtime/api/given-options.js";
 import type { MachineCodec } from "../codec.js";
 import { describeThrown } from "../errors.js";
-import { splitCommand } from "../messages.js";
-import { decode } from "../round-trip.js";
 import { ChangeFeed, type WatchedNode } from "../watch.js";
 import { encodeAcknowledgement } from "./entries.js";
+import { type Delivery, EventQueue } from "./event-queue.js";
 import type { Item, Ledger } from "./ledger.js";
+import { describeFailure } from "./location.js";
 import type { Applied } from "./machine.js";
-import { checkWhole } from "./options.js";
+import { checkWhole, DAY_MS } from "./options.js";
+import { keyOf, nameOf, pendingEvent } from "./pending.js";
 import type { EventContext, EventHandling, HandleOptions } from "./types.js";
+import { WarningLimit } from "./warning-limit.js";
 
 type EventHandler = (payload: unknown, context: EventContext) => unknown;
-
-interface Delivery {
-  readonly event: Item;
-  attempt: number;
-}
 
 /** The deliveries of one term in which this node leads. */
 interface Term {
   readonly number: number;
   readonly ended: AbortController;
-  /** In order. A Set, because removing the first element of a long array is slow. */
-  readonly ready: Set<Delivery>;
+  readonly queue: EventQueue;
   readonly retries: Set<NodeJS.Timeout>;
+  /** The events that have yet to be queued, newest first. */
+  unqueued: Item[];
   nextId: number;
 }
 
 const MAX_RETRY_DELAY_MS = 300_000;
-const DAY_MS = 86_400_000;
+/** One turn of the event loop starts no further handler after this time. */
+const SLICE_MS = 10;
+const QUEUED_PER_TURN = 4096;
 const ACKNOWLEDGEMENT_RETRY_MS = 100;
 const handledNodes = new WeakSet<object>();
 
@@ -47,13 +50,15 @@ export class EventDelivery implements EventHandling {
   readonly #running = new Set<Promise<void>>();
   #term: Term | null = null;
   #events: Ledger | null = null;
-  #isClosed = false;
+  #isDispatching = false;
+  /** While closing, no handler starts, but those that are running still learn of a lost leadership. */
+  #state: "open" | "closing" | "closed" = "open";
 
   constructor(node: WatchedNode, codec: MachineCodec, handlers: object, options: HandleOptions = {}) {
     this.#node = node;
     this.#codec = codec;
     this.#handlers = checkHandlers(handlers);
-    this.#options = checkOptions(options);
+    this.#options = checkOptions(options, this.#handlers);
     if (handledNodes.has(node))
       throw invalid(
         "handle was already called for this node: pass all handlers in one call, or first close the result of the earlier call",
@@ -62,24 +67,31 @@ export class EventDelivery implements EventHandling {
     void this.#follow();
   }
 
-  async close(): Promise<void> {
-    this.#stop();
+  async close({ timeoutMs = DAY_MS }: { readonly timeoutMs?: number } = {}): Promise<void> {
+    const deadline = setTimeout(() => this.#stop(), checkWhole("timeoutMs", timeoutMs, 0, DAY_MS));
+    this.#leave("closing");
     await Promise.all(this.#running);
+    clearTimeout(deadline);
+    this.#stop();
   }
 
   [Symbol.asyncDispose](): Promise<void> {
     return this.close();
   }
 
+  #leave(state: "closing" | "closed"): void {
+    if (this.#state === "open") handledNodes.delete(this.#node);
+    if (this.#state !== "closed") this.#state = state;
+  }
+
   #stop(): void {
-    if (!this.#isClosed) handledNodes.delete(this.#node);
-    this.#isClosed = true;
+    this.#leave("closed");
     this.#endTerm();
   }
 
   async #follow(): Promise<void> {
     const feed = ChangeFeed.of(this.#node);
-    while (!this.#isClosed) {
+    while (this.#state !== "closed") {
       try {
         const seen = feed.count;
         await this.#refresh();
@@ -99,12 +111,10 @@ export class EventDelivery implements EventHandling {
     // A new leader first applies the acknowledgements that its predecessor logged, to avoid needless duplicates.
     const consistency = this.#term === null ? "linearizable" : "stale";
     const events = await this.#node.read((machine) => (machine as unknown as Applied).events, { consistency });
-    if (this.#isClosed) return;
+    if (this.#state !== "open") return;
     this.#events = events;
-    this.#term ??= newTerm(currentTerm);
-    for (const event of events.from(this.#term.nextId)) this.#term.ready.add({ event, attempt: 0 });
-    this.#term.nextId = events.nextId;
-    this.#start();
+    this.#term ??= newTerm(currentTerm, this.#handlers.size);
+    void this.#dispatch();
   }
 
   #endTerm(): void {
@@ -113,50 +123,84 @@ export class EventDelivery implements EventHandling {
     this.#term = null;
   }
 
-  #start(): void {
-    const term = this.#term;
-    if (term === null) return;
-    for (const delivery of term.ready) {
-      if (this.#running.size >= this.#options.concurrency || term.ended.signal.aborted) return;
-      term.ready.delete(delivery);
-      if (this.#events?.items.has(delivery.event.id) !== true) continue;
-      const running: Promise<void> = this.#deliver(term, delivery).finally(() => {
-        this.#running.delete(running);
-        this.#start();
-      });
-      this.#running.add(running);
+  /** Starts handlers in slices, each in a turn of its own. A backlog whose handlers fail at once would otherwise be one long turn. */
+  async #dispatch(): Promise<void> {
+    if (this.#isDispatching) return;
+    this.#isDispatching = true;
+    for (let hasMore = true; hasMore; ) {
+      await nextTurn();
+      const term = this.#term;
+      if (term === null) break;
+      const until = performance.now() + SLICE_MS;
+      hasMore = this.#enqueue(term);
+      while (performance.now() < until && this.#startNext(term));
+      if (performance.now() < until) continue;
+      // A node whose timer is late needs a timer phase and one more turn to send its heartbeats.
+      await sleep(1);
+      await nextTurn();
+      hasMore = true;
     }
+    this.#isDispatching = false;
   }
 
-  async #deliver(term: Term, delivery: Delivery): Promise<void> {
-    const { id, stamp, message } = delivery.event;
-    const { name, args } = splitCommand(message) as NonNullable<ReturnType<typeof splitCommand>>;
-    // The stamp is random, so keys also differ between clusters, and after a backup has been restored.
-    const key = `${stamp.toString(16).padStart(14, "0")}-${id}`;
+  /** Queues some of the new events. Returns true if more remain. */
+  #enqueue(term: Term): boolean {
+    const events = this.#events as Ledger;
+    if (term.unqueued.length === 0) [term.unqueued, term.nextId] = [events.from(term.nextId).reverse(), events.nextId];
+    for (const event of term.unqueued.splice(-QUEUED_PER_TURN).reverse()) {
+      const name = nameOf(event);
+      term.queue.add({ event, lane: this.#handlers.has(name) ? name : null, attempt: 0 });
+    }
+    return term.unqueued.length > 0 || term.nextId < events.nextId;
+  }
+
+  /** Returns false if no handler may start. */
+  #startNext(term: Term): boolean {
+    const delivery = this.#state === "open" ? term.queue.take(this.#options.concurrency - this.#running.size) : null;
+    if (delivery === null) return false;
+    if (this.#events?.items.has(delivery.event.id) !== true) {
+      term.queue.finish(delivery, false);
+      return true;
+    }
+    const running: Promise<void> = this.#deliver(term, delivery).then((hasSucceeded) => {
+      term.queue.finish(delivery, !hasSucceeded);
+      this.#running.delete(running);
+      void this.#dispatch();
+    });
+    this.#running.add(running);
+    return true;
+  }
+
+  /** Returns whether the handler succeeded. */
+  async #deliver(term: Term, delivery: Delivery): Promise<boolean> {
     delivery.attempt += 1;
-    const { attempt } = delivery;
+    const { event, attempt } = delivery;
+    const name = nameOf(event);
+    const key = keyOf(event);
     try {
       const handler = this.#handlers.get(name);
       if (handler === undefined) throw new Error(`this member has no handler for the event ${shown(name)}`);
-      const [payload] = decode(this.#codec, args) as [unknown];
+      const { payload } = pendingEvent(this.#codec, event);
       await withTimeout(this.#options.timeoutMs, term.ended.signal, (signal) => handler(payload, { key, attempt, signal }));
     } catch (error) {
-      if (term.ended.signal.aborted) return;
+      if (term.ended.signal.aborted) return false;
       this.#retry(term, delivery);
-      return this.#report(error, { name, key, attempt });
+      this.#report(error, { name, key, attempt });
+      return false;
     }
-    await this.#acknowledge(term, id);
+    await this.#acknowledge(term, event.id);
+    return true;
   }
 
   #retry(term: Term, delivery: Delivery): void {
     const delayMs = Math.min(this.#options.retryDelayMs * 2 ** (delivery.attempt - 1), MAX_RETRY_DELAY_MS);
     const retry = (): void => {
       term.retries.delete(timer);
-      term.ready.add(delivery);
-      this.#start();
+      term.queue.add(delivery);
+      void this.#dispatch();
     };
     // The jitter spreads out the retries of events that failed together.
-    const timer = setTimeout(retry, delayMs * (1 + Math.random() / 4));
+    const timer = setTimeout(retry, Math.round(delayMs * (1 + Math.random() / 4)));
     term.retries.add(timer);
   }
 
@@ -182,11 +226,11 @@ export class EventDelivery implements EventHandling {
   }
 }
 
-function newTerm(number: number): Term {
+function newTerm(number: number, handlerCount: number): Term {
   const ended = new AbortController();
   // Each running handler listens.
   setMaxListeners(0, ended.signal);
-  return { number, ended, ready: new Set(), retries: new Set(), nextId: 1 };
+  return { number, ended, queue: new EventQueue(handlerCount), retries: new Set(), unqueued: [], nextId: 1 };
 }
 
 /** Stops waiting at the timeout, even if `body` ignores the signal. Aborting `outer` only passes the request on. */
@@ -219,9 +263,9 @@ function checkHandlers(handlers: unknown): ReadonlyMap<string, EventHandler> {
   return new Map(entries as [string, EventHandler][]);
 }
 
-function checkOptions(options: HandleOptions): Required<HandleOptions> {
+function checkOptions(options: HandleOptions, handlers: ReadonlyMap<string, EventHandler>): Required<HandleOptions> {
   checkOptionNames("handle", options, ["concurrency", "timeoutMs", "retryDelayMs", "onError"], "an object");
-  const { concurrency = 16, timeoutMs = 60_000, retryDelayMs = 1000, onError = warnOfFirstFailure } = options;
+  const { concurrency = 16, timeoutMs = 60_000, retryDelayMs = 1000, onError = warnOfFailures(handlers) } = options;
   return {
     concurrency: checkWhole("concurrency", concurrency, 1, 1024),
     timeoutMs: checkWhole("timeoutMs", timeoutMs, 1, DAY_MS),
@@ -230,10 +274,11 @@ function checkOptions(options: HandleOptions): Required<HandleOptions> {
   };
 }
 
-function warnOfFirstFailure(...[error, { name, key, attempt }]: Parameters<Required<HandleOptions>["onError"]>): void {
-  if (attempt === 1)
-    process.emitWarning(
-      `the event ${name} (${key}) will be retried, because its handler failed: ${describeThrown(error)}`,
-      "QuorateWarning",
+function warnOfFailures(handlers: ReadonlyMap<string, EventHandler>): Required<HandleOptions>["onError"] {
+  const limit = new WarningLimit((message) => process.emitWarning(message, "QuorateWarning"));
+  return (error, { name, key }) =>
+    limit.report(
+      handlers.has(name) ? name : null,
+      `the event ${name} (${key}) will be retried, because its handler failed: ${describeFailure(error)}`,
     );
 }

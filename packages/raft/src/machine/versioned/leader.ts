@@ -1,49 +1,56 @@
 /** Decides what each of a leader's batches contains: a change of the state's version, or due timers followed by commands. */
-import type { Batch, LeaderContext, MachineLeader } from "../../runtime/api/executor.js";
+import { type Batch, exceededTimeLimit, type LeaderContext, type MachineLeader } from "../../runtime/api/executor.js";
+import { cut } from "../classic-snapshot.js";
 import { splitCommand } from "../messages.js";
 import type { StateTree } from "../state-tree.js";
 import { InvalidValue } from "../values.js";
-import { CommandBatch, type Failure } from "./command-batch.js";
-import { PART_HEADER_BYTES, type Part } from "./entries.js";
+import { Agenda } from "./agenda.js";
+import { CommandBatch } from "./command-batch.js";
+import { PART_HEADER_BYTES, type Part, type Step } from "./entries.js";
 import type { Item } from "./ledger.js";
 import { describeFailure } from "./location.js";
 import type { Applied } from "./machine.js";
 import { migrateCopy, migrateDraft, stateChunks } from "./migration.js";
 import type { Migration } from "./options.js";
-import { Stalls } from "./stalls.js";
+import { stepRecords } from "./snapshot.js";
 import { TimerQueue } from "./timer-queue.js";
+import { WarningLimit } from "./warning-limit.js";
 
 /** The machine's own entries in one batch are limited, so that commands and heartbeats get their turn. */
 const OWN_ENTRIES = 1024;
 const OWN_BYTES = 1024 * 1024;
 const MAX_PART_BYTES = 128 * 1024;
-/** The number of distinct command failures that a leader reports as warnings. */
-const MAX_WARNINGS = 32;
 
 /** A step of a version change: a part to log, or null to allow a pause. */
 type Rewrite = Generator<Part | null, void>;
 
+/** One attempt at a migration. Its function may be called more than once, and only the last call's steps count. */
+interface MigrationAttempt {
+  readonly migrate: Migration;
+  readonly steps: () => readonly Step[];
+  /** The members that cannot read steps in parts. They are determined at the start, when every member has announced its code. */
+  readonly older: readonly string[];
+}
+
 export class Leader implements MachineLeader {
   readonly #applied: Applied;
   readonly #context: LeaderContext;
-  readonly #timers: TimerQueue;
-  readonly #stalls: Stalls;
+  #timers: TimerQueue;
   /** The whole new state that is being logged. */
   #rewrite: Rewrite | null = null;
   /** Set when a version change has failed. The next leader, which may run fixed code, tries again. */
   #versionFailure: string | null = null;
   #timerFailure: { readonly id: number; readonly message: string } | null = null;
-  readonly #warned = new Set<string>();
+  readonly #warnings: WarningLimit;
 
   constructor(applied: Applied, context: LeaderContext) {
     this.#applied = applied;
     this.#context = context;
     this.#timers = new TimerQueue(applied.timers);
-    this.#stalls = new Stalls(applied.stalls, context.electionTimeoutMs);
+    this.#warnings = new WarningLimit((message) => context.warn(message));
   }
 
   idleMs(): number {
-    this.#stalls.review(this.#applied.header.stamp);
     if (this.#applied.refusal !== null) return Number.POSITIVE_INFINITY;
     if (this.#rewrite !== null || this.#mayChangeVersion()) return 0;
     const now = Date.now();
@@ -52,9 +59,8 @@ export class Leader implements MachineLeader {
 
   begin(): Batch {
     const { refusal, header } = this.#applied;
-    this.#stalls.review(header.stamp);
     const batch = new CommandBatch(this.#applied, this.#context, {
-      failed: (message) => this.#warn(message),
+      failed: (command, message) => this.#warn(command, message),
       hint: () => this.#hint(),
     });
     const decline = (command: Uint8Array): Uint8Array =>
@@ -63,16 +69,17 @@ export class Leader implements MachineLeader {
         "overloaded",
         "the leader's batch has reached maxPendingBytes, so the command did not run: try again",
       );
+    const common = { decline, slice: (step: () => boolean) => void batch.slice(step), isBroken: () => batch.isBroken };
     if (refusal !== null) {
       const execute = (command: Uint8Array): Uint8Array =>
         batch.refuse(command, "outdated", `on the leader, ${this.#context.name}, ${refusal}`);
-      return { own: [], commands: "execute", execute, decline };
+      return { own: [], commands: "execute", execute, ...common };
     }
     const execute = (command: Uint8Array): Uint8Array => batch.execute(command);
     if (this.#rewrite !== null || this.#mayChangeVersion())
-      return { own: this.#changeVersion(batch), commands: "hold", execute, decline };
-    if (header.version === 0) return { own: [], commands: "log", execute, decline };
-    return { own: this.#fireTimers(batch), commands: "execute", execute, decline };
+      return { own: this.#changeVersion(batch), commands: "hold", execute, ...common };
+    if (header.version === 0) return { own: [], commands: "log", execute, ...common };
+    return { own: this.#fireTimers(batch), commands: "execute", execute, ...common };
   }
 
   // ---- Versions ----
@@ -94,13 +101,17 @@ export class Leader implements MachineLeader {
   *#changeVersion(batch: CommandBatch): Generator<Uint8Array | null, void> {
     const { header, definition, tree, isPristine } = this.#applied;
     const version = isPristine ? definition.versioning.version : header.version + 1;
+    // Timers that have been failing on the old state are tried again right after the migration.
+    this.#timers = new TimerQueue(this.#applied.timers);
     try {
       if (this.#rewrite === null && header.version > 0) {
-        const changes = migrateDraft(definition.codec, tree, this.#migration(version));
-        const entry = changes === null ? null : batch.migration(version, changes);
-        if (entry !== null) return void (yield entry);
+        const { migrate, steps } = this.#migration(batch, version);
+        const changes = migrateDraft(definition.codec, tree, migrate);
+        const entry = changes === null ? null : batch.migration(version, changes, steps());
+        yield entry;
+        if (entry !== null) return;
       }
-      this.#rewrite ??= this.#rewriteState(version);
+      this.#rewrite ??= this.#rewriteState(version, this.#migration(batch, version));
       for (let bytes = 0; this.#rewrite !== null && bytes < OWN_BYTES; ) {
         const part: Part | null = this.#rewrite.next().value ?? null;
         if (part?.isLast === true) this.#rewrite = null;
@@ -114,29 +125,43 @@ export class Leader implements MachineLeader {
     }
   }
 
-  #migration(version: number): Migration {
-    const { definition, header } = this.#applied;
-    const work = `migrations[${version}]`;
-    return (state) => {
-      const objection = this.#stalls.objection(work);
-      if (objection !== null) throw new InvalidValue(objection);
-      return this.#stalls.measure(work, header.stamp, () => definition.versioning.migrations.get(version)?.(state));
+  #migration(batch: CommandBatch, version: number): MigrationAttempt {
+    const { definition } = this.#applied;
+    const migration = definition.versioning.migrations.get(version);
+    let steps: readonly Step[] = [];
+    const migrate: Migration = (state) => {
+      if (migration === undefined) return undefined;
+      const scope = new Agenda(this.#applied).scope([]);
+      steps = scope.steps;
+      let result: unknown;
+      const hasFinished = batch.limited(() => {
+        result = definition.within(scope, () => migration.call(definition.repairContext, state));
+        return false;
+      });
+      if (!hasFinished) throw new InvalidValue(exceededTimeLimit(batch.timeLimitMs));
+      return result;
     };
+    const older = this.#context.members().flatMap(({ name, code }) => ((code?.entryFormat ?? 1) < 2 ? [name] : []));
+    return { migrate, steps: () => steps, older };
   }
 
   /**
    * A conversion logs the whole state too, so that afterwards it no longer matters with which code a member replayed the commands
    * before it.
    */
-  *#rewriteState(version: number): Rewrite {
+  *#rewriteState(version: number, { migrate, steps, older }: MigrationAttempt): Rewrite {
     const { header, definition, isPristine } = this.#applied;
     const { codec } = definition;
     const purpose = header.version > 0 ? "migration" : isPristine ? "initial state" : "conversion";
     let tree: StateTree = this.#applied.tree;
-    if (purpose === "migration") tree = yield* migrateCopy(codec, tree, this.#migration(version));
+    if (purpose === "migration") tree = yield* migrateCopy(codec, tree, migrate);
+    if (steps().length > 0 && older.length > 0)
+      throw new InvalidValue(
+        `a large migration can change timers and events only after Quorate is upgraded on ${older.join(", ")}`,
+      );
     let isFirst = true;
     let previous: Uint8Array | null = null;
-    for (const bytes of stateChunks(codec, tree, Math.min(MAX_PART_BYTES, this.#context.maxEntryBytes - PART_HEADER_BYTES))) {
+    for (const bytes of this.#chunks(tree, steps())) {
       if (previous !== null) {
         yield { purpose, version, isFirst, isLast: false, bytes: previous };
         isFirst = false;
@@ -146,29 +171,41 @@ export class Leader implements MachineLeader {
     yield { purpose, version, isFirst, isLast: true, bytes: previous as Uint8Array };
   }
 
-  // ---- Timers ----
-
-  *#fireTimers(batch: CommandBatch): Generator<Uint8Array | null, void> {
-    const now = Date.now();
-    this.#timers.refresh(now);
-    for (let count = 0, bytes = 0; count < OWN_ENTRIES && bytes < OWN_BYTES; count += 1) {
-      const timer = this.#timers.takeDue(now);
-      if (timer === null) return;
-      const outcome = this.#fire(batch, timer);
-      const entry = outcome instanceof Uint8Array ? outcome : null;
-      if (outcome !== null && !(outcome instanceof Uint8Array)) {
-        this.#timerFailure = { id: timer.id, message: `a timer is being retried, because ${outcome.message}` };
-        this.#warn(this.#timerFailure.message);
-      }
-      bytes += entry?.length ?? 0;
-      yield entry;
-    }
+  *#chunks(tree: StateTree, steps: readonly Step[]): Generator<Uint8Array, void> {
+    const maxBytes = Math.min(MAX_PART_BYTES, this.#context.maxEntryBytes - PART_HEADER_BYTES);
+    for (const record of stepRecords(steps)) yield* cut(record, maxBytes);
+    yield* stateChunks(this.#applied.definition.codec, tree, maxBytes);
   }
 
-  #fire(batch: CommandBatch, timer: Item): Uint8Array | Failure | null {
-    const work = `the command ${splitCommand(timer.message)?.name}`;
-    const message = this.#stalls.objection(work);
-    return message === null ? this.#stalls.measure(work, this.#applied.header.stamp, () => batch.fire(timer)) : { message };
+  // ---- Timers ----
+
+  /** Timers get one slice of each batch, so that many slow timers cannot keep the commands waiting. */
+  *#fireTimers(batch: CommandBatch): Generator<Uint8Array | null, void> {
+    const now = Date.now();
+    if (this.#timers.refresh(now) > now) return;
+    const entries: Uint8Array[] = [];
+    let count = 0;
+    let bytes = 0;
+    let timer: Item | null = null;
+    const step = (): boolean => {
+      timer ??= this.#timers.takeDue(now);
+      if (timer === null) return false;
+      const outcome = batch.fire(timer);
+      if (outcome instanceof Uint8Array) {
+        entries.push(outcome);
+        bytes += outcome.length;
+      } else if (outcome !== null) {
+        this.#timerFailure = { id: timer.id, message: `a timer is being retried, because ${outcome.message}` };
+        this.#warn(timer.message, this.#timerFailure.message);
+      }
+      timer = null;
+      count += 1;
+      return count < OWN_ENTRIES && bytes < OWN_BYTES;
+    };
+    // Repeating a step that was stopped runs no user code, and only records the failure.
+    if (!batch.slice(step) && !batch.isBroken) step();
+    // Even without entries, the node must get the chance to pause before it runs the commands.
+    yield* [...entries, null];
   }
 
   // ---- Reporting ----
@@ -185,10 +222,9 @@ export class Leader implements MachineLeader {
     ];
   }
 
-  #warn(message: string): void {
-    if (this.#warned.has(message) || this.#warned.size >= MAX_WARNINGS) return;
-    this.#warned.add(message);
-    this.#context.warn(message);
+  #warn(command: Uint8Array, message: string): void {
+    const name = splitCommand(command)?.name;
+    this.#warnings.report(name !== undefined && this.#applied.definition.commands.has(name) ? name : null, message);
   }
 
   /** A command usually fails during a deploy because it expects a field that the state does not have yet. */

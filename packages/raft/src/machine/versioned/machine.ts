@@ -11,11 +11,19 @@ import { decode } from "../round-trip.js";
 import type { StateTree } from "../state-tree.js";
 import { copyTree } from "../values.js";
 import type { CommandScope, VersionedDefinition } from "./definition.js";
-import { decodeChanges, decodeEffects, decodePart, type Effects, isPartEntry, type Link, type Part } from "./entries.js";
+import {
+  decodeChanges,
+  decodeEffects,
+  decodePart,
+  type Effects,
+  isPartEntry,
+  type Link,
+  type Part,
+  type Step,
+} from "./entries.js";
 import { Leader } from "./leader.js";
 import { Ledger } from "./ledger.js";
 import { type Header, IncomingState, isVersionedSnapshot, RecordReader, writeSnapshot } from "./snapshot.js";
-import type { Stall } from "./stalls.js";
 
 /** The applied state, as the leader's work sees it. */
 export interface Applied {
@@ -27,8 +35,6 @@ export interface Applied {
   /** True until the state has been logged, or an unversioned command has run. */
   readonly isPristine: boolean;
   readonly refusal: string | null;
-  /** Not replicated: the work that has cost this member its leadership. */
-  readonly stalls: Map<string, Stall>;
 }
 
 const STALE_BASE = "the state changed before this command's changes were applied, so they were discarded: try again";
@@ -41,7 +47,6 @@ export class VersionedMachine<State extends object> extends Machine<State> imple
   timers = new Ledger();
   events = new Ledger();
   isPristine = true;
-  readonly stalls = new Map<string, Stall>();
   #incoming: IncomingState | null = null;
   /** Null before the first chunk of a snapshot. */
   #restoring: RecordReader | "classic" | null = null;
@@ -83,12 +88,16 @@ export class VersionedMachine<State extends object> extends Machine<State> imple
   #applyEffects({ stamp, result, changes, steps }: Effects & Link): Uint8Array {
     this.#incoming = null;
     for (const change of decodeChanges(this.codec, changes)) this.tree.apply(change);
+    this.#applySteps(steps, stamp);
+    return result.slice();
+  }
+
+  #applySteps(steps: readonly Step[], stamp: number): void {
     for (const step of steps) {
       if (step.kind === "version") this.header.version = step.version;
       else if (step.kind === "remove") this[step.ledger].remove(step.id);
       else this[step.ledger].add({ id: this[step.ledger].nextId, at: step.at, stamp, message: step.message.slice() });
     }
-    return result.slice();
   }
 
   #applyPart({ purpose, version, isFirst, isLast, bytes }: Part, index: number): void {
@@ -96,6 +105,7 @@ export class VersionedMachine<State extends object> extends Machine<State> imple
     const tree = this.#incoming?.push(bytes.slice(), isLast) ?? null;
     if (tree === null) return;
     this.tree = tree;
+    this.#applySteps(this.#incoming?.steps ?? [], this.header.stamp);
     this.header.version = version;
     if (purpose === "conversion") this.header.convertedAt = index;
     this.isPristine = false;
@@ -112,7 +122,7 @@ export class VersionedMachine<State extends object> extends Machine<State> imple
       usesContext = true;
       throw new Error("the state is not converted yet");
     };
-    const scope: CommandScope = { version: 1, addTimer: refuse, cancelTimer: refuse, addEvent: refuse };
+    const scope: CommandScope = { version: () => 1, add: refuse, remove: refuse, pending: refuse };
     const result = this.definition.within(scope, () => super.applyEntry(entry));
     // Other members ran this command with code that had no timers or events, so this member cannot know its outcome.
     if (usesContext)

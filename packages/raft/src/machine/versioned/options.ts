@@ -11,16 +11,21 @@ export interface Versioning {
   readonly allowed: number;
   readonly migrations: ReadonlyMap<number, Migration>;
   readonly limits: { readonly timers: number; readonly events: number };
+  /** Undefined for the node's default. */
+  readonly timeLimitMs: number | undefined;
 }
 
-const NAMES = ["version", "migrations", "holdAtVersion", "events", "limits"];
+const NAMES = ["version", "migrations", "holdAtVersion", "events", "limits", "timeLimitMs"];
 /** Each version takes a log entry, so this also rules out timestamps and similar numbers. */
 const MAX_VERSION = 10_000;
 /** Below the capacity of a Map. */
 const MAX_LIMIT = 10_000_000;
+export const DAY_MS = 86_400_000;
 
 /** Returns null for a definition without `version`. */
-export function checkVersioning(options: VersioningOptions<never, unknown> & { readonly version?: unknown }): Versioning | null {
+export function checkVersioning(
+  options: VersioningOptions<never, unknown> & { readonly version?: unknown; readonly timeLimitMs?: unknown },
+): Versioning | null {
   const { migrations = {}, limits = {} } = options;
   if (!isWhole(options.version, 1, MAX_VERSION)) {
     // Released versions ignored unknown options, such as the `version` of a spread package.json, so these cannot be errors.
@@ -43,7 +48,13 @@ export function checkVersioning(options: VersioningOptions<never, unknown> & { r
       timers: checkWhole("limits.timers", limits.timers ?? 1_000_000, 1, MAX_LIMIT),
       events: checkWhole("limits.events", limits.events ?? 100_000, 1, MAX_LIMIT),
     },
+    timeLimitMs: checkTimeLimit(options.timeLimitMs),
   };
+}
+
+export function checkTimeLimit(given: unknown): number | undefined {
+  if (given === undefined || given === Number.POSITIVE_INFINITY || isWhole(given, 1, DAY_MS)) return given;
+  throw invalid(`timeLimitMs is ${shown(given)}: it must be a whole number from 1 to ${DAY_MS}, or Infinity`);
 }
 
 function checkMigrations(given: unknown, version: number): ReadonlyMap<number, Migration> {

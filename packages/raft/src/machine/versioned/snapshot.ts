@@ -10,7 +10,7 @@ import type { MachineCodec } from "../codec.js";
 import { checkedMembers, decode, roundTrip } from "../round-trip.js";
 import { StateTree } from "../state-tree.js";
 import { type Kind, kindOf, pathTo } from "../values.js";
-import { decodeChanges, encodeChanges } from "./entries.js";
+import { decodeChanges, decodeEffects, encodeChanges, encodeEffects, type Step } from "./entries.js";
 import { type Item, Ledger } from "./ledger.js";
 
 /** The replicated fields of a versioned machine, besides its state, timers and events. */
@@ -35,9 +35,11 @@ export interface SnapshotContents {
 
 const MAGIC = Uint8Array.of(0xff, ...Buffer.from("QuorateMachine"));
 const FORMAT = 1;
-const RECORD = { header: 1, root: 2, slice: 3, timers: 4, events: 5, part: 6, end: 7 } as const;
+const RECORD = { header: 1, root: 2, slice: 3, timers: 4, events: 5, part: 6, end: 7, steps: 8 } as const;
 const RECORD_HEADER_BYTES = 5;
 const ITEM_RECORD_BYTES = 128 * 1024;
+const STEPS_PER_RECORD = 1024;
+const EMPTY = new Uint8Array(0);
 
 export function isVersionedSnapshot(firstChunk: Uint8Array): boolean {
   return MAGIC.every((byte, index) => firstChunk[index] === byte);
@@ -87,6 +89,14 @@ function* itemRecords(kind: number, items: readonly Item[]): Generator<Uint8Arra
   if (writer.length > 0) yield record(kind, writer.finish());
 }
 
+/** The records of a large migration's changes to timers and events, which precede its state. They need entry format 2. */
+export function* stepRecords(steps: readonly Step[]): Generator<Uint8Array, void> {
+  for (let first = 0; first < steps.length; first += STEPS_PER_RECORD) {
+    const effects = { name: EMPTY, result: EMPTY, changes: EMPTY, steps: steps.slice(first, first + STEPS_PER_RECORD) };
+    yield record(RECORD.steps, encodeEffects({ base: 0, stamp: 0 }, effects));
+  }
+}
+
 /** The records of a state, followed by the end. With `isChecked`, throws InvalidValue for a value that the codec would change. */
 export function* stateRecords(codec: MachineCodec, capture: Capture, isChecked: boolean): Generator<Uint8Array, void> {
   function* sliceRecords(container: object, path: readonly unknown[], name: string): Generator<Uint8Array, void> {
@@ -113,6 +123,7 @@ export class RecordReader {
   readonly header: Header = { version: 0, stamp: 0, convertedAt: 0 };
   readonly timers = new Ledger();
   readonly events = new Ledger();
+  readonly steps: Step[] = [];
   tree: StateTree | null = null;
   /** The new state that was being logged when the snapshot was taken. */
   incoming: IncomingState | null = null;
@@ -159,6 +170,8 @@ export class RecordReader {
       const ledger = kind === RECORD.timers ? this.timers : this.events;
       while (reader.remaining > 0)
         ledger.add({ id: reader.u64(), at: reader.u64(), stamp: reader.u64(), message: reader.blob().slice() });
+    } else if (kind === RECORD.steps) {
+      this.steps.push(...(decodeEffects(bytes.slice())?.steps ?? []));
     } else if (kind === RECORD.part) {
       this.incoming ??= new IncomingState(this.#codec);
       this.incoming.push(bytes, false);
@@ -175,6 +188,11 @@ export class IncomingState {
 
   constructor(codec: MachineCodec) {
     this.#reader = new RecordReader(codec, "state");
+  }
+
+  /** The changes to timers and events that take effect together with the state. */
+  get steps(): readonly Step[] {
+    return this.#reader.steps;
   }
 
   /** Returns the state after its last part. */

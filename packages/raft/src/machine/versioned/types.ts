@@ -1,15 +1,16 @@
 /// <reference lib="esnext.disposable" preserve="true" />
 /** The public types that only versioned machines use. */
-import type { AbortSignalLike } from "../../runtime/api/node.js";
+import type { AbortSignalLike, ProposeOptions } from "../../runtime/api/node.js";
 import type { CommandArguments, MachineCommands } from "../definition.js";
 
 /** The options of `defineMachine` that require `version`. */
 export interface VersioningOptions<State, Events> {
   /**
    * Functions that change the state's shape, keyed by the version that they produce. Each runs once, on the leader, when every member
-   * runs at least that version. A version without a migration leaves the state unchanged.
+   * runs at least that version. A version without a migration leaves the state unchanged. Through `this`, a migration can also
+   * change the pending timers and events.
    */
-  readonly migrations?: Readonly<Record<number, (state: State) => void>>;
+  readonly migrations?: Readonly<Record<number, (this: RepairContext, state: State) => void>>;
   /**
    * Keeps the state from being migrated beyond this version while any member has the option, so that you can still roll back. With 0,
    * it keeps an unversioned state from being converted.
@@ -54,6 +55,112 @@ export interface CommandContext<Commands, Events> {
   emit<Name extends keyof Events & string>(name: Name, payload: Events[Name]): void;
 }
 
+/** A timer that has not fired. */
+export interface PendingTimer {
+  readonly id: number;
+  /** The deadline, in milliseconds since the epoch. */
+  readonly dueAt: number;
+  readonly command: string;
+  readonly args: unknown[];
+}
+
+/** An event that has not been handled. */
+export interface PendingEvent {
+  readonly id: number;
+  /** The idempotency key that its handler receives. */
+  readonly key: string;
+  /** In milliseconds since the epoch. */
+  readonly emittedAt: number;
+  readonly name: string;
+  readonly payload: unknown;
+}
+
+/** What a migration or a repair finds in `this`. All its effects are committed together with its changes to the state. */
+export interface RepairContext
+  extends CommandContext<Record<string, (state: never, ...args: unknown[]) => unknown>, Record<string, unknown>> {
+  /**
+   * Iterates over the pending timers in the order of their IDs, without those that this function has set. To rewrite a timer, cancel
+   * it and set another, which has a new ID.
+   *
+   * ```ts
+   * for (const timer of this.timers()) if (timer.command === "expire") this.cancelTimer(timer.id);
+   * ```
+   */
+  timers(): Iterable<PendingTimer>;
+  /**
+   * Iterates over the unhandled events in the order of their IDs, without those that this function has emitted. To rewrite an event,
+   * drop it and emit another, which has a new key.
+   *
+   * ```ts
+   * for (const event of this.events()) if (event.name === "sold" && this.dropEvent(event.id)) this.emit("booked", event.payload);
+   * ```
+   */
+  events(): Iterable<PendingEvent>;
+  /**
+   * Removes an event without handling it. A handler that is already running continues. Returns false if the event is not pending.
+   *
+   * ```ts
+   * this.dropEvent(event.id);
+   * ```
+   */
+  dropEvent(id: number): boolean;
+}
+
+/** Options that apply to every call of a `MachineAdmin`. */
+export type MachineAdminOptions = Pick<ProposeOptions, "timeoutMs" | "signal">;
+
+/** Selects a page of timers or events. A page also ends at 4 MiB, so only an empty page shows that there are no more. */
+export interface PageOptions {
+  /** The last ID of the previous page. */
+  readonly after?: number;
+  /** At most 10,000. Default 100. */
+  readonly limit?: number;
+}
+
+/** The result of `admin`. Any member can list. The other methods fail with `notLeader` unless the node is the leader. */
+export interface MachineAdmin<State> {
+  /**
+   * Lists pending timers in the order of their IDs.
+   *
+   * ```ts
+   * const page = await admin.timers({ after: lastId, limit: 1000 });
+   * ```
+   */
+  timers(page?: PageOptions): Promise<PendingTimer[]>;
+  /**
+   * Lists unhandled events, oldest first.
+   *
+   * ```ts
+   * const [oldest] = await admin.events({ limit: 1 });
+   * ```
+   */
+  events(page?: PageOptions): Promise<PendingEvent[]>;
+  /**
+   * Cancels a timer. Resolves with false if it is not pending.
+   *
+   * ```ts
+   * await admin.cancelTimer(timer.id);
+   * ```
+   */
+  cancelTimer(id: number): Promise<boolean>;
+  /**
+   * Removes an event without handling it. Resolves with false if it is not pending.
+   *
+   * ```ts
+   * await admin.dropEvent(oldest.id);
+   * ```
+   */
+  dropEvent(id: number): Promise<boolean>;
+  /**
+   * Runs a function like a command, logs its changes, and resolves with its result. The rules and limits of commands apply.
+   *
+   * ```ts
+   * await admin.repair((state) => state.holds.delete("A1"));
+   * ```
+   */
+  repair<Result>(change: (this: RepairContext, state: State) => Result): Promise<Result>;
+}
+
 /**
  * Gives `this` its type, and makes the compiler report a command that is asynchronous or has an argument without a type. The
  * condition holds while `Commands` is still being inferred.
@@ -91,7 +198,7 @@ export interface EventContext {
   readonly key: string;
   /** Counts this leader's attempts, from 1. */
   readonly attempt: number;
-  /** Aborted when the attempt times out, this member stops leading, or the handling is closed. */
+  /** Aborted when the attempt times out, this member stops leading, or the `timeoutMs` of `close` has passed. */
   readonly signal: PlatformAbortSignal;
 }
 
@@ -102,18 +209,25 @@ export type EventHandlers<Events> = {
 
 /** Options of `handle`. */
 export interface HandleOptions {
-  /** The number of handlers that may run at once. Default 16. */
+  /** The number of handlers that may run at once. Event names share them fairly. Default 16. */
   readonly concurrency?: number;
   /** An attempt that takes longer is aborted and retried. Default 60,000. */
   readonly timeoutMs?: number;
   /** The delay before the first retry. It doubles with each attempt, up to five minutes. Default 1,000. */
   readonly retryDelayMs?: number;
-  /** Called after each failed attempt. By default, an event's first failure becomes a process warning. */
+  /** Called after each failed attempt. By default, up to three failures per event name and minute become process warnings. */
   readonly onError?: (error: unknown, event: { readonly name: string; readonly key: string; readonly attempt: number }) => void;
 }
 
 /** The result of `handle`. */
 export interface EventHandling extends AsyncDisposable {
-  /** Stops handling events, and waits until the handlers in progress have ended and their results are recorded. */
-  close(): Promise<void>;
+  /**
+   * Starts no more handlers, and waits until those in progress have finished and their results are recorded. With `timeoutMs`, their
+   * signals are aborted after that time.
+   *
+   * ```ts
+   * await handling.close({ timeoutMs: 10_000 });
+   * ```
+   */
+  close(options?: { readonly timeoutMs?: number }): Promise<void>;
 }

@@ -1,6 +1,7 @@
 /** Connects a node to the application's logger. */
 import { shown } from "../../runtime/api/given-options.js";
-import type { Group, GroupHost, NodeLogger, StateMachine } from "../../runtime/index.js";
+import { describeDivergence } from "../../runtime/group/divergence.js";
+import type { Group, GroupHost, NodeEvent, NodeLogger, StateMachine } from "../../runtime/index.js";
 import { EventLog, type WriteLog } from "./event-log.js";
 
 const REQUIRED_METHODS = ["info", "warn", "error"] as const;
@@ -44,8 +45,17 @@ function warn(message: string): void {
   process.emitWarning(message, "QuorateWarning");
 }
 
+/** Members that have diverged give wrong answers, so a program must hear of it even if it has no logger. */
+function warnOfDivergence(event: NodeEvent, group?: string): void {
+  if (event.type === "diverged") warn(`${group === undefined ? "" : `in group ${group}, `}${describeDivergence(event)}`);
+}
+
 /** Logs the events of an open node until it stops. */
-export function logNode(node: Group, write: WriteLog): EventLog {
+export function logNode(node: Group, write: WriteLog | null): EventLog | null {
+  if (write === null) {
+    node.onEvent = warnOfDivergence;
+    return null;
+  }
   const log = new EventLog(write, node.status());
   node.onEvent = (event) => log.log(event);
   node.whenStopped.add(() => log.close());
@@ -53,9 +63,9 @@ export function logNode(node: Group, write: WriteLog): EventLog {
 }
 
 /** Logs the events of an open host and of its groups. */
-export function logHost(host: GroupHost<StateMachine>, write: WriteLog): void {
+export function logHost(host: GroupHost<StateMachine>, write: WriteLog | null): void {
   const log = logNode(host.root, write);
   for (const { record, node } of host.groups)
-    for (const message of node.status().warnings) log.log({ type: "warning", message }, record.name);
-  host.onGroupEvent = ({ name }, event) => log.log(event, name);
+    for (const message of node.status().warnings) log?.log({ type: "warning", message }, record.name);
+  host.onGroupEvent = ({ name }, event) => (log === null ? warnOfDivergence(event, name) : log.log(event, name));
 }

@@ -22,6 +22,7 @@ export interface CodeVersion {
   readonly version: number;
   /** The highest version to which this member lets the state be migrated. */
   readonly allowed: number;
+  readonly entryFormat?: number;
 }
 
 /** The status of a versioned state machine on one member. */
@@ -56,10 +57,24 @@ export interface LeaderContext {
   readonly name: string;
   readonly maxEntryBytes: number;
   readonly electionTimeoutMs: number;
+  /** Absent where user code cannot stall anything, as in offline tools. */
+  readonly slices?: UserCodeSlices;
   /** The members of the latest configuration. `code` is null unless the member is connected and has announced it. */
   members(): readonly { readonly name: string; readonly code: CodeVersion | null }[];
   nextUint32(): number;
   warn(message: string): void;
+}
+
+/** Runs user code so that heartbeats continue (group/time-slices.ts). */
+export interface UserCodeSlices {
+  defaultLimitMs(): number;
+  /** Calls `step` until it returns false or the slice is over. Returns false if a step was stopped at the limit. */
+  run(limitMs: number, step: () => boolean): boolean;
+}
+
+/** Why a piece of user code was stopped, and what to do. */
+export function exceededTimeLimit(limitMs: number): string {
+  return `it was stopped after ${limitMs} ms (timeLimitMs): split the work, or raise timeLimitMs in defineMachine and keep electionTimeoutMs at twice that`;
 }
 
 export interface MachineLeader {
@@ -84,4 +99,11 @@ export interface Batch {
   execute(command: Uint8Array): Uint8Array;
   /** Returns an entry that reports, without running the command, that the leader is overloaded. */
   decline(command: Uint8Array): Uint8Array;
+  /**
+   * Runs one slice of steps that call `execute`, under the time limit. A step that is stopped must be repeated with the same command,
+   * for which `execute` then returns the failure.
+   */
+  slice(step: () => boolean): void;
+  /** True if a slice was stopped outside a command. The batch and its leader may be half updated, and must both be discarded. */
+  isBroken(): boolean;
 }

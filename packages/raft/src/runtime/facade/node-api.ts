@@ -77,17 +77,24 @@ export function createNodeApi<Machine extends StateMachine>(node: Group<Machine>
 
   function read<T>(
     query: (machine: Machine) => T,
-    { consistency = "linearizable", timeoutMs, signal }: ReadOptions = {},
+    { consistency = "linearizable", timeoutMs, signal, timeLimit }: ReadOptions = {},
   ): Promise<T> {
     if (typeof query !== "function")
       return Promise.reject(invalid(`the query is ${shown(query)}: pass a function, such as (machine) => machine.value`));
     return promised(signal, (settle) =>
-      submitQuery(node, consistency, timeoutMs, caught(query), (error, response) => {
-        if (response === null) settle(error, null);
-        else if ("thrown" in response.value) settle(null, Promise.reject(response.value.thrown));
-        // `settle` treats null as "no result", so wrap a nullish query result in a promise.
-        else settle(null, response.value.result ?? Promise.resolve(response.value.result));
-      }),
+      submitQuery(
+        node,
+        consistency,
+        timeoutMs,
+        caught(query),
+        (error, response) => {
+          if (response === null) settle(error, null);
+          else if ("thrown" in response.value) settle(null, Promise.reject(response.value.thrown));
+          // `settle` treats null as "no result", so wrap a nullish query result in a promise.
+          else settle(null, response.value.result ?? Promise.resolve(response.value.result));
+        },
+        timeLimit,
+      ),
     );
   }
 

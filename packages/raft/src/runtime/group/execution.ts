@@ -15,6 +15,7 @@ import type { CodeVersions } from "./code-versions.js";
 import type { Group } from "./group.js";
 import type { MachineHost } from "./machine-host.js";
 import { decodeSessionRequest, encodeSessionRequest } from "./sessions/request.js";
+import { defaultTimeLimitMs, SLICE_MICROS } from "./time-slices.js";
 
 /** Commands of one type from one member. They are appended consecutively, or not at all. */
 export interface Request {
@@ -30,10 +31,14 @@ export interface ExecutionParts {
   readonly versions: CodeVersions;
 }
 
+/** A command to run, or null if `toEntry` needs no result. */
+interface Job {
+  readonly command: Uint8Array | null;
+  readonly toEntry: (executed: Uint8Array) => Uint8Array;
+}
+
 /** A batch takes no further request once it has this many commands. */
 const BATCH_COMMANDS = 1024;
-/** A long batch pauses after this much time, so that the leader keeps sending heartbeats. */
-const SLICE_MICROS = 10_000;
 /** Timers follow the wall clock, which can jump, so a distant deadline is checked again after this time. */
 const MAX_IDLE_MS = 1000;
 const NEVER = Number.MAX_SAFE_INTEGER;
@@ -53,6 +58,9 @@ export class Execution {
   #requests: Request[] = [];
   #steps: Iterator<unknown> | null = null;
   #handedOverAt = Number.NEGATIVE_INFINITY;
+  /** Published after the slice, because the program's listeners must not be stopped at its time limit. */
+  readonly #warnings: string[] = [];
+  readonly #wake = (): void => this.#parts.group.running?.driver.schedule();
 
   constructor(parts: ExecutionParts) {
     this.#parts = parts;
@@ -83,8 +91,9 @@ export class Execution {
   /** When `step` should be called next. `hasLocal` is true if commands are waiting on this node. */
   deadline(hasLocal: boolean): Micros {
     const leader = this.#leader;
-    if (this.#steps !== null) return 0;
     if (!this.#mayAppend) return leader !== null || this.#queue.length > 0 ? 0 : NEVER;
+    if (!this.#mayRun) return NEVER;
+    if (this.#steps !== null) return 0;
     if (!this.#isCaughtUp) return NEVER;
     if (leader === null || hasLocal || this.#queue.length > 0) return 0;
     const idleMs = leader.idleMs();
@@ -95,6 +104,10 @@ export class Execution {
   get #mayAppend(): boolean {
     const { role, transferring, failed } = this.#parts.raft;
     return role === "leader" && !transferring && !failed;
+  }
+
+  get #mayRun(): boolean {
+    return this.#parts.group.hostProcess.slices.mayStart(this.#wake);
   }
 
   get #isCaughtUp(): boolean {
@@ -115,7 +128,9 @@ export class Execution {
     if (this.#steps === null && this.deadline(hasLocal) === 0)
       this.#steps = this.#run(this.#leader.begin(), hasLocal ? takeLocal : null);
     const until = group.clock.now() + SLICE_MICROS;
-    while (this.#steps !== null && group.clock.now() < until) if (this.#steps.next().done === true) this.#steps = null;
+    while (this.#steps !== null && group.clock.now() < until && this.#mayRun)
+      if (this.#steps.next().done === true) this.#steps = null;
+    for (const message of this.#warnings.splice(0)) group.warning(message);
   }
 
   #lead(): MachineLeader {
@@ -126,9 +141,13 @@ export class Execution {
       name: group.options.id,
       maxEntryBytes: group.options.maxEntryBytes,
       electionTimeoutMs: group.options.electionTimeoutMs,
+      slices: {
+        defaultLimitMs: () => defaultTimeLimitMs(group),
+        run: (limitMs, step) => group.hostProcess.slices.run(limitMs, step),
+      },
       members: () => raft.configuration.members.map(({ id, name }) => ({ name, code: versions.of(id) })),
       nextUint32: () => group.hostProcess.random.nextUint32(),
-      warn: (message) => group.warning(message),
+      warn: (message) => this.#warnings.push(message),
     });
   }
 
@@ -165,7 +184,8 @@ export class Execution {
     }
     const requests = this.#requests;
     const entries = batch.commands === "log" ? requests.map(({ commands }) => commands) : yield* this.#execute(batch);
-    this.#append(own, entries);
+    if (batch.isBroken()) this.#abandon("notLeader");
+    else this.#append(own, entries);
   }
 
   #choose(takeLocal: (() => Request) | null): void {
@@ -178,34 +198,40 @@ export class Execution {
     }
   }
 
-  /** Returns the entries for each request. */
+  /** Returns the entries for each request, unless the batch breaks. */
   *#execute(batch: Batch): Generator<undefined, Uint8Array[][]> {
+    const { maxPendingBytes } = this.#parts.group.options;
+    const jobs = this.#jobs();
+    const entries: Uint8Array[] = [];
+    let bytes = 0;
+    // This changes nothing until the command has run, so it can be repeated after the command was stopped.
+    const step = (): boolean => {
+      const { command, toEntry } = jobs[entries.length] as Job;
+      let executed: Uint8Array = EMPTY_BYTES;
+      if (command !== null) executed = bytes < maxPendingBytes ? batch.execute(command) : batch.decline(command);
+      bytes += executed.length;
+      return entries.push(toEntry(executed)) < jobs.length;
+    };
+    while (entries.length < jobs.length && !batch.isBroken()) {
+      batch.slice(step);
+      if (entries.length < jobs.length) yield;
+    }
+    return this.#requests.map(({ commands }) => entries.splice(0, commands.length));
+  }
+
+  #jobs(): Job[] {
     const { group, host } = this.#parts;
     const willExecute = host.sessions.forecast(this.#term, group.clock.now() - this.#since);
-    let bytes = 0;
-    const execute = (command: Uint8Array): Uint8Array => {
-      const entry = bytes < group.options.maxPendingBytes ? batch.execute(command) : batch.decline(command);
-      bytes += entry.length;
-      return entry;
-    };
-    const inSession = (data: Uint8Array): Uint8Array => {
+    const alone = (command: Uint8Array): Job => ({ command, toEntry: (executed) => executed });
+    const inSession = (data: Uint8Array): Job => {
       const request = decodeSessionRequest(data);
-      if (request === null) return data;
+      if (request === null) return { command: null, toEntry: () => data };
       const isNew = willExecute(request);
+      if (request.kind !== "command") return { command: null, toEntry: () => data };
       // A retry must not run again. Its entry remains, because the session table responds to it with the first result.
-      if (request.kind !== "command") return data;
-      return encodeSessionRequest({ ...request, command: isNew ? execute(request.command) : EMPTY_BYTES });
+      return { command: isNew ? request.command : null, toEntry: (command) => encodeSessionRequest({ ...request, command }) };
     };
-    const all: Uint8Array[][] = [];
-    for (const { entryType, commands } of this.#requests) {
-      const entries: Uint8Array[] = [];
-      for (const command of commands) {
-        entries.push(entryType === "session" ? inSession(command) : execute(command));
-        yield;
-      }
-      all.push(entries);
-    }
-    return all;
+    return this.#requests.flatMap(({ entryType, commands }) => commands.map(entryType === "session" ? inSession : alone));
   }
 
   /** Each entry depends on those before it, so once the core refuses some entries, the rest must be refused too. */

@@ -9,12 +9,14 @@ import type { FounderRecord } from "../wire/notes.js";
 import type { Group } from "./group.js";
 import type { LoadedState } from "./state-loader.js";
 import type { NodeStorage, StoredGroup } from "./storage.js";
+import type { TimeSlices } from "./time-slices.js";
 
 export interface GroupProcess {
   readonly options: NodeOptions;
   readonly clusterId: Uint8Array;
   readonly clock: Clock;
   readonly random: Random;
+  readonly slices: TimeSlices;
   readonly peers: GroupPeers;
   places: readonly PeerAddress[];
   readonly idleHeartbeatMicros: Micros;

@@ -83,7 +83,10 @@ export class Group<Machine extends StateMachine = StateMachine> {
    */
   readonly mayReturn: boolean;
   readonly proposals = new Proposals(() => this.obstacle);
-  readonly reads = new Reads();
+  readonly reads = new Reads(
+    () => this.hostProcess.slices,
+    () => this.#started?.driver.schedule(),
+  );
   readonly transfers = new Transfers();
   readonly events = new EventStream();
   readonly counts = new EventCounts();

@@ -5,12 +5,23 @@
  */
 import type { Index, Micros } from "../../core/types.js";
 import type { RaftError } from "../api/errors.js";
+import type { TimeSlices } from "./time-slices.js";
 
 export interface Read {
   readonly expiresAt: Micros;
   /** Called with null once the state machine may be read, or with an error. */
   readonly settle: (error: RaftError | null) => void;
   settled: boolean;
+  /** Runs before the read is settled. */
+  readonly query?: LimitedQuery | undefined;
+}
+
+/** User code that has no side effects, and can therefore be stopped at a time limit. */
+export interface LimitedQuery {
+  readonly limitMs: number;
+  run(): void;
+  /** The error for a query that was stopped. */
+  stopped(): RaftError;
 }
 
 interface Question {
@@ -29,10 +40,20 @@ export class Reads {
   readonly #asked = new Map<number, Question>();
   /** Reads that are confirmed or use `atLeast`, and wait until `index` is applied. */
   #waiting: Waiting[] = [];
+  /** Reads whose index is applied, and whose queries wait for a slice. */
+  #runnable: Read[] = [];
+  readonly #slices: () => TimeSlices;
+  readonly #wake: () => void;
   /** Set before the first request; see `numberFrom`. */
   #nextId = 0;
   #count = 0;
   #nextExpiry: Micros = Number.MAX_SAFE_INTEGER;
+
+  /** `wake` must lead to a call of `applied`. */
+  constructor(slices: () => TimeSlices, wake: () => void) {
+    this.#slices = slices;
+    this.#wake = wake;
+  }
 
   get count(): number {
     return this.#count;
@@ -109,11 +130,35 @@ export class Reads {
 
   /** Completes the reads that were waiting for `index` or a lower index to be applied. */
   applied(index: Index): void {
-    if (this.#waiting.length === 0) return;
+    if (this.#waiting.length > 0) this.#release(index);
+    if (this.#runnable.length > 0 && this.#slices().mayStart(this.#wake)) this.#runQueries();
+  }
+
+  #release(index: Index): void {
     const ready = this.#waiting.filter((each) => each.index <= index);
     if (ready.length === 0) return;
     this.#waiting = this.#waiting.filter((each) => each.index > index);
-    for (const { reads } of ready) for (const read of reads) this.settle(read, null);
+    for (const read of ready.flatMap(({ reads }) => reads))
+      if (read.query === undefined) this.settle(read, null);
+      else this.#runnable.push(read);
+  }
+
+  /** Runs one slice of queries. They are settled afterwards, because the time limit could interrupt that halfway. */
+  #runQueries(): void {
+    const reads = this.#runnable;
+    const limitMs = reads[0]?.query?.limitMs as number;
+    let started = 0;
+    let finished = 0;
+    this.#slices().run(limitMs, () => {
+      const { settled, query } = reads[started++] as Read;
+      if (!settled) query?.run();
+      finished = started;
+      return reads[started]?.query?.limitMs === limitMs;
+    });
+    this.#runnable = reads.slice(started);
+    for (const [place, read] of reads.slice(0, started).entries())
+      this.settle(read, place < finished ? null : (read.query as LimitedQuery).stopped());
+    if (this.#runnable.length > 0) this.#wake();
   }
 
   expire(now: Micros, error: () => RaftError): void {
@@ -128,6 +173,7 @@ export class Reads {
     this.#nextExpiry = earliest;
     for (const read of expired) this.settle(read, error());
     this.#unasked = this.#unasked.filter((read) => !read.settled);
+    this.#runnable = this.#runnable.filter((read) => !read.settled);
     this.#waiting = this.#waiting.filter((each) => each.reads.some((read) => !read.settled));
   }
 
@@ -137,11 +183,13 @@ export class Reads {
     this.#unasked = [];
     this.#asked.clear();
     this.#waiting = [];
+    this.#runnable = [];
     for (const read of all) this.settle(read, error());
   }
 
   #each(look: (read: Read) => void): void {
     for (const read of this.#unasked) look(read);
+    for (const read of this.#runnable) look(read);
     for (const { reads } of this.#asked.values()) for (const read of reads) look(read);
     for (const { reads } of this.#waiting) for (const read of reads) look(read);
   }

@@ -7,8 +7,9 @@
  */
 import type { Index, Micros, Term } from "../../core/types.js";
 import { RaftError } from "../api/errors.js";
+import { exceededTimeLimit } from "../api/executor.js";
 import { invalid, shown } from "../api/given-options.js";
-import type { Consistency, MembershipProgress, MembershipResult } from "../api/node.js";
+import type { Consistency, MembershipProgress, MembershipResult, ReadOptions } from "../api/node.js";
 import { checkAddress, checkName } from "../api/options.js";
 import { checkReachable } from "../api/reachable-address.js";
 import type { StateMachine } from "../api/state-machine.js";
@@ -17,7 +18,8 @@ import type { Group } from "./group.js";
 import type { WantedChange } from "./membership.js";
 import { createProposal, expiryOf, type Proposal, type SettleProposal } from "./proposal.js";
 import { notExecuted, WHO_IS_UP } from "./proposals.js";
-import type { Read } from "./reads.js";
+import type { LimitedQuery, Read } from "./reads.js";
+import { defaultTimeLimitMs } from "./time-slices.js";
 import { type PendingTransfer, transferRefused } from "./transfers.js";
 
 const DEFAULT_TIMEOUT_MS = 5000;
@@ -117,6 +119,7 @@ export function submitRead<Machine extends StateMachine>(
   consistency: Exclude<Consistency, "lease">,
   timeoutMs: number | undefined,
   settle: Settle<Machine>,
+  query?: LimitedQuery,
 ): (() => void) | null {
   const { running, reads, options } = node;
   const isStale = consistency === "stale";
@@ -128,8 +131,9 @@ export function submitRead<Machine extends StateMachine>(
   // With a full disk a sole voter cannot persist its vote, and so cannot commit its log. What it has applied stays readable.
   const replayIndex = running === null || running.driver.outOfSpace !== null ? 0 : running.replayIndex;
   const atLeast = wanted === null ? null : Math.max(wanted, replayIndex);
-  // While a batch is partly applied, the state is inconsistent, so all reads wait for the batch to finish.
-  const isThere = running !== null && !running.host.isBusy;
+  // While a batch is partly applied, the state is inconsistent, so all reads wait for the batch to finish. A query with a
+  // time limit always waits for the next turn, in which concurrent queries share a slice.
+  const isThere = running !== null && !running.host.isBusy && query === undefined;
   if (isThere && atLeast !== null && atLeast <= running.raft.lastApplied) return settleNow(settle, null, running.host.machine);
   if (reads.count >= options.maxPendingReads)
     return settleNow(
@@ -139,6 +143,7 @@ export function submitRead<Machine extends StateMachine>(
   const read: Read = {
     expiresAt: deadline(node, timeoutMs),
     settled: false,
+    query,
     settle(error) {
       const now = node.running;
       if (error !== null || now === null) settle(error ?? unexplained(), null);
@@ -169,13 +174,11 @@ export function submitQuery<Machine extends StateMachine, T>(
   timeoutMs: number | undefined,
   query: (machine: Machine) => T,
   settle: Settle<Answer<T>>,
+  timeLimit?: ReadOptions["timeLimit"],
 ): (() => void) | null {
   let giveUp: (() => void) | null = null;
   const usually = (asked: Exclude<Consistency, "lease">, leftMs: number | undefined): void => {
-    giveUp = submitRead(node, asked, leftMs, (error, machine) => {
-      const refusal = error ?? outdated(node);
-      settle(refusal, machine === null || refusal !== null ? null : { value: query(machine) });
-    });
+    giveUp = readAndQuery(node, asked, leftMs, query, settle, timeLimit);
   };
   const index = consistency === "lease" ? (node.running?.driver.readByLease() ?? null) : null;
   if (index === null) {
@@ -184,17 +187,43 @@ export function submitQuery<Machine extends StateMachine, T>(
   }
   const begun = node.clock.now();
   let isOver = false;
-  const waiting = submitRead(node, { atLeast: index }, timeoutMs, (error, machine) => {
+  const checkLease: Settle<Answer<T>> = (error, answer) => {
     isOver = true;
-    const refusal = error ?? outdated(node);
-    if (machine === null || refusal !== null) return settle(refusal, null);
-    const value = query(machine);
-    if (node.running?.driver.leaseHolds() === true) return settle(null, { value });
+    if (answer === null || node.running?.driver.leaseHolds() === true) return settle(error, answer);
     const leftMs = (timeoutMs ?? DEFAULT_TIMEOUT_MS) - (node.clock.now() - begun) / 1000;
     usually("linearizable", Math.max(1, leftMs));
-  });
+  };
+  const waiting = readAndQuery(node, { atLeast: index }, timeoutMs, query, checkLease, timeLimit);
   if (!isOver) giveUp = waiting;
   return giveUp === null ? null : () => giveUp?.();
+}
+
+function readAndQuery<Machine extends StateMachine, T>(
+  node: Group<Machine>,
+  consistency: Exclude<Consistency, "lease">,
+  timeoutMs: number | undefined,
+  query: (machine: Machine) => T,
+  settle: Settle<Answer<T>>,
+  timeLimit: ReadOptions["timeLimit"],
+): (() => void) | null {
+  let answer: Answer<T> | null = null;
+  const finish: Settle<Machine> = (error, machine) => {
+    const refusal = error ?? outdated(node);
+    settle(refusal, machine === null || refusal !== null ? null : (answer ?? { value: query(machine) }));
+  };
+  const limitMs = timeLimit === undefined ? Number.POSITIVE_INFINITY : (timeLimit.ms ?? defaultTimeLimitMs(node));
+  if (limitMs === Number.POSITIVE_INFINITY) return submitRead(node, consistency, timeoutMs, finish);
+  return submitRead(node, consistency, timeoutMs, finish, {
+    limitMs,
+    run() {
+      if (node.running !== null && outdated(node) === null) answer = { value: query(node.running.host.machine) };
+    },
+    stopped: () =>
+      new RaftError("timeout", `the query ${timeLimit?.name()} failed: ${exceededTimeLimit(limitMs)}`, {
+        outcome: "not-executed",
+        retry: "never",
+      }),
+  });
 }
 
 const MAX_TRANSFERS = 64;

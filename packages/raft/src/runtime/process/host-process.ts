@@ -15,6 +15,7 @@ import { clusterIdOf, fromHexadecimal, hexadecimal } from "../cluster-id.js";
 import type { Group } from "../group/group.js";
 import type { LoadedState } from "../group/state-loader.js";
 import type { NodeStorage, StoredGroup } from "../group/storage.js";
+import { TimeSlices } from "../group/time-slices.js";
 import { GROUP, type RecoveredGroup } from "../log/group-log.js";
 import { memberId, memberOf } from "../member-id.js";
 import type { Channel, Clock, Hello, Objection, PeerAddress, PeerHello, Ports, Random, TransportHandler } from "../ports.js";
@@ -43,6 +44,7 @@ export class HostProcess implements TransportHandler {
   readonly options: NodeOptions;
   readonly clusterId: Uint8Array;
   readonly peers: Peers;
+  readonly slices: TimeSlices;
   readonly vetting: Vetting;
   /** Addresses to try while there is no leader, in addition to those in the log. */
   places: readonly PeerAddress[];
@@ -78,6 +80,7 @@ export class HostProcess implements TransportHandler {
     this.clusterId =
       known === undefined ? clusterIdOf(names, clusterToken, leases ? electionTimeoutMs : 0) : fromHexadecimal(known);
     this.places = cluster;
+    this.slices = new TimeSlices(ports.clock, options.heartbeatIntervalMs);
     this.peers = new Peers(options, ports.clock, ports.transport, (member) => this.lost(member));
     this.vetting = new Vetting(this, ports.transport);
     this.#watch = many === null ? null : new SilenceWatch(this);

@@ -1,0 +1,80 @@
+/** Inspects and repairs a running versioned machine through a node's public API. */
+import { randomUUID } from "node:crypto";
+import { RaftError } from "../../runtime/api/errors.js";
+import { checkOptionNames, invalid, shown } from "../../runtime/api/given-options.js";
+import type { MachineCodec } from "../codec.js";
+import type { Handler } from "../defined-machine.js";
+import { decodeResult } from "../messages.js";
+import type { WatchedNode } from "../watch.js";
+import { encodeRepair } from "./definition.js";
+import type { LedgerName } from "./entries.js";
+import type { Item } from "./ledger.js";
+import type { Applied } from "./machine.js";
+import { checkWhole } from "./options.js";
+import { pendingEvent, pendingTimer } from "./pending.js";
+import type { MachineAdmin, MachineAdminOptions, PageOptions, RepairContext } from "./types.js";
+
+const MAX_PAGE_ITEMS = 10_000;
+/** Decoding this much takes some tens of milliseconds. */
+const MAX_PAGE_BYTES = 4 * 1024 * 1024;
+
+export function createAdmin(node: WatchedNode, codec: MachineCodec, options: MachineAdminOptions = {}): MachineAdmin<unknown> {
+  const read = <Result>(query: (applied: Applied) => Result): Promise<Result> =>
+    node.read((machine) => query(machine as unknown as Applied), options);
+
+  async function list(ledger: LedgerName, page: PageOptions = {}): Promise<Item[]> {
+    checkOptionNames(ledger, page, ["after", "limit"], "an object");
+    const after = checkWhole("after", page.after ?? 0, 0, Number.MAX_SAFE_INTEGER);
+    const limit = checkWhole("limit", page.limit ?? 100, 1, MAX_PAGE_ITEMS);
+    return await read((applied) => pageOf(applied[ledger].items.values(), after, limit));
+  }
+
+  /** A function cannot be sent to another process, so the proposal carries only a token, and must not leave this node. */
+  async function repair<Result>(change: (this: RepairContext, state: unknown) => Result): Promise<Result> {
+    if (typeof change !== "function" || Symbol.toStringTag in change)
+      throw invalid(`the repair is ${shown(change)}: it must be a synchronous function`);
+    const { definition, header, isPristine } = await read((applied) => applied);
+    if (header.version === 0 && !isPristine)
+      throw invalid("the state has not been converted yet: wait until status().machine.stateVersion is 1");
+    const { id, role, leader, currentTerm } = node.status();
+    if (role !== "leader")
+      throw new RaftError(
+        "notLeader",
+        `a repair must run on the leader: call it on ${leader?.name ?? "the leader"}, or first call node.transferLeadership({ to: ${shown(id)} })`,
+        { outcome: "not-executed", retry: "elsewhere", leader },
+      );
+    const token = randomUUID();
+    definition.repairs.set(token, change.bind(definition.repairContext) as Handler);
+    try {
+      const { result } = await node.propose(encodeRepair(token), { ...options, onlyInTerm: currentTerm });
+      return decodeResult(codec, result) as Result;
+    } finally {
+      definition.repairs.delete(token);
+    }
+  }
+
+  return {
+    timers: async (page) => (await list("timers", page)).map((item) => pendingTimer(codec, item)),
+    events: async (page) => (await list("events", page)).map((item) => pendingEvent(codec, item)),
+    cancelTimer: (id) =>
+      repair(function () {
+        return this.cancelTimer(id);
+      }),
+    dropEvent: (id) =>
+      repair(function () {
+        return this.dropEvent(id);
+      }),
+    repair,
+  };
+}
+
+function pageOf(items: Iterable<Item>, after: number, limit: number): Item[] {
+  const page: Item[] = [];
+  let bytes = 0;
+  for (const item of items) {
+    if (item.id <= after) continue;
+    bytes += item.message.length;
+    if (page.push(item) === limit || bytes >= MAX_PAGE_BYTES) break;
+  }
+  return page;
+}
