@@ -3,6 +3,7 @@ import type { Mutant } from "../mutant.js";
 
 const EXECUTION = "runtime/group/execution.ts";
 const BATCH = "machine/versioned/command-batch.ts";
+const DELIVERY = "machine/versioned/event-delivery.ts";
 const LEADER = "machine/versioned/leader.ts";
 const MACHINE = "machine/versioned/machine.ts";
 
@@ -30,8 +31,9 @@ const BUGS: readonly Omit<Mutant, "kind" | "fromRuleAlone">[] = [
     id: "VM03",
     title: "a command's changes reach the leader's state before they are committed",
     file: BATCH,
-    find: "    this.#agenda.record(steps);\n",
-    replace: "    this.#agenda.record(steps);\n    for (const change of logged) this.#applied.tree.apply(change);\n",
+    find: "    this.#agenda.record(steps, this.#link.stamp);\n",
+    replace:
+      "    this.#agenda.record(steps, this.#link.stamp);\n    for (const change of logged) this.#applied.tree.apply(change);\n",
     difficulty: "easy",
   },
   {
@@ -116,6 +118,96 @@ const BUGS: readonly Omit<Mutant, "kind" | "fromRuleAlone">[] = [
     title: "restoring a snapshot loses the undelivered events",
     file: MACHINE,
     find: "    this.events = reader.events;\n",
+    replace: "",
+    difficulty: "medium",
+  },
+  // User code cannot stall the cluster.
+  {
+    id: "VL01",
+    title: "commands and timers have no time limit",
+    file: BATCH,
+    find: "slices.run(this.timeLimitMs, step)",
+    replace: "slices.run(Number.POSITIVE_INFINITY, step)",
+    difficulty: "easy",
+  },
+  {
+    id: "VL02",
+    title: "a batch continues although it was stopped while recording a command's effects",
+    file: BATCH,
+    find: "    this.#running = null;\n    for (",
+    replace: "    for (",
+    difficulty: "hard",
+  },
+  {
+    id: "VL03",
+    title: "a command that was stopped can still use `this`",
+    file: BATCH,
+    find: "this.#applied.definition.within(null, () => slices.run(this.timeLimitMs, step))",
+    replace: "slices.run(this.timeLimitMs, step)",
+    difficulty: "medium",
+  },
+  {
+    id: "VL04",
+    title: "slow work runs back to back, without a pause for heartbeats",
+    file: "runtime/group/time-slices.ts",
+    find: "this.#used += time;",
+    replace: "void time;",
+    difficulty: "medium",
+  },
+  {
+    id: "VL05",
+    title: "one event name takes every handler slot",
+    file: "machine/versioned/event-queue.ts",
+    find: "handlerCount > 1",
+    replace: "handlerCount < 0",
+    difficulty: "medium",
+  },
+  {
+    id: "VL06",
+    title: "an event name that keeps failing stays ahead of the others",
+    file: "machine/versioned/event-queue.ts",
+    find: "if (hasFailed) lane.failedAt = this.#tickets++;",
+    replace: "void hasFailed;",
+    difficulty: "medium",
+  },
+  {
+    id: "VL07",
+    title: "a backlog of failing events is tried in one turn",
+    file: DELIVERY,
+    find: "      await nextTurn();\n      const term",
+    replace: "      await Promise.resolve();\n      const term",
+    difficulty: "medium",
+  },
+  // Timers and events are neither lost nor duplicated silently.
+  {
+    id: "VL08",
+    title: "an event's key changes on a retry",
+    file: DELIVERY,
+    find: "const key = keyOf(event);",
+    replace: "const key = keyOf({ ...event, stamp: event.stamp + attempt - 1 });",
+    difficulty: "medium",
+  },
+  {
+    id: "VL09",
+    title: "close aborts the handlers that are running",
+    file: DELIVERY,
+    find: 'this.#leave("closing");',
+    replace: "this.#stop();",
+    difficulty: "easy",
+  },
+  {
+    id: "VL10",
+    title: "a check of this.version discards a timer during a rollout",
+    file: BATCH,
+    find: "before.length > 0 && scope.hasReadVersion",
+    replace: "before.length < 0 && scope.hasReadVersion",
+    difficulty: "medium",
+  },
+  {
+    id: "VL11",
+    title: "a large migration loses its changes to timers and events",
+    file: MACHINE,
+    find: "this.#applySteps(this.#incoming?.steps ?? [], this.header.stamp);",
     replace: "",
     difficulty: "medium",
   },
