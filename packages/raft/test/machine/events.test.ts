@@ -9,7 +9,7 @@ const eventually = <Value>(look: () => Value) => expect.poll(look, { timeout: GE
 const post = defineMachine({
   version: 1,
   initial: {},
-  events: {} as Record<string, number>,
+  events: Object.create(null) as Record<string, number>,
   commands: {
     send(_state, name: string, count: number) {
       for (let index = 0; index < count; index += 1) this.emit(name, index);

@@ -10,7 +10,7 @@ const HOUR_MS = 3_600_000;
 const shop = (version: number, size = 0, migration?: (this: RepairContext, state: Shop) => void) =>
   defineMachine({
     version,
-    initial: { stock: new Map(Array.from({ length: size }, (_, index) => [index, { count: 1 }])), refunds: 0 } as Shop,
+    initial: { stock: new Map(Array.from({ length: size }, (_, index) => [index, { count: 1 }])), refunds: 0 },
     events: {} as { sold: number },
     migrations: migration === undefined ? {} : { 2: migration },
     commands: {

@@ -14,6 +14,7 @@ import {
   type RaftNodeOptions,
   Rejection,
 } from "../../src/index.js";
+import { TimeSlices } from "../../src/runtime/group/time-slices.js";
 import type { Ports } from "../../src/runtime/index.js";
 
 const PATIENT = { timeoutMs: GENEROUS_MS };
@@ -193,6 +194,19 @@ describe("time limits", () => {
       ]);
     }
     await expect(machine.watch(node, report).next()).rejects.toMatchObject({ message });
+  });
+
+  test("a batch that is stopped between commands is discarded, and its commands take effect once", async () => {
+    const machine = counter({ version: 1 });
+    const nodes = await (await startCluster(3)).deployAll(machine);
+    await machine.client(nodes[0], PATIENT).add(0);
+    const run = vi.spyOn(TimeSlices.prototype, "run");
+    onTestFinished(() => run.mockRestore());
+    for (const [index, node] of nodes.entries()) {
+      run.mockImplementationOnce((_limitMs, step) => step() && false);
+      expect(await machine.client(node, PATIENT).add(1)).toBe(index + 1);
+    }
+    expect(run).toHaveBeenCalledTimes(6);
   });
 
   test("a classic command is never stopped, because every member must finish it", async () => {
