@@ -6,12 +6,14 @@ import type { CommittedEntry, Results, StateMachine } from "../runtime/api/state
 import { checksumOfChanges, FAILED, REJECTED, withResult } from "./checksum.js";
 import { classicSnapshot } from "./classic-snapshot.js";
 import type { MachineCodec } from "./codec.js";
-import { Draft } from "./draft.js";
+import { callWithDrafts } from "./draft-call.js";
+import { DraftScope } from "./draft-scope.js";
 import { describeThrown, Rejection } from "./errors.js";
 import { encodeFailure, encodeRejection, encodeResult, splitCommand } from "./messages.js";
+import { copyOut } from "./plain-copy.js";
 import { decode, isStackOverflow } from "./round-trip.js";
 import { StateTree } from "./state-tree.js";
-import { copyTree, InvalidValue, isPromise } from "./values.js";
+import { InvalidValue, isPromise } from "./values.js";
 import { isPartEntry } from "./versioned/entries.js";
 import { isVersionedSnapshot } from "./versioned/snapshot.js";
 
@@ -57,14 +59,17 @@ export class Machine<State extends object> implements DefinedMachine<State> {
   }
 
   read<Result>(query: (state: State) => Result): Result {
-    let isOver = false;
+    const outcome = callWithDrafts(this.tree.draftBase, { codec: this.codec, purpose: "query" }, (state) =>
+      query(state as State),
+    );
+    if (!outcome.ok) throw outcome.error;
+    return this.resultOf(synchronous(outcome.result), outcome.drafts);
+  }
+
+  protected resultOf<Result>(result: Result, drafts: DraftScope): Result {
+    const copy = copyOut(result, "the query's result", (leaf) => leaf);
     // An iterator, a function or a class instance is not copied, and could otherwise read a later state.
-    const onAccess = (used: Draft): void => {
-      if (isOver) throw new TypeError(`${used.path} was used after the query had returned: ${RETURN_PLAIN_DATA}`);
-    };
-    const draft = new Draft(this.tree.root, { codec: this.codec, onAccess });
-    const copy = copyTree(synchronous(query(draft.view as State)), "the query's result") as Result;
-    isOver = true;
+    drafts.close(`after the query had returned: ${RETURN_PLAIN_DATA}`);
     return copy;
   }
 
@@ -129,17 +134,17 @@ export class Machine<State extends object> implements DefinedMachine<State> {
   }
 
   #run(handler: Handler, args: readonly unknown[]): Uint8Array {
-    const draft = new Draft(this.tree.draftBase, { codec: this.codec });
+    const drafts = DraftScope.replayed(this.tree.draftBase, this.codec);
     let result: unknown;
     try {
-      result = handler(draft.view, ...args);
+      result = handler(drafts.root.view, ...args);
     } catch (error) {
       if (!(error instanceof Rejection)) throw error;
       this.#checksum = REJECTED;
       return encodeRejection(this.codec, error);
     }
     if (isPromise(result)) throw new InvalidValue(RETURNED_PROMISE);
-    const changes = draft.changes();
+    const changes = drafts.changes();
     const bytes = encodeResult(this.codec, result);
     this.#checksum = withResult(checksumOfChanges(changes), this.codec, result, bytes);
     for (const change of changes) this.tree.apply(change);
@@ -148,7 +153,7 @@ export class Machine<State extends object> implements DefinedMachine<State> {
 }
 
 /** Returns the result of a query, unless it is a promise. */
-export function synchronous<Result>(result: Result): Result {
+function synchronous<Result>(result: Result): Result {
   if (isPromise(result))
     throw new TypeError("the query returned a promise: it must be synchronous, because the state can change while it waits");
   return result;

@@ -1,11 +1,15 @@
 /** Presents a draft to a command as an ordinary object, array, Map or Set. */
-import type { Draft } from "./draft.js";
+import type { ArrayDraft } from "./array-draft.js";
+import { ARRAY_METHODS, resumable, SPECIES_METHODS } from "./array-methods.js";
+import { Draft } from "./draft.js";
+import type { DraftScope } from "./draft-scope.js";
 import { inherited } from "./inherited.js";
-import { copyTree, InvalidValue } from "./values.js";
+import { arrayIndex, copyTree, InvalidValue, isObject } from "./values.js";
 
 /** Array methods may write beyond the end before they fill the gap, but never this far. It bounds the work of truncating. */
 const MAX_GAP = 2 ** 20;
-const INDEX = /^(0|[1-9]\d*)$/;
+/** The key under which a view reveals its draft. */
+const DRAFT = Symbol("draft");
 
 /**
  * The targets of the proxies, by prototype. The real container cannot be the target, because a proxy must report the contents of a
@@ -22,19 +26,46 @@ function contents(this: unknown): unknown {
   return copyTree(this, "state");
 }
 
-export function viewOf(draft: Draft): unknown {
-  const target = TARGETS.get(Reflect.getPrototypeOf(draft.base)) as object;
-  if (draft.kind === "map") return new Proxy(target, new CollectionHandler(draft, MAP_METHODS));
-  if (draft.kind === "set") return new Proxy(target, new CollectionHandler(draft, SET_METHODS));
-  return new Proxy(target, draft.kind === "array" ? new ArrayHandler(draft) : new ObjectHandler(draft));
+const OBJECT_TARGET = TARGETS.get(Object.prototype) as object;
+
+export function proxyOf(base: object, scope: DraftScope, parent: Draft | null, key: unknown): object {
+  const prototype = Object.getPrototypeOf(base) as object | null;
+  if (prototype === Object.prototype) return new ObjectHandler(OBJECT_TARGET, base, scope, parent, key).view;
+  let Class: typeof ObjectHandler | typeof CollectionHandler = prototype === null ? ObjectHandler : CollectionHandler;
+  if (Array.isArray(base)) Class = scope.purpose === "replayed" ? ArrayHandler : MovableArrayHandler;
+  return new Class(TARGETS.get(prototype) as object, base, scope, parent, key).view;
+}
+
+export function draftOfView(value: unknown): Draft | undefined {
+  const draft = isObject(value) ? (value as { [DRAFT]?: Draft })[DRAFT] : undefined;
+  // An object may have a view as its prototype.
+  return draft?.view === value ? draft : undefined;
 }
 
 /** Blocks every operation that would otherwise reach the shared target. */
 class Handler implements ProxyHandler<object> {
-  readonly draft: Draft;
+  readonly view: object;
+  protected readonly scope: DraftScope;
+  /** The container, until its draft is needed. A scan that only reads primitives creates no drafts, which halves its time. */
+  protected subject: object | Draft;
+  readonly #parent: Draft | null;
+  readonly #key: unknown;
 
-  constructor(draft: Draft) {
-    this.draft = draft;
+  constructor(target: object, base: object, scope: DraftScope, parent: Draft | null, key: unknown) {
+    this.view = new Proxy(target, this);
+    this.scope = scope;
+    this.subject = base;
+    this.#parent = parent;
+    this.#key = key;
+  }
+
+  get draft(): Draft {
+    if (!(this.subject instanceof Draft)) this.subject = this.scope.draft(this.view, this.subject, this.#parent, this.#key);
+    return this.subject as Draft;
+  }
+
+  get path(): string {
+    return this.draft.path;
   }
 
   set(_base: object, key: PropertyKey, _value: unknown): boolean {
@@ -58,13 +89,24 @@ class Handler implements ProxyHandler<object> {
   }
 
   refuse(operation: string): never {
+    if (this.draft.scope.purpose === "query") this.draft.scope.needsCopy(this.draft);
     throw new InvalidValue(`${this.draft.path} is a replicated ${this.draft.kind}, which does not support ${operation}`);
   }
 }
 
 class ObjectHandler extends Handler {
   get(base: object, key: PropertyKey): unknown {
-    return this.draft.has(key) ? this.draft.get(key) : inherited(Reflect.getPrototypeOf(base), key);
+    const { subject, scope } = this;
+    if (key !== DRAFT && !(subject instanceof Draft) && scope.overlays?.has(subject) !== true) {
+      scope.count(this);
+      const value = (subject as Record<PropertyKey, unknown>)[key];
+      if (typeof value === "string" || typeof value === "number" || typeof value === "boolean") return value;
+    }
+    const { draft } = this;
+    if (key === DRAFT) return draft;
+    if (draft.has(key)) return draft.get(key);
+    const prototype = Reflect.getPrototypeOf(base);
+    return key === "constructor" ? draft.scope.constructors.read(prototype) : inherited(prototype, key);
   }
 
   has(base: object, key: PropertyKey): boolean {
@@ -73,6 +115,7 @@ class ObjectHandler extends Handler {
 
   override set(_base: object, key: PropertyKey, value: unknown): boolean {
     if (typeof key === "symbol") this.refuse("symbols as keys");
+    if (key === "constructor") this.draft.scope.constructors.write();
     this.draft.set(key, value);
     return true;
   }
@@ -88,8 +131,12 @@ class ObjectHandler extends Handler {
   }
 
   getOwnPropertyDescriptor(_base: object, key: PropertyKey): PropertyDescriptor | undefined {
-    // A getter, so that listing the keys does not create a draft for each value.
-    return this.draft.has(key) ? { get: () => this.draft.get(key), enumerable: true, configurable: true } : undefined;
+    const { draft } = this;
+    if (!draft.has(key)) return undefined;
+    // Listing the keys asks for their descriptors, and must not copy every leaf.
+    if (draft.scope.purpose === "replayed" || draft.isLeafAt(key))
+      return { get: () => draft.get(key), enumerable: true, configurable: true };
+    return { value: draft.get(key), writable: true, enumerable: true, configurable: true };
   }
 }
 
@@ -101,8 +148,7 @@ class ArrayHandler extends ObjectHandler {
   override set(_base: object, key: PropertyKey, value: unknown): boolean {
     const { draft } = this;
     if (key === "length") return this.#truncate(Number(value));
-    if (typeof key !== "string" || !INDEX.test(key) || Number(key) > draft.length + MAX_GAP)
-      this.refuse(`setting the property ${String(key)}`);
+    if (arrayIndex(key) < 0 || Number(key) > draft.length + MAX_GAP) this.refuse(`setting the property ${String(key)}`);
     draft.set(key, value);
     draft.length = Math.max(draft.length, Number(key) + 1);
     return true;
@@ -129,22 +175,51 @@ class ArrayHandler extends ObjectHandler {
   }
 }
 
+class MovableArrayHandler extends ArrayHandler {
+  /** Set from the start of a built-in method until it has asked for the constructor of its result. */
+  #expectsSpecies = false;
+
+  override get(base: object, key: PropertyKey): unknown {
+    if (key === "constructor" && this.#expectsSpecies) {
+      this.#expectsSpecies = false;
+      return undefined;
+    }
+    const method = ARRAY_METHODS.get(key);
+    if (method === undefined && !SPECIES_METHODS.has(key)) return super.get(base, key);
+    const builtIn = Reflect.get(Array.prototype, key) as () => unknown;
+    const draft = this.draft as ArrayDraft;
+    const call = (self: unknown, args: never[]): unknown => {
+      if (self !== draft.view) return Reflect.apply(builtIn, self, args);
+      if (method !== undefined) return method(draft, ...args);
+      this.#expectsSpecies = true;
+      return Reflect.apply(builtIn, self, args);
+    };
+    return function (this: unknown, ...args: never[]) {
+      return call(this, args);
+    };
+  }
+}
+
 type Method = (draft: Draft, ...args: never[]) => unknown;
 type Methods = ReadonlyMap<PropertyKey, Method>;
 
+const ITERATORS = new Set<PropertyKey>(["keys", "values", "entries", Symbol.iterator]);
+
 class CollectionHandler extends Handler {
-  readonly #methods: Methods;
-
-  constructor(draft: Draft, methods: Methods) {
-    super(draft);
-    this.#methods = methods;
-  }
-
   /** A built-in method that is not listed throws when it is called on the proxy, so it cannot bypass the draft. */
   get(base: object, key: PropertyKey): unknown {
-    if (key === "size") return this.draft.size;
-    const method = this.#methods.get(key);
-    if (method !== undefined) return (...args: never[]) => method(this.draft, ...args);
+    const { draft } = this;
+    if (key === DRAFT) return draft;
+    if (key === "size") return draft.size;
+    const isReplayed = draft.scope.purpose === "replayed";
+    const method = (draft.kind === "map" ? MAP_METHODS : SET_METHODS).get(key);
+    if (method !== undefined)
+      return (...args: never[]) => {
+        const result = method(draft, ...args);
+        return !isReplayed && ITERATORS.has(key) ? resumable(result as Generator) : result;
+      };
+    // Code that asks for the tag is about to look into the container in a way that a proxy cannot follow.
+    if (key === Symbol.toStringTag && !isReplayed) draft.scope.needsCopy(draft);
     return key === "__proto__" ? undefined : Reflect.get(base, key);
   }
 }
@@ -157,9 +232,6 @@ function collectionMethods(valueAt: (draft: Draft, key: unknown) => unknown) {
     keys: (draft: Draft) => draft.keys(),
     clear(draft: Draft): void {
       for (const key of draft.keys()) draft.delete(key);
-    },
-    *values(this: void, draft: Draft): Generator {
-      for (const key of draft.keys()) yield valueAt(draft, key);
     },
     *entries(this: void, draft: Draft): Generator {
       for (const key of draft.keys()) yield [key, valueAt(draft, key)];
@@ -179,6 +251,7 @@ const ofMap = collectionMethods((draft, key) => draft.get(key));
 const MAP_METHODS: Methods = new Map<PropertyKey, Method>([
   ...Object.entries(ofMap),
   [Symbol.iterator, ofMap.entries],
+  ["values", (draft) => draft.values()],
   ["get", (draft, key: unknown) => draft.get(key)],
   ["set", put],
 ]);
@@ -186,6 +259,7 @@ const MAP_METHODS: Methods = new Map<PropertyKey, Method>([
 const ofSet = collectionMethods((_draft, key) => key);
 const SET_METHODS: Methods = new Map<PropertyKey, Method>([
   ...Object.entries(ofSet),
-  [Symbol.iterator, ofSet.values],
+  ["values", ofSet.keys],
+  [Symbol.iterator, ofSet.keys],
   ["add", put],
 ]);

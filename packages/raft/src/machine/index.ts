@@ -4,6 +4,7 @@ export { defineMachine } from "./define-machine.js";
 export type { DefinedMachine } from "./defined-machine.js";
 export type * from "./definition.js";
 export { CommandError, Rejection } from "./errors.js";
+export { plainCopy } from "./plain-copy.js";
 export type {
   CommandContext,
   EventContext,

@@ -1,5 +1,6 @@
 /** Uncommitted changes to one container of the state, and the container as it would be with them. */
-import { memberOf } from "./values.js";
+import { type Change, rearrange } from "./state-tree.js";
+import { hasMember, memberOf } from "./values.js";
 
 /** The overlays of a batch, by container. They hold the changes of the batch's earlier commands. */
 export type Overlays = Map<object, Overlay>;
@@ -75,11 +76,33 @@ export class Overlay {
     if (this.added !== undefined) yield* this.added.keys();
   }
 
+  /** The elements of an array that has no earlier overlay. */
+  toArray(): unknown[] {
+    const array = Array.from(this.#base as unknown[]);
+    array.length = this.length;
+    for (const [key, value] of [...(this.replaced ?? []), ...(this.added ?? [])]) array[Number(key)] = value;
+    return array;
+  }
+
   /** Whether the key is an original one and has not been deleted. */
   #isInPlace(key: unknown): boolean {
     if (this.deleted?.has(key) === true) return false;
-    if (this.#below !== undefined) return this.#below.has(key);
-    const base = this.#base;
-    return base instanceof Map || base instanceof Set ? base.has(key) : Object.hasOwn(base, key as string);
+    return this.#below === undefined ? hasMember(this.#base, key) : this.#below.has(key);
   }
+}
+
+/** Makes a command's changes visible to the later commands of its batch. */
+export function addToOverlays(overlays: Overlays, container: object, change: Change): void {
+  const earlier = overlays.get(container) ?? new Overlay(container);
+  if (change.moves !== undefined) {
+    const array = earlier.toArray();
+    rearrange(array, change);
+    for (const [key, value] of change.members) array[Number(key)] = value;
+    overlays.set(container, new Overlay(array));
+    return;
+  }
+  overlays.set(container, earlier);
+  for (const key of change.deleted) earlier.delete(key);
+  for (const [key, value] of change.members) earlier.set(key, value);
+  earlier.length = change.length;
 }

@@ -4,7 +4,7 @@
  */
 import { shown } from "../runtime/api/given-options.js";
 import { defaultCodec, type MachineCodec } from "./codec.js";
-import { checkDepth, copyTree, InvalidValue, isObject, type Kind, keysOf, kindOf, pathTo } from "./values.js";
+import { checkDepth, copyTree, entriesOf, hasGaps, InvalidValue, isObject, type Kind, kindOf, pathTo } from "./values.js";
 
 const STACK_OVERFLOW = ["Maximum call stack size exceeded", "Maximum call stack size exceeded."];
 
@@ -110,15 +110,6 @@ function difference(before: unknown, after: unknown, depth: number): Difference 
   return members.length === restored.length ? null : changed;
 }
 
-function entriesOf(value: object): readonly (readonly [unknown, unknown])[] {
-  if (value instanceof Map || value instanceof Set) return [...value.entries()];
-  return keysOf(value).map((key) => [key, (value as Record<PropertyKey, unknown>)[key]]);
-}
-
 function bytesOf({ buffer, byteOffset, byteLength }: ArrayBufferView): Buffer {
   return Buffer.from(buffer, byteOffset, byteLength);
-}
-
-export function hasGaps(path: string): string {
-  return `${path} is a sparse array: add and remove elements with push and splice, or use a Map`;
 }

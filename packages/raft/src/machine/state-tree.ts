@@ -4,7 +4,10 @@ import { guarded, MAX_FROZEN_KEYS, makeReadOnly, unguarded } from "./read-only.j
 import type { Member } from "./round-trip.js";
 import { kindOf, memberOf, setOwn } from "./values.js";
 
-/** The changes to one container. Its keys are deleted first, and then its members are set. */
+/** Consecutive elements of an array that get new indexes. `from` refers to the array before any move. */
+export type Move = readonly [to: number, from: number, count: number];
+
+/** The changes to one container. Its keys are deleted or its elements moved first, and then its members are set. */
 export interface Change {
   /** The keys that lead from the root to the container. */
   readonly path: readonly unknown[];
@@ -12,6 +15,7 @@ export interface Change {
   readonly members: readonly Member[];
   /** The new length of an array, which makes `deleted` redundant. Otherwise 0. */
   readonly length: number;
+  readonly moves?: readonly Move[];
 }
 
 /** A member that serves no reads would otherwise freeze everything that has changed since its last snapshot in one step. */
@@ -49,7 +53,8 @@ export class StateTree {
   }
 
   /** Takes ownership of the change's values. `isLarge` announces that many more changes will add to the container. */
-  apply({ path, deleted, members, length }: Change, isLarge = false): void {
+  apply(change: Change, isLarge = false): void {
+    const { path, deleted, members } = change;
     if (this.#thawed.size >= MAX_THAWED) this.#freeze();
     let parent: object = this.#top;
     let key: unknown = "root";
@@ -59,8 +64,8 @@ export class StateTree {
     }
     const container = this.#writable(parent, key, isLarge ? Number.POSITIVE_INFINITY : members.length);
     const target = this.#open(container);
-    if (!Array.isArray(target)) for (const each of deleted) remove(target, each);
-    else if (length < target.length) target.length = length;
+    if (Array.isArray(target)) rearrange(target, change);
+    else for (const each of deleted) remove(target, each);
     for (const [each, value] of members) {
       if (this.isReadOnly) makeReadOnly(value);
       put(target, each, value);
@@ -101,9 +106,16 @@ export class StateTree {
   }
 }
 
+/** Moves the elements of an array, and truncates it. */
+export function rearrange(array: unknown[], { moves = [], length }: Change): void {
+  const before = moves.length === 0 ? array : array.slice();
+  if (length < array.length || moves.length > 0) array.length = length;
+  for (const [to, from, count] of moves) for (let index = 0; index < count; index += 1) array[to + index] = before[from + index];
+}
+
 // A read-only map or set hides the methods of its prototype, so these functions call them directly.
 
-function put(container: object, key: unknown, value: unknown): void {
+export function put(container: object, key: unknown, value: unknown): void {
   if (container instanceof Map) Map.prototype.set.call(container, key, value);
   else if (container instanceof Set) Set.prototype.add.call(container, key);
   else setOwn(container, key as string, value);

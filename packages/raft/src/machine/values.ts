@@ -12,9 +12,8 @@ const MAX_DEPTH = 100;
 /** A value that cannot be replicated. The message says where it is. */
 export class InvalidValue extends Error {}
 
-/** The prototypes of containers. A subclass is a leaf, because a copy would lose its methods. */
+/** The prototypes of containers, besides `Object.prototype`. A subclass is a leaf, because a copy would lose its methods. */
 const CONTAINERS = new Map<object | null, Kind>([
-  [Object.prototype, "object"],
   [null, "object"],
   [Array.prototype, "array"],
   [Map.prototype, "map"],
@@ -23,7 +22,9 @@ const CONTAINERS = new Map<object | null, Kind>([
 
 /** Returns null for a leaf. */
 export function kindOf(value: unknown): Kind | null {
-  return isObject(value) ? (CONTAINERS.get(Reflect.getPrototypeOf(value)) ?? null) : null;
+  if (!isObject(value)) return null;
+  const prototype = Object.getPrototypeOf(value) as object | null;
+  return prototype === Object.prototype ? "object" : (CONTAINERS.get(prototype) ?? null);
 }
 
 export function isObject(value: unknown): value is object {
@@ -40,14 +41,17 @@ export function pathTo(path: string, kind: Kind | null, key: unknown): string {
 }
 
 /**
- * Copies all containers, so that the result contains no draft and no container twice. Leaves go through `leaf`. A shared
- * container would make a running member behave differently from one that restored two separate copies from a snapshot.
+ * Copies all containers, so that the result contains no draft and no container twice. A shared container would make a
+ * running member behave differently from one that restored two separate copies from a snapshot. `copyOther` is asked first about
+ * every object, and returns its copy or undefined.
  */
-export function copyTree(value: unknown, path: string, depth = 0, leaf?: (value: object) => unknown): unknown {
+export function copyTree(value: unknown, path: string, depth = 0, copyOther?: (value: object) => unknown): unknown {
+  if (!isObject(value)) return value;
+  const other = copyOther?.(value);
   const kind = kindOf(value);
-  if (kind === null) return leaf !== undefined && isObject(value) ? leaf(value) : value;
+  if (other !== undefined || kind === null) return other ?? value;
   checkDepth(depth, path);
-  const copy = (member: unknown): unknown => copyTree(member, path, depth + 1, leaf);
+  const copy = (member: unknown): unknown => copyTree(member, path, depth + 1, copyOther);
   if (kind === "set") return new Set(Array.from(value as Set<unknown>, copy));
   if (kind === "map") return new Map(Array.from(value as Map<unknown, unknown>, ([key, member]) => [copy(key), copy(member)]));
   const source = value as Record<PropertyKey, unknown>;
@@ -70,6 +74,38 @@ export function checkDepth(depth: number, path: string): void {
 export function keysOf(value: object): readonly PropertyKey[] {
   const symbols = Object.getOwnPropertySymbols(value).filter((key) => Object.prototype.propertyIsEnumerable.call(value, key));
   return symbols.length === 0 ? Object.keys(value) : [...Object.keys(value), ...symbols];
+}
+
+export function entriesOf(value: object): readonly (readonly [unknown, unknown])[] {
+  if (value instanceof Map || value instanceof Set) return [...value.entries()];
+  return keysOf(value).map((key) => [key, (value as Record<PropertyKey, unknown>)[key]]);
+}
+
+export function hasMember(container: object, key: unknown): boolean {
+  return container instanceof Map || container instanceof Set ? container.has(key) : Object.hasOwn(container, key as string);
+}
+
+/** Returns -1 if the key is not an array index. */
+export function arrayIndex(key: unknown): number {
+  const index = typeof key === "string" ? Number(key) : -1;
+  return index >>> 0 === index && index < 2 ** 32 - 1 && String(index) === key ? index : -1;
+}
+
+/** Throws InvalidValue if a container has a hole or a property that its list of members would lose. */
+export function checkShape(container: object, path: () => string): void {
+  const kind = kindOf(container);
+  const keys = keysOf(container);
+  const { length } = container as unknown[];
+  // Indexes come first among the keys, and symbols last.
+  if (kind === "array" && length > 0 && keys[length - 1] !== String(length - 1)) throw new InvalidValue(hasGaps(path()));
+  const extra = kind === "object" ? keys.find((key) => typeof key === "symbol") : keys[kind === "array" ? length : 0];
+  if (extra === undefined) return;
+  const remedy = { object: "use a string", array: "use an object", map: "use set", set: "use add" }[kind as Kind];
+  throw new InvalidValue(`${path()} has the property ${String(extra)}, which a replicated ${kind} cannot store: ${remedy}`);
+}
+
+export function hasGaps(path: string): string {
+  return `${path} is a sparse array: add and remove elements with push and splice, or use a Map`;
 }
 
 /** The value of a key that is in a container. The value of a set's member is undefined. */

@@ -6,7 +6,8 @@ import { invalid, shown } from "../runtime/api/given-options.js";
 import type { RaftNode, ReadOptions } from "../runtime/api/node.js";
 import type { DefinedMachine } from "./defined-machine.js";
 import type { WatchQueryOptions } from "./definition.js";
-import { copyTree } from "./values.js";
+import { copyDateOrBytes } from "./leaves.js";
+import { entriesOf, isObject, kindOf } from "./values.js";
 import { encodeAcknowledgement } from "./versioned/entries.js";
 import { VersionedMachine } from "./versioned/machine.js";
 
@@ -75,6 +76,16 @@ export function hasCode(error: unknown, code: RaftError["code"]): boolean {
   return error instanceof RaftError && error.code === code;
 }
 
+/** A copy of a result in which every container is a list, because `isDeepStrictEqual` ignores the order of keys. */
+function inOrder(value: unknown): unknown {
+  const kind = kindOf(value);
+  if (kind === null) return isObject(value) ? copyDateOrBytes(value) : value;
+  return [
+    kind,
+    kind === "array" ? (value as unknown[]).map(inOrder) : entriesOf(value as object).map((entry) => entry.map(inOrder)),
+  ];
+}
+
 export async function* watch<State, Result>(
   node: WatchedNode<State>,
   query: (state: State) => Result,
@@ -89,16 +100,16 @@ export async function* watch<State, Result>(
   signal?.addEventListener("abort", onAbort);
   try {
     // The first read is linearizable. Local reads suffice afterwards, because a member's state never goes back.
-    for (let last: { readonly copy: unknown } | null = null; !isAborted(); ) {
+    for (let last: { readonly listed: unknown } | null = null; !isAborted(); ) {
       const seen = feed.count;
       const result: Result = await readState(node, query, {
         ...readOptions,
         consistency: last === null ? "linearizable" : "stale",
         ...(signal && { signal }),
       });
-      if (last === null || !isDeepStrictEqual(result, last.copy)) {
-        // Keep a copy, because the consumer may modify the result.
-        last = { copy: copyTree(result, "the query's result") };
+      const listed = inOrder(result);
+      if (last === null || !isDeepStrictEqual(listed, last.listed)) {
+        last = { listed };
         yield result;
       }
       while (feed.count === seen && !isAborted())

@@ -2,16 +2,19 @@
  * Runs commands on the leader, and encodes their effects as log entries. Each command sees the effects of the earlier ones through
  * overlays. The applied state is never touched, so nothing uncommitted is visible to reads, snapshots, watchers or handlers.
  */
-import { exceededTimeLimit, type LeaderContext } from "../../runtime/api/executor.js";
+import { type CodeVersion, exceededTimeLimit, type LeaderContext } from "../../runtime/api/executor.js";
 import { shown } from "../../runtime/api/given-options.js";
 import { type Handler, NOT_A_COMMAND, RETURNED_PROMISE } from "../defined-machine.js";
-import { Draft, type DraftChange } from "../draft.js";
+import type { DraftChange } from "../draft.js";
+import { AFTER_ITS_CALL, callWithDrafts } from "../draft-call.js";
+import type { DraftScope } from "../draft-scope.js";
 import { Rejection } from "../errors.js";
 import { encodeFailure, encodeRefusal, encodeRejection, encodeResult, type RefusalCode, splitCommand } from "../messages.js";
-import { Overlay, type Overlays } from "../overlay.js";
+import { addToOverlays, type Overlays } from "../overlay.js";
+import { Placement } from "../placement.js";
 import { decode } from "../round-trip.js";
 import { InvalidValue, isPromise } from "../values.js";
-import { Agenda, BacklogFull } from "./agenda.js";
+import { Agenda, BacklogFull, type Scope } from "./agenda.js";
 import { decodeRepair } from "./definition.js";
 import { decodeAcknowledgement, encodeChanges, encodeEffects, encodePart, type Link, type Part, type Step } from "./entries.js";
 import type { Item } from "./ledger.js";
@@ -21,10 +24,13 @@ import type { Applied } from "./machine.js";
 const EMPTY = new Uint8Array(0);
 /** Names the entry of a repair, for tools that display the log. */
 const REPAIR_NAME = Buffer.from("(repair)");
+const LONG_ARRAY = 256;
 
 export interface BatchListener {
   /** A command has a bug, or this leader does not know it. */
   failed(command: Uint8Array, message: string): void;
+  /** A command has succeeded, but probably not as its author intended. */
+  warned(title: string, message: string): void;
   /** A likely cause of failures, to append to their messages. */
   hint(): string;
 }
@@ -51,12 +57,15 @@ export class CommandBatch {
   #running: Uint8Array | null = null;
   #stopped: { readonly command: Uint8Array; readonly limitMs: number } | null = null;
   isBroken = false;
+  /** Whether every member can apply moves. Otherwise, an element that moves is logged as a copy. */
+  readonly mayMove: boolean;
 
   constructor(applied: Applied, context: LeaderContext, listener: BatchListener) {
     this.#applied = applied;
     this.#context = context;
     this.#listener = listener;
     this.#agenda = new Agenda(applied);
+    this.mayMove = applied.header.hasMoves === true || context.members().every(({ code }) => acceptsMoves(code));
     // 52 random bits leave space to count up within the safe integers.
     const stamp = 1 + (context.nextUint32() >>> 12) * 2 ** 32 + context.nextUint32();
     this.#link = { base: applied.header.stamp, stamp };
@@ -153,49 +162,51 @@ export class CommandBatch {
     };
   }
 
-  #call(
-    { title, name, handler, args }: Work,
-    before: readonly Step[],
-    failed: (reason: string) => Failure,
-  ): Uint8Array | Failure {
-    const { definition, header, tree } = this.#applied;
-    const { codec } = definition;
-    const draft = new Draft(tree.draftBase, { codec, overlays: this.#overlays });
-    const scope = this.#agenda.scope(before);
-    let entry: Uint8Array | Failure;
-    let result: unknown;
-    let rejection: Rejection | null = null;
+  #call(work: Work, before: readonly Step[], failed: (reason: string) => Failure): Uint8Array | Failure {
+    const { definition, tree } = this.#applied;
+    const options = { codec: definition.codec, purpose: "command", overlays: this.#overlays, mayMove: this.mayMove } as const;
+    let scope!: Scope;
+    const outcome = callWithDrafts(tree.draftBase, options, (state) => {
+      scope = this.#agenda.scope(before);
+      return definition.within(scope, () => work.handler(state, ...work.args()));
+    });
+    const named = (entry: Uint8Array | Failure): Uint8Array | Failure =>
+      entry instanceof Uint8Array ? entry : failed(entry.message);
     try {
-      result = definition.within(scope, () => handler(draft.view, ...args()));
-    } catch (error) {
+      if (outcome.ok) return named(this.#succeeded(work, outcome.result, outcome.drafts, scope.steps));
+      const { error } = outcome;
       if (error instanceof BacklogFull) return { ...failed(error.message), code: "overloaded" };
       if (!(error instanceof Rejection)) return failed(`${describeFailure(error)}${this.#listener.hint()}`);
       // A timer has no caller that could try again after the migration, so a check of the version must not discard it.
-      if (before.length > 0 && scope.hasReadVersion && header.version < definition.versioning.version)
-        return { message: `${title} was rejected after it read this.version${this.#listener.hint()}` };
-      rejection = error;
-    }
-    try {
-      if (isPromise(result)) throw new InvalidValue(RETURNED_PROMISE);
-      if (rejection !== null) entry = this.#entry(name, encodeRejection(codec, rejection), [], before);
-      else {
-        const changes = draft.changes();
-        entry = this.#entry(name, encodeResult(codec, result), changes, scope.steps);
-      }
+      if (before.length > 0 && scope.hasReadVersion && this.#applied.header.version < definition.versioning.version)
+        return { message: `${work.title} was rejected after it read this.version${this.#listener.hint()}` };
+      return named(this.#entry(work.name, encodeRejection(definition.codec, error), [], before));
     } catch (error) {
       return failed(error instanceof InvalidValue ? error.message : describeFailure(error));
+    } finally {
+      outcome.drafts.close(AFTER_ITS_CALL);
     }
-    return entry instanceof Uint8Array ? entry : failed(entry.message);
+  }
+
+  #succeeded({ title, name }: Work, result: unknown, drafts: DraftScope, steps: readonly Step[]): Uint8Array | Failure {
+    if (isPromise(result)) throw new InvalidValue(RETURNED_PROMISE);
+    const changes = drafts.changes();
+    const { alias } = Placement.of(drafts);
+    if (alias !== null) this.#listener.warned(title, `after ${title}, ${alias}`);
+    return this.#entry(name, encodeResult(this.#applied.definition.codec, result), changes, steps);
   }
 
   /** Encodes effects and, if they fit in an entry, makes them visible to the later commands of the batch. */
   #entry(name: Uint8Array, result: Uint8Array, changes: readonly DraftChange[], steps: readonly Step[]): Uint8Array | Failure {
     const logged = changes.map((change) => (Array.isArray(change.container) ? { ...change, deleted: [] } : change));
+    // A long array records the support for moves in advance, so that it can be shifted even while a member is down.
+    const needsMoves = ({ moves = [], length }: DraftChange): boolean =>
+      moves.length > 0 || (length >= LONG_ARRAY && this.#applied.header.hasMoves !== true);
     const entry = encodeEffects(this.#link, {
       name,
       result,
       changes: encodeChanges(this.#applied.definition.codec, logged),
-      steps,
+      steps: this.mayMove && changes.some(needsMoves) ? [{ kind: "moves" }, ...steps] : steps,
     });
     const { maxEntryBytes } = this.#context;
     if (entry.length > maxEntryBytes)
@@ -203,13 +214,7 @@ export class CommandBatch {
         message: `its changes and result take ${entry.length} bytes, more than maxEntryBytes (${maxEntryBytes}): split the work into several commands`,
       };
     this.#running = null;
-    for (const { container, deleted, members, length } of changes) {
-      const overlay = this.#overlays.get(container) ?? new Overlay(container);
-      this.#overlays.set(container, overlay);
-      for (const key of deleted) overlay.delete(key);
-      for (const [key, value] of members) overlay.set(key, value);
-      overlay.length = length;
-    }
+    for (const change of changes) addToOverlays(this.#overlays, change.container, change);
     this.#agenda.record(steps, this.#link.stamp);
     this.#advance();
     return entry;
@@ -228,6 +233,11 @@ export class CommandBatch {
   #advance(): void {
     this.#link = { base: this.#link.stamp, stamp: this.#link.stamp + 1 };
   }
+}
+
+/** A member that holds back a migration must remain able to return to its previous release. */
+function acceptsMoves(code: CodeVersion | null): boolean {
+  return code !== null && (code.entryFormat ?? 1) >= 2 && code.allowed >= code.version;
 }
 
 function nameOf(command: Uint8Array): Uint8Array {

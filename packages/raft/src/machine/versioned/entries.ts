@@ -8,7 +8,7 @@ import { ByteReader, ByteWriter, DecodeError, decoding } from "../../core/bytes.
 import { defaultCodec, type MachineCodec } from "../codec.js";
 import { COMMAND, splitCommand } from "../messages.js";
 import { decode, type Member, roundTrip } from "../round-trip.js";
-import type { Change } from "../state-tree.js";
+import type { Change, Move } from "../state-tree.js";
 
 export interface Link {
   readonly base: number;
@@ -21,7 +21,9 @@ export type LedgerName = "timers" | "events";
 export type Step =
   | { readonly kind: "add"; readonly ledger: LedgerName; readonly at: number; readonly message: Uint8Array }
   | { readonly kind: "remove"; readonly ledger: LedgerName; readonly id: number }
-  | { readonly kind: "version"; readonly version: number };
+  | { readonly kind: "version"; readonly version: number }
+  /** Allows moves in this entry and all later ones. It also stops an earlier release, which would overlook them. */
+  | { readonly kind: "moves" };
 
 /** The outcome of a command, a timer, an acknowledgement or a small migration. */
 export interface Effects {
@@ -49,6 +51,7 @@ const PURPOSES = ["initial state", "conversion", "migration"] as const;
 const ADD = 0;
 const REMOVE = 2;
 const VERSION = 4;
+const MOVES = 5;
 const EMPTY = new Uint8Array(0);
 
 /**
@@ -69,6 +72,10 @@ export function encodeEffects({ base, stamp }: Link, { name, result, changes, st
   writer.blob(result);
   writer.blob(changes);
   for (const step of steps) {
+    if (step.kind === "moves") {
+      writer.u8(MOVES);
+      continue;
+    }
     if (step.kind === "version") {
       writer.u8(VERSION);
       writer.u32(step.version);
@@ -93,10 +100,11 @@ export function decodeEffects(data: Uint8Array): (Effects & Link) | null {
   const steps: Step[] = [];
   while (reader.remaining > 0) {
     const code = reader.u8();
-    if (code > VERSION)
+    if (code > MOVES)
       throw new DecodeError(`the entry has an effect of the unknown kind ${code}: upgrade Quorate on this member`);
     const ledger = LEDGERS[code % 2] as LedgerName;
-    if (code === VERSION) steps.push({ kind: "version", version: reader.u32() });
+    if (code === MOVES) steps.push({ kind: "moves" });
+    else if (code === VERSION) steps.push({ kind: "version", version: reader.u32() });
     else if (code >= REMOVE) steps.push({ kind: "remove", ledger, id: reader.u64() });
     else steps.push({ kind: "add", ledger, at: reader.u64(), message: reader.blob() });
   }
@@ -149,16 +157,17 @@ export function decodeAcknowledgement(data: Uint8Array): number[] | null {
   return ids.ok ? ids.value : null;
 }
 
-type EncodedChange = readonly [path: unknown[], deleted: unknown[], members: Member[], length: string];
+type EncodedChange = readonly [path: unknown[], deleted: unknown[], members: Member[], length: string, moves?: string];
 
 /** Uses only arrays and strings besides the user's values, because every codec supports those. */
 export function encodeChanges(codec: MachineCodec, changes: readonly Change[], isChecked = true): Uint8Array {
   if (changes.length === 0) return EMPTY;
-  const list = changes.map(({ path, deleted, members, length }) => [
+  const list = changes.map(({ path, deleted, members, length, moves = [] }) => [
     path,
     deleted,
     members.map((member) => (member[1] === undefined ? [member[0]] : member)),
     String(length),
+    ...(moves.length === 0 ? [] : [moves.join(" ")]),
   ]);
   // A custom codec may treat a value differently here than in the container in which it was checked.
   return codec === defaultCodec || !isChecked ? codec.encode(list) : roundTrip(codec, list, "the changes").bytes;
@@ -167,7 +176,13 @@ export function encodeChanges(codec: MachineCodec, changes: readonly Change[], i
 export function decodeChanges(codec: MachineCodec, bytes: Uint8Array): Change[] {
   if (bytes.length === 0) return [];
   const list = decode(codec, bytes) as EncodedChange[];
-  return list.map(([path, deleted, members, length]) => ({ path, deleted, members, length: Number(length) }));
+  return list.map(([path, deleted, members, length, moves]) => ({
+    path,
+    deleted,
+    members,
+    length: Number(length),
+    ...(moves !== undefined && { moves: moves.split(" ").map((move) => move.split(",").map(Number) as unknown as Move) }),
+  }));
 }
 
 /** Describes a log entry of a machine from `defineMachine`, starting with its command's name. Returns null for any other bytes. */
@@ -187,6 +202,7 @@ export function describeCommand(data: Uint8Array): string | null {
 function describeEffects({ result, changes, steps }: Effects): string {
   const outcome = [undefined, "rejected", "failed", "refused"][result[0] ?? 0];
   const described = steps.map((step) => {
+    if (step.kind === "moves") return "allows moves";
     if (step.kind === "version") return `migrates to version ${step.version}`;
     if (step.kind === "add") return step.ledger === "timers" ? "sets a timer" : "emits an event";
     return step.ledger === "timers" ? "removes a timer" : "acknowledges an event";

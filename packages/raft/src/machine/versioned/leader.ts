@@ -61,6 +61,7 @@ export class Leader implements MachineLeader {
     const { refusal, header } = this.#applied;
     const batch = new CommandBatch(this.#applied, this.#context, {
       failed: (command, message) => this.#warn(command, message),
+      warned: (title, message) => this.#warnings.report(title, message),
       hint: () => this.#hint(),
     });
     const decline = (command: Uint8Array): Uint8Array =>
@@ -106,7 +107,7 @@ export class Leader implements MachineLeader {
     try {
       if (this.#rewrite === null && header.version > 0) {
         const { migrate, steps } = this.#migration(batch, version);
-        const changes = migrateDraft(definition.codec, tree, migrate);
+        const changes = migrateDraft(definition, tree, { migrate, warn: this.#warnOfMigration }, batch.mayMove);
         const entry = changes === null ? null : batch.migration(version, changes, steps());
         yield entry;
         if (entry !== null) return;
@@ -151,10 +152,9 @@ export class Leader implements MachineLeader {
    */
   *#rewriteState(version: number, { migrate, steps, older }: MigrationAttempt): Rewrite {
     const { header, definition, isPristine } = this.#applied;
-    const { codec } = definition;
     const purpose = header.version > 0 ? "migration" : isPristine ? "initial state" : "conversion";
     let tree: StateTree = this.#applied.tree;
-    if (purpose === "migration") tree = yield* migrateCopy(codec, tree, migrate);
+    if (purpose === "migration") tree = yield* migrateCopy(definition, tree, { migrate, warn: this.#warnOfMigration });
     if (steps().length > 0 && older.length > 0)
       throw new InvalidValue(
         `a large migration can change timers and events only after Quorate is upgraded on ${older.join(", ")}`,
@@ -221,6 +221,8 @@ export class Leader implements MachineLeader {
       ...(timer !== null && timers.items.has(timer.id) ? [timer.message] : []),
     ];
   }
+
+  readonly #warnOfMigration = (message: string): void => this.#warnings.report("a migration", `after a migration, ${message}`);
 
   #warn(command: Uint8Array, message: string): void {
     const name = splitCommand(command)?.name;

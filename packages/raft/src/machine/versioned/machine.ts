@@ -4,12 +4,10 @@
  */
 import { EXECUTOR, type Executor, type LeaderContext, type MachineLeader } from "../../runtime/api/executor.js";
 import type { CommittedEntry } from "../../runtime/api/state-machine.js";
-import { Machine, RETURN_PLAIN_DATA, synchronous } from "../defined-machine.js";
+import { Machine, RETURN_PLAIN_DATA } from "../defined-machine.js";
 import { encodeRefusal, splitCommand } from "../messages.js";
-import { isCustomLeaf, writableLeaf } from "../read-only.js";
-import { decode } from "../round-trip.js";
+import { copyOut } from "../plain-copy.js";
 import type { StateTree } from "../state-tree.js";
-import { copyTree } from "../values.js";
 import type { CommandScope, VersionedDefinition } from "./definition.js";
 import {
   decodeChanges,
@@ -96,6 +94,7 @@ export class VersionedMachine<State extends object> extends Machine<State> imple
     for (const step of steps) {
       if (step.kind === "version") this.header.version = step.version;
       else if (step.kind === "remove") this[step.ledger].remove(step.id);
+      else if (step.kind === "moves") this.header.hasMoves = true;
       else this[step.ledger].add({ id: this[step.ledger].nextId, at: step.at, stamp, message: step.message.slice() });
     }
   }
@@ -134,24 +133,13 @@ export class VersionedMachine<State extends object> extends Machine<State> imple
 
   // ---- Reading ----
 
-  override read<Result>(query: (state: State) => Result): Result {
-    let result: Result;
-    try {
-      result = query(this.state);
-    } catch (error) {
-      // The query may have tried to modify the state, for example to sort an array. A draft allows that, and discards the changes.
-      if (error instanceof TypeError) return super.read(query);
-      throw error;
-    }
-    return copyTree(synchronous(result), "the query's result", 0, (leaf) => this.#copyLeaf(leaf)) as Result;
-  }
-
-  #copyLeaf(leaf: object): unknown {
-    if (leaf instanceof Uint8Array) return Buffer.isBuffer(leaf) ? Buffer.from(leaf) : leaf.slice();
-    if (isCustomLeaf(leaf)) return (decode(this.codec, this.codec.encode([leaf])) as [unknown])[0];
-    if ("next" in leaf && Symbol.iterator in leaf)
-      throw new TypeError(`the query returned an iterator, which would read a later state: ${RETURN_PLAIN_DATA}`);
-    return writableLeaf(leaf);
+  /** The drafts stay usable, because programs return class instances that refer to parts of the state. */
+  protected override resultOf<Result>(result: Result): Result {
+    return copyOut(result, "the query's result", (leaf) => {
+      if ("next" in leaf && Symbol.iterator in leaf)
+        throw new TypeError(`the query returned an iterator, which would read a later state: ${RETURN_PLAIN_DATA}`);
+      return leaf;
+    });
   }
 
   // ---- Snapshots ----

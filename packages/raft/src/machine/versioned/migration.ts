@@ -7,52 +7,99 @@
 
 import { cut } from "../classic-snapshot.js";
 import type { MachineCodec } from "../codec.js";
-import { Draft, type DraftChange } from "../draft.js";
+import type { DraftChange } from "../draft.js";
+import { AFTER_ITS_CALL, callWithDrafts } from "../draft-call.js";
+import { Placement, walk } from "../placement.js";
+import { decode } from "../round-trip.js";
 import { StateTree } from "../state-tree.js";
-import { InvalidValue, isPromise, kindOf } from "../values.js";
+import { checkShape, InvalidValue, isPromise, kindOf } from "../values.js";
+import type { VersionedDefinition } from "./definition.js";
 import type { Migration } from "./options.js";
 import { RecordReader, stateRecords } from "./snapshot.js";
 
 /** This many accesses to a draft take some tens of milliseconds. */
 const MAX_DRAFT_ACCESSES = 20_000;
+/** Visiting this many containers takes a few milliseconds. */
+const CONTAINERS_PER_STEP = 4096;
 
-/** Returns null if the migration is too large for a draft. */
-export function migrateDraft(codec: MachineCodec, tree: StateTree, migration: Migration): DraftChange[] | null {
-  let accesses = 0;
-  const onAccess = (): void => {
-    accesses += 1;
-    if (accesses > MAX_DRAFT_ACCESSES) throw new Error("the migration is restarted on a copy of the state");
-  };
-  const draft = new Draft(tree.draftBase, { codec, onAccess });
+const RETURN_REMEDY = "return nothing to keep the state, or a new object, such as { ...state.part }, to replace it";
+
+export interface Migrator {
+  readonly migrate: Migration;
+  warn(message: string): void;
+}
+
+/** Returns null if the migration is too large for a draft, or may replace the root. */
+export function migrateDraft(
+  { codec }: VersionedDefinition,
+  tree: StateTree,
+  migrator: Migrator,
+  mayMove: boolean,
+): DraftChange[] | null {
+  const options = { codec, purpose: "command", mayMove, maxAccesses: MAX_DRAFT_ACCESSES } as const;
+  const outcome = callWithDrafts(tree.draftBase, options, migrator.migrate);
+  const { drafts } = outcome;
   try {
-    run(migration, draft.view as object);
     // The migration may have caught the exception.
-    return accesses > MAX_DRAFT_ACCESSES ? null : draft.changes();
+    if (drafts.isExhausted) return null;
+    if (!outcome.ok) throw outcome.error;
+    const returned = meaningOf(outcome.result, drafts.root.view);
+    if (returned === "a container") return null;
+    const changes = drafts.changes();
+    if (returned === "a member" && changes.length === 0)
+      throw new InvalidValue(`it changed nothing, and returned a part of the state: ${RETURN_REMEDY}`);
+    const { alias } = Placement.of(drafts);
+    if (alias !== null) migrator.warn(alias);
+    return changes;
   } catch (error) {
-    if (accesses > MAX_DRAFT_ACCESSES) return null;
+    if (drafts.isExhausted) return null;
     throw error;
+  } finally {
+    drafts.close(AFTER_ITS_CALL);
   }
 }
 
-/** Returns the migrated copy. Yields between the slices that it copies. */
-export function* migrateCopy(codec: MachineCodec, tree: StateTree, migration: Migration): Generator<null, StateTree> {
+/** Returns the migrated copy. Yields between the slices that it copies and checks. */
+export function* migrateCopy(
+  { codec, initial }: VersionedDefinition,
+  tree: StateTree,
+  migrator: Migrator,
+): Generator<null, StateTree> {
   const reader = new RecordReader(codec, "copy");
   for (const record of stateRecords(codec, tree.capture(), false)) {
     reader.push(record, false);
     yield null;
   }
   const { root } = reader.tree as StateTree;
-  run(migration, root);
-  return new StateTree(root, false);
+  const before = yield* placementOf(root);
+  const result = migrator.migrate(root);
+  const isReplaced = meaningOf(result, root) === "a container";
+  // Arrow functions return values by accident, as in `(state) => state.list.pop()` or `(state) => state.list.map(update)`.
+  if (isReplaced && (before.containers.has(result as object) || (yield* placementOf(root)).containers.has(result as object)))
+    throw new InvalidValue(`it returned a part of the state: ${RETURN_REMEDY}`);
+  if (isReplaced && Array.isArray(result) && !Array.isArray(decode(codec, initial)))
+    throw new InvalidValue(`it returned an array, but initial is not one: ${RETURN_REMEDY}`);
+  const migrated = isReplaced ? (result as object) : root;
+  const { alias } = yield* placementOf(migrated, checkShape);
+  if (alias !== null) migrator.warn(alias);
+  return new StateTree(migrated, false);
 }
 
-function run(migration: Migration, state: object): void {
-  const result = migration(state);
+function meaningOf(result: unknown, state: object): "nothing" | "a member" | "a container" {
   if (isPromise(result)) throw new InvalidValue("it returned a promise, but migrations must be synchronous");
-  if (kindOf(result) === null || result === state) return;
-  // `(state) => (state.list = [])` returns a member of the state. Any other container is a new state, which would be ignored.
-  if (!(state instanceof Map ? [...state.values()] : Object.values(state)).includes(result))
-    throw new InvalidValue("it returned a new object: a migration must modify the state that it receives, and return nothing");
+  if (kindOf(result) === null || result === state) return "nothing";
+  // `(state) => (state.list = [])` returns a member of the state.
+  return (state instanceof Map ? [...state.values()] : Object.values(state)).includes(result) ? "a member" : "a container";
+}
+
+function* placementOf(root: object, check?: typeof checkShape): Generator<null, Placement> {
+  const placement = new Placement();
+  const visit = (container: object, path: () => string): boolean => {
+    check?.(container, path);
+    return placement.add(container, path);
+  };
+  for (const _ of walk(root, () => "state", visit)) if (placement.containers.size % CONTAINERS_PER_STEP === 0) yield null;
+  return placement;
 }
 
 /** Yields the state in chunks of at most `maxBytes`. Throws InvalidValue for a value that the codec would change. */

@@ -21,6 +21,8 @@ export interface Header {
   stamp: number;
   /** The index at which an unversioned state was converted, or 0. */
   convertedAt: number;
+  /** Set once an entry has required every member to support moves. */
+  hasMoves?: true;
 }
 
 export interface SnapshotContents {
@@ -59,6 +61,8 @@ export function writeSnapshot(
 ): Iterable<Uint8Array> {
   const fields = new ByteWriter();
   for (const value of [header.version, header.stamp, header.convertedAt, timers.nextId, events.nextId]) fields.u64(value);
+  // Earlier releases ignore this byte.
+  if (header.hasMoves === true) fields.u8(1);
   const records = [
     [Uint8Array.of(...MAGIC, FORMAT, ...record(RECORD.header, fields.finish()))],
     itemRecords(RECORD.timers, Array.from(timers.items.values())),
@@ -162,6 +166,7 @@ export class RecordReader {
       Object.assign(header, { version: reader.u64(), stamp: reader.u64(), convertedAt: reader.u64() });
       this.timers.nextId = reader.u64();
       this.events.nextId = reader.u64();
+      if (reader.remaining > 0 && reader.flag()) header.hasMoves = true;
     } else if (kind === RECORD.root) {
       this.tree = new StateTree(decode(this.#codec, bytes) as object, this.#isReadOnly);
     } else if (kind === RECORD.slice && tree !== null) {

@@ -22,6 +22,7 @@ export interface CodeVersion {
   readonly version: number;
   /** The highest version to which this member lets the state be migrated. */
   readonly allowed: number;
+  /** The newest format of a versioned machine's log entries that this member can apply. Default: 1. */
   readonly entryFormat?: number;
 }
 

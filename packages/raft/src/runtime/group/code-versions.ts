@@ -11,6 +11,8 @@ import { encodeNote, MACHINE_NOTES_SINCE } from "../wire/payload.js";
 import type { Group } from "./group.js";
 
 const UNVERSIONED: CodeVersion = { version: 0, allowed: 0 };
+/** The first peer protocol version whose members apply entry format 2. It adds nothing else. */
+const ENTRY_FORMAT_2_SINCE = 10;
 
 export class CodeVersions {
   readonly #group: Group;
@@ -23,7 +25,7 @@ export class CodeVersions {
   constructor(group: Group, raft: Raft, own: CodeVersion = UNVERSIONED) {
     this.#group = group;
     this.#raft = raft;
-    this.#own = own;
+    this.#own = { ...own, entryFormat: 2 };
   }
 
   /** Sends the announcement ahead of a message to the leader. It is repeated, because a lost connection may drop it. */
@@ -55,6 +57,6 @@ export class CodeVersions {
     if (hello === null) return null;
     if (hello.version < MACHINE_NOTES_SINCE) return UNVERSIONED;
     const heard = this.#heard.get(member);
-    return heard?.boot === hello.boot ? heard.code : null;
+    return heard?.boot === hello.boot ? { ...heard.code, entryFormat: hello.version < ENTRY_FORMAT_2_SINCE ? 1 : 2 } : null;
   }
 }

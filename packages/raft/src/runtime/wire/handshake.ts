@@ -23,7 +23,7 @@ export interface VersionRange {
 }
 
 /** The protocol versions that this build supports. */
-export const PROTOCOL_VERSIONS: VersionRange = { min: 5, max: 9 };
+export const PROTOCOL_VERSIONS: VersionRange = { min: 5, max: 10 };
 /** The first version whose hello has the address, the zone and the process ID. */
 const PROCESS_ID_SINCE = 8;
 

@@ -1,0 +1,29 @@
+/** Turns a value that contains drafts into plain data. */
+import { draftOfView } from "./draft-views.js";
+import { copyDateOrBytes, copyLeaf } from "./leaves.js";
+import { copyTree, kindOf } from "./values.js";
+
+/**
+ * Returns a deep copy of a part of a machine's state, made of ordinary objects, arrays, maps and sets. Unlike the state, the copy
+ * can be kept after the command or query has returned, and changing it does not change the state. Instances of other classes than
+ * Date and Uint8Array may be shared with the original.
+ *
+ * @example
+ * state.history.push(plainCopy(state.current));
+ */
+export function plainCopy<Value>(value: Value): Value {
+  return copyOut(value, "the value", copyDateOrBytes);
+}
+
+/** `ownLeaf` gets the leaves that the user's function has created or already holds. */
+export function copyOut<Value>(value: Value, path: string, ownLeaf: (leaf: object) => unknown): Value {
+  return copyTree(value, path, 0, (object) => {
+    if (kindOf(object) === null) return ownLeaf(object);
+    const draft = draftOfView(object);
+    if (draft?.scope.isAsStored(draft) !== true) return undefined;
+    // Copying the container itself is many times faster than reading it through proxies.
+    const { scope, base } = draft;
+    scope.count(draft);
+    return copyTree(base, path, 0, (member) => (kindOf(member) === null ? copyLeaf(scope.codec, member) : undefined));
+  }) as Value;
+}

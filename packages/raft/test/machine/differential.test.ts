@@ -1,0 +1,117 @@
+/**
+ * In commands, queries and migrations, the state behaves like plain data, or the call fails and changes nothing. The model is the
+ * same program on plain data. `DIFFERENTIAL_SEEDS=1000` runs the full test, and `DIFFERENTIAL_FIRST_SEED` repeats a failure.
+ */
+import { readFileSync } from "node:fs";
+import { createRequire } from "node:module";
+import { compileFunction } from "node:vm";
+import { expect, test } from "vitest";
+import { CommandError, defineMachine, plainCopy, Rejection } from "../../src/index.js";
+import { SeededRandom } from "../../src/sim/index.js";
+import { LocalLeader, localClient, replayed, restored } from "./local.js";
+
+const FIRST_SEED = Number(process.env["DIFFERENTIAL_FIRST_SEED"] ?? 0);
+const SEEDS = Array.from({ length: Number(process.env["DIFFERENTIAL_SEEDS"] ?? 60) }, (_, index) => FIRST_SEED + index);
+
+interface Programs {
+  run(state: unknown, seed: number, isUnstorable: boolean): string[];
+  text(value: unknown): string;
+}
+
+function compile(prologue: string): Programs {
+  const exports = {};
+  const source = readFileSync(new URL("programs.cjs", import.meta.url), "utf8");
+  compileFunction(prologue + source, ["exports", "require"])(exports, createRequire(import.meta.url));
+  return exports as Programs;
+}
+
+const MODES = [compile(""), compile('"use strict";')] as const;
+const { text } = MODES[0];
+
+/**
+ * The sizes lie on both sides of each threshold: the overwrites after which an array is rearranged (64), the keys of a frozen object
+ * and the length of a long array (256), a slice of a snapshot (4,096), and the accesses of a migration on drafts (20,000).
+ */
+const SIZES = [0, 3, 3, 3, 5, 5, 9, 9, 63, 66, 255, 258, 255, 258, 1000, 1400, 4100];
+
+function initialState(size: number, seed: number): object {
+  const list = <Item>(item: (index: number) => Item): Item[] => Array.from({ length: size }, (_, index) => item(index));
+  const row = (index: number) => (index % 50 === 1 ? { n: 1, tags: new Set(["a"]), at: new Date(index) } : { n: index % 7 });
+  const parts = {
+    rows: list(row),
+    map: new Map(list((index) => [`k${index}`, index % 9 === 2 ? index : row(index)])),
+    table: Object.fromEntries(list((index) => [`k${index}`, row(index)])),
+    numbers: list((index) => (seed % 2 === 0 ? index : index % 3)),
+    set: new Set(list((index) => `k${index}`)),
+    a: [new Date(0), Uint8Array.of(1), [3, { n: 4 }], new Map([["a", { c: new Date(0) }]])],
+  };
+  return seed % 5 === 0 ? new Map(Object.entries(parts)) : parts;
+}
+
+function outcomeOf(decode: () => unknown): unknown {
+  try {
+    return decode();
+  } catch (error) {
+    if (error instanceof Rejection) return error.details;
+    return error instanceof CommandError && /not support|cannot store|sparse|would drop/.test(error.message) ? "refused" : error;
+  }
+}
+
+test.each(SEEDS)("seed %i", { timeout: 120_000 }, (seed) => {
+  const random = new SeededRandom(seed);
+  const { run } = MODES[random.below(2)] as Programs;
+  const initial = initialState(SIZES[seed % SIZES.length] as number, seed);
+  const commands = {
+    run(state: object, program: number, ending: string) {
+      const seen = run(state, program, ending === "unstorable");
+      if (ending === "rejects") throw new Rejection("no", seen);
+      return seen;
+    },
+  };
+  // A quarter of the clusters have a member that cannot apply moves.
+  const code = { version: 9, allowed: 9, entryFormat: random.below(4) === 0 ? 1 : 2 };
+  const context = { maxEntryBytes: 2 ** 24, members: () => [{ name: "a", code }] };
+  const definition = defineMachine({ version: 1, initial, commands });
+  const running = new LocalLeader(definition, undefined, context).settle();
+  let model = plainCopy(initial);
+
+  const checkQuery = (machine: { read<Result>(query: (state: object) => Result): Result }): void => {
+    const [program, isUnstorable] = [random.below(2 ** 31), random.below(5) === 0];
+    expect(machine.read((state) => run(state, program, isUnstorable))).toEqual(run(plainCopy(model), program, isUnstorable));
+  };
+
+  for (let batch = 0; batch < 3; batch += 1) {
+    const before = text(model);
+    const snapshot = running.machine.snapshot();
+    const steps = Array.from({ length: 1 + random.below(5) }, () => ({
+      program: random.below(2 ** 31),
+      ending: ["rejects", "unstorable"][random.below(8)] ?? "commits",
+    }));
+    const prepared = steps.map(({ program, ending }) => definition.prepare("run", program, ending));
+    const results = running.apply(running.batch(prepared.map(({ command }) => command)));
+    for (const [index, { program, ending }] of steps.entries()) {
+      const next = plainCopy(model);
+      const expected = ending === "unstorable" ? "refused" : run(next, program, false);
+      expect(outcomeOf(() => prepared[index]?.decode(results[index] as Uint8Array))).toEqual(expected);
+      if (ending === "commits") model = plainCopy(next);
+    }
+    checkQuery(running.machine);
+    expect(text(running.machine.state)).toBe(text(model));
+    expect(text(restored(definition, [...snapshot]).state)).toBe(before);
+  }
+  expect(text(replayed(definition, running.log).state)).toBe(text(model));
+  checkQuery(localClient(defineMachine({ initial: model, commands })).machine);
+
+  const [program, isUnstorable, isWrapped] = [random.below(2 ** 31), random.below(5) === 0, random.below(5) === 0];
+  const migrate = (state: object): object | undefined => {
+    // Half of the migrations read everything, which is too much for drafts if the state is large.
+    if (program % 2 === 0) text(state);
+    run(state, program, isUnstorable);
+    return isWrapped ? { previous: state } : undefined;
+  };
+  const next = defineMachine({ version: 2, initial, commands, migrations: { 2: migrate } });
+  const migrated = new LocalLeader(next, restored(next, running.machine), context).settle();
+  expect(migrated.executor.status().stateVersion, migrated.warnings.join()).toBe(isUnstorable ? 1 : 2);
+  if (!isUnstorable) model = migrate(model) ?? model;
+  expect(text(migrated.machine.state)).toBe(text(model));
+});

@@ -1,0 +1,194 @@
+// A seeded program that reads and changes any tree of plain data, and reports what it sees. This file is not in strict mode, like
+// much of npm. The differential test also compiles it in strict mode.
+// biome-ignore-all lint/suspicious/noAssignInExpressions: an operation returns the value of its assignment, as users' code does
+const { createHash } = require("node:crypto");
+const { inspect, isDeepStrictEqual } = require("node:util");
+const { deserialize, serialize } = require("node:v8");
+const _ = require("lodash");
+
+const KEYS = ["a", "b", "c", "7", "2", "$", "k3", "k200"];
+const LEAVES = [0, -0, 1.5, Number.NaN, "x", "\ud800", null, undefined, true, 2n ** 70n];
+
+const isLeaf = (value) => typeof value !== "object" || value === null || value instanceof Date || value instanceof Uint8Array;
+const isCollection = (value) => value instanceof Map || value instanceof Set;
+
+/** Describes a value, including the order of its keys. It uses only ordinary reads, so it also shows what a function sees. */
+function text(value) {
+  if (value instanceof Uint8Array) return `bytes(${value.join()})`;
+  if (value instanceof Date) return `date(${value.getTime()})`;
+  if (isLeaf(value)) return Object.is(value, -0) ? "-0" : `${typeof value} ${value}`;
+  if (isCollection(value)) return `${value instanceof Map ? "Map" : "Set"}(${Array.from(value, text)})`;
+  if (Array.isArray(value)) return `[${Array.from(value, (each, index) => (index in value ? text(each) : "hole"))}]`;
+  return `{${Object.keys(value).map((key) => `${key}: ${text(value[key])}`)}}`;
+}
+
+function digest(value) {
+  const full = text(value);
+  return full.length < 300 ? full : createHash("sha256").update(full).digest("hex");
+}
+
+/** Whether a value is small, and does not contain `target`. Storing it in `target` then creates no cycle. */
+function fits(value, target, budget = { left: 20 }) {
+  if (isLeaf(value)) return true;
+  if (value === target || (value.size ?? value.length ?? 0) > budget.left) return false;
+  const members = isCollection(value) ? [...value.values()] : Object.values(value);
+  budget.left -= members.length;
+  return budget.left >= 0 && members.every((member) => fits(member, target, budget));
+}
+
+/** The comparison of fast-deep-equal, dequal and many hand-written functions starts like this. */
+const haveOneClass = (one, other) => one.constructor === other.constructor;
+const rank = (value) => (isLeaf(value) ? String(value).length : Number(value.n ?? 0) || 0);
+
+/** A partly consumed iterator goes on where it stopped. */
+function resumed(iterator) {
+  for (const _first of iterator) break;
+  return iterator.next();
+}
+
+function arrayOperations({ target, value, index, other }) {
+  const keeps = (each, place) => (rank(each) + place) % 5 !== index % 5;
+  return {
+    push: () => target.push(value),
+    pop: () => target.pop(),
+    shift: () => target.shift(),
+    rotate: () => target.length > 0 && target.push(target.shift()),
+    unshift: () => target.unshift(value, 1),
+    splice: () => target.splice(index, 1, value, 2),
+    cut: () => target.splice(index, 3),
+    truncate: () => target.splice(-2),
+    shorten: () => Reflect.set(target, "length", Math.max(0, target.length - 2)),
+    overwrite: () => Reflect.set(target, index, value),
+    swap: () => index < target.length && ([target[0], target[index]] = [target[index], target[0]]),
+    duplicate: () => index < target.length && fits(target[index]) && target.push(target[index]),
+    reverse: () => target.reverse().length,
+    sort: () => target.sort((one, two) => rank(one) - rank(two)).length,
+    fill: () => target.fill(3, index, index + 70).length,
+    genericShift: () => Array.prototype.shift.call(target),
+    remove: () => _.remove(target, (each, place) => !keeps(each, place)).length,
+    pull: () => _.pull(target, 1, "x").length,
+    search: () => [target.find((each) => rank(each) > 2), target.findIndex((each) => each === other), target.includes(value)],
+    test: () => [target.some((each) => rank(each) > 5), target.every(isLeaf), target.indexOf(target.at(-1))],
+    derive: () => [target.slice(-2), target.concat([1]).length, target.flat().length, target.map(rank), target.filter(keeps)],
+    reduce: () => target.reduce((sum, each) => sum + rank(each), 0),
+    touchAll: () => target.forEach((each) => void (_.isPlainObject(each) && each.n === index && Object.assign(each, { n: 9 }))),
+    resume: () => [resumed(target.values()), resumed(target.entries())],
+    sortBy: () => _.sortBy(target, rank).slice(0, 3),
+  };
+}
+
+function mapOperations({ target, value, key }) {
+  return {
+    set: () => target.set(key, value).size,
+    keep: () => target.has(key) && target.set(key, target.get(key)).size,
+    moveToEnd: () => target.has(key) && ((kept) => target.delete(key) && target.set(key, kept).size)(target.get(key)),
+    delete: () => target.delete(key),
+    clear: () => target.size < 9 && target.clear(),
+    scan: () => Array.from(target.values(), (each) => (each === target.get(key) ? "same" : rank(each))),
+    changeWhileScanning() {
+      const seen = [];
+      for (const each of target.values())
+        if (seen.push(rank(each)) === 2) seen.push(target.delete(key), target.set("new", 1).size);
+      return seen;
+    },
+    resume: () => [resumed(target.values()), resumed(target.keys()), resumed(target[Symbol.iterator]())],
+    builtIn: () => Map.prototype.get.call(target, key),
+    toObject: () => Object.fromEntries(target),
+  };
+}
+
+function setOperations({ target, key }) {
+  return {
+    add: () => target.add(key).size,
+    delete: () => target.delete(key),
+    list: () => [target.size, target.has(key), ...target.entries()],
+    resume: () => resumed(target.values()),
+    union: () => target.union?.(new Set([key])),
+  };
+}
+
+function objectOperations({ target, value, key, index }) {
+  const list = Object.keys(target).find((each) => Array.isArray(target[each]));
+  return {
+    assign: () => (target[key] = value),
+    moveToEnd: () => key in target && ((kept) => delete target[key] && (target[key] = kept))(target[key]),
+    delete: () => delete target[key],
+    spread: () => [key in target, { ...target }],
+    descriptors: () => Object.values(Object.getOwnPropertyDescriptors(target)).map((each) => !isLeaf(each.value)),
+    filter: () => list && (target[list] = target[list].filter((each, place) => (rank(each) + place) % 7 !== index % 7)).length,
+    prepend: () => list && (target[list] = [value, ...target[list]]).length,
+    archive: () => list && ([target.old, target[list]] = [target[list], target[list].slice(1)]).length,
+    lodashSet: () => _.set(target, ["made", `_${key}`], 1).made,
+    unset: () => _.unset(target, key),
+    merge: () => _.merge(target, { merged: { [key]: [1] } }).merged,
+  };
+}
+
+function libraryOperations({ target, other, key }) {
+  const store = (copy) => (fits(target) && target instanceof Map ? target.set(key, copy).size : copy);
+  return {
+    cloneDeep: () => store(_.cloneDeep(target)),
+    structuredClone: () => store(structuredClone(target)),
+    serialize: () => deserialize(serialize(target)),
+    isEqual: () => [_.isEqual(target, other), _.isEqual(target, _.cloneDeep(target))],
+    isDeepStrictEqual: () => [isDeepStrictEqual(target, other), isDeepStrictEqual(_.cloneDeep(target), target)],
+    classes: () => [haveOneClass(target, other), haveOneClass(target, {}), target.constructor.name],
+    measure: () => [_.size(target), _.isEmpty(target), _.isPlainObject(target), Object.prototype.toString.call(target)],
+    json: () => JSON.stringify(target, (_key, each) => (typeof each === "bigint" ? String(each) : each)),
+    inspect: () => inspect(target, { depth: 0 }).length > 0,
+  };
+}
+
+/** A command that does one of these must fail. A query may do them. */
+function unstorableOperations({ target, key }) {
+  if (isCollection(target)) return { property: () => (target.extra = 1) };
+  if (Array.isArray(target)) return { property: () => (target.extra = 1), hole: () => (target[target.length + 1] = 1) };
+  return {
+    newMapProperty: () => (target[key] = Object.assign(new Map(), { extra: 1 })).extra,
+    symbol: () => (target[Symbol.iterator] = 1),
+  };
+}
+
+/** Returns what it has seen. With `isUnstorable`, its last operation makes the state one that cannot be replicated. */
+exports.run = function run(state, seed, isUnstorable) {
+  let random = seed;
+  const below = (limit) => {
+    random = (Math.imul(random, 1664525) + 1013904223) >>> 0;
+    return Math.floor((random / 2 ** 32) * limit);
+  };
+  const pick = (items) => items[below(items.length)];
+  const somewhere = (from) => {
+    if (from instanceof Set || below(10) < (from === state ? 1 : 6)) return from;
+    let member = Array.isArray(from) ? from[below(from.length)] : undefined;
+    if (from instanceof Map) member = from.get(pick([...from.keys()]));
+    else if (!Array.isArray(from)) member = from[pick(Object.keys(from))];
+    if (member instanceof Date && below(3) === 0) member.setTime(seed);
+    if (member instanceof Uint8Array && below(3) === 0) member[0] = seed;
+    return isLeaf(member) ? from : somewhere(member);
+  };
+  const step = (operationsOf) => {
+    const [target, other] = [somewhere(state), somewhere(state)];
+    const shared = fits(other, target) ? other : 1;
+    const value = pick([pick(LEAVES), {}, [1, { n: 2 }], new Map(), new Set(["a"]), new Date(5), shared, { shared }]);
+    const index = below(2) === 0 || !Array.isArray(target) ? below(3) : below(target.length);
+    const scene = {
+      target,
+      other,
+      value,
+      key: pick(KEYS),
+      index: Array.isArray(target) ? Math.min(index, target.length) : index,
+    };
+    const [name, operation] = pick(Object.entries(operationsOf(scene)));
+    return `${name}: ${digest(operation())}`;
+  };
+  const ordinary = (scene) => {
+    const { target } = scene;
+    if (below(6) === 0) return libraryOperations(scene);
+    if (isCollection(target)) return target instanceof Map ? mapOperations(scene) : setOperations(scene);
+    return Array.isArray(target) ? arrayOperations(scene) : objectOperations(scene);
+  };
+  const seen = Array.from({ length: 1 + below(6) }, () => step(ordinary));
+  return isUnstorable ? [...seen, step(unstorableOperations)] : seen;
+};
+
+exports.text = text;
