@@ -2,6 +2,7 @@
 import { join } from "node:path";
 import { freePorts } from "@quorate/test-support";
 import { ForkedNode } from "./forked-node.js";
+import { measureLargeCommands } from "./machines/large-commands.js";
 import type { Request, Response } from "./machines/node.js";
 import { count } from "./markdown.js";
 import { runBench, type Where } from "./one-table.js";
@@ -69,6 +70,13 @@ await runBench({
     ];
     for (const thousands of [Math.round(accounts / 10), accounts])
       lines.push(...(await measureSize(thousands * 1000, rounds, where)));
+    lines.push(
+      "",
+      "| Elements | Versioned command on a single member | Time until it is committed | Relative to plain data |",
+      "|---|---|---|---|",
+    );
+    for (const elements of [10_000, 100_000])
+      lines.push(...(await measureLargeCommands(elements, join(where.directory, `shop-${elements}`))));
     return lines;
   },
 });

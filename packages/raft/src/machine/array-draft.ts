@@ -50,7 +50,7 @@ export class ArrayDraft extends Draft {
     return this.#slots === null ? super.get(key) : this.at(arrayIndex(key));
   }
 
-  /** Like `get`, without converting the index to a string. */
+  /** Like `get`, for scans. */
   at(index: number): unknown {
     this.scope.count(this);
     if (this.#slots !== null) return this.#valueAt(this.#slots, index);
@@ -58,7 +58,8 @@ export class ArrayDraft extends Draft {
     const value = (this.base as unknown[])[index];
     if (!isObject(value)) return value;
     if (kindOf(value) === null) return super.get(String(index));
-    return this.scope.handOut(this.#children[index] ?? this.addChild(value, index));
+    this.#children[index] ??= this.scope.element(value, this, index);
+    return this.scope.handOut(this.#children[index]);
   }
 
   override set(key: unknown, value: unknown): void {

@@ -8,6 +8,7 @@ import { ConstructorReads } from "./inherited.js";
 import type { Overlays } from "./overlay.js";
 import type { Member } from "./round-trip.js";
 import { put } from "./state-tree.js";
+import { isObject } from "./values.js";
 import { writeBack } from "./write-back.js";
 
 export interface DraftOptions {
@@ -35,10 +36,11 @@ export class DraftScope {
   readonly placed: (readonly [Draft, readonly Member[]])[] | null;
   /** The draft whose proxy could not imitate its container, if any. The outcome of the call is then void. */
   unimitable: Draft | null = null;
-  /** The proxy that the function received last. */
+  /** The view that the function received last, unless it is one of `#copies`. */
   latest: object | null = null;
   readonly #base: object;
   #root: Draft | null = null;
+  #hasUntrackedCopies = false;
   #accessesLeft: number;
   #closedBecause: string | null = null;
   /** The containers of the state that the function gets as real copies, with everything in them. */
@@ -80,6 +82,13 @@ export class DraftScope {
     return copy;
   }
 
+  /** Like `view`, for scans. A query's changes need no tracking, so it gets a copy of a flat record, which is faster than a proxy. */
+  element(base: object, parent: Draft, key: unknown): object {
+    if (this.purpose !== "query" || this.#copies !== null || !isFlatRecord(base)) return this.view(base, parent, key);
+    this.#hasUntrackedCopies = true;
+    return { ...base };
+  }
+
   draft(view: object, base: object, parent: Draft | null, key: unknown): Draft {
     const isMovable = Array.isArray(base) && this.purpose !== "replayed";
     return new (isMovable ? ArrayDraft : Draft)(view, base, this, parent, key);
@@ -112,7 +121,7 @@ export class DraftScope {
 
   /** Whether everything that the function could see of a draft is still as it is in the state. */
   isAsStored(draft: Draft): boolean {
-    return !draft.isChanged && this.overlays === undefined && this.#copies === null;
+    return !draft.isChanged && this.overlays === undefined && this.#copies === null && !this.#hasUntrackedCopies;
   }
 
   /** Aborts the call, so that it is repeated with a real copy of the draft. */
@@ -128,4 +137,10 @@ export class DraftScope {
     this.root.collect(changes, []);
     return changes;
   }
+}
+
+function isFlatRecord(container: object): boolean {
+  if (Object.getPrototypeOf(container) !== Object.prototype) return false;
+  for (const key in container) if (isObject((container as Record<string, unknown>)[key])) return false;
+  return true;
 }

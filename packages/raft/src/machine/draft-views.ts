@@ -224,22 +224,25 @@ class CollectionHandler extends Handler {
   }
 }
 
-/** The methods that maps and sets share. `valueAt` returns the value for a key, which in a set is the key itself. */
-function collectionMethods(valueAt: (draft: Draft, key: unknown) => unknown) {
-  return {
-    has: (draft: Draft, key: unknown) => draft.has(key),
-    delete: (draft: Draft, key: unknown) => draft.delete(key),
-    keys: (draft: Draft) => draft.keys(),
-    clear(draft: Draft): void {
-      for (const key of draft.keys()) draft.delete(key);
-    },
-    *entries(this: void, draft: Draft): Generator {
-      for (const key of draft.keys()) yield [key, valueAt(draft, key)];
-    },
-    forEach(draft: Draft, visit: (...args: unknown[]) => void, self: unknown): void {
-      for (const key of draft.keys()) visit.call(self, valueAt(draft, key), key, draft.view);
-    },
-  };
+const SHARED_METHODS = Object.entries({
+  has: (draft: Draft, key: unknown) => draft.has(key),
+  delete: (draft: Draft, key: unknown) => draft.delete(key),
+  keys: (draft: Draft) => draft.keys(),
+  clear(draft: Draft): void {
+    for (const key of draft.keys()) draft.delete(key);
+  },
+  entries,
+  forEach(draft: Draft, visit: (...args: unknown[]) => void, self: unknown): void {
+    for (const [key, value] of entries(draft) as Iterable<unknown[]>) visit.call(self, value, key, draft.view);
+  },
+});
+
+function entries(draft: Draft): Generator {
+  return draft.kind === "map" ? draft.scan((key, value) => [key, value]) : entriesOfSet(draft);
+}
+
+function* entriesOfSet(draft: Draft): Generator {
+  for (const key of draft.keys()) yield [key, key];
 }
 
 function put(draft: Draft, key: unknown, value?: unknown): unknown {
@@ -247,19 +250,17 @@ function put(draft: Draft, key: unknown, value?: unknown): unknown {
   return draft.view;
 }
 
-const ofMap = collectionMethods((draft, key) => draft.get(key));
 const MAP_METHODS: Methods = new Map<PropertyKey, Method>([
-  ...Object.entries(ofMap),
-  [Symbol.iterator, ofMap.entries],
-  ["values", (draft) => draft.values()],
+  ...SHARED_METHODS,
+  [Symbol.iterator, entries],
+  ["values", (draft) => draft.scan((_key, value) => value)],
   ["get", (draft, key: unknown) => draft.get(key)],
   ["set", put],
 ]);
 
-const ofSet = collectionMethods((_draft, key) => key);
 const SET_METHODS: Methods = new Map<PropertyKey, Method>([
-  ...Object.entries(ofSet),
-  ["values", ofSet.keys],
-  [Symbol.iterator, ofSet.keys],
+  ...SHARED_METHODS,
+  [Symbol.iterator, (draft) => draft.keys()],
+  ["values", (draft) => draft.keys()],
   ["add", put],
 ]);

@@ -101,10 +101,10 @@ export class Draft {
     yield* this.overlay.keys();
   }
 
-  /** The values of a map, as `keys` and `get` would give them, but several times faster. */
-  *values(): Generator<unknown, undefined> {
+  /** The values or entries of a map, as `keys` and `get` would give them, but several times faster. */
+  *scan(item: (key: unknown, value: unknown) => unknown): Generator<unknown, undefined> {
     if (this.overlay !== null || this.#children !== null) {
-      for (const key of this.keys()) yield this.get(key);
+      for (const key of this.keys()) yield item(key, this.get(key));
       return;
     }
     const { scope } = this;
@@ -115,13 +115,13 @@ export class Draft {
       scope.count(this);
       const key: unknown = keys.next().value;
       const isUntouched = this.overlay === null && this.#children === scanned;
-      const view = isUntouched && kindOf(value) !== null ? scope.view(value as object, this, key) : undefined;
+      const view = isUntouched && kindOf(value) !== null ? scope.element(value as object, this, key) : undefined;
       if (isUntouched) scanned.push(view);
-      if (view !== undefined) yield scope.handOut(view);
-      else if (isUntouched && !isObject(value)) yield value;
-      else if ((this.overlay as Overlay | null)?.deleted?.has(key) !== true) yield this.get(key);
+      if (view !== undefined) yield item(key, scope.handOut(view));
+      else if (isUntouched && !isObject(value)) yield item(key, value);
+      else if ((this.overlay as Overlay | null)?.deleted?.has(key) !== true) yield item(key, this.get(key));
     }
-    for (const key of (this.overlay as Overlay | null)?.added?.keys() ?? []) yield this.get(key);
+    for (const key of (this.overlay as Overlay | null)?.added?.keys() ?? []) yield item(key, this.get(key));
   }
 
   /** Whether reading the key copies a value that is not a container. */

@@ -32,7 +32,7 @@ const { text } = MODES[0];
  * The sizes lie on both sides of each threshold: the overwrites after which an array is rearranged (64), the keys of a frozen object
  * and the length of a long array (256), a slice of a snapshot (4,096), and the accesses of a migration on drafts (20,000).
  */
-const SIZES = [0, 3, 3, 3, 5, 5, 9, 9, 63, 66, 255, 258, 255, 258, 1000, 1400, 4100];
+const SIZES = [0, 3, 3, 3, 5, 5, 9, 9, 63, 66, 255, 258, 3, 5, 9, 20, 700, 4100];
 
 function initialState(size: number, seed: number): object {
   const list = <Item>(item: (index: number) => Item): Item[] => Array.from({ length: size }, (_, index) => item(index));
@@ -77,7 +77,9 @@ test.each(SEEDS)("seed %i", { timeout: 120_000 }, (seed) => {
 
   const checkQuery = (machine: { read<Result>(query: (state: object) => Result): Result }): void => {
     const [program, isUnstorable] = [random.below(2 ** 31), random.below(5) === 0];
-    expect(machine.read((state) => run(state, program, isUnstorable))).toEqual(run(plainCopy(model), program, isUnstorable));
+    const query = (state: object) => [run(state, program, isUnstorable), state] as const;
+    const [[seen, state], [expected, changed]] = [machine.read(query), query(plainCopy(model))];
+    expect([seen, text(state)]).toEqual([expected, text(changed)]);
   };
 
   for (let batch = 0; batch < 3; batch += 1) {

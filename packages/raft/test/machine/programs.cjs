@@ -67,7 +67,11 @@ function arrayOperations({ target, value, index, other }) {
     genericShift: () => Array.prototype.shift.call(target),
     remove: () => _.remove(target, (each, place) => !keeps(each, place)).length,
     pull: () => _.pull(target, 1, "x").length,
-    search: () => [target.find((each) => rank(each) > 2), target.findIndex((each) => each === other), target.includes(value)],
+    search: () => [
+      target.find((each) => rank(each) > 2),
+      target.findIndex((each) => Object.is(each, other)),
+      target.includes(value),
+    ],
     test: () => [target.some((each) => rank(each) > 5), target.every(isLeaf), target.indexOf(target.at(-1))],
     derive: () => [target.slice(-2), target.concat([1]).length, target.flat().length, target.map(rank), target.filter(keeps)],
     reduce: () => target.reduce((sum, each) => sum + rank(each), 0),

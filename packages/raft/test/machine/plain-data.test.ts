@@ -1,0 +1,194 @@
+/** The parts of "the state behaves like plain data, or the call fails" that the differential test cannot generate. */
+import { isDeepStrictEqual } from "node:util";
+import { describe, expect, test } from "vitest";
+import { defineMachine, plainCopy, Rejection } from "../../src/index.js";
+import { decodeEffects } from "../../src/machine/versioned/entries.js";
+import type { CodeVersion } from "../../src/runtime/api/executor.js";
+import { LocalLeader, localClient, localNode, restored } from "./local.js";
+
+const CURRENT: CodeVersion = { version: 1, allowed: 1, entryFormat: 2 };
+const withMembers = (...codes: (CodeVersion | null)[]) => ({ members: () => codes.map((code) => ({ name: "a", code })) });
+
+describe("moves", () => {
+  const queue = defineMachine({
+    version: 1,
+    initial: { rows: [] as { id: number }[], ids: [] as number[] },
+    commands: {
+      add({ rows, ids }, count: number) {
+        for (let id = 0; id < count; id += 1) ids.push(rows.push({ id }));
+      },
+      shift: ({ rows, ids }) => [rows.shift()?.id, ids.shift()],
+      filter(state) {
+        state.rows = state.rows.filter(({ id }) => id !== 7);
+        state.ids = state.ids.filter((id) => id !== 7);
+      },
+    },
+  });
+  const hasMoves = (entry?: Uint8Array) => decodeEffects(entry as Uint8Array)?.steps.some(({ kind }) => kind === "moves");
+
+  test.each(["shift", "filter"] as const)("the entry of %s is small, however long the array is", async (name) => {
+    const { client, log, machine } = new LocalLeader(queue, undefined, withMembers(CURRENT));
+    for (let round = 0; round < 10; round += 1) await client.add(1000);
+    await client[name]();
+    expect(log.at(-1)?.length).toBeLessThan(600);
+    expect(machine.state.ids).toHaveLength(9999);
+  });
+
+  test.each([
+    ["runs an earlier release", { version: 1, allowed: 1 }],
+    ["is down", null],
+    ["holds back a migration", { ...CURRENT, version: 2 }],
+  ])("are logged as copies while a member %s", async (_, code) => {
+    const { client, log, machine } = new LocalLeader(queue, undefined, withMembers(CURRENT, code));
+    await client.add(300);
+    expect(await client.shift()).toEqual([0, 1]);
+    expect(log.slice(-2).map(hasMoves)).toEqual([false, false]);
+    expect(machine.state.rows[0]).toEqual({ id: 1 });
+  });
+
+  test("stay allowed while a member is down, once an array has been long", async () => {
+    const first = new LocalLeader(queue, undefined, withMembers(CURRENT));
+    await first.client.add(3);
+    await first.client.add(300);
+    expect(first.log.slice(-2).map(hasMoves)).toEqual([false, true]);
+    const { client, log } = new LocalLeader(queue, restored(queue, first.machine), withMembers(CURRENT, null));
+    await client.shift();
+    expect(hasMoves(log.at(-1))).toBe(true);
+  });
+});
+
+describe("a command", () => {
+  test("that is called again with a real copy sets its timers once", async () => {
+    const machine = defineMachine({
+      version: 1,
+      initial: { tags: new Set(["a"]) },
+      commands: {
+        compare(state) {
+          this.after(60_000, "compare");
+          return isDeepStrictEqual(state.tags, new Set(["a"]));
+        },
+      },
+    });
+    const { client, executor } = new LocalLeader(machine);
+    expect(await client.compare()).toBe(true);
+    expect(executor.status().timers).toBe(1);
+  });
+
+  test("cannot use the state of an earlier command", async () => {
+    let kept: { count: number } | undefined;
+    const machine = defineMachine({
+      version: 1,
+      initial: { counter: { count: 0 } },
+      commands: {
+        next(state) {
+          kept ??= state.counter;
+          kept.count += 1;
+        },
+      },
+    });
+    const { client } = new LocalLeader(machine);
+    await client.next();
+    await expect(client.next()).rejects.toThrow("state.counter was used after the call that received it had ended");
+  });
+
+  test("causes a warning only if it leaves one object in two places", async () => {
+    type User = { tags: string[] };
+    const machine = defineMachine({
+      version: 1,
+      initial: { queue: [{ tags: [] }, { tags: [] }] as User[], current: { tags: [] } as User, last: null as User | null },
+      commands: {
+        move(state) {
+          state.last = state.current;
+          state.current = { ...(state.queue.shift() as User) };
+        },
+        copy: (state) => void state.queue.push(plainCopy(state.current)),
+        share: (state) => void state.queue.push(state.current),
+      },
+    });
+    const { client, warnings } = new LocalLeader(machine, undefined, withMembers(CURRENT));
+    await client.move();
+    await client.copy();
+    expect(warnings).toEqual([]);
+    await client.share();
+    expect(warnings).toEqual([
+      expect.stringContaining("after the command share, state.queue[2] is an object that is also in another"),
+    ]);
+  });
+
+  test("treats constructor as a missing key if it would write to it", async () => {
+    const machine = defineMachine({
+      version: 1,
+      initial: {} as Record<string, { balance: number }>,
+      commands: {
+        deposit(accounts, name: string) {
+          const account = accounts[name];
+          if (account === undefined) throw new Rejection("no such account");
+          account.balance += 1;
+        },
+        open(accounts, name: string) {
+          accounts[name] ??= { balance: 0 };
+          accounts[name].balance = 5;
+        },
+      },
+    });
+    const { client, machine: instance } = new LocalLeader(machine);
+    await expect(client.deposit("constructor")).rejects.toThrow("no such account");
+    await client.open("constructor");
+    expect(Object.entries(instance.state)).toEqual([["constructor", { balance: 5 }]]);
+    expect("balance" in Object).toBe(false);
+  });
+
+  test("of a classic machine sees what it saw in release 0.4.0, because logs replay it", async () => {
+    const commands = { look: (state: { tags: Set<string> }) => [String(state.constructor), `${state.tags[Symbol.toStringTag]}`] };
+    const { client } = localClient(defineMachine({ initial: { tags: new Set<string>() }, commands }));
+    expect(await client.look()).toEqual(["undefined", "Set"]);
+  });
+});
+
+describe("a migration's result", () => {
+  type State = { list: { id: number }[]; nested: { list?: number[] } };
+  function migrated(migration: (state: State) => unknown, length: number) {
+    const initial: State = { list: Array.from({ length }, (_, id) => ({ id })), nested: {} };
+    const first = new LocalLeader(defineMachine({ version: 1, initial, commands: { idle() {} } })).settle();
+    const next = defineMachine({ version: 2, initial, commands: { idle() {} }, migrations: { 2: migration } });
+    return new LocalLeader(next, restored(next, first.machine)).settle();
+  }
+
+  test.each([3, 10_000])("replaces a state with %i elements if it is a new container", (length) => {
+    const { machine, warnings } = migrated((state) => new Map(state.list.map((row) => [row.id, row])), length);
+    expect(machine.state).toBeInstanceOf(Map);
+    expect([(machine.state as unknown as Map<number, unknown>).size, warnings]).toEqual([length, []]);
+  });
+
+  test("is ignored if it is a member that was just assigned", () => {
+    const { machine } = migrated((state) => Object.assign(state, { list: [] }).list, 3);
+    expect(machine.state).toEqual({ list: [], nested: {} });
+  });
+
+  test.each<[string, (state: State) => unknown]>([
+    ["an unchanged member", (state) => state.nested],
+    ["a removed element", (state) => state.list.pop()],
+    ["a value that was assigned further down", (state) => Object.assign(state.nested, { list: [] }).list],
+    ["the array from map", (state) => state.list.map((row) => Object.assign(row, { id: 0 }))],
+  ])("is refused if it is %s", (_, migration) => {
+    const { executor, warnings } = migrated(migration, 3);
+    expect([executor.status().stateVersion, warnings]).toEqual([
+      1,
+      [expect.stringContaining("return nothing to keep the state")],
+    ]);
+  });
+});
+
+test("a watch reports a change of order", async () => {
+  const machine = defineMachine({
+    version: 1,
+    initial: new Set(["a", "b"]),
+    commands: { touch: (recent, key: string) => void (recent.delete(key) && recent.add(key)) },
+  });
+  const leader = new LocalLeader(machine).settle();
+  const results = machine.watch(localNode(leader).node, (recent) => recent);
+  expect([...((await results.next()).value ?? [])]).toEqual(["a", "b"]);
+  await leader.client.touch("a");
+  expect([...((await results.next()).value ?? [])]).toEqual(["b", "a"]);
+  await results.return();
+});
