@@ -40,8 +40,8 @@ const BUGS: readonly Omit<Mutant, "kind" | "fromRuleAlone">[] = [
     id: "VM04",
     title: "a rejected command's changes are logged",
     file: BATCH,
-    find: "encodeRejection(codec, rejection), [], before)",
-    replace: "encodeRejection(codec, rejection), draft.changes(), before)",
+    find: "encodeRejection(definition.codec, error), [], before)",
+    replace: "encodeRejection(definition.codec, error), outcome.drafts.changes(), before)",
     difficulty: "easy",
   },
   // Sessions deduplicate before execution.
@@ -58,8 +58,8 @@ const BUGS: readonly Omit<Mutant, "kind" | "fromRuleAlone">[] = [
     id: "VM06",
     title: "a command does not see the changes of the earlier commands in its batch",
     file: BATCH,
-    find: "this.#overlays.set(container, overlay);",
-    replace: "",
+    find: "for (const change of changes) addToOverlays(this.#overlays, change.container, change);",
+    replace: "void addToOverlays;",
     difficulty: "easy",
   },
   // A version is the state's shape.
