@@ -4,10 +4,13 @@
  */
 import { EXECUTOR, type Executor, type LeaderContext, type MachineLeader } from "../../runtime/api/executor.js";
 import type { CommittedEntry } from "../../runtime/api/state-machine.js";
+import { Refusal } from "../../runtime/offline/refusal.js";
+import type { Rewritable } from "../../runtime/offline/rewrite.js";
 import { Machine, RETURN_PLAIN_DATA } from "../defined-machine.js";
 import { encodeRefusal, splitCommand } from "../messages.js";
 import { copyOut } from "../plain-copy.js";
 import type { StateTree } from "../state-tree.js";
+import { InvalidValue, isPromise } from "../values.js";
 import type { CommandScope, VersionedDefinition } from "./definition.js";
 import {
   decodeChanges,
@@ -21,7 +24,7 @@ import {
 } from "./entries.js";
 import { Leader } from "./leader.js";
 import { Ledger } from "./ledger.js";
-import { type Header, IncomingState, isVersionedSnapshot, RecordReader, writeSnapshot } from "./snapshot.js";
+import { type Header, IncomingState, isVersionedSnapshot, RecordReader, stateRecords, writeSnapshot } from "./snapshot.js";
 
 /** The applied state, as the leader's work sees it. */
 export interface Applied {
@@ -39,7 +42,7 @@ const STALE_BASE = "the state changed before this command's changes were applied
 /** Unhandled events older than this cause a warning. */
 const OVERDUE_EVENT_MS = 60_000;
 
-export class VersionedMachine<State extends object> extends Machine<State> implements Applied, Executor {
+export class VersionedMachine<State extends object> extends Machine<State> implements Applied, Executor, Rewritable {
   readonly definition: VersionedDefinition;
   header: Header = { version: 0, stamp: 0, convertedAt: 0 };
   timers = new Ledger();
@@ -168,6 +171,28 @@ export class VersionedMachine<State extends object> extends Machine<State> imple
     this.tree = reader.tree ?? this.tree;
     this.isPristine = reader.tree === null;
     this.#incoming = reader.incoming;
+  }
+
+  // ---- Offline changes ----
+
+  rewrite(change: () => unknown): void {
+    this.tree = this.#copyState("copy");
+    if (isPromise(change())) throw new Refusal("change returned a promise: it must be synchronous");
+    try {
+      this.tree = this.#copyState("state");
+    } catch (error) {
+      throw error instanceof InvalidValue ? new Refusal(`the changed state cannot be stored: ${error.message}`) : error;
+    }
+    // Snapshots omit a pristine state, and the first leader would log its own `initial` instead of the changed one.
+    if (this.isPristine && this.code.allowed > 0) this.header = { version: this.code.version, stamp: 1, convertedAt: 0 };
+    this.isPristine = false;
+  }
+
+  /** A `copy` is writable. A `state` is read-only, and its values are checked like those of a command. */
+  #copyState(kind: "copy" | "state"): StateTree {
+    const reader = new RecordReader(this.codec, kind);
+    for (const record of stateRecords(this.codec, this.tree.capture(), kind === "state")) reader.push(record, false);
+    return reader.tree as StateTree;
   }
 
   // ---- Executor ----

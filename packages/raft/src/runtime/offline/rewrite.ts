@@ -3,6 +3,7 @@
  * member then receives the same bytes, and a version that does not know the change cannot skip it.
  */
 import { EMPTY_BYTES } from "../../core/types.js";
+import { executorOf } from "../api/executor.js";
 import { checkFactory, makeMachine } from "../api/machine-factory.js";
 import type { StateMachine } from "../api/state-machine.js";
 import { MachineHost } from "../group/machine-host.js";
@@ -17,8 +18,14 @@ import { Refusal } from "./refusal.js";
 export interface StateRewrite<Machine extends StateMachine = StateMachine> {
   /** Creates an empty in-memory state machine, into which the snapshot and the log are replayed. */
   readonly stateMachine: () => Machine;
-  /** Modifies the replayed state. If it throws, nothing is written. */
+  /** Modifies the replayed state synchronously: for a machine from `defineMachine`, `machine.state`. If it throws, nothing is written. */
   change(machine: Machine): void;
+}
+
+/** @internal The executor of a versioned machine, whose state is otherwise read-only. */
+export interface Rewritable {
+  /** Calls `change` while the state is writable, and keeps the result. */
+  rewrite(change: () => unknown): void;
 }
 
 /** Bounds the memory for the results of commands, which are discarded. */
@@ -28,7 +35,9 @@ const ENTRIES_PER_BATCH = 1024;
 export function* rewritten(state: BroughtState, rewrite: StateRewrite | undefined): Task<BroughtState> {
   if (rewrite === undefined) return state;
   const { machine, host } = yield* replayed(state, rewrite.stateMachine);
-  rewrite.change(machine);
+  const executor = executorOf(machine) as Partial<Rewritable> | null | undefined;
+  if (executor?.rewrite === undefined) rewrite.change(machine);
+  else executor.rewrite(() => rewrite.change(machine));
   return { ...state, replacement: host.freeze() };
 }
 
