@@ -88,3 +88,19 @@ describe.each([
     }
   });
 });
+
+it("log inspect shows what a versioned machine's command changed", async () => {
+  const directory = processes.folder();
+  const notes = defineMachine({
+    version: 1,
+    initial: { notes: new Map<string, string>() },
+    commands: { write: (state, id: string, text: string) => void state.notes.set(id, text) },
+  });
+  const cluster = [{ name: "a", address: `127.0.0.1:${(await freePorts(1))[0]}` }];
+  const node = await openRaftNode({ id: "a", cluster, directory, stateMachine: notes });
+  await notes.client(node).write("first", ODD_NAME);
+  await node.close();
+  const { code, out } = await quorate("log", "inspect", directory);
+  expect(code).toBe(0);
+  expect(out).toContain("command       write (state.notes.first = 'réserver\\x1B[2J')");
+});

@@ -9,6 +9,7 @@ import { defaultCodec, type MachineCodec } from "../codec.js";
 import { COMMAND, splitCommand } from "../messages.js";
 import { decode, type Member, roundTrip } from "../round-trip.js";
 import type { Change, Move } from "../state-tree.js";
+import { describeChanges } from "./describe-changes.js";
 
 export interface Link {
   readonly base: number;
@@ -207,6 +208,7 @@ function describeEffects({ result, changes, steps }: Effects): string {
     if (step.kind === "add") return step.ledger === "timers" ? "sets a timer" : "emits an event";
     return step.ledger === "timers" ? "removes a timer" : "acknowledges an event";
   });
-  const changed = changes.length === 0 ? [] : [`${changes.length} bytes of changes`];
+  const edits = describeChanges(() => decodeChanges(defaultCodec, changes));
+  const changed = changes.length === 0 ? [] : [edits ?? `${changes.length} bytes of changes`];
   return outcome ?? ([...changed, ...new Set(described)].join(", ") || "no changes");
 }

@@ -1,0 +1,60 @@
+/** Describes an entry's changes to the state in one short line, for tools that display the log. */
+import { inspect } from "node:util";
+import type { Change } from "../state-tree.js";
+
+const MAX_EDITS = 5;
+const MAX_PATH_LENGTH = 80;
+const MAX_VALUE_LENGTH = 60;
+
+/** Returns null if `decode` throws or returns something else than changes, as it does for the bytes of most custom codecs. */
+export function describeChanges(decode: () => readonly Change[]): string | null {
+  try {
+    const described: string[] = [];
+    let count = 0;
+    for (const change of decode())
+      for (const edit of editsOf(change)) {
+        count += 1;
+        if (count <= MAX_EDITS) described.push(edit());
+      }
+    if (count > MAX_EDITS) described.push(`and ${count - MAX_EDITS} more`);
+    return count === 0 ? null : described.join(", ");
+  } catch {
+    return null;
+  }
+}
+
+/** Each edit is formatted only if it is shown. The log does not record a container's kind, so Map keys look like properties. */
+function* editsOf({ path, deleted, members, length }: Change): Generator<() => string, void> {
+  const to = (key: unknown): string => shortened(`state${[...path, key].map(accessor).join("")}`, MAX_PATH_LENGTH);
+  for (const key of deleted) yield () => `delete ${to(key)}`;
+  // The members of a Set have no value.
+  for (const [key, value] of members) yield () => (value === undefined ? `add ${to(key)}` : `${to(key)} = ${literal(value)}`);
+  // An array's length is shown unless its last element implies it. Only an emptied array has a change without any keys.
+  const showsLength =
+    length > 0 ? !members.some(([key]) => key === String(length - 1)) : deleted.length === 0 && members.length === 0;
+  if (showsLength) yield () => `${to("length")} = ${length}`;
+}
+
+function accessor(key: unknown): string {
+  if (typeof key === "string" && /^[A-Za-z_$][\w$]*$/.test(key)) return `.${key}`;
+  return `[${typeof key === "string" && /^\d+$/.test(key) ? key : literal(key)}]`;
+}
+
+function literal(value: unknown): string {
+  const text = inspect(value, {
+    breakLength: Number.POSITIVE_INFINITY,
+    compact: true,
+    maxArrayLength: MAX_VALUE_LENGTH,
+    maxStringLength: MAX_VALUE_LENGTH,
+  });
+  // `inspect` escapes most control characters, but not those that reorder or break a line.
+  const escaped = text.replaceAll(
+    /[\p{Cc}\p{Bidi_Control}\p{Zl}\p{Zp}]/gu,
+    (control) => `\\u${control.charCodeAt(0).toString(16).padStart(4, "0")}`,
+  );
+  return shortened(escaped, MAX_VALUE_LENGTH);
+}
+
+function shortened(text: string, maxLength: number): string {
+  return text.length <= maxLength ? text : `${text.slice(0, maxLength - 1).replace(/\p{Surrogate}$/u, "")}…`;
+}
