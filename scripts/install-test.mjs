@@ -79,7 +79,7 @@ function seats(folder) {
 
 /** @param {string} folder */
 function required(folder) {
-  const names = ["@quorate/raft", "@quorate/raft/sim", "@quorate/raft/check", "quorate"];
+  const names = ["@quorate/raft", "@quorate/raft/testing", "@quorate/raft/sim", "@quorate/raft/check", "quorate"];
   const text = `for (const name of ${JSON.stringify(names)}) if (Object.keys(require(name)).length === 0) throw new Error(name + " exports nothing");\n`;
   writeFileSync(join(folder, "required.cjs"), text);
   run([process.execPath, "required.cjs"], folder);

@@ -28,6 +28,7 @@ export const CONTENTS: Readonly<Record<string, Readonly<Record<string, readonly 
       "loadDirectory",
     ],
   },
+  "@quorate/raft/testing": { "Run a state machine in a unit test": ["createTestMachine"] },
   "@quorate/raft/sim": {
     "Simulate a workload": ["simulate", "Workload"],
     "Replay a failure": ["runPlan", "explainPlan"],
@@ -60,6 +61,7 @@ export const EVERYDAY: Readonly<Record<string, readonly string[]>> = {
   quorate: ["openStore", "connect", "json", "openServer"],
   "quorate/testing": ["openMemoryStore", "startCluster"],
   "@quorate/raft": ["defineMachine", "openRaftNode", "openReplica", "openRaftHost", "writeBackupFile", "restoreDirectory"],
+  "@quorate/raft/testing": ["createTestMachine"],
   "@quorate/raft/sim": ["simulate"],
   "@quorate/raft/check": ["checkHistory"],
 };

@@ -103,6 +103,7 @@ export const ENTRY_FOLDERS: ReadonlyMap<string, Folder> = new Map<string, Folder
   ["@quorate/raft/runtime", "raft/runtime"],
   ["@quorate/raft/sim", "raft/sim"],
   ["@quorate/raft/check", "raft/check"],
+  ["@quorate/raft/testing", "raft"],
   ["@quorate/raft/directory-lock", "raft/platform"],
   ["@quorate/raft/internal", "raft"],
   ["@quorate/raft/tls", "raft/platform"],

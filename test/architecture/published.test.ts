@@ -111,6 +111,17 @@ describe.each([
     expect(evaluate(text, flags)).toBe("200 true");
   });
 
+  test("a test machine runs a definition, and fires its timers", () => {
+    const text = `
+      const commands = { later() { this.after(5, "note"); }, note: (state) => (state.at = new Date()) };
+      const definition = (${load}("@quorate/raft")).defineMachine({ version: 1, initial: {}, commands });
+      const machine = (${load}("@quorate/raft/testing")).createTestMachine(definition, { now: 1000 });
+      await machine.client.later();
+      machine.advance(10);
+      console.log(await machine.client.read((state) => state.at.getTime()));`;
+    expect(evaluate(text, flags)).toBe("1005");
+  });
+
   test("a test cluster starts its nodes, which find the thread that hashes passwords", () => {
     const text = `
       const cluster = await (${load}("quorate/testing")).startCluster({ nodes: 1 });

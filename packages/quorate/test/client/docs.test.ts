@@ -53,7 +53,21 @@ test("the examples of the in-memory store run, and print what they say", async (
 });
 
 test.each([
-  ["state-machines.md", ["70", "30", "insufficient funds { balance: 30 }", "65", "sending the ticket for A1", "nothing found"]],
+  [
+    "state-machines.md",
+    [
+      "70",
+      "30",
+      "insufficient funds { balance: 30 }",
+      "65",
+      "sending the ticket for A1",
+      "expire",
+      "0",
+      "booked",
+      "ticket for A2",
+      "nothing found",
+    ],
+  ],
   ["state-machine-interface.md", ["reserved", "Ada"]],
 ])(
   "the state machine of docs/guides/%s runs as one program",

@@ -13,7 +13,7 @@ type State = { balances: Map<string, unknown>; note: string };
 const wallet = (size: number, more: object = {}) =>
   defineMachine({
     version: 1,
-    initial: { balances: new Map(Array.from({ length: size }, (_, id) => [`u${id}`, -5])), note: "" } as State,
+    initial: { balances: new Map<string, unknown>(Array.from({ length: size }, (_, id) => [`u${id}`, -5])), note: "" },
     events: {} as { opened: string },
     commands: {
       open(state, name: string) {

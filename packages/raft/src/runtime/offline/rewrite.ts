@@ -18,7 +18,7 @@ import { Refusal } from "./refusal.js";
 export interface StateRewrite<Machine extends StateMachine = StateMachine> {
   /** Creates an empty in-memory state machine, into which the snapshot and the log are replayed. */
   readonly stateMachine: () => Machine;
-  /** Modifies the replayed state synchronously: for a machine from `defineMachine`, `machine.state`. If it throws, nothing is written. */
+  /** Modifies the replayed state, such as `machine.state`, synchronously. If it throws, nothing is written. */
   change(machine: Machine): void;
 }
 

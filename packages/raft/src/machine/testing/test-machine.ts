@@ -1,0 +1,192 @@
+/** Takes the place of a node around a versioned machine and its leader: every batch is committed and applied at once. */
+import { randomInt } from "node:crypto";
+import { executorOf, type MachineLeader } from "../../runtime/api/executor.js";
+import { checkOptionNames, invalid, shown } from "../../runtime/api/given-options.js";
+import { NUMERIC_OPTIONS } from "../../runtime/api/options.js";
+import type { MachineClient, MachineDefinition } from "../definition.js";
+import { encodeAcknowledgement } from "../versioned/entries.js";
+import type { VersionedMachine } from "../versioned/machine.js";
+import { checkWhole } from "../versioned/options.js";
+import { pendingEvent, pendingTimer } from "../versioned/pending.js";
+import type { EventContext, EventHandlers, MachineAdmin, PendingEvent, PendingTimer } from "../versioned/types.js";
+import type { WatchedNode } from "../watch.js";
+import { atTime } from "./clock.js";
+import type { DeployOptions, TestMachine, TestMachineOptions } from "./types.js";
+
+/** The last time that a `Date` can hold. */
+const MAX_TIME = 8.64e15;
+/** The clock does not move by itself, so a timer that keeps setting another without a delay would hang the test. */
+const MAX_BATCHES_AT_ONCE = 100_000;
+const NAME = "test";
+
+/**
+ * Runs a versioned definition in memory, without files, sockets or real timers. Commands, timers and migrations go through the same
+ * code as on a cluster's leader.
+ *
+ * ```ts
+ * const machine = createTestMachine(seats, { now: "2030-01-01T00:00:00Z" });
+ * await machine.client.hold("A1");
+ * machine.advance(30_000);
+ * expect(await machine.client.read((state) => state.holds.size)).toBe(0);
+ * ```
+ */
+export function createTestMachine<State, Commands, Events>(
+  definition: MachineDefinition<State, Commands, Events>,
+  options: TestMachineOptions = {},
+): TestMachine<State, Commands, Events> {
+  checkOptionNames("createTestMachine", options, ["now", "maxEntryBytes"], "{ now }");
+  const now = new Date(options.now ?? Date.now()).getTime();
+  if (!(now >= 0))
+    throw invalid(`now is ${shown(options.now)}: it must be a Date, an ISO 8601 string or milliseconds, from 1970 onward`);
+  const [usualBytes, , maxBytes] = NUMERIC_OPTIONS.maxEntryBytes;
+  const maxEntryBytes = checkWhole("maxEntryBytes", options.maxEntryBytes ?? usualBytes, 1024, maxBytes);
+  return new MemoryMachine(definition, { now, maxEntryBytes, snapshot: [], migrate: true });
+}
+
+interface Start {
+  readonly now: number;
+  readonly maxEntryBytes: number;
+  /** Empty for a new machine. */
+  readonly snapshot: readonly Uint8Array[];
+  readonly migrate: boolean;
+}
+
+class MemoryMachine<State, Commands, Events> implements TestMachine<State, Commands, Events> {
+  readonly client: MachineClient<State, Commands>;
+  readonly admin: MachineAdmin<State>;
+  readonly #machine: VersionedMachine<object>;
+  readonly #leader: MachineLeader;
+  readonly #maxEntryBytes: number;
+  /** The number of attempts at each event that has not been handled, by ID. */
+  readonly #attempts = new Map<number, number>();
+  #now: number;
+  #index = 0;
+
+  constructor(definition: MachineDefinition<State, Commands, Events>, { now, maxEntryBytes, snapshot, migrate }: Start) {
+    const machine = instanceOf(definition);
+    for (const [index, chunk] of snapshot.entries()) machine.restore(chunk, index === snapshot.length - 1);
+    const { version, allowed } = machine.code;
+    if (machine.header.version > version)
+      throw invalid(`cannot deploy version ${version}, because the state has been migrated to version ${machine.header.version}`);
+    // A migration waits for every member to allow it. Announcing the state's own version therefore holds it back.
+    const code = { version, allowed: migrate ? allowed : machine.header.version, entryFormat: 2 };
+    this.#machine = machine;
+    this.#now = now;
+    this.#maxEntryBytes = maxEntryBytes;
+    this.#leader = machine.lead({
+      name: NAME,
+      maxEntryBytes,
+      electionTimeoutMs: Number.POSITIVE_INFINITY,
+      members: () => [{ name: NAME, code }],
+      nextUint32: () => randomInt(2 ** 32),
+      // Each failure that causes a warning also reaches the test as an error.
+      warn: () => undefined,
+    });
+    const node = {
+      propose: async (command: Uint8Array) => ({ result: this.#execute(command), index: this.#index, term: 1 }),
+      read: async (query: (machine: unknown) => unknown) => atTime(this.#now, () => query(machine)),
+      status: () => ({ id: NAME, role: "leader", currentTerm: 1 }),
+    } as unknown as WatchedNode<State>;
+    this.client = definition.client(node);
+    this.admin = definition.admin(node);
+    this.#settle();
+    if (this.stateVersion < code.allowed) this.#throwWarnings();
+  }
+
+  get now(): number {
+    return this.#now;
+  }
+
+  get stateVersion(): number {
+    return this.#machine.header.version;
+  }
+
+  advance(ms: number): void {
+    const until = this.#now + checkWhole("ms", ms, 0, MAX_TIME - this.#now);
+    do {
+      this.#now = Math.min(until, this.#now + Math.max(0, this.#idleMs()));
+      this.#settle();
+      this.#throwWarnings();
+    } while (this.#now < until);
+  }
+
+  timers(): PendingTimer[] {
+    const { definition, timers } = this.#machine;
+    return Array.from(timers.items.values(), (item) => pendingTimer(definition.codec, item)).sort((a, b) => a.dueAt - b.dueAt);
+  }
+
+  events(): PendingEvent[] {
+    const { definition, events } = this.#machine;
+    return Array.from(events.items.values(), (item) => pendingEvent(definition.codec, item));
+  }
+
+  async handle(handlers: EventHandlers<Events>): Promise<void> {
+    const byName = new Map(Object.entries<(payload: never, context: EventContext) => unknown>(handlers));
+    for (const { id, key, name, payload } of this.events()) {
+      // An earlier handler may have dropped the event.
+      if (!this.#machine.events.items.has(id)) continue;
+      const handler = byName.get(name);
+      if (handler === undefined) throw invalid(`there is no handler for the event ${shown(name)}: pass one to handle`);
+      const attempt = (this.#attempts.get(id) ?? 0) + 1;
+      this.#attempts.set(id, attempt);
+      await handler(payload as never, { key, attempt, signal: new AbortController().signal });
+      this.#execute(encodeAcknowledgement([id]));
+      this.#attempts.delete(id);
+    }
+  }
+
+  deploy<NextState, NextCommands, NextEvents>(
+    definition: MachineDefinition<NextState, NextCommands, NextEvents>,
+    options: DeployOptions = {},
+  ): TestMachine<NextState, NextCommands, NextEvents> {
+    checkOptionNames("deploy", options, ["migrate"], "{ migrate: false }");
+    const snapshot = [...this.#machine.snapshot()];
+    const migrate = options.migrate ?? true;
+    return new MemoryMachine(definition, { now: this.#now, maxEntryBytes: this.#maxEntryBytes, snapshot, migrate });
+  }
+
+  #idleMs(): number {
+    return atTime(this.#now, () => this.#leader.idleMs());
+  }
+
+  #execute(command: Uint8Array): Uint8Array | undefined {
+    const result = this.#commit(command);
+    this.#settle();
+    return result;
+  }
+
+  /** Does the machine's own work that is due: migrations and timers. */
+  #settle(): void {
+    for (let count = 0; this.#idleMs() <= 0; count += 1) {
+      if (count === MAX_BATCHES_AT_ONCE)
+        throw new Error(
+          `timers have fired ${count} times without a delay, and the next is ${shown(this.timers()[0]?.command)}: give a recurring timer a delay`,
+        );
+      this.#commit(null);
+    }
+  }
+
+  /** Runs and applies one batch. Returns the result of its last entry, which is the command's. */
+  #commit(command: Uint8Array | null): Uint8Array | undefined {
+    return atTime(this.#now, () => {
+      const batch = this.#leader.begin();
+      const entries = [...batch.own].filter((entry) => entry !== null);
+      if (command !== null) entries.push(batch.execute(command));
+      return this.#machine.apply(entries.map((data) => ({ index: ++this.#index, term: 1, data }))).at(-1);
+    });
+  }
+
+  /** A leader only warns of a failed migration or timer, which a test would overlook. */
+  #throwWarnings(): void {
+    const warnings = this.#leader.warnings();
+    if (warnings.length > 0) throw new Error(warnings.join("\n"));
+  }
+}
+
+function instanceOf(definition: () => object): VersionedMachine<object> {
+  if (typeof definition !== "function") throw invalid(`the definition is ${shown(definition)}: pass the result of defineMachine`);
+  const machine = definition() as VersionedMachine<object>;
+  if (executorOf(machine) == null) throw invalid("a test machine needs a versioned definition: add version to defineMachine");
+  if (machine.code.allowed === 0) throw invalid("a test machine cannot run an unconverted state: remove holdAtVersion: 0");
+  return machine;
+}

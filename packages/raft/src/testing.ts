@@ -1,0 +1,16 @@
+/**
+ * @quorate/raft/testing: runs a versioned state machine in memory, for unit tests.
+ *
+ * ```ts
+ * const machine = createTestMachine(seats);
+ * await machine.client.hold("A1");
+ * machine.advance(30_000);
+ * ```
+ */
+
+// The bundler creates a chunk for each combination of entry points that share code. Sharing all of the main entry point keeps it
+// from splitting the chunks that every program loads.
+import "./index.js";
+
+export { createTestMachine } from "./machine/testing/test-machine.js";
+export type { DeployOptions, TestMachine, TestMachineOptions } from "./machine/testing/types.js";
