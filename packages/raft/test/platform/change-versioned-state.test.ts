@@ -59,7 +59,8 @@ test.each([3, 20_000])(
 );
 
 test("a change that cannot be stored, or is asynchronous, is refused and writes nothing", async () => {
-  const { target, restore } = await backedUp(3);
+  const { target, restore } = await backedUp(20_000);
+  await expect(restore(({ state }) => Object.assign(state.balances, { ada: 0 }))).rejects.toThrow("has the property ada");
   await expect(restore(({ state }) => state.balances.set("ada", /x/))).rejects.toMatchObject({
     name: "Refusal",
     message: expect.stringContaining('the changed state cannot be stored: state.balances.get("ada")'),

@@ -8,9 +8,10 @@ import { Refusal } from "../../runtime/offline/refusal.js";
 import type { Rewritable } from "../../runtime/offline/rewrite.js";
 import { Machine, RETURN_PLAIN_DATA } from "../defined-machine.js";
 import { encodeRefusal, splitCommand } from "../messages.js";
+import { walk } from "../placement.js";
 import { copyOut } from "../plain-copy.js";
 import type { StateTree } from "../state-tree.js";
-import { InvalidValue, isPromise } from "../values.js";
+import { checkShape, InvalidValue, isPromise } from "../values.js";
 import type { CommandScope, VersionedDefinition } from "./definition.js";
 import {
   decodeChanges,
@@ -178,7 +179,12 @@ export class VersionedMachine<State extends object> extends Machine<State> imple
   rewrite(change: () => unknown): void {
     this.tree = this.#copyState("copy");
     if (isPromise(change())) throw new Refusal("change returned a promise: it must be synchronous");
+    const check = (container: object, path: () => string): boolean => {
+      checkShape(container, path);
+      return true;
+    };
     try {
+      for (const _ of walk(this.tree.root, () => "state", check));
       this.tree = this.#copyState("state");
     } catch (error) {
       throw error instanceof InvalidValue ? new Refusal(`the changed state cannot be stored: ${error.message}`) : error;
