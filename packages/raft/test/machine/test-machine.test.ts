@@ -45,6 +45,14 @@ describe("the client", () => {
     expect(await Promise.all([client.set("a", 0), client.echo("b"), client.set("c", 0)])).toEqual([1, "b", 2]);
   });
 
+  test("the leader's warnings are collected", async () => {
+    const machine = start();
+    await machine.client.ring("a");
+    expect(machine.warnings).toEqual([]);
+    await machine.admin.repair(({ rung }) => rung.push(rung[0] as [string, number]));
+    expect(machine.warnings).toEqual([expect.stringContaining("also in another place")]);
+  });
+
   test("invalid arguments are refused", () => {
     const commands = { noop() {} };
     expect(() => createTestMachine(defineMachine({ initial: {}, commands }))).toThrow("add version");

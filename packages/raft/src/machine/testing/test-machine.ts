@@ -54,6 +54,7 @@ interface Start {
 class MemoryMachine<State, Commands, Events> implements TestMachine<State, Commands, Events> {
   readonly client: MachineClient<State, Commands>;
   readonly admin: MachineAdmin<State>;
+  readonly warnings: string[] = [];
   readonly #machine: VersionedMachine<object>;
   readonly #leader: MachineLeader;
   readonly #maxEntryBytes: number;
@@ -79,8 +80,7 @@ class MemoryMachine<State, Commands, Events> implements TestMachine<State, Comma
       electionTimeoutMs: Number.POSITIVE_INFINITY,
       members: () => [{ name: NAME, code }],
       nextUint32: () => randomInt(2 ** 32),
-      // Each failure that causes a warning also reaches the test as an error.
-      warn: () => undefined,
+      warn: (message) => this.warnings.push(message),
     });
     const node = {
       propose: async (command: Uint8Array) => ({ result: this.#execute(command), index: this.#index, term: 1 }),
