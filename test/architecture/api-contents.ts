@@ -13,7 +13,7 @@ export const CONTENTS: Readonly<Record<string, Readonly<Record<string, readonly 
   },
   "quorate/testing": { "Use a store in a unit test": ["openMemoryStore"], "Start a cluster in a test": ["startCluster"] },
   "@quorate/raft": {
-    "Define a state machine": ["defineMachine", "CommandContext", "MachineAdmin", "RepairContext", "Rejection", "CommandError"],
+    "Define a state machine": ["defineMachine", "CommandContext", "MachineAdmin", "RepairContext", "plainCopy", "Rejection", "CommandError"],
     "Open and use a node": ["openRaftNode", "RaftNode", "RaftError"],
     "Let replicas manage their cluster": ["openReplica"],
     "Run many groups in one process": ["openRaftHost"],
@@ -28,6 +28,7 @@ export const CONTENTS: Readonly<Record<string, Readonly<Record<string, readonly 
       "loadDirectory",
     ],
   },
+  "@quorate/raft/testing": { "Run a state machine in a unit test": ["createTestMachine"] },
   "@quorate/raft/sim": {
     "Simulate a workload": ["simulate", "Workload"],
     "Replay a failure": ["runPlan", "explainPlan"],
@@ -60,6 +61,7 @@ export const EVERYDAY: Readonly<Record<string, readonly string[]>> = {
   quorate: ["openStore", "connect", "json", "openServer"],
   "quorate/testing": ["openMemoryStore", "startCluster"],
   "@quorate/raft": ["defineMachine", "openRaftNode", "openReplica", "openRaftHost", "writeBackupFile", "restoreDirectory"],
+  "@quorate/raft/testing": ["createTestMachine"],
   "@quorate/raft/sim": ["simulate"],
   "@quorate/raft/check": ["checkHistory"],
 };
