@@ -122,7 +122,8 @@ export class MemoryMember {
       unary: async (path, request, { signal }) => {
         this.#clock.catchUp();
         await this.#expired;
-        const response = await this.#scheduler.until(local.unary(path, request, { ...NO_TIMEOUT, signal }));
+        const call = (): Promise<Uint8Array> => this.#scheduler.until(local.unary(path, request, { ...NO_TIMEOUT, signal }));
+        const response = await this.#clock.runs.untracked(call);
         if (path === pathOf(leaseGrant)) noteGrant(request, response);
         else if (path === pathOf(leaseRevoke)) heldTtls.delete(decode(leaseRevoke.input, request).ID);
         return response;

@@ -12,6 +12,7 @@ import {
   StoreError,
   text,
 } from "../client/index.js";
+import { DEFAULT_RUN_WAIT_MS, JobRuns } from "./job-runs.js";
 import { MemoryMember } from "./memory-member.js";
 import { TestClock } from "./test-clock.js";
 
@@ -25,6 +26,8 @@ export interface MemoryStoreOptions<Value = string, Input = Value> {
   readonly logger?: Logger | undefined;
   /** How long `close` waits for running work, as for `openStore`. Default 10,000. */
   readonly drainTimeoutMs?: number | undefined;
+  /** How long, in real time, `advance` waits for a job's run that has real I/O or real timers pending. Default 2,000. */
+  readonly runWaitMs?: number | undefined;
 }
 
 /** A further client of an in-memory store. It stands for another process, and has its own locks, leases and jobs. */
@@ -69,7 +72,7 @@ export type MemoryStore<Value = string, Input = Value> = Store<Value, Input> & {
   connect(): MemoryClient<Value, Input>;
 };
 
-const OPTION_NAMES = ["now", "codec", "logger", "drainTimeoutMs"];
+const OPTION_NAMES = ["now", "codec", "logger", "drainTimeoutMs", "runWaitMs"];
 
 /**
  * Opens an empty store in memory. It uses no files or sockets, and works with real and fake timers.
@@ -88,11 +91,13 @@ export function openMemoryStore<Value, Input = Value>(
 export async function openMemoryStore(options: MemoryStoreOptions<unknown> = {}): Promise<MemoryStore<unknown>> {
   const unknown = Object.keys(options).find((name) => !OPTION_NAMES.includes(name));
   if (unknown !== undefined) throw invalid(`openMemoryStore has no option ${unknown}: it takes ${OPTION_NAMES.join(", ")}`);
-  const { now = Date.now(), codec = text, drainTimeoutMs } = options;
+  const { now = Date.now(), codec = text, drainTimeoutMs, runWaitMs = DEFAULT_RUN_WAIT_MS } = options;
   const start = new Date(now).getTime();
   if (Number.isNaN(start)) throw invalid(`now is ${describeValue(now)}: pass a Date, or a string like "2030-01-01T00:00:00Z"`);
+  if (!(typeof runWaitMs === "number" && runWaitMs >= 0))
+    throw invalid(`runWaitMs is ${describeValue(runWaitMs)}: pass a number of milliseconds`);
   const log = logOf(options.logger);
-  const clock = new TestClock(start);
+  const clock = new TestClock(start, new JobRuns(runWaitMs, log.warn));
   const member = await MemoryMember.open(clock, log.warn);
   const clients = new Set<Store<unknown>>();
   const closeClients = (): Promise<unknown> => Promise.all(Array.from(clients, (client) => client.close()));

@@ -7,15 +7,12 @@
 import { scheduler } from "node:timers/promises";
 import { type Clock, MAX_TIMER_MS, type TimerOptions } from "../client/index.js";
 import { waitInRealTime } from "../embedded/fake-timers.js";
+import type { JobRuns } from "./job-runs.js";
 
 /** Promise continuations starve I/O and real timers, so the event loop gets a turn after this many. */
 const MAX_TURNS_IN_A_ROW = 1000;
 /** An application that calls the store in an endless loop never becomes idle. Time moves on after this many real turns. */
 const MAX_TURNS_TO_SETTLE = 20;
-/** How long, in real time, a run of a job may hold up `advance`. It may be doing I/O, or waiting for time to pass. */
-const RUN_PATIENCE_MS = 250;
-/** The wait is counted in slices, so that a stall of a busy machine does not use it up. */
-const SLICE_MS = 10;
 /** Bounds the real time between two consecutive readings of the clock, even on a busy machine. */
 const MAX_SKEW_MS = 1000;
 
@@ -40,6 +37,7 @@ function installedFakeTimers(): FakeTimers | undefined {
 export class TestClock implements Clock {
   readonly isVirtual = true;
   readonly maxSleepMs = MAX_TIMER_MS;
+  readonly runs: JobRuns;
   /** How far this clock is ahead of `Date`. */
   #offsetMs: number;
   #lastDateMs = Date.now();
@@ -52,23 +50,26 @@ export class TestClock implements Clock {
   #alarm: { readonly at: number; readonly timer: NodeJS.Timeout; readonly clear: typeof clearTimeout } | null = null;
   #turnsInARow = 0;
   #pendingRealTurns = 0;
-  /** The runs in progress that `advance` has not waited for yet. */
-  readonly #runs = new Set<Promise<void>>();
+  /** Real time does not count during `advance`. Otherwise, a slow machine would skip ticks and time out runs. */
+  #isHeld = false;
 
-  constructor(wallMs = Date.now()) {
+  constructor(wallMs: number, runs: JobRuns) {
+    this.runs = runs;
     this.#offsetMs = wallMs - this.#lastDateMs;
   }
 
   monotonicMs(): number {
     const dateMs = Date.now();
     if (dateMs < this.#lastDateMs) this.#wasSetBack = true;
+    else if (this.#isHeld) this.#offsetMs -= dateMs - this.#lastDateMs;
     else this.#monotonicMs += dateMs - this.#lastDateMs;
     this.#lastDateMs = dateMs;
     return this.#monotonicMs;
   }
 
   wallMs(): number {
-    return Date.now() + this.#offsetMs;
+    this.monotonicMs();
+    return this.#lastDateMs + this.#offsetMs;
   }
 
   setTimer(ms: number, callback: () => void, options: TimerOptions = {}): () => void {
@@ -89,7 +90,7 @@ export class TestClock implements Clock {
     const timer: Timer = { ...options, at: this.monotonicMs() + Math.max(1, Math.ceil(ms)), fire, cancel };
     this.#timers.splice(this.#timers.findLastIndex(({ at }) => at <= timer.at) + 1, 0, timer);
     if (timer.isBackground !== true) this.#foregroundCount += 1;
-    if (realTimer !== null) waitInRealTime(ms, realTimer.signal).then(fire, () => undefined);
+    if (realTimer !== null) this.runs.untracked(() => waitInRealTime(ms, realTimer.signal)).then(fire, () => undefined);
     this.#setAlarm();
     return cancel;
   }
@@ -121,11 +122,8 @@ export class TestClock implements Clock {
     });
   }
 
-  runJob(_name: string, work: () => unknown): unknown {
-    const result = work();
-    const ended: Promise<void> = Promise.allSettled([result]).then(() => void this.#runs.delete(ended));
-    this.#runs.add(ended);
-    return result;
+  runJob(name: string, work: () => unknown): unknown {
+    return this.runs.track(name, work);
   }
 
   /** Fires the timers that are due. The alarm does not ring if the test has set the date, or has installed or removed fake timers. */
@@ -141,6 +139,8 @@ export class TestClock implements Clock {
 
   /** Moves from timer to timer, and lets the store finish what each has started. */
   async advance(ms: number): Promise<void> {
+    this.#hold(true);
+    using _held = { [Symbol.dispose]: () => this.#hold(false) };
     const end = this.monotonicMs() + ms;
     await this.#runUntil(end);
     // Real time passes between a job's reading of the date and the start of its pause, so the pause can end just after the tick.
@@ -150,12 +150,12 @@ export class TestClock implements Clock {
   }
 
   async #runUntil(end: number): Promise<void> {
-    for (let fakeTimers = this.#countOtherFakeTimers(); ; ) {
-      await this.#settle();
-      // A run that has set a fake timer cannot end before time moves on.
-      if (this.#countOtherFakeTimers() > fakeTimers) this.#runs.clear();
-      while (this.#runs.size > 0) await this.#waitForRuns();
-      fakeTimers = this.#countOtherFakeTimers();
+    for (;;) {
+      do {
+        await this.#settle();
+        // A run that sleeps on a real timer expects that time to pass, for example to reach its `runTimeoutMs`.
+        this.#hold(!this.runs.hasRealTimer);
+      } while (await this.runs.waitIfBusy(this.#pendingRealTurns > 0));
       const first = this.#timers[0]?.at ?? Number.POSITIVE_INFINITY;
       if (first > end && this.monotonicMs() >= end) return;
       await this.#moveTo(Math.min(first, end));
@@ -165,6 +165,7 @@ export class TestClock implements Clock {
   /** Drops all timers. */
   stop(): void {
     for (const timer of this.#timers.slice()) timer.cancel();
+    this.runs.stop();
   }
 
   async #settle(): Promise<void> {
@@ -174,12 +175,11 @@ export class TestClock implements Clock {
       await scheduler.yield();
   }
 
-  async #waitForRuns(): Promise<void> {
-    const ended = Promise.all(this.#runs).then(() => true);
-    this.#runs.clear();
-    for (let waitedMs = 0; waitedMs < RUN_PATIENCE_MS; waitedMs += SLICE_MS)
-      if ((await Promise.race([ended, waitInRealTime(SLICE_MS)])) === true) break;
-    await this.#settle();
+  /** Fake timers do not run by themselves, and the clock must follow them when they move. */
+  #hold(isWanted: boolean): void {
+    this.monotonicMs();
+    this.#isHeld = isWanted && installedFakeTimers() === undefined;
+    this.#setAlarm();
   }
 
   /** Fake timers move too, so that the application's `Date` and timers agree with the store. */
@@ -203,14 +203,14 @@ export class TestClock implements Clock {
   }
 
   #setAlarm(): void {
-    const at = this.#timers[0]?.at;
+    const at = this.#isHeld ? undefined : this.#timers[0]?.at;
     if (this.#alarm !== null && (this.#alarm.at !== at || this.#alarm.clear !== clearTimeout)) {
       const { clear, timer } = this.#alarm;
       clear(timer);
       this.#alarm = null;
     }
     if (at === undefined) return;
-    this.#alarm ??= { at, timer: this.#ringAt(at), clear: clearTimeout };
+    this.#alarm ??= { at, timer: this.runs.untracked(() => this.#ringAt(at)), clear: clearTimeout };
     // In a simulated browser, such as jsdom, a timer is a number.
     this.#alarm.timer[this.#foregroundCount > 0 ? "ref" : "unref"]?.();
   }
