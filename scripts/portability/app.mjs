@@ -9,6 +9,7 @@ import { join } from "node:path";
 import { setTimeout } from "node:timers/promises";
 import { defineMachine, openRaftNode } from "@quorate/raft";
 import { connect, openStore } from "quorate";
+import { checkRunningWork } from "./running-work.mjs";
 
 const root = mkdtempSync("data-");
 const directory = join(root, "store");
@@ -124,6 +125,7 @@ const SCENARIOS = {
     assert.match(await store.metrics(), /^etcd_server_has_leader 1$/m);
     await store.close();
   },
+  work: () => checkRunningWork(root),
   async machine() {
     const node = await openRaftNode({ id: "a", cluster: await clusterOf(["a"]), directory, stateMachine: counter });
     assert.deepEqual(await counter.client(node).set(), new Map([["count", 2]]));

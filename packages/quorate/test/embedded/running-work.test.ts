@@ -1,0 +1,15 @@
+/** The portability suite runs the same program on other runtimes. */
+import { execFile } from "node:child_process";
+import { fileURLToPath } from "node:url";
+import { promisify } from "node:util";
+import { Processes } from "@quorate/test-support";
+import { expect, onTestFinished, test } from "vitest";
+
+const PROGRAM = fileURLToPath(new URL("../../../../scripts/portability/app.mjs", import.meta.url));
+
+test("jobs, once, locks, semaphores and leaders end by one rule", async ({ signal }) => {
+  const processes = new Processes();
+  onTestFinished(() => processes.endAll());
+  const options = { cwd: processes.folder(), signal, killSignal: "SIGKILL" } as const;
+  expect((await promisify(execFile)(process.execPath, [PROGRAM, "work"], options)).stdout).toBe("ok\n");
+});
