@@ -41,11 +41,27 @@ const store = open === undefined ? connect({ endpoints }) : await openStore(open
 const job = await store.schedule("report", "* * * * * *", work, options);
 console.log("ready");
 
+/** The test starts these with `call <id> <name>`. @type {Record<string, () => Promise<unknown>>} */
+const CALLS = {
+  hasRunJob: async () => "runJob" in store,
+  runJob: () => store.runJob("report", { tick: new Date(process.pid), wait: true }),
+  jobs: () => store.jobs(),
+  jobRuns: () => store.jobRuns("report"),
+  removeJob: () => store.removeJob("report"),
+  close: () => store.close(),
+  once: () => Promise.all(["a", "b", "c"].map((name) => store.once(name, () => store.increment(`ran/${name}`)))),
+  onceAbandoned: () => store.once("abandoned", () => undefined),
+  abandonOnce: () =>
+    new Promise((resolve) => void store.once("abandoned", () => new Promise(() => resolve(true)), { ttlMs: 2000 })),
+};
+
 for await (const line of createInterface({ input: process.stdin })) {
-  const [command, argument] = line.split(" ");
+  const [command, argument, name = ""] = line.split(" ");
   if (command === "ahead") aheadMs = Number(argument);
   if (command === "hang") hangs = true;
   if (command === "stop") await job.stop();
   if (command === "runs") console.log(JSON.stringify(await store.jobRuns("report", { timeoutMs: 60_000 })));
+  if (command === "call")
+    console.log(argument, JSON.stringify((await CALLS[name]?.().catch((/** @type {unknown} */ error) => String(error))) ?? null));
   console.log(`done ${command}`);
 }

@@ -1,4 +1,5 @@
 /** Real processes run a job with retries while they are killed, and beside a process of an older release. */
+import { randomUUID } from "node:crypto";
 import { appendFileSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath, pathToFileURL } from "node:url";
@@ -37,6 +38,17 @@ async function start(entry: string, settings: object): Promise<Child> {
 async function tell(child: Child, line: string): Promise<void> {
   child.send(line);
   await child.waitForLine((reply) => reply === `done ${line.split(" ")[0]}`, `that it has done ${line}`);
+}
+
+/** Resolves with the result of one of the calls in job-process.mjs, or with its error as text. */
+async function call(child: Child, name: string): Promise<unknown> {
+  const id = randomUUID();
+  child.send(`call ${id} ${name}`);
+  return JSON.parse((await child.waitForLine((line) => line.startsWith(id), `the result of ${name}`)).slice(id.length));
+}
+
+function oldEntry(): string {
+  return new URL("../index.js", pathToFileURL(OLD_PROGRAM ?? "")).href;
 }
 
 function events(): Event[] {
@@ -116,16 +128,16 @@ function pidOf(runner: string): number {
 }
 
 test.skipIf(OLD_PROGRAM === undefined)(
-  "a process of an older release overlaps no retry or manual run, and repeats no tick",
-  async () => {
+  "a process of a release without retries overlaps no retry or manual run, and repeats no tick",
+  async ({ skip }) => {
     await using store = await openStore({ ...SMALL, directory: processes.folder(), listenClient: "127.0.0.1:0" });
     const endpoints = store.clientAddress;
-    const oldEntry = new URL("../index.js", pathToFileURL(OLD_PROGRAM ?? "")).href;
     // Each retry spans a tick, at which the older process tries to start a run.
     const [old, current] = await Promise.all([
-      start(oldEntry, { endpoints, options: { catchUp: true }, workMs: 50 }),
+      start(oldEntry(), { endpoints, options: { catchUp: true }, workMs: 50 }),
       start(NEW, { endpoints, options: { retries: 3, retryDelayMs: 20 }, failsFirst: true, workMs: 1300 }),
     ]);
+    skip((await call(old, "hasRunJob")) === true, "the older release has retries");
     for (let round = 0; round < 2; round += 1) {
       await tell(current, "ahead 400");
       await nextEvent(({ event, pid }) => event === "succeeded" && pid === current.pid);
@@ -146,3 +158,61 @@ test.skipIf(OLD_PROGRAM === undefined)(
     expect(runs.some(({ runner }) => pidOf(runner) === old.pid)).toBe(true);
   },
 );
+
+/** Ends the victim during an attempt, and waits until the survivor has completed that run. */
+async function handOver(victim: Child, survivor: Child, how: "close" | "kill"): Promise<void> {
+  await tell(victim, "ahead 400");
+  await nextEvent(({ event, pid }) => event === "failed" && pid === victim.pid);
+  victim.send("hang");
+  await victim.waitForLine((line) => line === "hanging", "that it is in an attempt");
+  const { tick, attempt } = present(events().at(-1), "attempt");
+  const retried = nextEvent((each) => each.event === "succeeded" && each.tick === tick && each.pid === survivor.pid);
+  if (how === "close") await call(victim, "close");
+  else appendFileSync(file, `${JSON.stringify({ event: "killed", pid: victim.pid, tick, attempt })}\n`);
+  victim.kill("SIGKILL");
+  await Promise.all([victim.ended, retried]);
+}
+
+test.skipIf(OLD_PROGRAM === undefined).for([
+  ["an older release", "this build"],
+  ["this build", "an older release"],
+])("%s hands its runs to %s, and manages the job from outside", async ([first], { skip }) => {
+  await using store = await openStore({ ...SMALL, directory: processes.folder(), listenClient: "127.0.0.1:0" });
+  const [ownEntry, otherEntry] = first === "this build" ? [NEW, oldEntry()] : [oldEntry(), NEW];
+  const options = { retries: 20, retryDelayMs: 20, maxRetryDelayMs: 200, ttlMs: 2000 };
+  const settings = { endpoints: store.clientAddress, options, failsFirst: true, workMs: 50 };
+  const [closed, other] = await Promise.all([start(ownEntry, settings), start(otherEntry, settings)]);
+  const haveApi = await Promise.all([closed, other].map((child) => call(child, "hasRunJob")));
+  skip(haveApi.includes(false), "the older release has neither retries nor runJob");
+
+  const ran = await Promise.all([closed, other].map((child) => call(child, "once")));
+  expect(ran.flat().filter((each) => each === true)).toHaveLength(3);
+  expect((await store.list("ran/")).map(({ value }) => value)).toEqual(["1", "1", "1"]);
+  await handOver(closed, other, "close");
+  const killed = await start(ownEntry, settings);
+  await call(killed, "abandonOnce");
+  await handOver(killed, other, "kill");
+  expect(await call(other, "onceAbandoned")).toBe(true);
+
+  const own = await start(ownEntry, settings);
+  expect(await call(own, "onceAbandoned")).toBe(false);
+  await tell(own, "stop");
+  const runner = expect.stringMatching(` ${other.pid}$`) as unknown;
+  // A request is refused while a run is in progress.
+  await expect.poll(() => call(own, "runJob"), { timeout: 60_000 }).toMatchObject({ isManual: true, state: "succeeded", runner });
+  // The killed process is listed until its lease expires.
+  await expect.poll(() => call(own, "jobs"), { timeout: 60_000 }).toMatchObject([{ name: "report", processes: [runner] }]);
+  await expect.poll(() => call(own, "removeJob"), { timeout: 60_000 }).toMatch(/is still scheduled in/);
+  await tell(other, "stop");
+  for (const name of ["jobs", "jobRuns"]) {
+    const [one, two] = (await Promise.all([own, other].map((child) => call(child, name)))) as object[][];
+    // The next tick depends on the time of the call.
+    expect(one?.map((each) => ({ ...each, nextTick: null }))).toEqual(two?.map((each) => ({ ...each, nextTick: null })));
+    expect(one).not.toEqual([]);
+  }
+  expect(await call(own, "removeJob")).toBe(true);
+  expect([await call(other, "jobs"), await call(other, "jobRuns")]).toEqual([[], []]);
+
+  expect(endedAttempts().filter(({ pid, attempt }) => pid === other.pid && attempt === 1)).not.toEqual([]);
+  for (const child of [closed, killed, own, other]) expect(child.errors).not.toMatch(/cannot start|does not run/);
+});
