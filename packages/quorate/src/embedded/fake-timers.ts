@@ -7,7 +7,9 @@ const PATIENCE_MS = 250;
 
 /** Jest and Vitest do not fake `scheduler`. node:test replaces `scheduler.wait`, but leaves the prototype's method alone. */
 export function waitInRealTime(ms: number, signal?: AbortSignal): Promise<void> {
-  return (Object.getPrototypeOf(scheduler) as typeof scheduler).wait.call(scheduler, ms, signal && { signal });
+  // On Bun, the prototype has no such method.
+  const prototype = Object.getPrototypeOf(scheduler) as typeof scheduler;
+  return (Object.hasOwn(prototype, "wait") ? prototype : scheduler).wait.call(scheduler, ms, signal && { signal });
 }
 
 /** It checks the behavior, because libraries mark their fakes in different ways. */
