@@ -15,7 +15,7 @@ import { openStore } from "quorate";
  * @typedef {import("quorate").Store} Store
  * @typedef {Pick<import("quorate").Lock, "signal" | "lost" | "check" | "markFinished">} Held
  * @typedef {"close" | "timeout" | "loss"} Stop
- * @typedef {{ store: Store, name: string, url: string, stopped: () => Promise<unknown> }} Scene `stopped` waits for the stop.
+ * @typedef {{ store: Store, name: string, url: string, ttlMs: number, stopped: () => Promise<unknown> }} Scene `stopped` waits for the stop.
  * @typedef {{ told: Stop[], throws?: true, run: (held: Held, scene: Scene) => Promise<unknown> }} Style
  */
 
@@ -65,6 +65,32 @@ const STYLES = {
   "swallows the refusal of a nested lock": {
     told: ["close"],
     run: (_, { store, name, stopped }) => stopped().then(() => store.lock(`${name}-inner`, PATIENT, ignore).catch(ignore)),
+  },
+  "swallows the interruption of a nested function": {
+    told: ["close", "loss"],
+    run: (_, { store, name, ttlMs, stopped }) =>
+      store.lock(`${name}-inner`, { ttlMs }, ({ signal }) => stopped().then(() => sleep(0, null, { signal }))).catch(ignore),
+  },
+  "takes the signal of a nested lock": {
+    told: ["close", "loss"],
+    async run(_, { store, name, ttlMs, stopped }) {
+      const lock = await store.lock(`${name}-inner`, { ttlMs });
+      await stopped().then(() => lock.signal.aborted);
+      await lock.release();
+    },
+  },
+  "takes the signal of a lease": {
+    told: ["loss"],
+    async run(_, { store, ttlMs, stopped }) {
+      const lease = await store.lease({ ttlMs });
+      await stopped().then(() => lease.signal.aborted);
+      await lease.release();
+    },
+  },
+  "lends its signal to a nested once": {
+    told: STOPS,
+    run: ({ signal }, { store, name, stopped }) =>
+      assert.rejects(store.once(`${name}-inner`, () => Promise.all([aborted(signal), stopped()]), PATIENT)),
   },
   "watches a key": {
     told: ["close"],
@@ -169,7 +195,7 @@ async function checkStop(stop, directory, url) {
     const work = (/** @type {Held} */ held) =>
       ++calls > 1
         ? "again"
-        : run(held, { store, name, url, stopped })
+        : run(held, { store, name, url, ttlMs: options.ttlMs, stopped })
             .then(() => "done")
             .finally(() => events.emit(`ended ${name}`));
     return start(store, name, work, options).then(String, codeOf);

@@ -51,8 +51,8 @@ export const RULES: Readonly<Record<Folder, Rule>> = {
   "raft/sim": { imports: ["raft/core", "raft/runtime", "raft/check"] },
   "quorate/protocol": { imports: [], importsTypes: ["raft/core"] },
   "quorate/store": { imports: ["quorate/protocol"], importsTypes: ["raft/core", "raft/runtime"] },
-  // Only for the socket and buffer helpers of `@quorate/raft/internal`, and for a status text.
-  "quorate/transport": { imports: ["raft", "quorate/protocol"], node: true },
+  // Only for the socket and buffer helpers of `@quorate/raft/internal`.
+  "quorate/transport": { imports: ["raft"], node: true },
   "quorate/api": { imports: ["raft", "quorate/store", "quorate/transport"], node: true },
   "quorate/server": { imports: ["quorate/api"], node: true },
   "quorate/client": { imports: ["raft", "quorate/protocol"], node: true },

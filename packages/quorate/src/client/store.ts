@@ -357,7 +357,9 @@ export class Store<Value = string, Input = Value> implements AsyncDisposable {
    */
   lease(options?: LeaseOptions): Promise<Lease> {
     this.#checkOptions("lease", options);
-    return this.#shared.leases.grant(options);
+    const caller = this.#shared.callers.current;
+    const onLoss = (reason: unknown): void => caller?.running?.tell(reason);
+    return this.#shared.leases.grant(options).then((lease) => Object.assign(lease, { onLoss }));
   }
 
   /**

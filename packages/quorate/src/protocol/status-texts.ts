@@ -14,14 +14,8 @@ export const TOO_MANY_LEASES_TEXT =
 export const RESPONSE_TOO_LARGE_TEXT =
   "quorate: the answer is too large; ask for less with limit, keys_only or a narrower range (a transaction's writes were made)";
 
-/** The request was not executed. */
-export function receiveLimitText(limitBytes: number): string {
-  return `the server holds ${limitBytes} bytes of unfinished requests, its limit; try again later`;
-}
-
-export function isReceiveLimitText(text: string): boolean {
-  return text === receiveLimitText(Number(/\d+/.exec(text)?.[0]));
-}
+/** The request was not executed. The gRPC transport writes this text. */
+export const RECEIVE_LIMIT = /^the server holds \d+ bytes of unfinished requests, its limit; try again later$/;
 
 /** The attempt that receives it was not executed. */
 export const SESSION_ENDED = "quorate: the session has ended";

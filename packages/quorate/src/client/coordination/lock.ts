@@ -2,10 +2,9 @@
 
 import { StoreError } from "../basics/errors.js";
 import type { Drain } from "../calls/drain.js";
-import { withOutcome } from "../calls/outcomes.js";
 import type { LeaseOptions } from "../data/lease.js";
 import { KEY_DELETED } from "./own-key.js";
-import type { End, Held, Work } from "./work.js";
+import type { Held, Work } from "./work.js";
 
 /** Options of `store.lock`. */
 export interface LockOptions extends Pick<LeaseOptions, "ttlMs" | "signal"> {
@@ -93,19 +92,13 @@ export class Lock implements Held, AsyncDisposable {
   }
 }
 
-/** Returns the result of a function that has finished, and otherwise throws what its caller should get. */
-export function resultOf<Result>(end: End<Result>): Result {
-  if (end.is === "finished") return end.result;
-  throw "error" in end ? end.error : withOutcome(end.reason, "executed");
-}
-
 /** A lock promises exclusion, so a loss is an error even if the function has finished. */
 export async function workLocked<Result>(lock: Lock, body: (lock: Lock) => Result | Promise<Result>): Promise<Result> {
   const { work } = lock;
   const result = await lock.runAndRelease(async () => {
     const end = await work.run(() => body(lock));
-    if ("result" in end && work.claim.isOver) throw withOutcome(work.claim.ended.reason, "executed");
-    return resultOf(end);
+    const isLost = "result" in end && work.claim.isOver;
+    return work.resultOf(isLost ? { is: "interrupted", reason: work.claim.ended.reason, result: end.result } : end);
   });
   if (work.claim.wasDeletedUnnoticed) throw new StoreError("lost", KEY_DELETED, { outcome: "executed" });
   return result;

@@ -21,10 +21,12 @@ import { withOutcome } from "../calls/outcomes.js";
 import { keyBytes, keyText } from "../data/keys.js";
 import { range, txn } from "../data/kv.js";
 import type { LockContext } from "./context.js";
-import { type Lock, type LockOptions, resultOf } from "./lock.js";
+import type { Lock, LockOptions } from "./lock.js";
 import { acquireLock } from "./lock-queue.js";
 import { MIN_REQUEST_MS } from "./queue.js";
 import { FINISH_MS, recordResult } from "./record-result.js";
+
+type Body = (lock: Lock) => unknown;
 
 interface Attempt {
   readonly marker: Uint8Array;
@@ -33,12 +35,7 @@ interface Attempt {
 }
 
 /** Resolves with whether this call ran the function. */
-export async function once(
-  context: LockContext,
-  name: string,
-  work: (lock: Lock) => unknown,
-  options: LockOptions,
-): Promise<boolean> {
+export async function once(context: LockContext, name: string, work: Body, options: LockOptions): Promise<boolean> {
   const { calls } = context;
   const marker = keyBytes(ONCE_PREFIX + name);
   const { signal, timeoutMs = Number.POSITIVE_INFINITY } = options;
@@ -57,7 +54,7 @@ export async function once(
       throw withOutcome(withNeededPrefix(error, "once", keyText(marker)), "not-executed");
     });
     if (!response.succeeded || claim.isOver) continue;
-    await lock.runAndRelease(() => run(calls, attempt, lock, work));
+    await lock.runAndRelease(() => run(calls, attempt, lock, work, signal));
     return true;
   }
   return false;
@@ -70,12 +67,14 @@ async function exists(calls: Calls, key: Uint8Array, options: RequestOptions): P
   return response.count > 0;
 }
 
-async function run(calls: Calls, { marker, key, id }: Attempt, lock: Lock, work: (lock: Lock) => unknown): Promise<void> {
-  const end = await lock.work.run(() => work(lock));
+async function run(calls: Calls, { marker, key, id }: Attempt, lock: Lock, work: Body, signal?: AbortSignal): Promise<void> {
+  // The record is permanent, and the function may have obeyed a signal of its callers.
+  const stops = (): unknown[] => [...lock.work.stopsWithCallers, ...(signal?.aborted === true ? [signal.reason] : [])];
+  const end = await lock.work.run(() => work(lock), stops);
   const withdrawal = { compare: [hasValue(key, id)], success: [deleteOp({ key })] };
   // If this fails, the next attempt replaces the key.
   if (end.is !== "finished") await txn(calls, withdrawal, "repeatable", { timeoutMs: FINISH_MS }).catch(() => undefined);
-  resultOf(end);
+  lock.work.resultOf(end);
   const value = keyBytes(timestamp(calls.clock));
   const { succeeded, responses } = await recordResult(calls, {
     compare: withdrawal.compare,

@@ -8,14 +8,15 @@ import { txn } from "../data/kv.js";
 export const FINISH_MS = 2000;
 
 /**
- * Keeps trying through any outage, until the store is closed or its member has failed. The request must be safe to repeat, and its
- * comparison must fail if a later attempt has started.
+ * Keeps trying through any outage, until the store is closed or its member has failed. Only a success is worth delaying `close`
+ * for. The request must be safe to repeat, and its comparison must fail if a later attempt has started.
  */
-export async function recordResult(calls: Calls, request: Partial<TxnRequest>): Promise<TxnResponse> {
+export async function recordResult(calls: Calls, request: Partial<TxnRequest>, isSuccess = true): Promise<TxnResponse> {
   for (;;) {
-    const isLast = calls.closing.aborted || calls.hasMemberFailed;
+    const isLast = (isSuccess ? calls.closing : calls.drain.signal).aborted || calls.hasMemberFailed;
     try {
-      return (await txn(calls, request, "repeatable", isLast ? { timeoutMs: FINISH_MS, whileClosing: true } : {})).response;
+      const options = isLast || !isSuccess ? { timeoutMs: FINISH_MS, whileClosing: true } : {};
+      return (await txn(calls, request, "repeatable", options)).response;
     } catch (error) {
       if (isLast || !(error instanceof StoreError && error.retry === "now")) throw error;
     }

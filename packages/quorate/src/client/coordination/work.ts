@@ -1,13 +1,13 @@
 /**
  * How running work ends. One rule covers jobs, `once`, `lock`, `semaphore` and `lead` (docs/guides/shutdown.md).
  *
- * A function is told to stop if a signal that it has taken is aborted, if its `check()` throws, or if `close` refuses or ends one of
- * its own calls. Such a function may return early, so its return proves nothing unless it has called `markFinished`. The rule can
- * repeat work, but never takes a partial run for a complete one.
+ * A function is told to stop if a signal that it has taken is aborted, if its `check()` throws, or if the store refuses or ends one of
+ * its own calls. Such a function may return early, so its return proves nothing unless it has called `markFinished`.
  */
 import { AsyncLocalStorage } from "node:async_hooks";
 import { hasCode } from "../basics/errors.js";
 import type { Calls } from "../calls/calls.js";
+import { withOutcome } from "../calls/outcomes.js";
 import type { Claim } from "./claim.js";
 
 /** What every function that runs under a lease gets. */
@@ -170,7 +170,19 @@ export class Work {
   tell(reason: unknown): void {
     this.#stops.add(reason);
     // A lock without a function has no result to report, so its caller is the one who may stop early.
-    if (this.#phase === "held" && hasCode(reason, "closed")) this.running?.tell(reason);
+    if (this.#phase === "held") this.#tellCaller(reason);
+  }
+
+  /** Only the stops that come from the store count, and a release by the holder is not one. */
+  #tellCaller(reason: unknown): void {
+    if (hasCode(reason, "closed") || reason === this.claim.lease.ended.reason) this.running?.tell(reason);
+  }
+
+  /** Returns the result of a function that has finished, and otherwise throws what its caller should get. */
+  resultOf<Result>(end: End<Result>): Result {
+    if (end.is === "finished") return end.result;
+    if (end.is === "interrupted") this.#tellCaller(end.reason);
+    throw "error" in end ? end.error : withOutcome(end.reason, "executed");
   }
 
   /** The argument for a function, with these further fields. */
@@ -190,8 +202,13 @@ export class Work {
     };
   }
 
-  /** Calls the function, and applies the rule. Never rejects. */
-  async run<Result>(body: () => Result | Promise<Result>): Promise<End<Result>> {
+  /** The reasons with which this function and its callers were told to stop, as far as they are still running. */
+  get stopsWithCallers(): unknown[] {
+    return [...this.#stops, ...(this.#caller?.running?.stopsWithCallers ?? [])];
+  }
+
+  /** Calls the function, and applies the rule to the reasons that `stops` returns at its end. Never rejects. */
+  async run<Result>(body: () => Result | Promise<Result>, stops = (): unknown[] => [...this.#stops]): Promise<End<Result>> {
     const { deadlines, closing, drain } = this.#calls;
     this.#phase = "running";
     const settled = await this.#callers.settle(this, body);
@@ -202,7 +219,7 @@ export class Work {
     this.#phase = "ended";
     // Functions that keep starting each other must not form an endless chain.
     this.#caller = this.running;
-    return endOf(settled, [...this.#stops], this.#isMarkedFinished);
+    return endOf(settled, stops(), this.#isMarkedFinished);
   }
 
   #lostSignal(): AbortSignal {

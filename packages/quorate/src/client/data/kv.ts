@@ -1,31 +1,8 @@
 /** The calls of etcdserverpb.KV. */
 
 import { KV } from "../../protocol/gen/kv_pb.js";
-import {
-  type Asking,
-  type Decoded,
-  type DeleteRangeRequest,
-  type DeleteRangeResponse,
-  decodeDeleteRangeResponse,
-  decodePutResponse,
-  decodeRangeResponse,
-  decodeTxnResponse,
-  deleteRequest,
-  encodeDeleteRangeRequest,
-  encodePutRequest,
-  encodeRangeRequest,
-  encodeTxnRequest,
-  type PutRequest,
-  type PutResponse,
-  putRequest,
-  type RangeRequest,
-  type RangeResponse,
-  type ResponseHeader,
-  rangeRequest,
-  type TxnRequest,
-  type TxnResponse,
-  txnRequest,
-} from "../../protocol/index.js";
+import type { Asking, Decoded } from "../../protocol/index.js";
+import * as etcd from "../../protocol/index.js";
 import { pathOf } from "../../protocol/rpc.js";
 import { hasCode } from "../basics/errors.js";
 import type { CallKind, Calls, InternalOptions, RequestOptions } from "../calls/calls.js";
@@ -39,19 +16,23 @@ const TXN = pathOf(KV.method.txn);
 /** Another member may have served the previous page of a stale read, and this member has not applied its revision yet. */
 const isLagging = ({ message }: CallError): boolean => message.endsWith("required revision is a future revision");
 
-export function range(calls: Calls, request: Asking<RangeRequest>, options?: RequestOptions): Promise<Decoded<RangeResponse>> {
-  const bytes = encodeRangeRequest(rangeRequest(request));
+export function range(
+  calls: Calls,
+  request: Asking<etcd.RangeRequest>,
+  options?: RequestOptions,
+): Promise<Decoded<etcd.RangeResponse>> {
+  const bytes = etcd.encodeRangeRequest(etcd.rangeRequest(request));
   const all = request.serializable === true ? { ...options, isStale: true, alsoRetry: isLagging } : options;
-  return calls.request(RANGE, bytes, "read", decodeRangeResponse, all);
+  return calls.request(RANGE, bytes, "read", etcd.decodeRangeResponse, all);
 }
 
 /** The clients whose user may not read the key that `currentHeader` asks for. */
 const restricted = new WeakSet<Calls>();
 /** It needs no permission. etcd would serve an empty transaction from local state, but puts a nested one through its log. */
-const NO_OPERATION: Partial<TxnRequest> = { success: [{ kind: "txn", request: txnRequest({}) }] };
+const NO_OPERATION: Partial<etcd.TxnRequest> = { success: [{ kind: "txn", request: etcd.txnRequest({}) }] };
 
 /** The header of a linearizable read, which has the cluster's current revision. */
-export async function currentHeader(calls: Calls, options?: RequestOptions): Promise<ResponseHeader> {
+export async function currentHeader(calls: Calls, options?: RequestOptions): Promise<etcd.ResponseHeader> {
   try {
     if (!restricted.has(calls)) return (await range(calls, { key: new Uint8Array(1), countOnly: true }, options)).header;
   } catch (error) {
@@ -61,24 +42,28 @@ export async function currentHeader(calls: Calls, options?: RequestOptions): Pro
   return (await txn(calls, NO_OPERATION, "read", options)).header;
 }
 
-export function put(calls: Calls, request: Asking<PutRequest>, options?: RequestOptions): Promise<Decoded<PutResponse>> {
-  return calls.request(PUT, encodePutRequest(putRequest(request)), "write", decodePutResponse, options);
+export function put(
+  calls: Calls,
+  request: Asking<etcd.PutRequest>,
+  options?: RequestOptions,
+): Promise<Decoded<etcd.PutResponse>> {
+  return calls.request(PUT, etcd.encodePutRequest(etcd.putRequest(request)), "write", etcd.decodePutResponse, options);
 }
 
 export function deleteRange(
   calls: Calls,
-  request: Asking<DeleteRangeRequest>,
+  request: Asking<etcd.DeleteRangeRequest>,
   options?: RequestOptions,
-): Promise<Decoded<DeleteRangeResponse>> {
-  const bytes = encodeDeleteRangeRequest(deleteRequest(request));
-  return calls.request(DELETE_RANGE, bytes, "write", decodeDeleteRangeResponse, options);
+): Promise<Decoded<etcd.DeleteRangeResponse>> {
+  const bytes = etcd.encodeDeleteRangeRequest(etcd.deleteRequest(request));
+  return calls.request(DELETE_RANGE, bytes, "write", etcd.decodeDeleteRangeResponse, options);
 }
 
 export function txn(
   calls: Calls,
-  request: Partial<TxnRequest>,
+  request: Partial<etcd.TxnRequest>,
   kind: CallKind,
   options?: InternalOptions,
-): Promise<Decoded<TxnResponse>> {
-  return calls.request(TXN, encodeTxnRequest(txnRequest(request)), kind, decodeTxnResponse, options);
+): Promise<Decoded<etcd.TxnResponse>> {
+  return calls.request(TXN, etcd.encodeTxnRequest(etcd.txnRequest(request)), kind, etcd.decodeTxnResponse, options);
 }

@@ -97,6 +97,8 @@ export class Leases {
  */
 export class Lease implements AsyncDisposable, RenewedLease {
   readonly id: bigint;
+  /** @internal Called if a lease whose `signal` has been taken ends other than by `release`. */
+  onLoss: ((reason: unknown) => void) | undefined;
   #ttlMs: number;
   readonly #leases: Leases;
   readonly #lost = createController();
@@ -122,6 +124,7 @@ export class Lease implements AsyncDisposable, RenewedLease {
   /** Aborted before the lease can expire, as measured by this process's clock. Also aborted on release. */
   get signal(): AbortSignal {
     this.#signal ??= this.#leases.deadlines.holderSignal(this.ended);
+    if (this.ended.aborted) this.onLoss?.(this.ended.reason);
     return this.#signal;
   }
 
@@ -143,6 +146,7 @@ export class Lease implements AsyncDisposable, RenewedLease {
 
   /** Revokes the lease, which deletes its keys. If the cluster is unreachable, the keys are deleted when the lease expires. */
   release(): Promise<void> {
+    this.onLoss = undefined;
     this.lose("lost", "the lease was released");
     this.#released ??= this.#leases.revoke(this);
     return this.#released;
@@ -158,6 +162,7 @@ export class Lease implements AsyncDisposable, RenewedLease {
     this.#leases.keepAlive.remove(this);
     // The error interrupts the holder's work at an unknown point.
     this.#lost.abort(new StoreError(code, reason, { outcome: "unknown" }));
+    if (this.#signal !== undefined) this.onLoss?.(this.ended.reason);
   }
 
   /** @internal */

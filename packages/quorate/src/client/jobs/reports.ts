@@ -32,7 +32,7 @@ export class JobReports {
   unrecorded(run: JobRecord, error: unknown): void {
     this.#warnAbout(
       run,
-      `has ended as ${run.state}, but counts as interrupted, because that cannot be stored: ${messageOf(error)}`,
+      `has ended as ${run.state}, but that cannot be stored, so other processes take it for dead: ${messageOf(error)}`,
     );
   }
 

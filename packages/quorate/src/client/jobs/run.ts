@@ -26,7 +26,7 @@ export function startRun(context: LockContext, job: Job, claimed: Claimed): Run 
   const recorded = ended
     .then((end) => recordEnd(context, job, claimed, end))
     .finally(() => claimed.claim.release())
-    .finally(running[Symbol.dispose]);
+    .finally(() => running[Symbol.dispose]());
   return { ended, recorded };
 }
 
@@ -68,9 +68,10 @@ async function recordEnd({ calls }: LockContext, job: Job, { claim, record, tota
   if (state === "interrupted") job.reports.interrupted(ended, reason);
   else if (state !== "succeeded") job.reports.failed(ended, reason);
   const key = jobKey(job.name);
-  await recordResult(calls, {
+  const request = {
     // A cluster that was restored from a backup uses the same revisions again.
     compare: [isAtRevision(key, claim.token), hasValue(key, jsonBytes(record))],
     success: [putOp({ key, value: jsonBytes(ended) }), ...archive(job.name, totals, ended).writes],
-  }).catch((error: unknown) => job.reports.unrecorded(ended, error));
+  };
+  await recordResult(calls, request, state === "succeeded").catch((error: unknown) => job.reports.unrecorded(ended, error));
 }

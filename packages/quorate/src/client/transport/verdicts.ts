@@ -43,7 +43,7 @@ function saysExactly(text: string): Match {
   return (error) => error instanceof RefusedCall && error.message.replace(/^etcdserver: /, "") === text;
 }
 
-const isOverReceiveLimit: Match = (error) => error instanceof RefusedCall && ours.isReceiveLimitText(error.message);
+const isOverReceiveLimit: Match = (error) => error instanceof RefusedCall && ours.RECEIVE_LIMIT.test(error.message);
 export const isSessionEnded = saysExactly(ours.SESSION_ENDED);
 export const isUnimplemented = status(CallCode.UNIMPLEMENTED);
 

@@ -4,9 +4,7 @@
  *
  * Source: "gRPC over HTTP2", Length-Prefixed-Message.
  */
-
 import { freeBuffer } from "@quorate/raft/internal";
-import { receiveLimitText } from "../../protocol/status-texts.js";
 import { decompress } from "./compression.js";
 import { GrpcCode, GrpcError } from "./status.js";
 
@@ -54,7 +52,10 @@ export class ReceiveBudget {
   /** Reserves the bytes and returns null, or returns the error if the budget is exhausted. */
   tryTake(bytes: number): GrpcError | null {
     if (this.usedBytes + bytes > this.limitBytes) {
-      return new GrpcError(GrpcCode.RESOURCE_EXHAUSTED, receiveLimitText(this.limitBytes));
+      return new GrpcError(
+        GrpcCode.RESOURCE_EXHAUSTED,
+        `the server holds ${this.limitBytes} bytes of unfinished requests, its limit; try again later`,
+      );
     }
     this.usedBytes += bytes;
     return null;
