@@ -1,0 +1,205 @@
+/**
+ * The model of one execution of a user's function. The function reaches its argument only through this class, which therefore
+ * knows whether it was told to stop, and derives its result from the table in docs/guides/shutdown.md.
+ */
+import type { Leadership } from "../../../src/client/index.js";
+import { type App, codeOf, type Settled } from "./app.js";
+import type { KeyEvent } from "./history.js";
+
+/** What the function holds: a lock, a permit, a leadership or a job's run. */
+export interface Tenure {
+  readonly kind: "lock" | "semaphore" | "once" | "lead" | "job";
+  readonly name: string;
+  /** The holder's key is under this prefix, and has this value. */
+  readonly prefix: string;
+  readonly value: string;
+  readonly permits: number;
+  readonly ttlMs: number;
+  readonly runTimeoutMs?: number | undefined;
+  /** Whether `job.stop()` was called, or the `signal` option was aborted. */
+  isStopRequested(): boolean;
+}
+
+export type Verdict = "finished" | "failed" | "interrupted" | "timedOut";
+
+export interface End {
+  readonly verdict: Verdict;
+  readonly settled: Settled<string>;
+  readonly atMs: number;
+  readonly wallMs: number;
+  /** The key was gone, so the loss was certain. */
+  readonly wasLost: boolean;
+  /** A fault or the end of the drain could have caused a loss. */
+  readonly mayBeLost: boolean;
+  readonly wasClosing: boolean;
+  readonly wasStopRequested: boolean;
+}
+
+/** Timers fire in order, so a much shorter delay would do in a healthy process. */
+const TIMER_SLACK_MS = 10;
+const CERTAIN_LOSS = { code: "lost" };
+
+export class Execution {
+  readonly app: App;
+  readonly tenure: Tenure;
+  readonly token: number;
+  readonly label: string;
+  readonly startedAtMs: number;
+  readonly startedWallMs: number;
+  /** The creation of the holder's key. Undefined if that preceded a restore, across which exclusion is not promised. */
+  readonly creation: KeyEvent | undefined;
+  end: End | null = null;
+  readonly #held: Leadership;
+  readonly #taken = new Set<AbortSignal>();
+  /** The reasons with which the function was told to stop, in order. */
+  readonly #stops: unknown[] = [];
+  #isMarkedFinished = false;
+
+  constructor(app: App, tenure: Tenure, held: Leadership) {
+    const { world, history } = app;
+    this.app = app;
+    this.tenure = tenure;
+    this.token = held.token;
+    this.label = `${tenure.kind} ${tenure.name} with token ${held.token}`;
+    this.startedAtMs = world.nowMs;
+    this.startedWallMs = app.process.wallMs;
+    this.#held = held;
+    this.creation = history.events.findLast(
+      ({ key, value, revision, createRevision, epoch }) =>
+        key.startsWith(tenure.prefix) &&
+        value === tenure.value &&
+        revision === held.token &&
+        createRevision === revision &&
+        epoch === history.epoch,
+    );
+    world.note(`${this.label} starts`);
+    world.require(this.creation !== undefined || history.epoch > 0, `${this.label}: the token is not that of its key`);
+    this.#requireExclusion("starts");
+  }
+
+  get isTold(): boolean {
+    return this.#stops.length > 0;
+  }
+
+  take(property: "signal" | "lost"): AbortSignal {
+    const signal = this.#held[property];
+    if (this.#taken.has(signal)) return signal;
+    this.#taken.add(signal);
+    this.app.world.note(`${this.label} takes ${property}`);
+    const tell = (): void => this.tell(`its ${property}`, signal.reason);
+    if (this.isAborted(property)) tell();
+    else signal.addEventListener("abort", tell);
+    return signal;
+  }
+
+  isAborted(property: "signal" | "lost"): boolean {
+    const { aborted, reason } = this.take(property);
+    if (!aborted) this.#requireExclusion(`finds ${property} not aborted`);
+    if (aborted) this.#requireCause(reason);
+    else if (property === "signal")
+      this.#require(!this.#mustCheckThrow() && !this.tenure.isStopRequested(), "its signal was not aborted");
+    return aborted;
+  }
+
+  check(): void {
+    try {
+      this.#held.check();
+    } catch (error) {
+      this.#require(codeOf(error) !== "aborted", "check() threw, although the function was merely asked to stop");
+      this.tell("check()", error);
+      throw error;
+    }
+    this.#requireExclusion("passes check()");
+    this.#require(!this.#mustCheckThrow(), "check() did not throw");
+  }
+
+  markFinished(): void {
+    this.#isMarkedFinished = true;
+    this.#held.markFinished();
+  }
+
+  tell(how: string, reason: unknown): void {
+    if (this.end !== null) return;
+    this.app.world.reach(`told by ${how}`, `(${this.label}, ${codeOf(reason)})`);
+    this.#requireCause(reason);
+    this.#stops.push(reason);
+  }
+
+  /** Must be called in the same turn in which the function returns or throws. */
+  finish(settled: Settled<string>): End {
+    const { app, tenure } = this;
+    const wasLost = this.#isHeld() === false;
+    // Reading a signal makes the client look at its clock, which it must also do unprompted.
+    if (wasLost && this.#taken.size > 0) this.#stops.push(CERTAIN_LOSS);
+    else for (const signal of this.#taken) if (signal.aborted && !this.isTold) this.#stops.push(signal.reason);
+    if (app.isDrainOver) this.tell("the end of the drain", { code: "closed" });
+    const mayBeLost = this.#mayBeLost();
+    this.#require(mayBeLost || !wasLost, "its key was deleted without any fault");
+    this.end = {
+      verdict: this.#verdictOn(settled),
+      settled,
+      atMs: app.world.nowMs,
+      wallMs: app.process.wallMs,
+      wasLost,
+      mayBeLost,
+      wasClosing: app.isClosing,
+      wasStopRequested: tenure.isStopRequested(),
+    };
+    app.world.reach(`${tenure.kind} ${this.end.verdict}`, `(token ${this.token}, ${"error" in settled ? "threw" : "returned"})`);
+    if (this.end.verdict === "finished" && this.isTold) app.world.reach("finished by markFinished()");
+    if (this.end.verdict === "finished" && app.isClosing) app.world.reach(`${tenure.kind} finished during a drain`);
+    return this.end;
+  }
+
+  #verdictOn(settled: Settled<string>): Verdict {
+    const stopped = codeOf(this.#stops[0]) === "timeout" ? "timedOut" : "interrupted";
+    if ("result" in settled) return this.isTold && !this.#isMarkedFinished ? stopped : "finished";
+    return this.isTold && this.#isCausedByStop(settled.error) ? stopped : "failed";
+  }
+
+  #isCausedByStop(error: unknown): boolean {
+    if (!(error instanceof Error)) return false;
+    const isStop = this.#stops.includes(error) || codeOf(error) === "closed" || error.name === "AbortError";
+    return isStop || this.#isCausedByStop(error.cause);
+  }
+
+  /** Undefined after a restore. */
+  #isHeld(): boolean | undefined {
+    const { creation, tenure } = this;
+    const { history } = this.app;
+    if (creation?.epoch !== history.epoch) return undefined;
+    const holders = history.queue(tenure.prefix).slice(0, tenure.permits);
+    return holders.some(({ key, createRevision }) => key === creation.key && createRevision === creation.revision);
+  }
+
+  #requireExclusion(what: string): void {
+    this.#require(this.#isHeld() !== false, `it ${what}, although it is not the holder`);
+  }
+
+  /** The function may have got a lease that a fault had already shortened. */
+  #mayBeLost(): boolean {
+    return this.app.isDrainOver || !this.app.hasBeenHealthyFor(this.#ageMs + this.tenure.ttlMs);
+  }
+
+  #mustCheckThrow(): boolean {
+    const { runTimeoutMs = Number.POSITIVE_INFINITY } = this.tenure;
+    return this.app.isClosing || (this.#ageMs > runTimeoutMs + TIMER_SLACK_MS && this.app.hasBeenHealthyFor(this.#ageMs));
+  }
+
+  #requireCause(reason: unknown): void {
+    const causes: Record<string, boolean> = {
+      closed: this.app.isClosing,
+      lost: this.#mayBeLost(),
+      timeout: this.#ageMs + TIMER_SLACK_MS >= (this.tenure.runTimeoutMs ?? Number.POSITIVE_INFINITY),
+    };
+    this.#require(causes[codeOf(reason) ?? ""] ?? this.tenure.isStopRequested(), `it was stopped without cause: ${codeOf(reason)}`);
+  }
+
+  get #ageMs(): number {
+    return this.app.world.nowMs - this.startedAtMs;
+  }
+
+  #require(holds: boolean, complaint: string): void {
+    this.app.world.require(holds, `${this.label}: ${complaint}`);
+  }
+}

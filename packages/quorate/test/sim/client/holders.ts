@@ -1,0 +1,208 @@
+/** Calls `lock`, `semaphore`, `once` and `lead` with generated functions, and checks how each call settles. */
+import type { Leadership } from "../../../src/client/index.js";
+import { type App, describe, type Settled, settle } from "./app.js";
+import type { Cluster } from "./cluster.js";
+import { type End, Execution, type Tenure } from "./execution.js";
+import { type NestedCall, runFunction } from "./functions.js";
+import type { KeyEvent } from "./history.js";
+
+export type HolderKind = Parameters<NestedCall>[0];
+
+interface Call extends Tenure {
+  readonly kind: HolderKind;
+  readonly app: App;
+  readonly epoch: number;
+  readonly executions: Execution[];
+  /** When the call settled, or its process was found dead. */
+  abandonedAtMs: number | null;
+  /** Since when the call has been at the head of its queue without running its function. */
+  admittedAtMs: number | null;
+}
+
+const ONCE_PREFIX = "_quorate/once/";
+const PERMITS = 2;
+/** A few round trips take far less. */
+const PROMPT_MS = 1000;
+/** A lease gets this much more time after a change of leader. */
+const GRACE_MS = 2000;
+
+export class Holders {
+  readonly #cluster: Cluster;
+  /** By the value of their keys. */
+  readonly #calls = new Map<string, Call>();
+  /** The latest execution under each prefix, among those whose key was created in the current epoch. */
+  readonly #latest = new Map<string, Execution>();
+  /** The executions of `once`, by the event that started their attempt. */
+  readonly #attempts = new Map<KeyEvent | undefined, Execution>();
+
+  constructor(cluster: Cluster) {
+    this.#cluster = cluster;
+    cluster.history.listeners.push((event) => this.#checkMarker(event));
+  }
+
+  /** Makes calls from inside a function. They use other names than the outer calls, so that no deadlock is possible. */
+  nestedCalls(app: App): NestedCall {
+    return (kind) => this.call(app, kind, true);
+  }
+
+  async call(app: App, kind: HolderKind, isNested = false): Promise<Settled<unknown>> {
+    const { world, store } = app;
+    const signal = kind === "lead" && (isNested || world.random.chance(500)) ? app.abortAfter(200, 4000) : undefined;
+    const call = this.#register(app, kind, isNested, signal);
+    const { name, value, ttlMs } = call;
+    const options = { value, ttlMs, timeoutMs: world.pick(isNested ? [0, 1500] : [0, 3000, undefined]) };
+    const work = (held: Leadership): Promise<string> =>
+      runFunction(this.#start(call, held), isNested ? null : this.nestedCalls(app));
+    const calls = {
+      lock: () => store.lock(name, options, work),
+      semaphore: () => store.semaphore(name, PERMITS, options, work),
+      once: () => store.once(name, work, options),
+      lead: () => store.lead(name, { value, ttlMs, signal }, work),
+    };
+    world.note(`calls ${kind} ${name} as ${value}`);
+    const settled = await settle<unknown>(calls[kind]());
+    call.abandonedAtMs = world.nowMs;
+    const actual = describe(settled);
+    world.note(`${value} ${actual}`);
+    const allowed = this.#allowedResults(call);
+    const isAllowed = allowed.some((each) => (typeof each === "string" ? each === actual : isSame(each, settled)));
+    const expected = allowed.map((each) => (typeof each === "string" ? each : describe(each))).join(", or ");
+    world.require(isAllowed, `${kind} ${name} (${value}) ${actual}, but the rule says: ${expected}`);
+    return settled;
+  }
+
+  /** Checks liveness: the head of a queue gets to run, and an abandoned key goes away. */
+  audit(): void {
+    const { world, history, healthyFromMs } = this.#cluster;
+    for (const { key, value, createRevision, epoch, atMs } of history.keys.values()) {
+      const call = this.#calls.get(value ?? "");
+      if (call?.epoch !== history.epoch || epoch !== history.epoch) continue;
+      if (!call.app.process.isAlive) call.abandonedAtMs ??= world.nowMs;
+      if (call.abandonedAtMs !== null) {
+        const sinceMs = Math.max(call.abandonedAtMs, atMs, healthyFromMs, call.app.host.healthyFromMs);
+        world.require(world.nowMs < sinceMs + call.ttlMs + GRACE_MS + PROMPT_MS, `the key ${key} outlives its call ${value}`);
+        continue;
+      }
+      const isAdmitted = history.queue(call.prefix).findIndex((each) => each.key === key) < call.permits;
+      const isWaiting = isAdmitted && call.executions.at(-1)?.token !== createRevision && call.app.hasBeenHealthyFor(0);
+      call.admittedAtMs = isWaiting ? (call.admittedAtMs ?? world.nowMs) : null;
+      world.require(world.nowMs - (call.admittedAtMs ?? world.nowMs) < PROMPT_MS, `${value} holds ${key}, but keeps waiting`);
+    }
+  }
+
+  #register(app: App, kind: HolderKind, isNested: boolean, signal: AbortSignal | undefined): Call {
+    const { world, history } = app;
+    // A `once` that has completed never runs again, so its name changes over time.
+    const name = `${isNested ? "inner-" : ""}${kind}${kind === "once" ? `-${Math.floor(world.nowMs / 4000)}` : ""}`;
+    const prefixes = { lock: "", lead: "", once: ONCE_PREFIX, semaphore: "_quorate/semaphores/" };
+    const call: Call = {
+      kind,
+      name,
+      prefix: `${prefixes[kind]}${name}/`,
+      value: `call-${this.#calls.size}`,
+      permits: kind === "semaphore" ? PERMITS : 1,
+      ttlMs: world.pick([2000, 3000]),
+      isStopRequested: () => signal?.aborted === true,
+      app,
+      epoch: history.epoch,
+      executions: [],
+      abandonedAtMs: null,
+      admittedAtMs: null,
+    };
+    this.#calls.set(call.value, call);
+    return call;
+  }
+
+  #start(call: Call, held: Leadership): Execution {
+    const { world, history } = this.#cluster;
+    const run = new Execution(call.app, call, held);
+    const previousTerm = call.executions.at(-1);
+    if (previousTerm !== undefined) {
+      world.require(call.kind === "lead" && previousTerm.end?.mayBeLost === true, `${run.label}: the function runs again`);
+      world.reach("lead campaigned again");
+    }
+    call.executions.push(run);
+    if (call.kind === "once") this.#attempts.set(history.keys.get(`${call.prefix}@attempt`), run);
+    if (run.creation === undefined) return run;
+    const latest = this.#latest.get(call.prefix);
+    if (call.permits === 1 && latest?.creation?.epoch === history.epoch)
+      world.require(run.token > latest.token, `${run.label} follows the token ${latest.token}`);
+    if (call.kind === "once") world.require(!history.keys.has(ONCE_PREFIX + call.name), `${run.label} has already completed`);
+    this.#latest.set(call.prefix, run);
+    return run;
+  }
+
+  #checkMarker({ key, value }: KeyEvent): void {
+    if (value === null || !/^_quorate\/once\/[^/]+$/.test(key)) return;
+    const { world, history } = this.#cluster;
+    const attempt = this.#attempts.get(history.keys.get(`${key}/@attempt`));
+    const isFinished = attempt?.end?.verdict === "finished";
+    world.require(isFinished || history.epoch > 0, `${key} was written, although its latest attempt has not finished`);
+    if (attempt?.end?.wasLost === true) world.reach("once recorded after its lease expired");
+  }
+
+  #allowedResults(call: Call): Allowed {
+    const run = call.executions.at(-1);
+    if (run === undefined) return this.#resultsWithoutFunction(call);
+    // A call never settles before its function has ended.
+    if (run.end === null) return [];
+    if (call.kind === "lead") return resultsOfLead(call, run.end);
+    if ("error" in run.end.settled) return [run.end.settled];
+    if (call.kind === "once" && run.end.verdict === "finished") return this.#resultsOfFinishedOnce(call, run);
+    const { verdict, settled, wasLost, mayBeLost, wasClosing } = run.end;
+    return [
+      ...when(verdict === "finished" && !wasLost, settled),
+      ...when(mayBeLost, "rejects lost executed"),
+      ...when(verdict === "finished" ? call.app.isDrainOver : wasClosing, "rejects closed executed"),
+    ];
+  }
+
+  #resultsWithoutFunction({ kind, name, app, isStopRequested }: Call): Allowed {
+    if (kind === "lead")
+      return [...when(app.isClosing, "resolves undefined"), ...when(isStopRequested(), "rejects aborted not-executed")];
+    const isMarked = app.history.epochs.some((events) => events.some(({ key }) => key === ONCE_PREFIX + name));
+    return [
+      "rejects timeout not-executed",
+      "rejects unavailable not-executed",
+      ...when(app.isClosing, "rejects closed not-executed"),
+      ...when(isMarked, "resolves false"),
+    ];
+  }
+
+  #resultsOfFinishedOnce({ app, name, prefix, epoch }: Call, run: Execution): Allowed {
+    const { history } = app;
+    if (epoch !== history.epoch) return ["resolves true", "rejects lost executed", "rejects closed executed"];
+    const attempts = history.events.filter(({ key, value }) => key === `${prefix}@attempt` && value !== null);
+    const own = attempts.findLast((event) => this.#attempts.get(event) === run);
+    const isSuperseded = attempts.at(-1)?.value !== own?.value;
+    if (isSuperseded) app.world.reach("once superseded");
+    return [
+      ...when(!isSuperseded && history.keys.has(ONCE_PREFIX + name), "resolves true"),
+      ...when(isSuperseded, "rejects lost executed"),
+      ...when(app.isDrainOver, "rejects closed executed", "rejects timeout executed", "rejects unavailable executed"),
+    ];
+  }
+}
+
+/** Each is a description, or the function's own result or error. */
+type Allowed = readonly (string | Settled<string>)[];
+
+function resultsOfLead({ app, isStopRequested }: Call, end: End): Allowed {
+  const { verdict, settled, wasLost, mayBeLost, wasClosing, wasStopRequested } = end;
+  const hasReturned = "result" in settled;
+  const isPassedOn = verdict === "finished" || (!wasClosing && (hasReturned || !wasStopRequested));
+  const mayBeDiscarded = mayBeLost || !isPassedOn;
+  return [
+    ...when(isPassedOn && !wasLost, settled),
+    ...when(mayBeDiscarded && app.isClosing, "resolves undefined"),
+    ...when(mayBeDiscarded && isStopRequested(), "rejects aborted unknown"),
+  ];
+}
+
+function when(holds: boolean, ...results: Allowed): Allowed {
+  return holds ? results : [];
+}
+
+function isSame(a: Settled<unknown>, b: Settled<unknown>): boolean {
+  return "result" in a ? "result" in b && a.result === b.result : "error" in b && a.error === b.error;
+}

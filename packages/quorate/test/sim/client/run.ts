@@ -1,0 +1,160 @@
+/** One run: three members and up to three applications, a storm of faults, a calm phase, and a shutdown. */
+import { createHash } from "node:crypto";
+import { App, type AppHost, type Habits } from "./app.js";
+import { type Backup, Cluster } from "./cluster.js";
+import { Data } from "./data.js";
+import { disturb, FAULTS, RECOVERY_MS } from "./faults.js";
+import { virtualizeGlobals } from "./globals.js";
+import { Holders } from "./holders.js";
+import { Job, metricsScraper } from "./jobs.js";
+import { World } from "./world.js";
+
+const STORM_MS = 25_000;
+const MAX_FAULT_MS = 6000;
+const CALM_MS = 5000;
+/** The longest function, the longest drain, and the requests that follow it. */
+const SHUTDOWN_MS = 40_000;
+const AUDIT_EVERY_MS = 100;
+const SCRIPTS = 6;
+
+export interface Report {
+  readonly complaint: string | null;
+  readonly trace: readonly string[];
+  readonly hash: string;
+  readonly reached: ReadonlySet<string>;
+}
+
+export async function simulateClients(seed: number): Promise<Report> {
+  const world = new World(seed);
+  const onRejection = (error: unknown): void => world.require(false, `unhandled rejection: ${(error as Error).stack}`);
+  process.on("unhandledRejection", onRejection);
+  try {
+    using _globals = virtualizeGlobals(world);
+    await new Run(world).play();
+  } finally {
+    process.off("unhandledRejection", onRejection);
+  }
+  const { complaint, trace, reached, scheduler } = world;
+  const hash = createHash("sha256").update(`${scheduler.steps}\n${trace.join("\n")}`).digest("hex");
+  return { complaint, trace, hash, reached };
+}
+
+class Run {
+  readonly #world: World;
+  readonly #cluster: Cluster;
+  readonly #holders: Holders;
+  readonly #data: Data;
+  readonly #jobs: readonly Job[];
+  /** The latest process of each host. */
+  readonly #apps = new Map<AppHost, App>();
+  /** Blocking ends with the storm. */
+  readonly #habits: Habits;
+  #isEnding = false;
+
+  constructor(world: World) {
+    this.#world = world;
+    this.#cluster = new Cluster(world);
+    this.#holders = new Holders(this.#cluster);
+    this.#data = new Data(this.#cluster);
+    this.#jobs = ["billing", "mailing"].map((name) => new Job(this.#cluster, name));
+    this.#habits = { blocksPerMille: world.pick([0, 20, 80]) };
+  }
+
+  async play(): Promise<void> {
+    const world = this.#world;
+    for (const member of this.#cluster.members) member.start();
+    disturb(this.#cluster, -RECOVERY_MS / 2);
+    const hosts = Array.from({ length: world.random.between(1, 3) }, (_, place) => this.#createHost(`app-${place + 1}`));
+    for (const host of hosts) this.#startApp(host);
+    this.#planFaults();
+    if (world.random.chance(200)) this.#planRestore();
+    this.#audit();
+    await world.runFor(STORM_MS);
+    this.#habits.blocksPerMille = 0;
+    await world.runUntil(() => [...this.#apps.values()].every((app) => app.hasBeenHealthyFor(CALM_MS)));
+    await this.#shutDown();
+  }
+
+  #createHost(name: string): AppHost {
+    const healthy = { requestsHeldUntilMs: 0, responsesHeldUntilMs: 0, lossyUntilMs: 0 };
+    const links = new Map(this.#cluster.members.map((member) => [member, { ...healthy }]));
+    const hasUnsteadyClock = this.#world.random.chance(500);
+    return { name, links, hasUnsteadyClock, wallOffsetMs: 0, clockSetAtMs: Number.NEGATIVE_INFINITY, healthyFromMs: 0 };
+  }
+
+  #startApp(host: AppHost): void {
+    if (this.#isEnding) return;
+    const world = this.#world;
+    const app = new App(this.#cluster, host, this.#habits);
+    const [holders, data] = [this.#holders, this.#data];
+    this.#apps.set(host, app);
+    for (const kind of ["lock", "semaphore", "semaphore", "once", "lead"] as const)
+      if (world.random.chance(700)) app.repeat(kind, 2000, () => holders.call(app, kind));
+    for (const job of this.#jobs) app.repeat(job.name, 1000, () => job.schedule(app, holders.nestedCalls(app)));
+    app.repeat("runJob", 20_000, () => world.pick(this.#jobs).request(app));
+    app.repeat("jobMetrics", 2000, metricsScraper(app));
+    app.repeat("put", 1500, () => Promise.all(Array.from({ length: world.random.between(1, 3) }, () => data.write(app))));
+    app.repeat("delete", 8000, () => data.delete(app));
+    app.repeat("watch", 1000, data.watcher(app));
+  }
+
+  /** Each run has only some kinds of faults, so that those meet each other, and other runs have long healthy periods. */
+  #planFaults(): void {
+    const world = this.#world;
+    const kinds = ["client shutdown", ...Object.keys(FAULTS).filter(() => world.random.chance(250))];
+    for (let left = world.random.between(2, 12); left > 0; left -= 1)
+      world.after(world.random.between(2000, STORM_MS), () => {
+        const [kind, ms] = [world.pick(kinds), world.random.between(200, MAX_FAULT_MS)];
+        const app = world.pick([...this.#apps.values()]);
+        if (!app.process.isAlive) return;
+        world.reach(kind, `(${app.process.name}, ${ms} ms)`);
+        FAULTS[kind]?.({ cluster: this.#cluster, app, ms, restart: () => this.#startApp(app.host) });
+      });
+  }
+
+  /**
+   * Scripts start together with the first cluster, and others with the restored one, so some of them get the same session ID. The
+   * old scripts then write again, while the cluster keeps the results of the new ones.
+   */
+  #planRestore(): void {
+    const world = this.#world;
+    const cluster = this.#cluster;
+    const oldScripts = this.#startScripts("old", 1);
+    const restore = (backup: Backup): void => {
+      const bump = world.pick([0, 1_000_000]);
+      world.reach("restore", `to revision ${backup.revision}, bumped by ${bump}`);
+      cluster.restore(backup, bump);
+      disturb(cluster, world.nowMs);
+      this.#startScripts("new", 3);
+      for (const app of oldScripts) world.after(RECOVERY_MS, () => app.run("put", () => this.#data.write(app)));
+    };
+    world.after(world.random.between(3000, STORM_MS - 8000), () =>
+      cluster.backUp((backup) => world.after(world.random.between(1, 6000), () => restore(backup))),
+    );
+  }
+
+  #startScripts(name: string, writes: number): App[] {
+    return Array.from({ length: SCRIPTS }, (_, place) => {
+      const app = new App(this.#cluster, this.#createHost(`${name}-script-${place + 1}`), this.#habits);
+      app.run("put", () => Promise.all(Array.from({ length: writes }, () => this.#data.write(app))));
+      return app;
+    });
+  }
+
+  #audit(): void {
+    for (const model of [this.#holders, this.#data, ...this.#jobs]) model.audit();
+    this.#world.after(AUDIT_EVERY_MS, () => this.#audit());
+  }
+
+  async #shutDown(): Promise<void> {
+    const world = this.#world;
+    const apps = [...this.#apps.values()];
+    const deadlineMs = world.nowMs + SHUTDOWN_MS;
+    const pending = (): string[] =>
+      apps.flatMap((app) => (app.process.isAlive ? Array.from(app.pending, ({ name }) => `${name} in ${app.process.name}`) : []));
+    this.#isEnding = true;
+    for (const app of apps) app.close(() => undefined);
+    while (world.complaint === null && pending().length > 0 && world.nowMs < deadlineMs) await world.runFor(AUDIT_EVERY_MS);
+    world.require(pending().length === 0, `these calls never settled after close(): ${pending().join(", ")}`);
+  }
+}
