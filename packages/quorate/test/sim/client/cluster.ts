@@ -6,11 +6,14 @@ import { Backend, createServices } from "../../../src/api/index.js";
 import type { Routes } from "../../../src/server/index.js";
 import { LeaderWatch } from "../../../src/server/leader-watch.js";
 import { follow, untilReplayed } from "../../../src/server/member-tasks.js";
-import { KvMachine, type KvMachineOptions } from "../../../src/store/index.js";
+import { BoltReader, exportingToEtcd, importingFromEtcd } from "../../../src/store/etcd-snapshot/index.js";
+import { inOneGo, KvMachine, type KvMachineOptions } from "../../../src/store/index.js";
 import { History } from "./history.js";
 import type { SimulatedProcess, World } from "./world.js";
 
 const ELECTION_TIMEOUT_MS = 1000;
+/** Heartbeats at the default rate would take much of a run's CPU time. */
+const TIMING = { electionTimeoutMs: ELECTION_TIMEOUT_MS, heartbeatIntervalMs: 330 };
 const MEBIBYTE = 1024 * 1024;
 const SPACE = { quotaBytes: 256 * MEBIBYTE, autoCompaction: null, maxLogBytes: 256 * MEBIBYTE, maxWaitingBytes: 256 * MEBIBYTE };
 const PEERS = ["a", "b", "c"].map((name, place) => ({ name, address: `10.0.0.${place + 1}:2380` }));
@@ -25,9 +28,10 @@ export interface Server {
   readonly connections: Set<() => void>;
 }
 
+/** A snapshot in etcd's format. */
 export interface Backup {
   readonly revision: number;
-  readonly chunks: readonly Uint8Array[];
+  readonly file: Uint8Array;
 }
 
 export class Cluster {
@@ -55,16 +59,16 @@ export class Cluster {
     const server = this.members.find((member) => member.server !== null)?.server;
     const save = (machine: KvMachine): Backup => ({
       revision: machine.currentRevision,
-      chunks: Array.from(machine.snapshot(), (chunk) => chunk.slice()),
+      file: Buffer.concat(Array.from(inOneGo(exportingToEtcd(machine)).chunks(), (chunk) => Buffer.from(chunk))),
     });
     server?.process.asNode(() => void server.node.read(save, { consistency: "stale" }).then(done, () => undefined));
   }
 
   /** Replaces the cluster, as `quorate import` does. The new log starts at index 1, so session IDs are handed out again. */
-  restore({ revision, chunks }: Backup, bump: number): void {
+  restore({ revision, file }: Backup, bump: number): void {
+    const source = { size: file.length, read: (at: number, length: number) => Uint8Array.from(file.subarray(at, at + length)) };
     const load = (): KvMachine => {
-      const machine = new KvMachine();
-      for (const [place, chunk] of chunks.entries()) machine.restore(chunk, place === chunks.length - 1);
+      const { machine } = inOneGo(importingFromEtcd(new BoltReader(source), Number.POSITIVE_INFINITY));
       if (bump > 0) machine.bumpRevision(bump);
       return machine;
     };
@@ -175,7 +179,7 @@ export class Member {
     };
     const options = { id: this.name, cluster: PEERS, clusterToken: token, directory: this.name, segmentBytes: MEBIBYTE / 4 };
     return openRaftNode(
-      { ...options, electionTimeoutMs: ELECTION_TIMEOUT_MS, stateMachine: () => new KvMachine(observers) },
+      { ...options, ...TIMING, stateMachine: () => new KvMachine(observers) },
       { wrapPorts: () => ports },
     );
   }

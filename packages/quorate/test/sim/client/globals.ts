@@ -124,8 +124,11 @@ export function virtualizeGlobals(world: World): Disposable {
   for (const [target, replacements] of replacementsFor(world))
     for (const [name, replacement] of Object.entries(replacements)) {
       const original = Reflect.get(target, name) as Callback;
-      const value = (...args: never[]): unknown =>
-        world.current === null ? original.apply(target, args) : replacement(world.current, ...args);
+      const value = (...args: never[]): unknown => {
+        if (world.current === null) return original.apply(target, args);
+        world.noteActivity();
+        return replacement(world.current, ...args);
+      };
       redefine(target, name, { value });
     }
   const { pid } = process;

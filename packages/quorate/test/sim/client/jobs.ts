@@ -182,7 +182,9 @@ export class Job {
   #start(by: Scheduling, run: JobRun): Execution {
     const { app, ttlMs, runTimeoutMs } = by;
     const { name: runner } = app.process;
-    const tenure = { kind: "job", name: this.name, prefix: `${this.#key}/`, value: runner, permits: 1, ttlMs } as const;
+    // Runs form no queue: the key of an earlier run may outlast the recording of its end. `#checkSuccession` rules out overlaps.
+    const permits = Number.POSITIVE_INFINITY;
+    const tenure = { kind: "job", name: this.name, prefix: `${this.#key}/`, value: runner, permits, ttlMs } as const;
     const execution = new Execution(app, { ...tenure, runTimeoutMs, isStopRequested: () => by.isStopped }, run);
     const attempt = this.#attempts.findLast(({ event, record }) => event.revision === run.token && record.runner === runner);
     this.#require(attempt?.started === null, "a function runs without a claim of its own");

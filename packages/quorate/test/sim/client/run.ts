@@ -5,17 +5,19 @@ import { type Backup, Cluster } from "./cluster.js";
 import { Data } from "./data.js";
 import { disturb, FAULTS, RECOVERY_MS } from "./faults.js";
 import { virtualizeGlobals } from "./globals.js";
-import { Holders } from "./holders.js";
+import { type HolderKind, Holders } from "./holders.js";
 import { Job, metricsScraper } from "./jobs.js";
 import { World } from "./world.js";
 
-const STORM_MS = 25_000;
+const STORM_MS = 20_000;
 const MAX_FAULT_MS = 6000;
-const CALM_MS = 5000;
+const CALM_MS = 3000;
 /** The longest function, the longest drain, and the requests that follow it. */
 const SHUTDOWN_MS = 40_000;
-const AUDIT_EVERY_MS = 100;
+const AUDIT_EVERY_MS = 200;
 const SCRIPTS = 6;
+
+type Workload = (app: App) => unknown;
 
 export interface Report {
   readonly complaint: string | null;
@@ -44,7 +46,8 @@ class Run {
   readonly #cluster: Cluster;
   readonly #holders: Holders;
   readonly #data: Data;
-  readonly #jobs: readonly Job[];
+  readonly #job: Job;
+  readonly #workloads: readonly Workload[];
   /** The latest process of each host. */
   readonly #apps = new Map<AppHost, App>();
   /** Blocking ends with the storm. */
@@ -56,8 +59,9 @@ class Run {
     this.#cluster = new Cluster(world);
     this.#holders = new Holders(this.#cluster);
     this.#data = new Data(this.#cluster);
-    this.#jobs = ["billing", "mailing"].map((name) => new Job(this.#cluster, name));
-    this.#habits = { blocksPerMille: world.pick([0, 20, 80]) };
+    this.#job = new Job(this.#cluster, "billing");
+    this.#workloads = this.#drawWorkloads();
+    this.#habits = { blocksPerMille: world.pick([0, 40, 150]) };
   }
 
   async play(): Promise<void> {
@@ -84,18 +88,29 @@ class Run {
 
   #startApp(host: AppHost): void {
     if (this.#isEnding) return;
-    const world = this.#world;
     const app = new App(this.#cluster, host, this.#habits);
-    const [holders, data] = [this.#holders, this.#data];
     this.#apps.set(host, app);
-    for (const kind of ["lock", "semaphore", "semaphore", "once", "lead"] as const)
-      if (world.random.chance(700)) app.repeat(kind, 2000, () => holders.call(app, kind));
-    for (const job of this.#jobs) app.repeat(job.name, 1000, () => job.schedule(app, holders.nestedCalls(app)));
-    app.repeat("runJob", 20_000, () => world.pick(this.#jobs).request(app));
-    app.repeat("jobMetrics", 2000, metricsScraper(app));
-    app.repeat("put", 1500, () => Promise.all(Array.from({ length: world.random.between(1, 3) }, () => data.write(app))));
-    app.repeat("delete", 8000, () => data.delete(app));
-    app.repeat("watch", 1000, data.watcher(app));
+    for (const start of this.#workloads) start(app);
+  }
+
+  /** Each run has only some workloads. That makes it quick, and lets the processes compete for the same things. */
+  #drawWorkloads(): Workload[] {
+    const world = this.#world;
+    const [holders, data, job] = [this.#holders, this.#data, this.#job];
+    const hold = (kind: HolderKind) => (app: App) => app.repeat(kind, 1500, () => holders.call(app, kind));
+    const holdPermits: Workload = (app) => [1, 2].map(() => hold("semaphore")(app));
+    const runJob: Workload = (app) => {
+      app.repeat("schedule", 1000, () => job.schedule(app, holders.nestedCalls(app)));
+      app.repeat("runJob", 20_000, () => job.request(app));
+      app.repeat("jobMetrics", 2000, metricsScraper(app));
+    };
+    const writeAndWatch: Workload = (app) => {
+      app.repeat("put", 1500, () => Promise.all(Array.from({ length: world.random.between(1, 3) }, () => data.write(app))));
+      app.repeat("delete", 8000, () => data.delete(app));
+      app.repeat("watch", 1000, data.watcher(app));
+    };
+    const others = [hold("lock"), hold("once"), hold("lead"), holdPermits, writeAndWatch];
+    return [...new Set([world.random.chance(650) ? runJob : world.pick(others), world.pick(others)])];
   }
 
   /** Each run has only some kinds of faults, so that those meet each other, and other runs have long healthy periods. */
@@ -142,7 +157,7 @@ class Run {
   }
 
   #audit(): void {
-    for (const model of [this.#holders, this.#data, ...this.#jobs]) model.audit();
+    for (const model of [this.#holders, this.#data, this.#job]) model.audit();
     this.#world.after(AUDIT_EVERY_MS, () => this.#audit());
   }
 

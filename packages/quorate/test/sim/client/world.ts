@@ -2,8 +2,9 @@
 import { Scheduler, SeededRandom, VirtualClock } from "@quorate/raft/sim";
 
 const START_OF_TIME = Date.parse("2030-01-01T00:00:00Z");
-/** An ordinary run takes a small fraction of this, so only a busy loop reaches it. */
-const MAX_STEPS = 1_000_000;
+/** An ordinary run stays far below these limits, so only a busy loop reaches them. */
+const MAX_STEPS = 300_000;
+const MAX_CALLS_IN_STEP = 20_000;
 const realSetImmediate = setImmediate;
 
 /** A computer. Its wall clock outlives its processes. */
@@ -23,6 +24,7 @@ export class World {
   /** The process whose code is running. */
   current: SimulatedProcess | null = null;
   #lastPid = 100;
+  #callsInStep = 0;
 
   constructor(seed: number) {
     this.random = new SeededRandom(seed);
@@ -61,6 +63,15 @@ export class World {
     this.complaint ??= complaint;
   }
 
+  /** Throws if a step keeps calling the runtime. Virtual time cannot pass in a loop of promise callbacks, so it would never end. */
+  noteActivity(): void {
+    this.#callsInStep += 1;
+    if (this.#callsInStep < MAX_CALLS_IN_STEP) return;
+    const error = new Error("a process does not yield to its event loop");
+    this.require(false, error.stack ?? error.message);
+    throw error;
+  }
+
   /** Runs steps until `isDone` or a violation. A step includes all the promise callbacks that it causes. */
   async runUntil(isDone: () => boolean): Promise<void> {
     while (this.complaint === null && !isDone() && this.#step()) {
@@ -82,6 +93,7 @@ export class World {
   }
 
   #step(): boolean {
+    this.#callsInStep = 0;
     this.require(this.scheduler.steps < MAX_STEPS, "a process is in a busy loop");
     try {
       return this.scheduler.step();
