@@ -45,10 +45,16 @@ export const SUITES = {
     env: { GROUP_SEEDS: "200" },
   },
   store: {
-    about: "the key-value store's watches and leases, under simulated faults",
-    files: [`${QUORATE}/sim/watches.test.ts`, `${QUORATE}/sim/leases.test.ts`],
-    numbers: { seeds: "WATCH_SEEDS", "first-seed": "WATCH_FIRST_SEED" },
-    env: { WATCH_SEEDS: "200" },
+    about: "the expiry of the key-value store's leases, under simulated faults",
+    files: [`${QUORATE}/sim/leases.test.ts`],
+    numbers: { seeds: "LEASE_SEEDS", "first-seed": "LEASE_FIRST_SEED" },
+    env: { LEASE_SEEDS: "200" },
+  },
+  "client-simulation": {
+    about: "the real client, with its locks, jobs, watches and sessions, in simulated processes under faults",
+    files: [`${QUORATE}/sim/client.test.ts`],
+    numbers: { seeds: "CLIENT_SEEDS", "first-seed": "CLIENT_FIRST_SEED" },
+    env: { CLIENT_SEEDS: "100" },
   },
   versioned: {
     about: "versioned state machines under simulated faults, rolling deploys and rollbacks",

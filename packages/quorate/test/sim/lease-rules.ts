@@ -2,7 +2,7 @@
  * The rules for the time of leases, whatever happens to the members. Times are those of the world; clocks may run 5% fast or slow.
  *
  * Safety: a lease expires only after leaders have served for its whole TTL since its last renewal, and after the grace period that
- * follows a leader change. By then its client has stopped relying on it.
+ * follows a leader change.
  * Liveness: a lease that is not renewed expires even if no leader, and no process, lasts for its TTL.
  */
 import type { NodeStatus } from "@quorate/raft";
@@ -21,15 +21,7 @@ interface Period {
   until: number;
 }
 
-export interface Holder {
-  /** By its own clock it may still rely on the lease. */
-  isSure(): boolean;
-  readonly isHolder: boolean;
-}
-
 export class LeaseRules {
-  /** The client of each lease that has one. */
-  readonly holders = new Map<bigint, Holder>();
   readonly nowMs: () => number;
   private readonly complain: (text: string) => void;
   /** When the first node applied the grant or the renewal at an index. */
@@ -123,7 +115,6 @@ export class LeaseRules {
         `lease ${id} of ${ttlMs} ms ended before a leader had counted its time: it was renewed ${ago(atMs)} before, and the leader was elected ${ago(ledSince)} before`,
       );
     }
-    if (this.holders.get(id)?.isSure() === true) this.complain(`lease ${id} has ended, and its client still relies on it`);
   }
 }
 

@@ -1,12 +1,12 @@
-/** Leases that end by time, and locks that rest on them, in simulated clusters whose nodes are killed, cut off, paused and slowed down. */
+/** Leases that expire, in simulated clusters whose nodes are killed, cut off, paused and slowed down. */
 import { expect, it } from "vitest";
 import { UNCHANGED_STORE as store } from "./store-module.js";
-import { churningRun, timedRun } from "./watched-run.js";
+import { churningRun, timedRun } from "./lease-run.js";
 
-const SEEDS = Number(process.env["WATCH_SEEDS"] ?? 8);
-const FIRST = Number(process.env["WATCH_FIRST_SEED"] ?? 1);
+const SEEDS = Number(process.env["LEASE_SEEDS"] ?? 8);
+const FIRST = Number(process.env["LEASE_FIRST_SEED"] ?? 1);
 
-it("no lease expires early, each expires once its client is gone, and no two clients hold one lock", {
+it("no lease expires early, and each expires once its client is gone", {
   timeout: 24 * 3_600_000,
 }, () => {
   for (let seed = FIRST; seed < FIRST + SEEDS; seed += 1) expect(timedRun(store, seed), `seed ${seed}`).toBeNull();

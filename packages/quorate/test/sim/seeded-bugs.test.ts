@@ -1,28 +1,24 @@
-/** Bugs that other watches had, and bugs in the time of leases, each planted in a copy of the store's code: the simulated clients must notice every one. */
+/** The simulation of leases must detect each of these bugs, by the rule that it breaks. */
 import { mkdtempSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { expect, it } from "vitest";
-import { BUGS, type Bug, LEASE_BUGS, planted } from "./bugs.js";
-import type { StoreModule } from "./store-module.js";
-import { churningRun, timedRun, watchedRun } from "./watched-run.js";
+import { type Bug, LEASE_BUGS, planted } from "./bugs.js";
+import { churningRun, timedRun } from "./lease-run.js";
 
 const SEEDS = 40;
 /** From here the copy finds the packages that it imports. */
 const PACKAGES = fileURLToPath(new URL("../../../../node_modules", import.meta.url));
 
-/** The first complaint of this kind: a bug may break more than one rule. */
-async function complaintAbout(
-  bug: Bug,
-  run: (store: StoreModule, seed: number) => string | null,
-  kind: RegExp,
-): Promise<string | null> {
+/** The first complaint of the expected kind: a bug may break more than one rule. */
+async function complaintAbout(bug: Bug): Promise<string | null> {
+  const run = bug.needsChurn === true ? churningRun : timedRun;
   const folder = mkdtempSync(join(PACKAGES, ".quorate-seeded-bug-"));
   try {
     const store = await planted(bug, folder);
     for (let seed = 1; seed <= SEEDS; seed += 1) {
       const complaint = run(store, seed);
-      if (complaint !== null && kind.test(complaint)) return complaint;
+      if (complaint !== null && bug.complaint.test(complaint)) return complaint;
     }
     return null;
   } finally {
@@ -30,10 +26,6 @@ async function complaintAbout(
   }
 }
 
-it.each(BUGS)("$bug: detected", { timeout: 900_000 }, async (bug) => {
-  expect(await complaintAbout(bug, watchedRun, /watcher|lock/)).not.toBeNull();
-});
-
 it.each(LEASE_BUGS)("$bug: detected", { timeout: 900_000 }, async (bug) => {
-  expect(await complaintAbout(bug, bug.needsChurn === true ? churningRun : timedRun, bug.complaint)).not.toBeNull();
+  expect(await complaintAbout(bug)).not.toBeNull();
 });
