@@ -54,6 +54,7 @@ const SLOW_BYTES_PER_MS = 100;
 const MIN_ATTEMPT_MS = 100;
 const FIRST_PAUSE_MS = 20;
 const MAX_PAUSE_MS = 500;
+const NEVER_ABORTED = createController().signal;
 export const MAX_TIMER_MS = 2 ** 31 - 1;
 
 export class Calls {
@@ -157,7 +158,8 @@ export class Calls {
           known = reason;
           // Only a timeout suggests that the request needs more time. After other failures, a frozen server is still left quickly.
           if (error.code === CallCode.DEADLINE_EXCEEDED || method < 0) attemptMs *= 2;
-          await this.pause(pause, signal);
+          // `pause` does not wait once the store is closing. Without a connection, a cleanup call would then block the event loop.
+          await (this.closing.aborted ? this.clock.pause(pause, NEVER_ABORTED, true) : this.pause(pause, signal));
         }
       }
     } finally {
