@@ -1,25 +1,69 @@
-/** The real client in simulated processes, against three members, under faults. docs/internals/verification.md has the checks. */
-import { writeFileSync } from "node:fs";
-import { expect, it } from "vitest";
+/** The real client in simulated processes, against three members, under faults. docs/guides/simulator.md lists the checks. */
+import { beforeAll, expect, it } from "vitest";
 import { parseTicks } from "../../src/client/jobs/cron.js";
-import { simulateClients } from "./client/run.js";
+import { FAULTS } from "./client/faults.js";
+import { type Report, simulateClients } from "./client/run.js";
 
-const SEEDS = Number(process.env["CLIENT_SEEDS"] ?? 100);
+const DEFAULT_SEEDS = 100;
+const COUNT = Number(process.env["CLIENT_SEEDS"] ?? DEFAULT_SEEDS);
 const FIRST = Number(process.env["CLIENT_FIRST_SEED"] ?? 1);
+const TRACE_LINES = Number(process.env["CLIENT_TRACE_LINES"] ?? 60);
+const SEEDS = Array.from({ length: COUNT }, (_, place) => FIRST + place);
+const UNLIMITED = { timeout: 24 * 3_600_000 };
 
-it("explores", { timeout: 24 * 3_600_000 }, async () => {
-  await parseTicks("* * * * *", "UTC");
-  const counts = new Map<string, number>();
-  const out: string[] = [];
-  const t = performance.now();
-  for (let seed = FIRST; seed < FIRST + SEEDS; seed += 1) {
-    const r = await simulateClients(seed);
-    for (const s of r.reached) counts.set(s, (counts.get(s) ?? 0) + 1);
-    if (process.env["REPLAY"] && (await simulateClients(seed)).hash !== r.hash) out.push(`${seed}: replay differs`);
-    if (r.complaint !== null) out.push(`${seed}: ${r.complaint.slice(0, 600)}`);
-    if (r.complaint !== null || SEEDS === 1) writeFileSync(`/tmp/sim-traces/${seed}.txt`, r.trace.join("\n"));
+const KINDS = ["job", "once", "lock", "semaphore", "lead"];
+const WAYS_TO_BE_TOLD = [
+  "its signal",
+  "its lost",
+  "check()",
+  "the refusal of its call",
+  "its nested lock's signal",
+  "the end of its campaign",
+  "the end of its watch",
+  "the end of observeLeader",
+  "the end of the drain",
+];
+const SITUATIONS = [
+  ...Object.keys(FAULTS),
+  ...["lost request", "lost response", "wall clock set back", "wall clock set forward", "blocked event loop", "restore"],
+  ...KINDS.flatMap((kind) => ["finished", "finished during a drain", "failed", "interrupted"].map((end) => `${kind} ${end}`)),
+  ...WAYS_TO_BE_TOLD.map((way) => `told by ${way}`),
+  ...["finished by markFinished()", "job timedOut", "lead campaigned again", "waited for its own lock"],
+  ...["job recorded after its lease expired", "once recorded after its lease expired", "once superseded"],
+  ...["job.stop()", "edited schedule", "manual run", "retry", "retry of a dead run"],
+  ...["write not executed", "write with unknown outcome", "watch lost its history"],
+];
+
+/** The first run of each seed. The traces are not kept, because thousands of them would fill the memory. */
+const firstRuns = new Map<number, Omit<Report, "trace">>();
+
+async function firstRunOf(seed: number): Promise<Omit<Report, "trace">> {
+  const known = firstRuns.get(seed);
+  if (known !== undefined) return known;
+  const { trace, ...report } = await simulateClients(seed);
+  const replay = `npm run suite -- client-simulation --seeds 1 --first-seed ${seed}`;
+  const hint = `Replay it with \`${replay}\`. CLIENT_TRACE_LINES sets the length of this trace:`;
+  if (report.complaint !== null) expect.fail([`seed ${seed}: ${report.complaint}`, hint, ...trace.slice(-TRACE_LINES)].join("\n"));
+  firstRuns.set(seed, report);
+  return report;
+}
+
+// The first call loads a module, which takes real time.
+beforeAll(() => parseTicks("* * * * *", "UTC"));
+
+it("the client keeps its promises under faults", UNLIMITED, async () => {
+  for (const seed of SEEDS) expect((await firstRunOf(seed)).complaint).toBeNull();
+});
+
+it("each seed replays identically", UNLIMITED, async () => {
+  for (const seed of SEEDS) {
+    const { hash } = await firstRunOf(seed);
+    expect((await simulateClients(seed)).hash, `the hash of the trace of seed ${seed}`).toBe(hash);
   }
-  out.push(`${(performance.now() - t) / SEEDS} ms per seed`, [...counts].sort().map((e) => e.join(":")).join(", "));
-  writeFileSync("/tmp/sim-out.txt", out.join("\n") + "\n");
-  expect(1).toBe(1);
+});
+
+it.skipIf(COUNT < DEFAULT_SEEDS)("the seeds reach every fault, and every case of the rule", UNLIMITED, async () => {
+  const missing = new Set(SITUATIONS);
+  for (const seed of SEEDS) for (const situation of (await firstRunOf(seed)).reached) missing.delete(situation);
+  expect([...missing]).toEqual([]);
 });

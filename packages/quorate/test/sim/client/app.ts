@@ -10,13 +10,15 @@ export interface AppHost extends Host {
   readonly links: ReadonlyMap<Member, Link>;
   /** From this time on, the host's processes have recovered from all faults of its network and its clock so far. */
   healthyFromMs: number;
-  readonly hasUnsteadyClock: boolean;
   clockSetAtMs: number;
 }
 
-/** What the generated functions of all processes tend to do. */
+/** What the generated functions of one run have in common. */
 export interface Habits {
   blocksPerMille: number;
+  readonly nestsPerMille: number;
+  /** Faults that wait for a function's next step. Faults at random times would seldom hit the rarer steps. */
+  readonly ambushes: ((app: App) => void)[];
 }
 
 export class App {

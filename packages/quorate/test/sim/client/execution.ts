@@ -133,7 +133,7 @@ export class Execution {
     if (wasLost && this.#taken.size > 0) this.#stops.push(CERTAIN_LOSS);
     else for (const signal of this.#taken) if (signal.aborted && !this.isTold) this.#stops.push(signal.reason);
     if (app.isDrainOver) this.tell("the end of the drain", { code: "closed" });
-    const mayBeLost = this.#mayBeLost();
+    const mayBeLost = this.mayBeLost();
     this.#require(mayBeLost || !wasLost, "its key was deleted without any fault");
     this.end = {
       verdict: this.#verdictOn(settled),
@@ -176,8 +176,8 @@ export class Execution {
     this.#require(this.#isHeld() !== false, `it ${what}, although it is not the holder`);
   }
 
-  /** The function may have got a lease that a fault had already shortened. */
-  #mayBeLost(): boolean {
+  /** A fault before the function's start counts too, because it may have shortened the lease. */
+  mayBeLost(): boolean {
     return this.app.isDrainOver || !this.app.hasBeenHealthyFor(this.#ageMs + this.tenure.ttlMs);
   }
 
@@ -189,7 +189,7 @@ export class Execution {
   #requireCause(reason: unknown): void {
     const causes: Record<string, boolean> = {
       closed: this.app.isClosing,
-      lost: this.#mayBeLost(),
+      lost: this.mayBeLost(),
       timeout: this.#ageMs + TIMER_SLACK_MS >= (this.tenure.runTimeoutMs ?? Number.POSITIVE_INFINITY),
     };
     this.#require(causes[codeOf(reason) ?? ""] ?? this.tenure.isStopRequested(), `it was stopped without cause: ${codeOf(reason)}`);

@@ -12,6 +12,7 @@ export const RECOVERY_MS = 6000;
 export interface Target {
   readonly cluster: Cluster;
   readonly app: App;
+  readonly allApps: readonly App[];
   /** How long the fault lasts. */
   readonly ms: number;
   /** Starts another process on the app's host. */
@@ -54,12 +55,11 @@ export const FAULTS: Readonly<Record<string, (target: Target) => void>> = {
     });
   },
   "client pause": ({ app, ms }) => app.process.pauseFor(ms),
-  // No lease can survive a suspend during which the wall clock is set back, so a host gets only one of these faults.
-  "client suspend"({ app, ms }) {
-    if (!app.host.hasUnsteadyClock) app.process.suspendFor(ms);
+  // If one process stayed awake, it would start the retries that the others must not miss.
+  "client suspend"({ allApps, ms }) {
+    for (const app of allApps) app.process.suspendFor(ms);
   },
   "wall clock step"({ app: { world, host } }) {
-    if (!host.hasUnsteadyClock) return;
     const offsetMs = world.random.between(-8000, 8000);
     world.reach(offsetMs < host.wallOffsetMs ? "wall clock set back" : "wall clock set forward", `to ${offsetMs} ms`);
     host.wallOffsetMs = offsetMs;

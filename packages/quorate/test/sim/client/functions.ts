@@ -72,25 +72,25 @@ function unwrap<Result>(run: Execution, settled: Settled<Result>): Result {
   throw settled.error;
 }
 
-function nestedStep(nest: NestedCall): Step {
-  return async (run) => {
-    const kind = run.app.world.pick(["lock", "semaphore", "once", "lead"] as const);
+function nestedSteps(nest: NestedCall): Step[] {
+  return (["lock", "semaphore", "once", "lead"] as const).map((kind) => async (run) => {
     const result = unwrap(run, await nest(kind));
     if (kind === "lead" && result === undefined) run.tell("the end of its campaign", { code: "closed" });
-  };
+  });
 }
 
 async function block({ app }: Execution): Promise<void> {
-  const ms = app.world.random.between(100, 5000);
+  const ms = app.world.random.between(1000, 5000);
   app.world.reach("blocked event loop", `for ${ms} ms`);
   await app.process.blockFor(ms);
 }
 
 async function waitForOwnLock(run: Execution): Promise<void> {
   const { app, tenure } = run;
+  const known = app.warnings.length;
   const settled = await settle(app.store.lock(tenure.name, { ttlMs: 2000, timeoutMs: SELF_WAIT_MS }, () => undefined));
-  if (describe(settled) === "rejects timeout not-executed" && app.hasBeenHealthyFor(SELF_WAIT_MS + 2 * tenure.ttlMs)) {
-    const isReported = app.warnings.some((warning) => warning.includes(`"${tenure.name}"`));
+  if (describe(settled) === "rejects timeout not-executed" && !run.mayBeLost()) {
+    const isReported = app.warnings.slice(known).some((warning) => warning.includes(`"${tenure.name}"`));
     app.world.reach("waited for its own lock");
     app.world.require(isReported, `${run.label} waited for its own lock, and no warning names that lock`);
   }
@@ -99,20 +99,22 @@ async function waitForOwnLock(run: Execution): Promise<void> {
 
 /** A function has one style, because mixing all steps would leave few functions that are not told to stop. */
 function drawSteps({ app: { world, habits }, tenure }: Execution, nest: NestedCall | null): Step[] {
-  const nesting = nest === null ? NESTING_STEPS : [...NESTING_STEPS, nestedStep(nest), nestedStep(nest), nestedStep(nest)];
-  const style = world.pick([[], LISTENING_STEPS, CHECKING_STEPS, nesting, [...LISTENING_STEPS, ...CHECKING_STEPS, ...nesting]]);
+  const nesting = [...NESTING_STEPS, ...(nest === null ? [] : nestedSteps(nest))];
+  const usual = world.pick([[], LISTENING_STEPS, CHECKING_STEPS, [...LISTENING_STEPS, ...CHECKING_STEPS, ...nesting]]);
+  const style = world.random.chance(habits.nestsPerMille) ? nesting : usual;
   const steps = Array.from({ length: world.random.between(0, 3) }, () =>
     world.pick(style.length > 0 && world.random.chance(650) ? style : IGNORING_STEPS),
   );
   if (world.random.chance(habits.blocksPerMille)) steps.splice(world.random.below(steps.length + 1), 0, block);
-  if (tenure.kind === "lock" && nest !== null && world.random.chance(30)) steps.push(waitForOwnLock);
+  if (tenure.kind === "lock" && nest !== null && world.random.chance(80)) steps.push(waitForOwnLock);
   return steps;
 }
 
 async function perform(run: Execution, nest: NestedCall | null): Promise<string> {
-  const { world } = run.app;
-  const onError = world.pick(["rethrow", "wrap", "replace", "return", "continue", "continue"] as const);
+  const { world, habits } = run.app;
+  const onError = world.pick(["rethrow", "wrap", "replace", "return", "return", "continue"] as const);
   for (const step of drawSteps(run, nest)) {
+    if (!IGNORING_STEPS.includes(step)) habits.ambushes.shift()?.(run.app);
     try {
       if ((await step(run)) === true) return `${run.label} returned early`;
     } catch (error) {
@@ -122,6 +124,7 @@ async function perform(run: Execution, nest: NestedCall | null): Promise<string>
       if (onError === "return") return `${run.label} gave up`;
     }
   }
+  if (world.random.chance(300)) habits.ambushes.shift()?.(run.app);
   if (world.random.chance(250)) run.markFinished();
   if (world.random.chance(200)) throw Object.assign(new Error("a bug"), { name: world.pick(["Error", "AbortError"]) });
   return `${run.label} is done`;

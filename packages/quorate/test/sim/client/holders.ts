@@ -93,7 +93,7 @@ export class Holders {
   #register(app: App, kind: HolderKind, isNested: boolean, signal: AbortSignal | undefined): Call {
     const { world, history } = app;
     // A `once` that has completed never runs again, so its name changes over time.
-    const name = `${isNested ? "inner-" : ""}${kind}${kind === "once" ? `-${Math.floor(world.nowMs / 4000)}` : ""}`;
+    const name = `${isNested ? "inner-" : ""}${kind}${kind === "once" ? `-${Math.floor(world.nowMs / 3000)}` : ""}`;
     const prefixes = { lock: "", lead: "", once: ONCE_PREFIX, semaphore: "_quorate/semaphores/" };
     const call: Call = {
       kind,

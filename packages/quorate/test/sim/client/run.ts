@@ -50,7 +50,6 @@ class Run {
   readonly #workloads: readonly Workload[];
   /** The latest process of each host. */
   readonly #apps = new Map<AppHost, App>();
-  /** Blocking ends with the storm. */
   readonly #habits: Habits;
   #isEnding = false;
 
@@ -61,7 +60,7 @@ class Run {
     this.#data = new Data(this.#cluster);
     this.#job = new Job(this.#cluster, "billing");
     this.#workloads = this.#drawWorkloads();
-    this.#habits = { blocksPerMille: world.pick([0, 40, 150]) };
+    this.#habits = { blocksPerMille: world.pick([0, 50, 200]), nestsPerMille: world.pick([100, 600]), ambushes: [] };
   }
 
   async play(): Promise<void> {
@@ -82,8 +81,7 @@ class Run {
   #createHost(name: string): AppHost {
     const healthy = { requestsHeldUntilMs: 0, responsesHeldUntilMs: 0, lossyUntilMs: 0 };
     const links = new Map(this.#cluster.members.map((member) => [member, { ...healthy }]));
-    const hasUnsteadyClock = this.#world.random.chance(500);
-    return { name, links, hasUnsteadyClock, wallOffsetMs: 0, clockSetAtMs: Number.NEGATIVE_INFINITY, healthyFromMs: 0 };
+    return { name, links, wallOffsetMs: 0, clockSetAtMs: Number.NEGATIVE_INFINITY, healthyFromMs: 0 };
   }
 
   #startApp(host: AppHost): void {
@@ -116,15 +114,28 @@ class Run {
   /** Each run has only some kinds of faults, so that those meet each other, and other runs have long healthy periods. */
   #planFaults(): void {
     const world = this.#world;
-    const kinds = ["client shutdown", ...Object.keys(FAULTS).filter(() => world.random.chance(250))];
-    for (let left = world.random.between(2, 12); left > 0; left -= 1)
-      world.after(world.random.between(2000, STORM_MS), () => {
-        const [kind, ms] = [world.pick(kinds), world.random.between(200, MAX_FAULT_MS)];
-        const app = world.pick([...this.#apps.values()]);
-        if (!app.process.isAlive) return;
-        world.reach(kind, `(${app.process.name}, ${ms} ms)`);
-        FAULTS[kind]?.({ cluster: this.#cluster, app, ms, restart: () => this.#startApp(app.host) });
-      });
+    const { random } = world;
+    // A process whose clock was set back cannot notice a suspend of the same length, so no run has both.
+    const clockFault = world.pick(["client suspend", "client suspend", "wall clock step", "client pause"]);
+    const others = Object.keys(FAULTS).filter((kind) => !/suspend|clock/.test(kind) && random.chance(200));
+    const strike = (kind: string, app: App | undefined): void => {
+      if (app?.process.isAlive !== true || world.nowMs > STORM_MS) return;
+      const ms = random.between(200, MAX_FAULT_MS);
+      const restart = (): void => this.#startApp(app.host);
+      world.reach(kind, `(${app.process.name}, ${ms} ms)`);
+      FAULTS[kind]?.({ cluster: this.#cluster, app, allApps: [...this.#apps.values()], ms, restart });
+    };
+    const ambush = (kind: string) => (app: App) => world.after(world.pick([0, 1, 30, 150]), () => strike(kind, app));
+    const plan = (count: number, kinds: readonly string[], ambushesPerMille: number): void => {
+      for (const kind of Array.from({ length: count }, () => world.pick(kinds)))
+        world.after(random.between(2000, STORM_MS), () => {
+          if (random.chance(ambushesPerMille)) this.#habits.ambushes.push(ambush(kind));
+          else strike(kind, random.pick([...this.#apps.values()]));
+        });
+    };
+    plan(random.between(0, 8), ["client shutdown"], 800);
+    plan(random.between(0, 3), [clockFault], 300);
+    if (others.length > 0) plan(random.between(0, 6), others, 400);
   }
 
   /**
