@@ -73,6 +73,7 @@ const STORE_AREAS = [
   ["CJ", "retries, manual runs and the removal of jobs"],
   ["CD", "closing a store, and the failure of an embedded member"],
   ["CS", "exactly-once writes"],
+  ["CM", "the client, against [its simulation](../guides/simulator.md#simulating-the-client) alone"],
   ["EM", "pause checks and shared directories"],
   ["SW", "the watch hub and the Watch service"],
   ["SL", "etcd's lock recipe, and the Lock and Election services"],
@@ -98,7 +99,7 @@ or a file that does not load counts as a survivor, because it proves nothing abo
 
 ${table(["ID prefix", "Code", "Bugs"], rows)}
 
-The store's simulation catches [further bugs](../../packages/quorate/test/sim/bugs.ts), which this table does not repeat.
+The simulation of leases catches [further bugs](../../packages/quorate/test/sim/bugs.ts), which this table does not repeat.
 `;
 }
 

@@ -43,7 +43,8 @@ async function firstRunOf(seed: number): Promise<Omit<Report, "trace">> {
   const { trace, ...report } = await simulateClients(seed);
   const replay = `npm run suite -- client-simulation --seeds 1 --first-seed ${seed}`;
   const hint = `Replay it with \`${replay}\`. CLIENT_TRACE_LINES sets the length of this trace:`;
-  if (report.complaint !== null) expect.fail([`seed ${seed}: ${report.complaint}`, hint, ...trace.slice(-TRACE_LINES)].join("\n"));
+  if (report.complaint !== null)
+    expect.fail([`seed ${seed}: ${report.complaint}`, hint, ...trace.slice(-TRACE_LINES)].join("\n"));
   firstRuns.set(seed, report);
   return report;
 }

@@ -1,7 +1,7 @@
 /** Leases that expire, in simulated clusters whose nodes are killed, cut off, paused and slowed down. */
 import { expect, it } from "vitest";
-import { UNCHANGED_STORE as store } from "./store-module.js";
 import { churningRun, timedRun } from "./lease-run.js";
+import { UNCHANGED_STORE as store } from "./store-module.js";
 
 const SEEDS = Number(process.env["LEASE_SEEDS"] ?? 8);
 const FIRST = Number(process.env["LEASE_FIRST_SEED"] ?? 1);

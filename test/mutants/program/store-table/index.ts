@@ -1,4 +1,4 @@
-/** The seeded bugs of packages/quorate. The store's simulation has others, in packages/quorate/test/sim/bugs.ts. */
+/** The seeded bugs of packages/quorate. The simulation of leases has others, in packages/quorate/test/sim/bugs.ts. */
 import type { StoreMutant } from "../mutant.js";
 import { CLIENT_DRAIN } from "./client-drain.js";
 import { CLIENT_JOBS } from "./client-jobs.js";
@@ -7,6 +7,7 @@ import { CLIENT_LOCKS } from "./client-locks.js";
 import { CLIENT_LOGIN } from "./client-login.js";
 import { CLIENT_RECIPES } from "./client-recipes.js";
 import { CLIENT_SESSIONS } from "./client-sessions.js";
+import { CLIENT_SIMULATION } from "./client-simulation.js";
 import { CLIENT_WATCHES } from "./client-watches.js";
 import { CONSOLE } from "./console.js";
 import { EMBEDDED } from "./embedded.js";
@@ -28,6 +29,7 @@ export const STORE_MUTANTS: readonly StoreMutant[] = [
   ...CLIENT_RECIPES,
   ...CLIENT_JOBS,
   ...CLIENT_DRAIN,
+  ...CLIENT_SIMULATION,
   ...SERVER_WATCHES,
   ...SERVER_LOCKS,
   ...EMBEDDED,

@@ -175,4 +175,18 @@ export const SERVER_LEASES: readonly StoreMutant[] = [
       replace: "void barrier?.catch(() => undefined);",
     },
   ]),
+  ...bugsIn("store/leases/commands.ts", "store/leases.test.ts", [
+    {
+      id: "SX26",
+      title: "a lease expires although it was renewed after its expiry was proposed",
+      find: "store.leases.get(id)?.renewedAt === renewedAt",
+      replace: "store.leases.get(id) !== undefined && renewedAt >= 0",
+    },
+    {
+      id: "SX27",
+      title: "the keys of a lease outlast it",
+      find: "store.delete(key);",
+      replace: "void key;",
+    },
+  ]),
 ];

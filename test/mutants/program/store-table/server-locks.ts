@@ -36,6 +36,13 @@ export const SERVER_LOCKS: readonly StoreMutant[] = [
       replace: "wasCreatedAt(key, token)",
       caughtBy: { file: "server/lock-queue.test.ts" },
     },
+    {
+      id: "SL23",
+      title: "a caller that repeats its request is given another token",
+      find: "before?.createRevision ?? header.revision",
+      replace: "header.revision",
+      caughtBy: { file: "server/lock-queue.test.ts" },
+    },
   ]),
   ...bugsIn("protocol/recipes/candidate-search.ts", "store/candidate-search.test.ts", [
     {

@@ -203,4 +203,66 @@ export const SERVER_WATCHES: readonly StoreMutant[] = [
       replace: "",
     },
   ]),
+  ...bugsIn("store/watch/scan.ts", "store/watch/interleavings.test.ts", [
+    {
+      id: "SW30",
+      title: "progress is reported before the events that it stands for (etcd issue 15220)",
+      find: "this.given > revision &&",
+      replace: "this.reading > revision &&",
+    },
+    {
+      id: "SW31",
+      title: "watchers go back in time after a snapshot from the leader (etcd issue 15271)",
+      find: "this.reading = this.given;",
+      replace: "this.reading = Math.min(this.given, Math.max(1, history.compactedRevision));",
+    },
+    {
+      id: "SW32",
+      title: "watchers that are late for a pass over the history starve (etcd issue 17529)",
+      find: "[this.waiting, this.nextPass] = [this.nextPass, this.waiting];",
+      replace: "void this.nextPass;",
+    },
+    {
+      id: "SW33",
+      title: "a watcher that starts in the future sees earlier events (etcd issue 20221)",
+      find: "while (this.waiting.first <= revision)",
+      replace: "while (this.waiting.first <= revision + 3)",
+    },
+    {
+      id: "SW34",
+      title: "a slow watcher misses the events that it has rejected",
+      find: "watcher.place = null;\n        watcher.next = this.given;",
+      replace: "watcher.place = null;\n        watcher.next = reading;",
+    },
+    {
+      id: "SW35",
+      title: "the events of one revision are delivered in two parts",
+      find: "if (this.collect(history)) continue;\n      if (this.touched.length > 0 && !this.midway)",
+      replace: "this.collect(history);\n      if (this.touched.length > 0)",
+    },
+  ]),
+  ...bugsIn("store/watch/hub.ts", "store/watch/interleavings.test.ts", [
+    {
+      id: "SW36",
+      title: "a watcher that starts at the latest revision gets no progress (etcd issue 15220)",
+      find: "watcher.startRevision <= currentRevision",
+      replace: "watcher.startRevision < currentRevision",
+    },
+  ]),
+  ...bugsIn("store/mvcc/records.ts", "store/watch/interleavings.test.ts", [
+    {
+      id: "SW37",
+      title: "compaction removes the deletions of its own revision (etcd issue 18089)",
+      find: "this.modRevision < compactedRevision",
+      replace: "this.modRevision <= compactedRevision",
+    },
+  ]),
+  ...bugsIn("store/watch/history.ts", "store/watch/interleavings.test.ts", [
+    {
+      id: "SW38",
+      title: "a watcher from the compacted revision misses its deletions (etcd issue 19179)",
+      find: "!cursor.isDead(compactedRevision)",
+      replace: "!cursor.isDead(compactedRevision + 1)",
+    },
+  ]),
 ];

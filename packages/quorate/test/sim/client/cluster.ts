@@ -178,9 +178,6 @@ export class Member {
       transport: network.attach(this.address, process),
     };
     const options = { id: this.name, cluster: PEERS, clusterToken: token, directory: this.name, segmentBytes: MEBIBYTE / 4 };
-    return openRaftNode(
-      { ...options, ...TIMING, stateMachine: () => new KvMachine(observers) },
-      { wrapPorts: () => ports },
-    );
+    return openRaftNode({ ...options, ...TIMING, stateMachine: () => new KvMachine(observers) }, { wrapPorts: () => ports });
   }
 }

@@ -192,7 +192,10 @@ export class Execution {
       lost: this.mayBeLost(),
       timeout: this.#ageMs + TIMER_SLACK_MS >= (this.tenure.runTimeoutMs ?? Number.POSITIVE_INFINITY),
     };
-    this.#require(causes[codeOf(reason) ?? ""] ?? this.tenure.isStopRequested(), `it was stopped without cause: ${codeOf(reason)}`);
+    this.#require(
+      causes[codeOf(reason) ?? ""] ?? this.tenure.isStopRequested(),
+      `it was stopped without cause: ${codeOf(reason)}`,
+    );
   }
 
   get #ageMs(): number {

@@ -49,7 +49,11 @@ export class History implements HistoryObserver {
     const hub = new WatchHub(() => undefined);
     const incomplete = (): void => this.#world.require(false, `the events after revision ${this.revision} cannot be read`);
     hub.changed(store);
-    hub.add(ALL_KEYS, this.revision + 1, { events: ({ pieces }) => this.#add(pieces), compacted: incomplete, tooLarge: incomplete });
+    hub.add(ALL_KEYS, this.revision + 1, {
+      events: ({ pieces }) => this.#add(pieces),
+      compacted: incomplete,
+      tooLarge: incomplete,
+    });
     while (hub.step());
     this.revision = store.currentRevision;
   }

@@ -97,7 +97,10 @@ export class Job {
     const end = last?.started?.run.end;
     if (last?.isRecorded === false && last.event.epoch === history.epoch && end != null && end.atMs < world.nowMs - PROMPT_MS) {
       const { app } = last.started?.by ?? {};
-      this.#require(app?.isDrainOver !== false || !app.hasBeenHealthyFor(PROMPT_MS), "the result of its last run is not recorded");
+      this.#require(
+        app?.isDrainOver !== false || !app.hasBeenHealthyFor(PROMPT_MS),
+        "the result of its last run is not recorded",
+      );
     }
     if (world.nowMs - Math.max(this.#inProgressAtMs, this.#changedAtMs) < PROMPT_MS) return;
     for (const by of this.#schedulings) {
@@ -201,7 +204,10 @@ export class Job {
     const earlier = this.#attempts.filter((each) => each.started !== null && each.event.epoch === event.epoch);
     this.#require(!earlier.some((each) => idOf(each.record) === idOf(record)), `${idOf(record)} runs twice`);
     const isAsClaimed = tick.toISOString() === (record.manualTick ?? record.tick) && attempt === record.attempt;
-    this.#require(isAsClaimed && isManual === (record.manualTick !== undefined), "the function got another attempt than was claimed");
+    this.#require(
+      isAsClaimed && isManual === (record.manualTick !== undefined),
+      "the function got another attempt than was claimed",
+    );
     this.#require(record.retryAt === retryAtAfter(by, record, Date.parse(record.startedAt)), "a claim has the wrong retryAt");
     if (isManual) world.reach("manual run");
     const previous = by.attempts.at(-1);

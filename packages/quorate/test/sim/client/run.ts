@@ -37,7 +37,9 @@ export async function simulateClients(seed: number): Promise<Report> {
     process.off("unhandledRejection", onRejection);
   }
   const { complaint, trace, reached, scheduler } = world;
-  const hash = createHash("sha256").update(`${scheduler.steps}\n${trace.join("\n")}`).digest("hex");
+  const hash = createHash("sha256")
+    .update(`${scheduler.steps}\n${trace.join("\n")}`)
+    .digest("hex");
   return { complaint, trace, hash, reached };
 }
 
