@@ -18,6 +18,8 @@ const WAYS_TO_BE_TOLD = [
   "check()",
   "the refusal of its call",
   "its nested lock's signal",
+  "its nested function",
+  "its enclosing function",
   "the end of its campaign",
   "the end of its watch",
   "the end of observeLeader",

@@ -9,7 +9,7 @@ const BUGS: readonly StoreMutant[] = [
     {
       id: "CM01",
       title: "a function whose signal was aborted counts as finished",
-      find: 'else signal.addEventListener("abort", () => this.tell(signal.reason));',
+      find: "else signal.addEventListener(\"abort\", () => this.tell(signal.reason));",
       replace: "",
     },
     {
@@ -27,8 +27,8 @@ const BUGS: readonly StoreMutant[] = [
     {
       id: "CM04",
       title: "a function that has not taken its signal is told to stop",
-      find: '    this.#phase = "running";\n',
-      replace: '    this.#phase = "running";\n    this.takeSignal();\n',
+      find: "    this.#phase = \"running\";\n",
+      replace: "    this.#phase = \"running\";\n    this.takeSignal();\n",
     },
     {
       id: "CM05",
@@ -38,7 +38,7 @@ const BUGS: readonly StoreMutant[] = [
     },
     {
       id: "CM06",
-      title: "check() throws after job.stop()",
+      title: "check() throws after job.stop() or the abort of a signal option",
       find: "this.#stop.throwIfAborted();",
       replace: "this.#stop.throwIfAborted();\n      this.#request?.throwIfAborted();",
     },
@@ -57,41 +57,59 @@ const BUGS: readonly StoreMutant[] = [
     {
       id: "CM09",
       title: "a nested lock without a function does not tell its caller",
-      find: "this.running?.tell(reason);",
-      replace: "return;",
+      find: "if (this.#phase === \"held\") this.#tellCaller(reason);",
+      replace: "",
     },
     {
       id: "CM10",
+      title: "a nested function that is interrupted does not tell its caller",
+      find: "if (end.is === \"interrupted\") this.#tellCaller(end.reason);",
+      replace: "",
+    },
+    {
+      id: "CM11",
+      title: "a once is marked as completed although its enclosing function was told to stop",
+      find: "...(this.#caller?.running?.stopsWithCallers ?? [])",
+      replace: "",
+    },
+    {
+      id: "CM12",
+      title: "an interrupted function's outcome is not `executed`",
+      find: "withOutcome(end.reason, \"executed\")",
+      replace: "withOutcome(end.reason, \"unknown\")",
+    },
+    {
+      id: "CM13",
       title: "a function that outlasts the drain counts as finished",
       find: "if (closing.aborted) this.tell(drain.signal.reason);",
       replace: "void [closing, drain];",
     },
     {
-      id: "CM11",
+      id: "CM14",
       title: "a loss during a blocked event loop goes unnoticed",
       find: "deadlines.fireExpired();",
       replace: "void deadlines;",
     },
     {
-      id: "CM12",
+      id: "CM15",
       title: "markFinished() has no effect",
       find: "this.#isMarkedFinished = true;",
       replace: "",
     },
     {
-      id: "CM13",
+      id: "CM16",
       title: "every error after a stop counts as an interruption",
       find: "isTold && isCausedBy(settled.error, stops)",
       replace: "isTold || isCausedBy(undefined, stops)",
     },
     {
-      id: "CM14",
+      id: "CM17",
       title: "an AbortError counts as an interruption without a stop",
       find: "!(isTold && isCausedBy(settled.error, stops))",
       replace: "!isCausedBy(settled.error, stops)",
     },
     {
-      id: "CM15",
+      id: "CM18",
       title: "an error that the stop has caused counts as a failure",
       find: "isCausedBy(cause, stops, depth + 1)",
       replace: "cause === null",
@@ -99,7 +117,7 @@ const BUGS: readonly StoreMutant[] = [
   ]),
   ...bugsIn("client/store.ts", TEST, [
     {
-      id: "CM16",
+      id: "CM19",
       title: "a watch that close() ends does not tell its function",
       find: "callers.current?.tell(calls.drain.signal.reason);",
       replace: "void [callers, calls];",
@@ -107,31 +125,31 @@ const BUGS: readonly StoreMutant[] = [
   ]),
   ...bugsIn("client/coordination/lead.ts", TEST, [
     {
-      id: "CM17",
+      id: "CM20",
       title: "a campaign that close() ends does not tell its caller",
       find: "context.callers.current?.tell(error);",
       replace: "",
     },
     {
-      id: "CM18",
+      id: "CM21",
       title: "lead passes on the result of a lost term",
       find: "work.claim.isOver || (isClosing",
       replace: "(isClosing",
     },
     {
-      id: "CM19",
+      id: "CM22",
       title: "lead discards a result that was finished during a drain",
-      find: '(isClosing && end.is !== "finished")',
+      find: "(isClosing && end.is !== \"finished\")",
       replace: "isClosing",
     },
     {
-      id: "CM20",
+      id: "CM23",
       title: "lead passes on a result that close() has interrupted",
-      find: ' || (isClosing && end.is !== "finished")',
+      find: " || (isClosing && end.is !== \"finished\")",
       replace: "",
     },
     {
-      id: "CM21",
+      id: "CM24",
       title: "lead rejects with the function's error after its signal option was aborted",
       find: "if (signal?.aborted === true) return null;",
       replace: "void signal;",
@@ -139,40 +157,33 @@ const BUGS: readonly StoreMutant[] = [
   ]),
   ...bugsIn("client/coordination/lock.ts", TEST, [
     {
-      id: "CM22",
+      id: "CM25",
       title: "a lock that was lost resolves",
-      find: '"result" in end && work.claim.isOver',
-      replace: '"result" in end && work.claim.token < 0',
-    },
-    {
-      id: "CM23",
-      title: "an interrupted function's outcome is not `executed`",
-      find: 'withOutcome(end.reason, "executed")',
-      replace: "end.reason",
+      find: "\"result\" in end && work.claim.isOver",
+      replace: "\"result\" in end && work.claim.token < 0",
     },
   ]),
   ...bugsIn("client/coordination/once.ts", TEST, [
     {
-      id: "CM24",
+      id: "CM26",
       title: "an interrupted once is marked as completed",
-      find: 'if (end.is !== "finished") await',
-      replace:
-        'if (end.is === "interrupted") await txn(calls, { success: [putOp({ key: marker, value: id })] }, "repeatable");\n  if (end.is !== "finished") await',
+      find: "if (end.is !== \"finished\") await",
+      replace: "if (end.is === \"interrupted\") await txn(calls, { success: [putOp({ key: marker, value: id })] }, \"repeatable\");\n  if (end.is !== \"finished\") await",
     },
     {
-      id: "CM25",
+      id: "CM27",
       title: "once is marked as completed after a later attempt has started",
       find: "compare: withdrawal.compare,",
       replace: "compare: [],",
     },
     {
-      id: "CM26",
+      id: "CM28",
       title: "once is not recorded after its lease has expired",
-      find: "  resultOf(end);\n",
-      replace: "  resultOf(end);\n  lock.work.claim.check();\n",
+      find: "lock.work.resultOf(end);\n",
+      replace: "lock.work.resultOf(end);\n  lock.work.claim.check();\n",
     },
     {
-      id: "CM27",
+      id: "CM29",
       title: "once runs again for a caller that has waited",
       find: "[wasCreatedAt(marker, 0), ",
       replace: "[",
@@ -180,22 +191,21 @@ const BUGS: readonly StoreMutant[] = [
   ]),
   ...bugsIn("client/coordination/record-result.ts", TEST, [
     {
-      id: "CM28",
+      id: "CM30",
       title: "a result is given up during an outage",
-      find: 'return (await txn(calls, request, "repeatable", isLast ? { timeoutMs: FINISH_MS, whileClosing: true } : {})).response;',
-      replace:
-        'return (await txn(calls, request, "repeatable", { timeoutMs: FINISH_MS, whileClosing: true }).catch((cause: unknown) => Promise.reject(new Error("", { cause })))).response;',
+      find: "const isLast = (isSuccess ? calls.closing : calls.drain.signal).aborted || calls.hasMemberFailed;",
+      replace: "const isLast = true;",
     },
   ]),
   ...bugsIn("client/coordination/queue.ts", TEST, [
     {
-      id: "CM29",
+      id: "CM31",
       title: "a function that waits for its own lock gets no warning",
       find: "suspects.length < this.permits",
       replace: "suspects.length <= this.permits",
     },
     {
-      id: "CM30",
+      id: "CM32",
       title: "a caller that gives up leaves its key in the queue",
       find: "const released = claim.release();",
       replace: "const released = Promise.resolve();",
@@ -203,13 +213,13 @@ const BUGS: readonly StoreMutant[] = [
   ]),
   ...bugsIn("client/coordination/semaphore.ts", TEST, [
     {
-      id: "CM31",
+      id: "CM33",
       title: "a semaphore admits one holder too many",
       find: "keysBefore < this.permits",
       replace: "keysBefore <= this.permits",
     },
     {
-      id: "CM32",
+      id: "CM34",
       title: "a waiter sleeps although a permit is free",
       find: "places: this.permits }",
       replace: "places: this.permits - 1 }",
@@ -217,7 +227,7 @@ const BUGS: readonly StoreMutant[] = [
   ]),
   ...bugsIn("protocol/recipes/candidates.ts", TEST, [
     {
-      id: "CM33",
+      id: "CM35",
       title: "a waiter takes the lock while an older candidate holds it",
       find: "if (before === undefined) return",
       replace: "if (before === undefined || token > 0) return",
@@ -225,13 +235,13 @@ const BUGS: readonly StoreMutant[] = [
   ]),
   ...bugsIn("protocol/recipes/entry.ts", TEST, [
     {
-      id: "CM34",
+      id: "CM36",
       title: "a candidate takes the lock as it enters, although the queue is not empty",
       find: "kvs.every(",
       replace: "kvs.slice(1).every(",
     },
     {
-      id: "CM35",
+      id: "CM37",
       title: "a token is not the revision of its key",
       find: "prevKv?.createRevision ?? revision",
       replace: "prevKv?.createRevision ?? revision + 1",
@@ -239,13 +249,7 @@ const BUGS: readonly StoreMutant[] = [
   ]),
   ...bugsIn("protocol/recipes/lease-request.ts", TEST, [
     {
-      id: "CM36",
-      title: "a holder relies on its lease from the response on, instead of from the request",
-      find: "this.sentAt ?? this.now()",
-      replace: "this.now()",
-    },
-    {
-      id: "CM37",
+      id: "CM38",
       title: "a holder relies on its lease for longer than the TTL",
       find: "ttlMs * (1 - EARLY)",
       replace: "ttlMs * (2 - EARLY)",
@@ -253,7 +257,7 @@ const BUGS: readonly StoreMutant[] = [
   ]),
   ...bugsIn("client/basics/expiry.ts", TEST, [
     {
-      id: "CM38",
+      id: "CM39",
       title: "a lease outlasts a suspend",
       find: "end.monotonicMs <= monotonicMs || end.wallMs <= wallMs",
       replace: "end.monotonicMs <= monotonicMs || wallMs < 0",
@@ -261,31 +265,31 @@ const BUGS: readonly StoreMutant[] = [
   ]),
   ...bugsIn("client/jobs/run.ts", TEST, [
     {
-      id: "CM39",
+      id: "CM40",
       title: "a run that has timed out is recorded as interrupted",
-      find: 'hasCode(end.reason, "timeout")',
-      replace: 'hasCode(end.reason, "conflict")',
+      find: "hasCode(end.reason, \"timeout\")",
+      replace: "hasCode(end.reason, \"conflict\")",
     },
     {
-      id: "CM40",
+      id: "CM41",
       title: "a run is not recorded after its lease has expired",
       find: "  const key = jobKey(job.name);\n",
       replace: "  const key = jobKey(job.name);\n  if (claim.isOver) return;\n",
     },
     {
-      id: "CM41",
+      id: "CM42",
       title: "a late result replaces the record of a later attempt",
       find: "[isAtRevision(key, claim.token), hasValue(key, jsonBytes(record))]",
       replace: "[isAtRevision(key, claim.token), hasValue(key, jsonBytes(record))].slice(2)",
     },
     {
-      id: "CM42",
+      id: "CM43",
       title: "a failed run causes an unhandled rejection",
       find: "job.reports.failed(ended, reason);",
       replace: "void Promise.reject(reason);",
     },
     {
-      id: "CM43",
+      id: "CM44",
       title: "a shutdown uses up a retry",
       find: "isStopping: job.signal.aborted",
       replace: "isStopping: false",
@@ -293,53 +297,53 @@ const BUGS: readonly StoreMutant[] = [
   ]),
   ...bugsIn("client/jobs/claims.ts", TEST, [
     {
-      id: "CM44",
+      id: "CM45",
       title: "two processes claim the same attempt",
       find: "compare: [isAtRevision(key, keys.recordRevision)],",
       replace: "compare: [isAtRevision(key, keys.recordRevision)].slice(1),",
     },
     {
-      id: "CM45",
+      id: "CM46",
       title: "a run that holds its lease is taken for dead",
-      find: 'isHeld ? "alive" : "dead"',
-      replace: 'isHeld ? "dead" : "dead"',
+      find: "isHeld ? \"alive\" : \"dead\"",
+      replace: "isHeld ? \"dead\" : \"dead\"",
     },
   ]),
   ...bugsIn("client/jobs/scheduler.ts", TEST, [
     {
-      id: "CM46",
+      id: "CM47",
       title: "a retry ignores the time that passes during a suspend",
       find: "Math.min(Date.parse(seen.record.retryAt) - now.wallMs, seen.retryBy - now.monotonicMs)",
       replace: "seen.retryBy - now.monotonicMs",
     },
     {
-      id: "CM47",
+      id: "CM48",
       title: "a retry starts before its delay has passed",
       find: "return msToRetry(step) <= 0 ? claim(run) : null;",
       replace: "return claim(run);",
     },
     {
-      id: "CM48",
+      id: "CM49",
       title: "a tick that is overdue is dropped",
       find: "  state.handled = tick;\n",
       replace: "  if (wallMs - tick > 500) state.pending = null;\n  state.handled = tick;\n",
     },
     {
-      id: "CM49",
+      id: "CM50",
       title: "a tick that meets a pending retry is dropped",
-      find: 'return { tick, waitsFor: isOwed ? "retries" : "nothing" };',
-      replace: 'return isOwed ? null : { tick, waitsFor: "nothing" };',
+      find: "return { tick, waitsFor: isOwed ? \"retries\" : \"nothing\" };",
+      replace: "return isOwed ? null : { tick, waitsFor: \"nothing\" };",
     },
     {
-      id: "CM50",
+      id: "CM51",
       title: "a tick that comes during a run is run afterward",
-      find: 'if (pending.waitsFor === "retries") return pending;',
-      replace: 'if (pending.waitsFor === "retries" || last.is === "own") return { tick, waitsFor: "retries" };',
+      find: "if (pending.waitsFor === \"retries\") return pending;",
+      replace: "if (pending.waitsFor === \"retries\" || last.is === \"own\") return { tick, waitsFor: \"retries\" };",
     },
   ]),
   ...bugsIn("client/jobs/attempts.ts", TEST, [
     {
-      id: "CM51",
+      id: "CM52",
       title: "the last retry is dropped",
       find: "failures > retries",
       replace: "failures >= retries",
@@ -347,7 +351,7 @@ const BUGS: readonly StoreMutant[] = [
   ]),
   ...bugsIn("client/jobs/metrics.ts", TEST, [
     {
-      id: "CM52",
+      id: "CM53",
       title: "a counter decreases when a lagging member responds",
       find: "if (jobs.some(isBehind))",
       replace: "if (jobs.length < 0)",
@@ -355,7 +359,7 @@ const BUGS: readonly StoreMutant[] = [
   ]),
   ...bugsIn("client/calls/write-session.ts", TEST, [
     {
-      id: "CM53",
+      id: "CM54",
       title: "every session starts with the same sequence number",
       find: "randomInt(1, 2 ** 48)",
       replace: "randomInt(1, 2)",
@@ -363,19 +367,19 @@ const BUGS: readonly StoreMutant[] = [
   ]),
   ...bugsIn("client/calls/calls.ts", TEST, [
     {
-      id: "CM54",
+      id: "CM55",
       title: "a retried write is executed twice",
-      find: 'ticket !== null && !isUsable && outcome === "not-executed"',
+      find: "ticket !== null && !isUsable && outcome === \"not-executed\"",
       replace: "ticket !== null && (!isUsable || verdict.isTransient)",
     },
     {
-      id: "CM55",
+      id: "CM56",
       title: "a write that may have been executed is reported as not executed",
-      find: 'isSent && kind !== "read" && verdict.outcome !== "not-executed"',
-      replace: 'isSent && kind !== "read" && verdict.outcome === "executed"',
+      find: "isSent && kind !== \"read\" && verdict.outcome !== \"not-executed\"",
+      replace: "isSent && kind !== \"read\" && verdict.outcome === \"executed\"",
     },
     {
-      id: "CM56",
+      id: "CM57",
       title: "a cleanup call spins while the store closes during an outage",
       find: "this.closing.aborted ? this.clock.pause(",
       replace: "this.closing.aborted && pause < 0 ? this.clock.pause(",
@@ -383,7 +387,7 @@ const BUGS: readonly StoreMutant[] = [
   ]),
   ...bugsIn("client/data/watch/watch-stream.ts", TEST, [
     {
-      id: "CM57",
+      id: "CM58",
       title: "a watch skips a revision when it starts or reconnects",
       find: "startRevision: watcher.nextRevision,",
       replace: "startRevision: watcher.nextRevision + 1,",
@@ -391,7 +395,7 @@ const BUGS: readonly StoreMutant[] = [
   ]),
   ...bugsIn("client/data/watch/watcher.ts", TEST, [
     {
-      id: "CM58",
+      id: "CM59",
       title: "a watch holds back its events until the next one",
       find: "events.at(-1)?.keyValue.modRevision ?? header.revision)",
       replace: "(events.at(-1)?.keyValue.modRevision ?? header.revision) - 1)",

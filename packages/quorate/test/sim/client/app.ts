@@ -36,6 +36,8 @@ export class App {
   isTerminated = false;
   isClosing = false;
   isDrainOver = false;
+  /** Set by `close`. */
+  drainOver: Promise<void> | undefined;
   #store: Store | null = null;
 
   constructor(cluster: Cluster, host: AppHost, habits: Habits) {
@@ -99,9 +101,9 @@ export class App {
       this.world.note("close()");
       this.isClosing = true;
       const closed = this.store.close();
-      setTimeout(() => {
+      this.drainOver = this.sleep(this.drainTimeoutMs, this.drainTimeoutMs).then(() => {
         this.isDrainOver = true;
-      }, this.drainTimeoutMs);
+      });
       await closed;
       this.world.note("the store is closed");
       done();

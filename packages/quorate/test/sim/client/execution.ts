@@ -14,7 +14,8 @@ export interface Tenure {
   readonly prefix: string;
   readonly value: string;
   readonly permits: number;
-  readonly ttlMs: number;
+  /** The function that has made this call. */
+  readonly caller?: Execution | undefined;
   readonly runTimeoutMs?: number | undefined;
   /** Whether `job.stop()` was called, or the `signal` option was aborted. */
   isStopRequested(): boolean;
@@ -25,6 +26,8 @@ export type Verdict = "finished" | "failed" | "interrupted" | "timedOut";
 export interface End {
   readonly verdict: Verdict;
   readonly settled: Settled<string>;
+  /** The reason with which it was first told to stop. */
+  readonly firstStop: unknown;
   readonly atMs: number;
   readonly wallMs: number;
   /** The key was gone, so the loss was certain. */
@@ -37,6 +40,7 @@ export interface End {
 
 /** Timers fire in order, so a much shorter delay would do in a healthy process. */
 const TIMER_SLACK_MS = 10;
+export const TTLS_MS = [2000, 3000];
 const CERTAIN_LOSS = { code: "lost" };
 
 export class Execution {
@@ -105,7 +109,7 @@ export class Execution {
     try {
       this.#held.check();
     } catch (error) {
-      this.#require(codeOf(error) !== "aborted", "check() threw, although the function was merely asked to stop");
+      this.#require(["closed", "lost", "timeout"].includes(codeOf(error) ?? ""), "check() threw, although the function was merely asked to stop");
       this.tell("check()", error);
       throw error;
     }
@@ -131,13 +135,15 @@ export class Execution {
     const wasLost = this.#isHeld() === false;
     // Reading a signal makes the client look at its clock, which it must also do unprompted.
     if (wasLost && this.#taken.size > 0) this.#stops.push(CERTAIN_LOSS);
-    else for (const signal of this.#taken) if (signal.aborted && !this.isTold) this.#stops.push(signal.reason);
+    else this.#pollSignals();
     if (app.isDrainOver) this.tell("the end of the drain", { code: "closed" });
+    if (tenure.kind === "once" && tenure.caller !== undefined) this.#inheritStops(tenure.caller);
     const mayBeLost = this.mayBeLost();
     this.#require(mayBeLost || !wasLost, "its key was deleted without any fault");
     this.end = {
       verdict: this.#verdictOn(settled),
       settled,
+      firstStop: this.#stops[0],
       atMs: app.world.nowMs,
       wallMs: app.process.wallMs,
       wasLost,
@@ -151,8 +157,19 @@ export class Execution {
     return this.end;
   }
 
+  /** A signal that is overdue is aborted as it is read, and its listener then tells this function. */
+  #pollSignals(): void {
+    for (const signal of this.#taken) void signal.aborted;
+  }
+
+  #inheritStops(caller: Execution): void {
+    caller.#pollSignals();
+    if (caller.isTold) this.app.world.reach("told by its enclosing function");
+    this.#stops.push(...caller.#stops);
+  }
+
   #verdictOn(settled: Settled<string>): Verdict {
-    const stopped = codeOf(this.#stops[0]) === "timeout" ? "timedOut" : "interrupted";
+    const stopped = this.tenure.kind === "job" && codeOf(this.#stops[0]) === "timeout" ? "timedOut" : "interrupted";
     if ("result" in settled) return this.isTold && !this.#isMarkedFinished ? stopped : "finished";
     return this.isTold && this.#isCausedByStop(settled.error) ? stopped : "failed";
   }
@@ -178,7 +195,7 @@ export class Execution {
 
   /** A fault before the function's start counts too, because it may have shortened the lease. */
   mayBeLost(): boolean {
-    return this.app.isDrainOver || !this.app.hasBeenHealthyFor(this.#ageMs + this.tenure.ttlMs);
+    return this.app.isDrainOver || !this.app.hasBeenHealthyFor(this.#ageMs + Math.max(...TTLS_MS));
   }
 
   #mustCheckThrow(): boolean {

@@ -41,18 +41,25 @@ function crashMembers({ cluster, ms }: Target, count: number): void {
   disturb(cluster, world.nowMs + ms);
 }
 
+function shutDown({ app, restart }: Target): void {
+  app.close(() => {
+    // Some programs exit at once, and others wait for their functions.
+    app.world.after(app.world.pick([0, 3000]), () => app.process.kill());
+    app.world.after(0, restart);
+  });
+}
+
 export const FAULTS: Readonly<Record<string, (target: Target) => void>> = {
   "client crash"({ app, ms, restart }) {
     if (app.isTerminated) return;
+    app.isTerminated = true;
     app.process.kill();
     app.world.after(ms / 2, restart);
   },
-  "client shutdown"({ app, restart }) {
-    app.close(() => {
-      // Some programs exit at once, and others wait for their functions.
-      app.world.after(app.world.pick([0, 3000]), () => app.process.kill());
-      app.world.after(0, restart);
-    });
+  "client shutdown": shutDown,
+  "shutdown during an outage"(target) {
+    crashMembers(target, 3);
+    target.app.world.after(target.ms / 4, () => shutDown(target));
   },
   "client pause": ({ app, ms }) => app.process.pauseFor(ms),
   // If one process stayed awake, it would start the retries that the others must not miss.

@@ -4,7 +4,7 @@ import { codeOf, describe, type Settled, settle } from "./app.js";
 import type { Execution } from "./execution.js";
 
 /** Makes a call with a generated function of its own. */
-export type NestedCall = (kind: "lock" | "semaphore" | "once" | "lead") => Promise<Settled<unknown>>;
+export type NestedCall = (caller: Execution, kind: "lock" | "semaphore" | "once" | "lead") => Promise<Settled<unknown>>;
 
 /** Resolves with true to return early. */
 type Step = (run: Execution) => Promise<unknown>;
@@ -15,7 +15,13 @@ const SELF_WAIT_MS = 5500;
 const IGNORING_STEPS: readonly Step[] = [
   ({ app }) => app.sleep(1, 300),
   ({ app }) => app.sleep(200, 1400),
-  ({ app }) => app.sleep(200, 2500),
+  async ({ app }) => {
+    await app.sleep(200, 2500);
+    if (!app.isClosing || !app.world.random.chance(300)) return;
+    // It ends while the store can still send a result.
+    await app.drainOver;
+    await app.sleep(1, 1);
+  },
 ];
 
 const LISTENING_STEPS: readonly Step[] = [
@@ -55,10 +61,12 @@ async function holdWithoutFunction(run: Execution): Promise<void> {
   await using lock = unwrap(run, acquired);
   if (lock === null) return;
   const { signal } = lock;
-  signal.addEventListener("abort", () => {
-    if (codeOf(signal.reason) === "closed") run.tell("its nested lock's signal", signal.reason);
-  });
+  const tell = (): void => run.tell("its nested lock's signal", signal.reason);
+  if (signal.aborted) tell();
+  signal.addEventListener("abort", tell);
   await app.sleep(200, 1400);
+  // The release aborts the signal too, which is no request to stop.
+  if (!signal.aborted) signal.removeEventListener("abort", tell);
 }
 
 /** No process schedules this job, so the call is refused in any case. */
@@ -74,12 +82,14 @@ function unwrap<Result>(run: Execution, settled: Settled<Result>): Result {
 
 function nestedSteps(nest: NestedCall): Step[] {
   return (["lock", "semaphore", "once", "lead"] as const).map((kind) => async (run) => {
-    const result = unwrap(run, await nest(kind));
+    const result = unwrap(run, await nest(run, kind));
     if (kind === "lead" && result === undefined) run.tell("the end of its campaign", { code: "closed" });
   });
 }
 
-async function block({ app }: Execution): Promise<void> {
+async function block(run: Execution): Promise<void> {
+  const { app } = run;
+  if (app.world.random.chance(400)) run.take(app.world.pick(["signal", "lost"] as const));
   const ms = app.world.random.between(1000, 5000);
   app.world.reach("blocked event loop", `for ${ms} ms`);
   await app.process.blockFor(ms);
@@ -105,16 +115,16 @@ function drawSteps({ app: { world, habits }, tenure }: Execution, nest: NestedCa
   const steps = Array.from({ length: world.random.between(0, 3) }, () =>
     world.pick(style.length > 0 && world.random.chance(650) ? style : IGNORING_STEPS),
   );
-  if (world.random.chance(habits.blocksPerMille)) steps.splice(world.random.below(steps.length + 1), 0, block);
-  if (tenure.kind === "lock" && nest !== null && world.random.chance(80)) steps.push(waitForOwnLock);
-  return steps;
+  if (world.random.chance(habits.blocksPerMille)) steps.splice(world.pick([0, steps.length]), 0, block);
+  const waitsForItself = tenure.kind === "lock" && nest !== null && habits.blocksPerMille === 0 && world.random.chance(500);
+  return waitsForItself ? [waitForOwnLock] : steps;
 }
 
 async function perform(run: Execution, nest: NestedCall | null): Promise<string> {
   const { world, habits } = run.app;
   const onError = world.pick(["rethrow", "wrap", "replace", "return", "return", "continue"] as const);
   for (const step of drawSteps(run, nest)) {
-    if (!IGNORING_STEPS.includes(step)) habits.ambushes.shift()?.(run.app);
+    if (!IGNORING_STEPS.includes(step) && step !== waitForOwnLock) habits.ambushes.shift()?.(run.app);
     try {
       if ((await step(run)) === true) return `${run.label} returned early`;
     } catch (error) {

@@ -1,16 +1,17 @@
 /** Calls `lock`, `semaphore`, `once` and `lead` with generated functions, and checks how each call settles. */
 import type { Leadership } from "../../../src/client/index.js";
-import { type App, describe, type Settled, settle } from "./app.js";
+import { type App, codeOf, describe, type Settled, settle } from "./app.js";
 import type { Cluster } from "./cluster.js";
-import { type End, Execution, type Tenure } from "./execution.js";
+import { type End, Execution, type Tenure, TTLS_MS } from "./execution.js";
 import { type NestedCall, runFunction } from "./functions.js";
 import type { KeyEvent } from "./history.js";
 
-export type HolderKind = Parameters<NestedCall>[0];
+export type HolderKind = Parameters<NestedCall>[1];
 
 interface Call extends Tenure {
   readonly kind: HolderKind;
   readonly app: App;
+  readonly ttlMs: number;
   readonly epoch: number;
   readonly executions: Execution[];
   /** When the call settled, or its process was found dead. */
@@ -40,19 +41,18 @@ export class Holders {
     cluster.history.listeners.push((event) => this.#checkMarker(event));
   }
 
-  /** Makes calls from inside a function. They use other names than the outer calls, so that no deadlock is possible. */
-  nestedCalls(app: App): NestedCall {
-    return (kind) => this.call(app, kind, true);
-  }
+  /** Nested calls use other names than the outer ones, so that no deadlock is possible. */
+  readonly nest: NestedCall = (caller, kind) => this.call(caller.app, kind, caller);
 
-  async call(app: App, kind: HolderKind, isNested = false): Promise<Settled<unknown>> {
+  async call(app: App, kind: HolderKind, caller?: Execution): Promise<Settled<unknown>> {
+    const isNested = caller !== undefined;
     const { world, store } = app;
     const signal = kind === "lead" && (isNested || world.random.chance(500)) ? app.abortAfter(200, 4000) : undefined;
-    const call = this.#register(app, kind, isNested, signal);
+    const call = this.#register(app, kind, caller, signal);
     const { name, value, ttlMs } = call;
-    const options = { value, ttlMs, timeoutMs: world.pick(isNested ? [0, 1500] : [0, 3000, undefined]) };
+    const options = { value, ttlMs, timeoutMs: world.pick(isNested ? [0, 1500] : [0, 300, undefined, undefined]) };
     const work = (held: Leadership): Promise<string> =>
-      runFunction(this.#start(call, held), isNested ? null : this.nestedCalls(app));
+      runFunction(this.#start(call, held), isNested ? null : this.nest);
     const calls = {
       lock: () => store.lock(name, options, work),
       semaphore: () => store.semaphore(name, PERMITS, options, work),
@@ -64,7 +64,8 @@ export class Holders {
     call.abandonedAtMs = world.nowMs;
     const actual = describe(settled);
     world.note(`${value} ${actual}`);
-    const allowed = this.#allowedResults(call);
+    if (caller !== undefined) passOnStop(call, actual, caller);
+    const allowed = this.#allowedResults(call, settled);
     const isAllowed = allowed.some((each) => (typeof each === "string" ? each === actual : isSame(each, settled)));
     const expected = allowed.map((each) => (typeof each === "string" ? each : describe(each))).join(", or ");
     world.require(isAllowed, `${kind} ${name} (${value}) ${actual}, but the rule says: ${expected}`);
@@ -90,10 +91,10 @@ export class Holders {
     }
   }
 
-  #register(app: App, kind: HolderKind, isNested: boolean, signal: AbortSignal | undefined): Call {
+  #register(app: App, kind: HolderKind, caller: Execution | undefined, signal: AbortSignal | undefined): Call {
     const { world, history } = app;
     // A `once` that has completed never runs again, so its name changes over time.
-    const name = `${isNested ? "inner-" : ""}${kind}${kind === "once" ? `-${Math.floor(world.nowMs / 3000)}` : ""}`;
+    const name = `${caller === undefined ? "" : "inner-"}${kind}${kind === "once" ? `-${Math.floor(world.nowMs / 3000)}` : ""}`;
     const prefixes = { lock: "", lead: "", once: ONCE_PREFIX, semaphore: "_quorate/semaphores/" };
     const call: Call = {
       kind,
@@ -101,9 +102,10 @@ export class Holders {
       prefix: `${prefixes[kind]}${name}/`,
       value: `call-${this.#calls.size}`,
       permits: kind === "semaphore" ? PERMITS : 1,
-      ttlMs: world.pick([2000, 3000]),
+      ttlMs: world.pick(TTLS_MS),
       isStopRequested: () => signal?.aborted === true,
       app,
+      caller,
       epoch: history.epoch,
       executions: [],
       abandonedAtMs: null,
@@ -141,7 +143,7 @@ export class Holders {
     if (attempt?.end?.wasLost === true) world.reach("once recorded after its lease expired");
   }
 
-  #allowedResults(call: Call): Allowed {
+  #allowedResults(call: Call, actual: Settled<unknown>): Allowed {
     const run = call.executions.at(-1);
     if (run === undefined) return this.#resultsWithoutFunction(call);
     // A call never settles before its function has ended.
@@ -149,6 +151,8 @@ export class Holders {
     if (call.kind === "lead") return resultsOfLead(call, run.end);
     if ("error" in run.end.settled) return [run.end.settled];
     if (call.kind === "once" && run.end.verdict === "finished") return this.#resultsOfFinishedOnce(call, run);
+    // It may reject with the reason of its enclosing function, which can be anything.
+    if (call.kind === "once" && call.caller?.isTold === true && "error" in actual) return [actual];
     const { verdict, settled, wasLost, mayBeLost, wasClosing } = run.end;
     return [
       ...when(verdict === "finished" && !wasLost, settled),
@@ -185,7 +189,17 @@ export class Holders {
 }
 
 /** Each is a description, or the function's own result or error. */
-type Allowed = readonly (string | Settled<string>)[];
+type Allowed = readonly (string | Settled<unknown>)[];
+
+/** A nested function that the store has stopped tells its caller to stop. A nested `lead` campaigns again instead. */
+function passOnStop({ kind, executions }: Call, result: string, caller: Execution): void {
+  const end = executions.at(-1)?.end;
+  if (kind === "lead" || end == null) return;
+  const isFromStore = end.verdict === "interrupted" && ["closed", "lost"].includes(codeOf(end.firstStop) ?? "");
+  if (kind !== "once" && "result" in end.settled && result === "rejects lost executed")
+    caller.tell("its nested function", { code: "lost" });
+  else if (isFromStore) caller.tell("its nested function", end.firstStop);
+}
 
 function resultsOfLead({ app, isStopRequested }: Call, end: End): Allowed {
   const { verdict, settled, wasLost, mayBeLost, wasClosing, wasStopRequested } = end;

@@ -3,7 +3,7 @@ import type { JobRun, ScheduleOptions } from "../../../src/client/index.js";
 import type { JobRecord } from "../../../src/protocol/index.js";
 import { type App, describe, settle } from "./app.js";
 import type { Cluster } from "./cluster.js";
-import { type End, Execution } from "./execution.js";
+import { type End, Execution, TTLS_MS } from "./execution.js";
 import { type NestedCall, runFunction } from "./functions.js";
 import type { KeyEvent } from "./history.js";
 
@@ -11,7 +11,6 @@ import type { KeyEvent } from "./history.js";
 interface Scheduling extends ScheduleOptions {
   readonly app: App;
   readonly periodMs: number;
-  readonly ttlMs: number;
   readonly retries: number;
   readonly retryDelayMs: number;
   readonly sinceMs: number;
@@ -61,13 +60,13 @@ export class Job {
     const { world, store } = app;
     const stop = new AbortController();
     const options = {
-      ttlMs: world.pick([2000, 3000]),
+      ttlMs: world.pick(TTLS_MS),
       retries: world.pick([0, 1, 2]),
       retryDelayMs: world.pick([200, 1500, 5000]),
       runTimeoutMs: world.pick([undefined, 700, 1600]),
       catchUp: world.random.chance(300),
     };
-    const seconds = world.pick([3, 3, 4, 5]);
+    const seconds = world.pick([3, 4, 5, 6]);
     const by: Scheduling = { ...options, app, periodMs: seconds * 1000, sinceMs: world.nowMs, attempts: [], isStopped: false };
     if (this.#schedulings.some(({ periodMs }) => periodMs !== by.periodMs)) world.reach("edited schedule");
     this.#schedulings.push(by);
@@ -92,16 +91,8 @@ export class Job {
   /** Checks liveness: in a healthy process, results are recorded, and retries and ticks start on time. */
   audit(): void {
     this.#observe();
-    const { world, history } = this.#cluster;
-    const last = this.#attemptOf(this.#record);
-    const end = last?.started?.run.end;
-    if (last?.isRecorded === false && last.event.epoch === history.epoch && end != null && end.atMs < world.nowMs - PROMPT_MS) {
-      const { app } = last.started?.by ?? {};
-      this.#require(
-        app?.isDrainOver !== false || !app.hasBeenHealthyFor(PROMPT_MS),
-        "the result of its last run is not recorded",
-      );
-    }
+    const { world } = this.#cluster;
+    this.#auditRecording();
     if (world.nowMs - Math.max(this.#inProgressAtMs, this.#changedAtMs) < PROMPT_MS) return;
     for (const by of this.#schedulings) {
       const { app, attempts } = by;
@@ -111,6 +102,17 @@ export class Job {
       if (retryAt === undefined) this.#auditTick(by, busyUntilMs);
       else this.#require(app.process.wallMs < Date.parse(retryAt) + PROMPT_MS, `${app.process.name} is late for the retry`);
     }
+  }
+
+  #auditRecording(): void {
+    const { world, history } = this.#cluster;
+    const last = this.#attemptOf(this.#record);
+    if (last?.started == null || last.isRecorded || last.event.epoch !== history.epoch) return;
+    const { app, end } = last.started.run;
+    if (end === null || end.atMs > world.nowMs - PROMPT_MS) return;
+    // `close` waits through an outage only for a success.
+    const mayGiveUp = end.verdict === "finished" ? app.isDrainOver : app.isClosing;
+    this.#require(mayGiveUp || !app.hasBeenHealthyFor(PROMPT_MS), "the result of its last run is not recorded");
   }
 
   #auditTick({ app, periodMs, sinceMs }: Scheduling, busyUntilMs: number): void {
@@ -183,11 +185,11 @@ export class Job {
   }
 
   #start(by: Scheduling, run: JobRun): Execution {
-    const { app, ttlMs, runTimeoutMs } = by;
+    const { app, runTimeoutMs } = by;
     const { name: runner } = app.process;
     // Runs form no queue: the key of an earlier run may outlast the recording of its end. `#checkSuccession` rules out overlaps.
     const permits = Number.POSITIVE_INFINITY;
-    const tenure = { kind: "job", name: this.name, prefix: `${this.#key}/`, value: runner, permits, ttlMs } as const;
+    const tenure = { kind: "job", name: this.name, prefix: `${this.#key}/`, value: runner, permits } as const;
     const execution = new Execution(app, { ...tenure, runTimeoutMs, isStopRequested: () => by.isStopped }, run);
     const attempt = this.#attempts.findLast(({ event, record }) => event.revision === run.token && record.runner === runner);
     this.#require(attempt?.started === null, "a function runs without a claim of its own");

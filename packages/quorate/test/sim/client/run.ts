@@ -100,9 +100,9 @@ class Run {
     const hold = (kind: HolderKind) => (app: App) => app.repeat(kind, 1500, () => holders.call(app, kind));
     const holdPermits: Workload = (app) => [1, 2].map(() => hold("semaphore")(app));
     const runJob: Workload = (app) => {
-      app.repeat("schedule", 1000, () => job.schedule(app, holders.nestedCalls(app)));
+      app.repeat("schedule", 1000, () => job.schedule(app, holders.nest));
       app.repeat("runJob", 20_000, () => job.request(app));
-      app.repeat("jobMetrics", 2000, metricsScraper(app));
+      app.repeat("jobMetrics", 1200, metricsScraper(app));
     };
     const writeAndWatch: Workload = (app) => {
       app.repeat("put", 1500, () => Promise.all(Array.from({ length: world.random.between(1, 3) }, () => data.write(app))));
@@ -137,7 +137,7 @@ class Run {
     };
     plan(random.between(0, 8), ["client shutdown"], 800);
     plan(random.between(0, 3), [clockFault], 300);
-    if (others.length > 0) plan(random.between(0, 6), others, 400);
+    if (others.length > 0) plan(random.between(1, 6), others, 400);
   }
 
   /**
