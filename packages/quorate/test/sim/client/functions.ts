@@ -15,13 +15,7 @@ const SELF_WAIT_MS = 5500;
 const IGNORING_STEPS: readonly Step[] = [
   ({ app }) => app.sleep(1, 300),
   ({ app }) => app.sleep(200, 1400),
-  async ({ app }) => {
-    await app.sleep(200, 2500);
-    if (!app.isClosing || !app.world.random.chance(300)) return;
-    // It ends while the store can still send a result.
-    await app.drainOver;
-    await app.sleep(1, 1);
-  },
+  ({ app }) => app.sleep(200, 2500),
 ];
 
 const LISTENING_STEPS: readonly Step[] = [
@@ -89,10 +83,16 @@ function nestedSteps(nest: NestedCall): Step[] {
 
 async function block(run: Execution): Promise<void> {
   const { app } = run;
-  if (app.world.random.chance(400)) run.take(app.world.pick(["signal", "lost"] as const));
-  const ms = app.world.random.between(1000, 5000);
+  if (app.world.random.chance(500)) run.take(app.world.pick(["signal", "lost"] as const));
+  const ms = app.world.random.between(2000, 5000);
   app.world.reach("blocked event loop", `for ${ms} ms`);
   await app.process.blockFor(ms);
+}
+
+/** Ends just after the drain, while the store could still send a result. */
+async function outlastDrain({ app }: Execution): Promise<void> {
+  await app.drainOver;
+  await app.sleep(1, 1);
 }
 
 async function waitForOwnLock(run: Execution): Promise<void> {
@@ -135,6 +135,7 @@ async function perform(run: Execution, nest: NestedCall | null): Promise<string>
     }
   }
   if (world.random.chance(300)) habits.ambushes.shift()?.(run.app);
+  if (run.app.isClosing && world.random.chance(200)) await outlastDrain(run);
   if (world.random.chance(250)) run.markFinished();
   if (world.random.chance(200)) throw Object.assign(new Error("a bug"), { name: world.pick(["Error", "AbortError"]) });
   return `${run.label} is done`;

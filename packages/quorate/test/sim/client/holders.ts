@@ -47,7 +47,7 @@ export class Holders {
   async call(app: App, kind: HolderKind, caller?: Execution): Promise<Settled<unknown>> {
     const isNested = caller !== undefined;
     const { world, store } = app;
-    const signal = kind === "lead" && (isNested || world.random.chance(500)) ? app.abortAfter(200, 4000) : undefined;
+    const signal = kind === "lead" && (isNested || world.random.chance(500)) ? app.abortAfter(100, 2000) : undefined;
     const call = this.#register(app, kind, caller, signal);
     const { name, value, ttlMs } = call;
     const options = { value, ttlMs, timeoutMs: world.pick(isNested ? [0, 1500] : [0, 300, undefined, undefined]) };

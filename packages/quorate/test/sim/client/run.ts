@@ -62,7 +62,7 @@ class Run {
     this.#data = new Data(this.#cluster);
     this.#job = new Job(this.#cluster, "billing");
     this.#workloads = this.#drawWorkloads();
-    this.#habits = { blocksPerMille: world.pick([0, 50, 200]), nestsPerMille: world.pick([100, 600]), ambushes: [] };
+    this.#habits = { blocksPerMille: world.pick([0, 60, 250]), nestsPerMille: world.pick([100, 600]), ambushes: [] };
   }
 
   async play(): Promise<void> {
