@@ -13,7 +13,15 @@ export const CONTENTS: Readonly<Record<string, Readonly<Record<string, readonly 
   },
   "quorate/testing": { "Use a store in a unit test": ["openMemoryStore"], "Start a cluster in a test": ["startCluster"] },
   "@quorate/raft": {
-    "Define a state machine": ["defineMachine", "CommandContext", "MachineAdmin", "RepairContext", "plainCopy", "Rejection", "CommandError"],
+    "Define a state machine": [
+      "defineMachine",
+      "CommandContext",
+      "MachineAdmin",
+      "RepairContext",
+      "plainCopy",
+      "Rejection",
+      "CommandError",
+    ],
     "Open and use a node": ["openRaftNode", "RaftNode", "RaftError"],
     "Let replicas manage their cluster": ["openReplica"],
     "Run many groups in one process": ["openRaftHost"],
