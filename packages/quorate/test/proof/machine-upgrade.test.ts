@@ -31,7 +31,7 @@ test.skipIf(OLD_PROGRAM === undefined)("moves are logged only once every member 
   const cluster = (await freePorts(3)).map((port, index) => ({ name: "abc"[index] as string, address: `127.0.0.1:${port}` }));
   const directories = cluster.map(() => processes.folder());
   async function open(build: typeof current, index: number) {
-    const stateMachine = build.defineMachine({ version: 1, initial: { jobs: [] } as Queue, commands });
+    const stateMachine = build.defineMachine({ version: 1, initial: { jobs: [] as Queue["jobs"] }, commands });
     const [id, directory] = [cluster[index]?.name as string, directories[index] as string];
     const node = await build.openRaftNode({ id, cluster, directory, stateMachine, electionTimeoutMs: 4000 });
     onTestFinished(() => node.close({ handOver: false }));

@@ -6,8 +6,7 @@ import { Draft, type DraftChange } from "./draft.js";
 import { copyLeaf, isSameLeaf } from "./leaves.js";
 import { Overlay } from "./overlay.js";
 import type { Member } from "./round-trip.js";
-import type { Move } from "./state-tree.js";
-import { arrayIndex, checkShape, hasGaps, InvalidValue, isObject, kindOf } from "./values.js";
+import { arrayIndex, checkShape, hasGaps, InvalidValue, isObject, kindOf, withLength } from "./values.js";
 
 /** The index of an original element, a value that the command stored, or a hole. `from` is the index that the value may equal. */
 type Slot = number | { readonly value: unknown; readonly from?: number } | undefined;
@@ -58,8 +57,7 @@ export class ArrayDraft extends Draft {
     const value = (this.base as unknown[])[index];
     if (!isObject(value)) return value;
     if (kindOf(value) === null) return super.get(String(index));
-    this.#children[index] ??= this.scope.element(value, this, index);
-    return this.scope.handOut(this.#children[index]);
+    return this.scope.handOut(this.#children[index] ?? this.addChild(value, index));
   }
 
   override set(key: unknown, value: unknown): void {
@@ -89,7 +87,7 @@ export class ArrayDraft extends Draft {
   splice(range: readonly unknown[], values: readonly unknown[]): unknown[] {
     const added = values.map((value) => ({ value }));
     const removed = Reflect.apply(Array.prototype.splice, this.#rearranged(), [...range, ...added]) as Slot[];
-    const result = new Array<unknown>(removed.length);
+    const result = withLength(removed.length);
     for (const [index, slot] of removed.entries()) if (slot !== undefined) result[index] = this.#valueAt(removed, index);
     return result;
   }
@@ -111,10 +109,11 @@ export class ArrayDraft extends Draft {
   }
 
   #rearranged(): Slot[] {
+    this.scope.wrote();
     this.markChanged();
     if (this.#slots !== null) return this.#slots;
     const { length, originalLength, replaced, deleted, added } = this.overlay ?? new Overlay(this.base);
-    const slots: Slot[] = new Array<Slot>(length);
+    const slots: Slot[] = withLength(length);
     for (let index = 0; index < length && index < originalLength; index += 1) slots[index] = index;
     for (const key of deleted ?? []) if (Number(key) < length) slots[Number(key)] = undefined;
     for (const [key, value] of replaced ?? []) slots[Number(key)] = { value, from: Number(key) };
@@ -207,7 +206,7 @@ export class ArrayDraft extends Draft {
       deleted: [],
       members: this.checked(members, path),
       length,
-      moves: moves as Move[],
+      moves,
     });
   }
 

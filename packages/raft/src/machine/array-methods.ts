@@ -4,6 +4,7 @@
  */
 import { shown } from "../runtime/api/given-options.js";
 import type { ArrayDraft } from "./array-draft.js";
+import { withLength } from "./values.js";
 
 type Callback = (this: unknown, ...args: unknown[]) => unknown;
 type Method = (draft: ArrayDraft, ...args: never[]) => unknown;
@@ -51,7 +52,7 @@ function filter(draft: ArrayDraft, ...args: unknown[]): unknown[] {
 }
 
 function map(draft: ArrayDraft, ...args: unknown[]): unknown[] {
-  const results = new Array<unknown>(draft.length);
+  const results = withLength(draft.length);
   scan(draft, args, "skip", (result, _, index) => {
     results[index] = result;
   });

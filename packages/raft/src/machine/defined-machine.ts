@@ -59,17 +59,11 @@ export class Machine<State extends object> implements DefinedMachine<State> {
   }
 
   read<Result>(query: (state: State) => Result): Result {
-    const outcome = callWithDrafts(this.tree.draftBase, { codec: this.codec, purpose: "query" }, (state) =>
-      query(state as State),
-    );
+    const outcome = callWithDrafts(this.tree.root, { codec: this.codec, purpose: "query" }, (state) => query(state as State));
     if (!outcome.ok) throw outcome.error;
-    return this.resultOf(synchronous(outcome.result), outcome.drafts);
-  }
-
-  protected resultOf<Result>(result: Result, drafts: DraftScope): Result {
-    const copy = copyOut(result, "the query's result", (leaf) => leaf);
+    const copy = copyOut(synchronous(outcome.result), "the query's result", (leaf) => leaf);
     // An iterator, a function or a class instance is not copied, and could otherwise read a later state.
-    drafts.close(`after the query had returned: ${RETURN_PLAIN_DATA}`);
+    outcome.drafts.close(`after the query had returned: ${RETURN_PLAIN_DATA}`);
     return copy;
   }
 
@@ -134,10 +128,10 @@ export class Machine<State extends object> implements DefinedMachine<State> {
   }
 
   #run(handler: Handler, args: readonly unknown[]): Uint8Array {
-    const drafts = DraftScope.replayed(this.tree.draftBase, this.codec);
+    const drafts = new DraftScope(this.tree.draftBase, { codec: this.codec, purpose: "replayed" });
     let result: unknown;
     try {
-      result = handler(drafts.root.view, ...args);
+      result = handler(drafts.state, ...args);
     } catch (error) {
       if (!(error instanceof Rejection)) throw error;
       this.#checksum = REJECTED;
@@ -153,7 +147,7 @@ export class Machine<State extends object> implements DefinedMachine<State> {
 }
 
 /** Returns the result of a query, unless it is a promise. */
-function synchronous<Result>(result: Result): Result {
+export function synchronous<Result>(result: Result): Result {
   if (isPromise(result))
     throw new TypeError("the query returned a promise: it must be synchronous, because the state can change while it waits");
   return result;

@@ -8,12 +8,14 @@
 import type { Draft } from "./draft.js";
 import { type DraftOptions, DraftScope } from "./draft-scope.js";
 import { Rejection } from "./errors.js";
-import { ConstructorReads } from "./inherited.js";
+import { InvalidValue } from "./values.js";
 
 /** After this many calls, each further one copies a level higher, so a loop over many containers ends with a copy of their parent. */
 const EXACT_COPIES = 3;
 /** How V8 and JavaScriptCore refuse to clone a proxy, or to call a method of Map or Set on it. */
 const REFUSED_PROXY = /(could|can) not be cloned|incompatible receiver|called on non-(Map|Set) object/;
+
+const MODIFIED_BUILT_IN = "it modified a built-in object: use a Map for keys that callers choose";
 
 export const AFTER_ITS_CALL = "after the call that received it had ended: keep an ID or a plainCopy instead";
 
@@ -24,37 +26,32 @@ export type Outcome<Result> = { readonly drafts: DraftScope } & (
 
 export function callWithDrafts<Result>(root: object, options: DraftOptions, call: (state: object) => Result): Outcome<Result> {
   let copied = null as Set<object> | null;
-  let constructors = new ConstructorReads("trial");
   for (;;) {
-    const drafts: DraftScope = new DraftScope(root, options, constructors, copied);
+    const drafts: DraftScope = new DraftScope(root, options, copied);
     const outcome = attempt(drafts, call);
+    if (drafts.restoreBuiltIns()) return { drafts, ok: false, error: new InvalidValue(MODIFIED_BUILT_IN) };
     // An async function goes on after it has returned, and fails anyway.
     if (drafts.isExhausted || (outcome.ok && outcome.result instanceof Promise)) return outcome;
     let culprit: Draft | null = drafts.unimitable;
     // The engine's error does not say which proxy caused it.
     if (!outcome.ok && refusesProxy(outcome.error) && copied?.has(root) !== true)
-      culprit ??= drafts.draftOf(drafts.latest) ?? drafts.root;
-    const next = constructors.next();
-    if (culprit === null && next === constructors) return outcome;
+      culprit ??= drafts.draftOf(drafts.latest) ?? drafts.draftOf(drafts.state) ?? null;
+    if (culprit === null) return outcome;
     drafts.close(AFTER_ITS_CALL);
-    if (culprit === null) {
-      constructors = next;
-      continue;
-    }
     copied ??= new Set();
     for (let level = EXACT_COPIES; level <= copied.size; level += 1) culprit = culprit.parent ?? culprit;
     copied.add(culprit.base);
   }
 }
 
-function refusesProxy(error: unknown): boolean {
+export function refusesProxy(error: unknown): boolean {
   const message = (error as Error | null | undefined)?.message;
   return !(error instanceof Rejection) && typeof message === "string" && REFUSED_PROXY.test(message);
 }
 
 function attempt<Result>(drafts: DraftScope, call: (state: object) => Result): Outcome<Result> {
   try {
-    return { drafts, ok: true, result: call(drafts.root.view) };
+    return { drafts, ok: true, result: call(drafts.state) };
   } catch (error) {
     return { drafts, ok: false, error };
   }

@@ -1,14 +1,13 @@
 /** What the drafts of one call of a user's function share. */
 import { ArrayDraft } from "./array-draft.js";
+import { saveBuiltIns } from "./built-ins.js";
 import { emptyLike } from "./capture.js";
 import type { MachineCodec } from "./codec.js";
 import { Draft, type DraftChange } from "./draft.js";
 import { draftOfView, proxyOf } from "./draft-views.js";
-import { ConstructorReads } from "./inherited.js";
 import type { Overlays } from "./overlay.js";
 import type { Member } from "./round-trip.js";
 import { put } from "./state-tree.js";
-import { isObject } from "./values.js";
 import { writeBack } from "./write-back.js";
 
 export interface DraftOptions {
@@ -22,7 +21,12 @@ export interface DraftOptions {
   readonly overlays?: Overlays;
   /** Whether changes may contain moves. */
   readonly mayMove?: boolean;
-  /** Every access beyond this number throws. */
+  /**
+   * Libraries compare `constructor` with `Object`, so they need the real one. A command that may be looking up this word on behalf of
+   * its caller must find nothing instead.
+   */
+  readonly hidesConstructor?: () => boolean;
+  /** Every access beyond this number throws, unless a query has changed something by then. */
   readonly maxAccesses?: number;
 }
 
@@ -31,28 +35,28 @@ export class DraftScope {
   readonly purpose: DraftOptions["purpose"];
   readonly overlays: Overlays | undefined;
   readonly mayMove: boolean;
-  readonly constructors: ConstructorReads;
   /** The members that the function has stored, by container. Filled by `changes`. */
   readonly placed: (readonly [Draft, readonly Member[]])[] | null;
   /** The draft whose proxy could not imitate its container, if any. The outcome of the call is then void. */
   unimitable: Draft | null = null;
-  /** The view that the function received last, unless it is one of `#copies`. */
+  /** The proxy that the function received last. */
   latest: object | null = null;
   readonly #base: object;
-  #root: Draft | null = null;
-  #hasUntrackedCopies = false;
+  readonly #hidesConstructor: () => boolean;
+  #restoreBuiltIns: (() => boolean) | null = null;
+  #state: object | null = null;
   #accessesLeft: number;
   #closedBecause: string | null = null;
   /** The containers of the state that the function gets as real copies, with everything in them. */
   readonly #copied: ReadonlySet<object> | null;
   readonly #copies: Map<unknown, Draft> | null;
 
-  constructor(root: object, options: DraftOptions, constructors: ConstructorReads, copied: ReadonlySet<object> | null) {
+  constructor(root: object, options: DraftOptions, copied: ReadonlySet<object> | null = null) {
     this.codec = options.codec;
     this.purpose = options.purpose;
     this.overlays = options.overlays?.size === 0 ? undefined : options.overlays;
     this.mayMove = options.mayMove ?? false;
-    this.constructors = constructors;
+    this.#hidesConstructor = options.hidesConstructor ?? (() => options.purpose === "replayed");
     this.placed = options.purpose === "command" ? [] : null;
     this.#accessesLeft = options.maxAccesses ?? Number.POSITIVE_INFINITY;
     this.#copied = copied;
@@ -61,32 +65,40 @@ export class DraftScope {
   }
 
   /** Created on first use, because making a real copy can exceed `maxAccesses`. */
-  get root(): Draft {
-    this.#root ??= this.draftOf(this.view(this.#base, null, undefined)) as Draft;
-    return this.#root;
-  }
-
-  static replayed(root: object, codec: MachineCodec): DraftScope {
-    return new DraftScope(root, { codec, purpose: "replayed" }, new ConstructorReads("hidden"), null);
+  get state(): object {
+    this.#state ??= this.view(this.#base, null, undefined);
+    return this.#state;
   }
 
   /** Creates what the function sees instead of a container of the state. */
   view(base: object, parent: Draft | null, key: unknown): object {
     if (this.#copies === null || !(this.#copied?.has(base) === true || this.#copies.has(parent?.view)))
       return proxyOf(base, this, parent, key);
+    this.exposeBuiltIns();
     const copy = emptyLike(base);
     const draft = this.draft(copy, base, parent, key);
     // This comes first, so that the members become copies too.
     this.#copies.set(copy, draft);
     for (const each of draft.keys()) put(copy, each, draft.get(each));
+    // Writes to a copy cannot be seen.
+    if (!this.#copies.has(parent?.view)) this.wrote();
     return copy;
   }
 
-  /** Like `view`, for scans. A query's changes need no tracking, so it gets a copy of a flat record, which is faster than a proxy. */
-  element(base: object, parent: Draft, key: unknown): object {
-    if (this.purpose !== "query" || this.#copies !== null || !isFlatRecord(base)) return this.view(base, parent, key);
-    this.#hasUntrackedCopies = true;
-    return { ...base };
+  constructorOf(prototype: object | null): unknown {
+    if (prototype === null || this.#hidesConstructor()) return undefined;
+    this.exposeBuiltIns();
+    return prototype.constructor;
+  }
+
+  /** Called before a command gets anything that leads to the built-in classes. */
+  exposeBuiltIns(): void {
+    if (this.purpose === "command") this.#restoreBuiltIns ??= saveBuiltIns();
+  }
+
+  /** Returns whether the command had modified them. */
+  restoreBuiltIns(): boolean {
+    return this.#restoreBuiltIns?.() ?? false;
   }
 
   draft(view: object, base: object, parent: Draft | null, key: unknown): Draft {
@@ -103,9 +115,18 @@ export class DraftScope {
     return this.#copies?.get(value) ?? draftOfView(value);
   }
 
+  /** Called when the function changes a draft. */
+  wrote(): void {
+    if (this.purpose === "query" && this.#closedBecause === null && !this.isExhausted) this.removeLimit();
+  }
+
+  removeLimit(): void {
+    this.#accessesLeft = Number.POSITIVE_INFINITY;
+  }
+
   /** Called before every access to a draft. */
-  count(draft: { readonly path: string }): void {
-    this.#accessesLeft -= 1;
+  count(draft: { readonly path: string }, accesses = 1): void {
+    this.#accessesLeft -= accesses;
     if (this.#accessesLeft < 0) throw new TypeError(`${draft.path} was used ${this.#closedBecause ?? "too often for a draft"}`);
   }
 
@@ -121,7 +142,7 @@ export class DraftScope {
 
   /** Whether everything that the function could see of a draft is still as it is in the state. */
   isAsStored(draft: Draft): boolean {
-    return !draft.isChanged && this.overlays === undefined && this.#copies === null && !this.#hasUntrackedCopies;
+    return !draft.isChanged && this.overlays === undefined && this.#copies === null;
   }
 
   /** Aborts the call, so that it is repeated with a real copy of the draft. */
@@ -134,13 +155,7 @@ export class DraftScope {
   changes(): DraftChange[] {
     for (const draft of this.#copies?.values() ?? []) writeBack(draft);
     const changes: DraftChange[] = [];
-    this.root.collect(changes, []);
+    this.draftOf(this.state)?.collect(changes, []);
     return changes;
   }
-}
-
-function isFlatRecord(container: object): boolean {
-  if (Object.getPrototypeOf(container) !== Object.prototype) return false;
-  for (const key in container) if (isObject((container as Record<string, unknown>)[key])) return false;
-  return true;
 }

@@ -3,7 +3,7 @@ import type { ArrayDraft } from "./array-draft.js";
 import { ARRAY_METHODS, resumable, SPECIES_METHODS } from "./array-methods.js";
 import { Draft } from "./draft.js";
 import type { DraftScope } from "./draft-scope.js";
-import { inherited } from "./inherited.js";
+import { inherited, readOnly } from "./inherited.js";
 import { arrayIndex, copyTree, InvalidValue, isObject } from "./values.js";
 
 /** Array methods may write beyond the end before they fill the gap, but never this far. It bounds the work of truncating. */
@@ -106,7 +106,7 @@ class ObjectHandler extends Handler {
     if (key === DRAFT) return draft;
     if (draft.has(key)) return draft.get(key);
     const prototype = Reflect.getPrototypeOf(base);
-    return key === "constructor" ? draft.scope.constructors.read(prototype) : inherited(prototype, key);
+    return key === "constructor" ? scope.constructorOf(prototype) : inherited(prototype, key);
   }
 
   has(base: object, key: PropertyKey): boolean {
@@ -115,7 +115,6 @@ class ObjectHandler extends Handler {
 
   override set(_base: object, key: PropertyKey, value: unknown): boolean {
     if (typeof key === "symbol") this.refuse("symbols as keys");
-    if (key === "constructor") this.draft.scope.constructors.write();
     this.draft.set(key, value);
     return true;
   }
@@ -126,6 +125,8 @@ class ObjectHandler extends Handler {
   }
 
   ownKeys(): string[] {
+    const unchanged = this.draft.unchangedKeys();
+    if (unchanged !== null) return unchanged;
     // A real object lists integer keys first, in ascending order.
     return Object.keys(Object.fromEntries(Array.from(this.draft.keys(), (key) => [String(key), null] as const)));
   }
@@ -188,15 +189,18 @@ class MovableArrayHandler extends ArrayHandler {
     if (method === undefined && !SPECIES_METHODS.has(key)) return super.get(base, key);
     const builtIn = Reflect.get(Array.prototype, key) as () => unknown;
     const draft = this.draft as ArrayDraft;
-    const call = (self: unknown, args: never[]): unknown => {
-      if (self !== draft.view) return Reflect.apply(builtIn, self, args);
-      if (method !== undefined) return method(draft, ...args);
+    const expectSpecies = (): void => {
       this.#expectsSpecies = true;
-      return Reflect.apply(builtIn, self, args);
     };
-    return function (this: unknown, ...args: never[]) {
-      return call(this, args);
+    // Unlike a function expression, a method has no `prototype`, which would lead to `Object.prototype`.
+    const { call } = {
+      call(this: unknown, ...args: never[]): unknown {
+        if (this === draft.view && method !== undefined) return method(draft, ...args);
+        if (this === draft.view) expectSpecies();
+        return Reflect.apply(builtIn, this, args);
+      },
     };
+    return readOnly(call);
   }
 }
 
@@ -213,13 +217,12 @@ class CollectionHandler extends Handler {
     if (key === "size") return draft.size;
     const isReplayed = draft.scope.purpose === "replayed";
     const method = (draft.kind === "map" ? MAP_METHODS : SET_METHODS).get(key);
-    if (method !== undefined)
-      return (...args: never[]) => {
-        const result = method(draft, ...args);
-        return !isReplayed && ITERATORS.has(key) ? resumable(result as Generator) : result;
-      };
+    if (method !== undefined && isReplayed) return (...args: never[]) => method(draft, ...args);
+    if (method !== undefined && ITERATORS.has(key)) return readOnly(() => resumable(method(draft) as Generator));
+    if (method !== undefined) return readOnly((...args: never[]) => method(draft, ...args));
     // Code that asks for the tag is about to look into the container in a way that a proxy cannot follow.
     if (key === Symbol.toStringTag && !isReplayed) draft.scope.needsCopy(draft);
+    if (key === "constructor") draft.scope.exposeBuiltIns();
     return key === "__proto__" ? undefined : Reflect.get(base, key);
   }
 }

@@ -6,6 +6,7 @@
 import type { DraftScope } from "./draft-scope.js";
 import { copyLeaf, isSameLeaf } from "./leaves.js";
 import { Overlay } from "./overlay.js";
+import { unguarded } from "./read-only.js";
 import { checkedMembers, type Member } from "./round-trip.js";
 import type { Change } from "./state-tree.js";
 import { hasGaps, hasMember, InvalidValue, isObject, type Kind, kindOf, memberOf, pathTo } from "./values.js";
@@ -87,10 +88,12 @@ export class Draft {
   set(key: unknown, value: unknown): void {
     this.scope.count(this);
     if (isObject(value) && this.childAt(key) === value && this.overlay?.isUnchanged(key) !== false) return;
+    this.scope.wrote();
     this.#writable().set(key, value);
   }
 
   delete(key: unknown): boolean {
+    this.scope.wrote();
     return this.#writable().delete(key);
   }
 
@@ -99,6 +102,13 @@ export class Draft {
     this.scope.count(this);
     this.overlay ??= new Overlay(this.base);
     yield* this.overlay.keys();
+  }
+
+  /** The keys of an object or array, unless it may have changed. */
+  unchangedKeys(): string[] | null {
+    const keys = this.overlay === null && this.changed === null ? Object.keys(unguarded(this.base)) : null;
+    this.scope.count(this, keys?.length);
+    return keys;
   }
 
   /** The values or entries of a map, as `keys` and `get` would give them, but several times faster. */
@@ -115,7 +125,7 @@ export class Draft {
       scope.count(this);
       const key: unknown = keys.next().value;
       const isUntouched = this.overlay === null && this.#children === scanned;
-      const view = isUntouched && kindOf(value) !== null ? scope.element(value as object, this, key) : undefined;
+      const view = isUntouched && kindOf(value) !== null ? scope.view(value as object, this, key) : undefined;
       if (isUntouched) scanned.push(view);
       if (view !== undefined) yield item(key, scope.handOut(view));
       else if (isUntouched && !isObject(value)) yield item(key, value);
@@ -190,7 +200,7 @@ export class Draft {
   /** Adds the changes to this container and those inside it, without changing the state. Throws InvalidValue. */
   collect(changes: DraftChange[], path: readonly unknown[]): void {
     const { overlay } = this;
-    for (const child of [...(this.changed ?? [])])
+    for (const child of this.scope.purpose === "replayed" ? this.#visited() : [...(this.changed ?? [])])
       if (this.#isInPlace(child)) child.collect(changes, [...path, this.#keyOf(child)]);
     if (overlay === null) return;
     const { replaced, added, deleted, length } = overlay;
@@ -206,6 +216,12 @@ export class Draft {
     if (changed.length === 0 && deleted === undefined) return;
     const members = this.checked(changed, path);
     changes.push({ container: this.base, path, deleted: deleted === undefined ? [] : [...deleted], members, length });
+  }
+
+  /** Checking a value can read, and thereby change, a draft that is collected later. Replayed commands keep that order. */
+  #visited(): Draft[] {
+    this.childAt(undefined);
+    return [...(this.#children?.values() ?? [])].flatMap((view) => this.scope.draftOf(view) ?? []);
   }
 
   protected checked(members: readonly Member[], path: readonly unknown[]): readonly Member[] {

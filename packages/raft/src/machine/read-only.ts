@@ -1,4 +1,7 @@
-/** Makes a versioned machine's state read-only, because a stray `sort()` on `machine.state` would change the state of one member. */
+/**
+ * Makes a versioned machine's state read-only, so that queries can scan it directly. Proxies would make a scan a hundred times
+ * slower, and without any protection, a stray `sort()` in a query would change the state of one member.
+ */
 import { isObject, kindOf } from "./values.js";
 
 /**
@@ -29,6 +32,8 @@ const GUARD: ProxyHandler<object> = {
 };
 
 const guardedObjects = new WeakMap<object, object>();
+/** Leaves of a state that only a custom codec can copy. */
+const customLeaves = new WeakSet<object>();
 
 /** Protects a value that nothing else refers to, and everything in it. Single bytes and a custom codec's leaves stay writable. */
 export function makeReadOnly(value: unknown): void {
@@ -37,6 +42,7 @@ export function makeReadOnly(value: unknown): void {
   if (kind === null) {
     if (Reflect.getPrototypeOf(value) === Date.prototype) Object.freeze(Object.setPrototypeOf(value, READ_ONLY_DATE));
     else if (value instanceof Uint8Array) Object.defineProperties(value, BYTE_WRITES);
+    else customLeaves.add(value);
     return;
   }
   if (kind === "map") Object.defineProperties(value, MAP_WRITES);
@@ -59,4 +65,8 @@ export function unguarded(container: object): object {
 /** Replaces a read-only Date with an ordinary one, which is what a codec expects. Returns any other leaf unchanged. */
 export function writableLeaf(leaf: object): object {
   return Reflect.getPrototypeOf(leaf) === READ_ONLY_DATE ? new Date((leaf as Date).getTime()) : leaf;
+}
+
+export function isCustomLeaf(leaf: object): boolean {
+  return customLeaves.has(leaf);
 }

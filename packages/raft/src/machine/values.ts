@@ -56,11 +56,14 @@ export function copyTree(value: unknown, path: string, depth = 0, copyOther?: (v
   if (kind === "map") return new Map(Array.from(value as Map<unknown, unknown>, ([key, member]) => [copy(key), copy(member)]));
   const source = value as Record<PropertyKey, unknown>;
   // Copy every own key, even one that the codec will drop, so that the round trip check can report it.
-  const target = Array.isArray(source)
-    ? Object.assign([], { length: source.length })
-    : (Object.create(Reflect.getPrototypeOf(source)) as object);
+  const target = Array.isArray(source) ? withLength(source.length) : (Object.create(Reflect.getPrototypeOf(source)) as object);
   for (const key of keysOf(source)) setOwn(target, key, copy(source[key]));
   return target;
+}
+
+/** An array of holes. */
+export function withLength<Item>(length: number): Item[] {
+  return Object.assign([], { length });
 }
 
 export function checkDepth(depth: number, path: string): void {

@@ -21,7 +21,7 @@ interface Programs {
 function compile(prologue: string): Programs {
   const exports = {};
   const source = readFileSync(new URL("programs.cjs", import.meta.url), "utf8");
-  compileFunction(prologue + source, ["exports", "require"])(exports, createRequire(import.meta.url));
+  Reflect.apply(compileFunction(prologue + source, ["exports", "require"]), null, [exports, createRequire(import.meta.url)]);
   return exports as Programs;
 }
 
@@ -30,7 +30,7 @@ const { text } = MODES[0];
 
 /**
  * The sizes lie on both sides of each threshold: the overwrites after which an array is rearranged (64), the keys of a frozen object
- * and the length of a long array (256), a slice of a snapshot (4,096), and the accesses of a migration on drafts (20,000).
+ * and the length of a long array (256), a slice of a snapshot (4,096), and the accesses of a query or migration on drafts (20,000).
  */
 const SIZES = [0, 3, 3, 3, 5, 5, 9, 9, 63, 66, 255, 258, 3, 5, 9, 20, 700, 4100];
 
@@ -60,7 +60,8 @@ function outcomeOf(decode: () => unknown): unknown {
 test.each(SEEDS)("seed %i", { timeout: 120_000 }, (seed) => {
   const random = new SeededRandom(seed);
   const { run } = MODES[random.below(2)] as Programs;
-  const initial = initialState(SIZES[seed % SIZES.length] as number, seed);
+  const size = SIZES[seed % SIZES.length] as number;
+  const initial = initialState(size, seed);
   const commands = {
     run(state: object, program: number, ending: string) {
       const seen = run(state, program, ending === "unstorable");
@@ -77,7 +78,12 @@ test.each(SEEDS)("seed %i", { timeout: 120_000 }, (seed) => {
 
   const checkQuery = (machine: { read<Result>(query: (state: object) => Result): Result }): void => {
     const [program, isUnstorable] = [random.below(2 ** 31), random.below(5) === 0];
-    const query = (state: object) => [run(state, program, isUnstorable), state] as const;
+    const query = (state: object) => {
+      // A query that only reads 20,000 values goes on with the frozen state, where non-strict code cannot write.
+      if (size > 100) void (state instanceof Map ? state.set("first", 1) : Object.assign(state, { first: 1 }));
+      return [run(state, program, isUnstorable), state] as const;
+    };
+    expect(machine.read(text)).toBe(text(model));
     const [[seen, state], [expected, changed]] = [machine.read(query), query(plainCopy(model))];
     expect([seen, text(state)]).toEqual([expected, text(changed)]);
   };
@@ -108,8 +114,9 @@ test.each(SEEDS)("seed %i", { timeout: 120_000 }, (seed) => {
   const migrate = (state: object): object | undefined => {
     // Half of the migrations read everything, which is too much for drafts if the state is large.
     if (program % 2 === 0) text(state);
-    run(state, program, isUnstorable);
-    return isWrapped ? { previous: state } : undefined;
+    const changed = isWrapped ? plainCopy(state) : state;
+    run(changed, program, isUnstorable);
+    return isWrapped ? { previous: changed } : undefined;
   };
   const next = defineMachine({ version: 2, initial, commands, migrations: { 2: migrate } });
   const migrated = new LocalLeader(next, restored(next, running.machine), context).settle();

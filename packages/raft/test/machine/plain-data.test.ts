@@ -95,7 +95,7 @@ describe("a command", () => {
     type User = { tags: string[] };
     const machine = defineMachine({
       version: 1,
-      initial: { queue: [{ tags: [] }, { tags: [] }] as User[], current: { tags: [] } as User, last: null as User | null },
+      initial: { queue: [{ tags: [] }, { tags: [] }] as User[], current: { tags: [] } as User, last: {} as object },
       commands: {
         move(state) {
           state.last = state.current;
@@ -115,7 +115,7 @@ describe("a command", () => {
     ]);
   });
 
-  test("treats constructor as a missing key if it would write to it", async () => {
+  test("finds no inherited constructor if its arguments contain that word", async () => {
     const machine = defineMachine({
       version: 1,
       initial: {} as Record<string, { balance: number }>,
@@ -136,6 +136,32 @@ describe("a command", () => {
     await client.open("constructor");
     expect(Object.entries(instance.state)).toEqual([["constructor", { balance: 5 }]]);
     expect("balance" in Object).toBe(false);
+  });
+
+  test.each([
+    ["a real copy", ["group", "__proto__", "polluted"]],
+    ["a real copy's method", ["group", "toString", "call"]],
+    ["a stored key", ["stored", "keys"]],
+    ["an array's method", ["list", "map", "prototype", "__proto__", "polluted"]],
+  ])("cannot modify a built-in through %s", async (_, path) => {
+    type Tree = Record<string, unknown>;
+    const machine = defineMachine({
+      version: 1,
+      initial: { group: {}, list: [], key: "constructor" } as Tree,
+      commands: {
+        set(state, keys: string[]) {
+          structuredClone(state["group"]);
+          const parents = keys.slice(0, -1).map((key) => (key === "stored" ? (state["key"] as string) : key));
+          parents.reduce((parent, key) => parent[key] as Tree, state)[keys.at(-1) as string] = 1;
+        },
+      },
+    });
+    await expect(new LocalLeader(machine).client.set(path)).rejects.toMatchObject({ name: "CommandError" });
+    expect(["polluted" in Object, typeof Object.keys, typeof Object.prototype.toString.call]).toEqual([
+      false,
+      "function",
+      "function",
+    ]);
   });
 
   test("of a classic machine sees what it saw in release 0.4.0, because logs replay it", async () => {
@@ -165,18 +191,32 @@ describe("a migration's result", () => {
     expect(machine.state).toEqual({ list: [], nested: {} });
   });
 
+  test("causes a warning if it is a member, and nothing has changed", () => {
+    const { executor, warnings } = migrated((state) => state.nested, 3);
+    expect([executor.status().stateVersion, warnings]).toEqual([2, [expect.stringContaining("only returned a part")]]);
+  });
+
   test.each<[string, (state: State) => unknown]>([
-    ["an unchanged member", (state) => state.nested],
+    ["the results of its changes", (state) => Object.fromEntries(state.list.map((row) => [row.id, ++row.id]))],
+    ["the results of no changes", (state) => Object.fromEntries(Object.entries(state.nested))],
     ["a removed element", (state) => state.list.pop()],
     ["a value that was assigned further down", (state) => Object.assign(state.nested, { list: [] }).list],
     ["the array from map", (state) => state.list.map((row) => Object.assign(row, { id: 0 }))],
   ])("is refused if it is %s", (_, migration) => {
     const { executor, warnings } = migrated(migration, 3);
-    expect([executor.status().stateVersion, warnings]).toEqual([
-      1,
-      [expect.stringContaining("return nothing to keep the state")],
-    ]);
+    expect([executor.status().stateVersion, warnings]).toEqual([1, [expect.stringContaining("either modify the state")]]);
   });
+});
+
+test("a query that scans a large state can still sort it and clone it", () => {
+  const rows = Object.fromEntries(Array.from({ length: 12_000 }, (_, id) => [`row ${id}`, { id }]));
+  const { machine } = new LocalLeader(
+    defineMachine({ version: 1, initial: { rows, ids: [1, 2] }, commands: { idle() {} } }),
+  ).settle();
+  const sum = (state: typeof machine.state) => Object.values(state.rows).reduce((total, { id }) => total + id, 0);
+  expect(machine.read((state) => [sum(state), state.ids.reverse()])).toEqual([71_994_000, [2, 1]]);
+  expect(machine.read((state) => [sum(state), structuredClone(state.rows)["row 7"]])).toEqual([71_994_000, { id: 7 }]);
+  expect(machine.state.ids).toEqual([1, 2]);
 });
 
 test("a watch reports a change of order", async () => {

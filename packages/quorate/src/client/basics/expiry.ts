@@ -6,7 +6,7 @@ import { AsyncResource } from "node:async_hooks";
 import { type Clock, type Moment, now, SYSTEM_CLOCK } from "./clock.js";
 import { describeValue, invalid } from "./errors.js";
 import { PauseChecks } from "./pause-checks.js";
-import { createController, linkUntilAborted } from "./signals.js";
+import { createController, link } from "./signals.js";
 
 const NEVER: Moment = { monotonicMs: Number.POSITIVE_INFINITY, wallMs: Number.POSITIVE_INFINITY };
 
@@ -74,12 +74,16 @@ export class Deadlines {
    * the clock, so that it is also correct in code that has not yielded since the deadline.
    */
   holderSignal(ended: AbortSignal, ...others: readonly (AbortSignal | undefined)[]): AbortSignal {
-    const source = linkUntilAborted(ended, ...others);
-    if (source.aborted) return source;
+    const { signal: source, [Symbol.dispose]: unlink } = link(ended, ...others);
+    if (source.aborted) {
+      unlink();
+      return source;
+    }
     const controller = createController();
     const { signal } = controller;
     const checks = this === SYSTEM_DEADLINES ? PAUSE_CHECKS.require() : null;
     const abort = (): void => {
+      unlink();
       checks?.[Symbol.dispose]();
       controller.abort(source.reason);
     };

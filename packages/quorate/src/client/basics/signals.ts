@@ -32,14 +32,6 @@ export function link(...signals: readonly (AbortSignal | undefined)[]): Linked {
   return { signal: controller.signal, [Symbol.dispose]: unlink };
 }
 
-/** Like `link`, for a first signal that is certain to be aborted eventually. The listeners are removed at that point. */
-export function linkUntilAborted(ended: AbortSignal, ...others: readonly (AbortSignal | undefined)[]): AbortSignal {
-  const either = link(ended, ...others);
-  if (either.signal.aborted) either[Symbol.dispose]();
-  else ended.addEventListener("abort", either[Symbol.dispose], { once: true });
-  return either.signal;
-}
-
 /** Settles like `result`, or as soon as the signal is aborted, with the error that `fail` throws. */
 export function untilAborted<T>(result: Promise<T>, signal: AbortSignal, fail: () => void): Promise<T> {
   allowManyListeners(signal);

@@ -42,7 +42,10 @@ export async function once(context: LockContext, name: string, work: Body, optio
   const deadline = calls.clock.monotonicMs() + timeoutMs;
   const remainingMs = (): number => Math.max(0, Math.ceil(deadline - calls.clock.monotonicMs()));
   const waiting = (): RequestOptions => ({ signal, timeoutMs: Math.max(remainingMs(), MIN_REQUEST_MS) });
-  while (!(await exists(calls, marker, waiting()))) {
+  const fail = (error: unknown): never => {
+    throw withOutcome(withNeededPrefix(error, "once", keyText(marker)), "not-executed");
+  };
+  while ((await range(calls, { key: marker, countOnly: true }, waiting()).catch(fail)).response.count === 0) {
     await using lock = await acquireLock(context, ONCE_PREFIX + name, { ...options, timeoutMs: remainingMs() });
     const { claim } = lock.work;
     const id = keyBytes(`${claim.lease.id.toString(16)} ${claim.token}`);
@@ -50,21 +53,12 @@ export async function once(context: LockContext, name: string, work: Body, optio
     // The previous holder may have completed the work.
     const compare = [wasCreatedAt(marker, 0), wasCreatedAt(claim.key, claim.token)];
     const start = txn(calls, { compare, success: [putOp({ key: attempt.key, value: id })] }, "repeatable", waiting());
-    const { response } = await start.catch((error: unknown) => {
-      throw withOutcome(withNeededPrefix(error, "once", keyText(marker)), "not-executed");
-    });
+    const { response } = await start.catch(fail);
     if (!response.succeeded || claim.isOver) continue;
     await lock.runAndRelease(() => run(calls, attempt, lock, work, signal));
     return true;
   }
   return false;
-}
-
-async function exists(calls: Calls, key: Uint8Array, options: RequestOptions): Promise<boolean> {
-  const { response } = await range(calls, { key, countOnly: true }, options).catch((error: unknown) => {
-    throw withNeededPrefix(error, "once", keyText(key));
-  });
-  return response.count > 0;
 }
 
 async function run(calls: Calls, { marker, key, id }: Attempt, lock: Lock, work: Body, signal?: AbortSignal): Promise<void> {

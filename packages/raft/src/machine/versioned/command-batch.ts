@@ -9,6 +9,7 @@ import type { DraftChange } from "../draft.js";
 import { AFTER_ITS_CALL, callWithDrafts } from "../draft-call.js";
 import type { DraftScope } from "../draft-scope.js";
 import { Rejection } from "../errors.js";
+import { mentionsConstructor } from "../inherited.js";
 import { encodeFailure, encodeRefusal, encodeRejection, encodeResult, type RefusalCode, splitCommand } from "../messages.js";
 import { addToOverlays, type Overlays } from "../overlay.js";
 import { Placement } from "../placement.js";
@@ -165,8 +166,13 @@ export class CommandBatch {
   #call(work: Work, before: readonly Step[], failed: (reason: string) => Failure): Uint8Array | Failure {
     const { definition, tree } = this.#applied;
     const options = { codec: definition.codec, purpose: "command", overlays: this.#overlays, mayMove: this.mayMove } as const;
+    let isKey: boolean | undefined;
+    const hidesConstructor = (): boolean => {
+      isKey ??= mentionsConstructor(work.args());
+      return isKey;
+    };
     let scope!: Scope;
-    const outcome = callWithDrafts(tree.draftBase, options, (state) => {
+    const outcome = callWithDrafts(tree.draftBase, { ...options, hidesConstructor }, (state) => {
       scope = this.#agenda.scope(before);
       return definition.within(scope, () => work.handler(state, ...work.args()));
     });

@@ -6,10 +6,9 @@ import { EXECUTOR, type Executor, type LeaderContext, type MachineLeader } from 
 import type { CommittedEntry } from "../../runtime/api/state-machine.js";
 import { Refusal } from "../../runtime/offline/refusal.js";
 import type { Rewritable } from "../../runtime/offline/rewrite.js";
-import { Machine, RETURN_PLAIN_DATA } from "../defined-machine.js";
+import { Machine } from "../defined-machine.js";
 import { encodeRefusal, splitCommand } from "../messages.js";
 import { walk } from "../placement.js";
-import { copyOut } from "../plain-copy.js";
 import type { StateTree } from "../state-tree.js";
 import { checkShape, InvalidValue, isPromise } from "../values.js";
 import type { CommandScope, VersionedDefinition } from "./definition.js";
@@ -25,6 +24,7 @@ import {
 } from "./entries.js";
 import { Leader } from "./leader.js";
 import { Ledger } from "./ledger.js";
+import { runQuery } from "./query.js";
 import { type Header, IncomingState, isVersionedSnapshot, RecordReader, stateRecords, writeSnapshot } from "./snapshot.js";
 
 /** The applied state, as the leader's work sees it. */
@@ -137,13 +137,8 @@ export class VersionedMachine<State extends object> extends Machine<State> imple
 
   // ---- Reading ----
 
-  /** The drafts stay usable, because programs return class instances that refer to parts of the state. */
-  protected override resultOf<Result>(result: Result): Result {
-    return copyOut(result, "the query's result", (leaf) => {
-      if ("next" in leaf && Symbol.iterator in leaf)
-        throw new TypeError(`the query returned an iterator, which would read a later state: ${RETURN_PLAIN_DATA}`);
-      return leaf;
-    });
+  override read<Result>(query: (state: State) => Result): Result {
+    return runQuery(this.codec, this.state, query);
   }
 
   // ---- Snapshots ----

@@ -5,6 +5,7 @@
  * not fit in an entry. It runs on a plain copy of the state instead, which is then logged in parts.
  */
 
+import { createHash } from "node:crypto";
 import { cut } from "../classic-snapshot.js";
 import type { MachineCodec } from "../codec.js";
 import type { DraftChange } from "../draft.js";
@@ -12,7 +13,7 @@ import { AFTER_ITS_CALL, callWithDrafts } from "../draft-call.js";
 import { Placement, walk } from "../placement.js";
 import { decode } from "../round-trip.js";
 import { StateTree } from "../state-tree.js";
-import { checkShape, InvalidValue, isPromise, kindOf } from "../values.js";
+import { checkShape, entriesOf, InvalidValue, isPromise, kindOf } from "../values.js";
 import type { VersionedDefinition } from "./definition.js";
 import type { Migration } from "./options.js";
 import { RecordReader, stateRecords } from "./snapshot.js";
@@ -22,7 +23,7 @@ const MAX_DRAFT_ACCESSES = 20_000;
 /** Visiting this many containers takes a few milliseconds. */
 const CONTAINERS_PER_STEP = 4096;
 
-const RETURN_REMEDY = "return nothing to keep the state, or a new object, such as { ...state.part }, to replace it";
+const RETURN_REMEDY = "either modify the state and return nothing, or leave it unchanged and return a new one";
 
 export interface Migrator {
   readonly migrate: Migration;
@@ -43,11 +44,11 @@ export function migrateDraft(
     // The migration may have caught the exception.
     if (drafts.isExhausted) return null;
     if (!outcome.ok) throw outcome.error;
-    const returned = meaningOf(outcome.result, drafts.root.view);
+    const returned = meaningOf(outcome.result, drafts.state);
     if (returned === "a container") return null;
     const changes = drafts.changes();
     if (returned === "a member" && changes.length === 0)
-      throw new InvalidValue(`it changed nothing, and returned a part of the state: ${RETURN_REMEDY}`);
+      migrator.warn(`the state is unchanged, because the migration only returned a part of it: ${RETURN_REMEDY}`);
     const { alias } = Placement.of(drafts);
     if (alias !== null) migrator.warn(alias);
     return changes;
@@ -66,23 +67,34 @@ export function* migrateCopy(
   migrator: Migrator,
 ): Generator<null, StateTree> {
   const reader = new RecordReader(codec, "copy");
-  for (const record of stateRecords(codec, tree.capture(), false)) {
-    reader.push(record, false);
-    yield null;
-  }
-  const { root } = reader.tree as StateTree;
-  const before = yield* placementOf(root);
+  const before = yield* digestOf(codec, tree, (record) => reader.push(record, false));
+  const copy = reader.tree as StateTree;
+  const { root } = copy;
   const result = migrator.migrate(root);
-  const isReplaced = meaningOf(result, root) === "a container";
-  // Arrow functions return values by accident, as in `(state) => state.list.pop()` or `(state) => state.list.map(update)`.
-  if (isReplaced && (before.containers.has(result as object) || (yield* placementOf(root)).containers.has(result as object)))
-    throw new InvalidValue(`it returned a part of the state: ${RETURN_REMEDY}`);
-  if (isReplaced && Array.isArray(result) && !Array.isArray(decode(codec, initial)))
-    throw new InvalidValue(`it returned an array, but initial is not one: ${RETURN_REMEDY}`);
-  const migrated = isReplaced ? (result as object) : root;
+  const migrated = meaningOf(result, root) === "a container" ? (result as object) : root;
+  if (migrated !== root) {
+    // Arrow functions return values by accident, as in `(state) => state.list.map(update)`, and that must not replace the state.
+    const refuse = (what: string): never => {
+      throw new InvalidValue(`it ${what}: ${RETURN_REMEDY}`);
+    };
+    if ((yield* digestOf(codec, copy)) !== before) refuse("both modified the state and returned another");
+    if ((yield* placementOf(root)).containers.has(migrated)) refuse("returned a part of the state");
+    if (Array.isArray(migrated) && !Array.isArray(decode(codec, initial))) refuse("returned an array, but initial is not one");
+    if (entriesOf(migrated).length === 0 && entriesOf(root).length > 0) refuse("returned an empty container");
+  }
   const { alias } = yield* placementOf(migrated, checkShape);
   if (alias !== null) migrator.warn(alias);
   return new StateTree(migrated, false);
+}
+
+function* digestOf(codec: MachineCodec, tree: StateTree, read?: (record: Uint8Array) => void): Generator<null, string> {
+  const hash = createHash("sha256");
+  for (const record of stateRecords(codec, tree.capture(), false)) {
+    hash.update(record);
+    read?.(record);
+    yield null;
+  }
+  return hash.digest("hex");
 }
 
 function meaningOf(result: unknown, state: object): "nothing" | "a member" | "a container" {
