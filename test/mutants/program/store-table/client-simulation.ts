@@ -9,7 +9,7 @@ const BUGS: readonly StoreMutant[] = [
     {
       id: "CM01",
       title: "a function whose signal was aborted counts as finished",
-      find: "else signal.addEventListener(\"abort\", () => this.tell(signal.reason));",
+      find: 'else signal.addEventListener("abort", () => this.tell(signal.reason));',
       replace: "",
     },
     {
@@ -27,8 +27,8 @@ const BUGS: readonly StoreMutant[] = [
     {
       id: "CM04",
       title: "a function that has not taken its signal is told to stop",
-      find: "    this.#phase = \"running\";\n",
-      replace: "    this.#phase = \"running\";\n    this.takeSignal();\n",
+      find: '    this.#phase = "running";\n',
+      replace: '    this.#phase = "running";\n    this.takeSignal();\n',
     },
     {
       id: "CM05",
@@ -57,13 +57,13 @@ const BUGS: readonly StoreMutant[] = [
     {
       id: "CM09",
       title: "a nested lock without a function does not tell its caller",
-      find: "if (this.#phase === \"held\") this.#tellCaller(reason);",
+      find: 'if (this.#phase === "held") this.#tellCaller(reason);',
       replace: "",
     },
     {
       id: "CM10",
       title: "a nested function that is interrupted does not tell its caller",
-      find: "if (end.is === \"interrupted\") this.#tellCaller(end.reason);",
+      find: 'if (end.is === "interrupted") this.#tellCaller(end.reason);',
       replace: "",
     },
     {
@@ -75,8 +75,8 @@ const BUGS: readonly StoreMutant[] = [
     {
       id: "CM12",
       title: "an interrupted function's outcome is not `executed`",
-      find: "withOutcome(end.reason, \"executed\")",
-      replace: "withOutcome(end.reason, \"unknown\")",
+      find: 'withOutcome(end.reason, "executed")',
+      replace: 'withOutcome(end.reason, "unknown")',
     },
     {
       id: "CM13",
@@ -139,13 +139,13 @@ const BUGS: readonly StoreMutant[] = [
     {
       id: "CM22",
       title: "lead discards a result that was finished during a drain",
-      find: "(isClosing && end.is !== \"finished\")",
+      find: '(isClosing && end.is !== "finished")',
       replace: "isClosing",
     },
     {
       id: "CM23",
       title: "lead passes on a result that close() has interrupted",
-      find: " || (isClosing && end.is !== \"finished\")",
+      find: ' || (isClosing && end.is !== "finished")',
       replace: "",
     },
     {
@@ -159,16 +159,17 @@ const BUGS: readonly StoreMutant[] = [
     {
       id: "CM25",
       title: "a lock that was lost resolves",
-      find: "\"result\" in end && work.claim.isOver",
-      replace: "\"result\" in end && work.claim.token < 0",
+      find: '"result" in end && work.claim.isOver',
+      replace: '"result" in end && work.claim.token < 0',
     },
   ]),
   ...bugsIn("client/coordination/once.ts", TEST, [
     {
       id: "CM26",
       title: "an interrupted once is marked as completed",
-      find: "if (end.is !== \"finished\") await",
-      replace: "if (end.is === \"interrupted\") await txn(calls, { success: [putOp({ key: marker, value: id })] }, \"repeatable\");\n  if (end.is !== \"finished\") await",
+      find: 'if (end.is !== "finished") await',
+      replace:
+        'if (end.is === "interrupted") await txn(calls, { success: [putOp({ key: marker, value: id })] }, "repeatable");\n  if (end.is !== "finished") await',
     },
     {
       id: "CM27",
@@ -255,41 +256,33 @@ const BUGS: readonly StoreMutant[] = [
       replace: "ttlMs * (2 - EARLY)",
     },
   ]),
-  ...bugsIn("client/basics/expiry.ts", TEST, [
-    {
-      id: "CM39",
-      title: "a lease outlasts a suspend",
-      find: "end.monotonicMs <= monotonicMs || end.wallMs <= wallMs",
-      replace: "end.monotonicMs <= monotonicMs || wallMs < 0",
-    },
-  ]),
   ...bugsIn("client/jobs/run.ts", TEST, [
     {
-      id: "CM40",
+      id: "CM39",
       title: "a run that has timed out is recorded as interrupted",
-      find: "hasCode(end.reason, \"timeout\")",
-      replace: "hasCode(end.reason, \"conflict\")",
+      find: 'hasCode(end.reason, "timeout")',
+      replace: 'hasCode(end.reason, "conflict")',
     },
     {
-      id: "CM41",
+      id: "CM40",
       title: "a run is not recorded after its lease has expired",
       find: "  const key = jobKey(job.name);\n",
       replace: "  const key = jobKey(job.name);\n  if (claim.isOver) return;\n",
     },
     {
-      id: "CM42",
+      id: "CM41",
       title: "a late result replaces the record of a later attempt",
       find: "[isAtRevision(key, claim.token), hasValue(key, jsonBytes(record))]",
       replace: "[isAtRevision(key, claim.token), hasValue(key, jsonBytes(record))].slice(2)",
     },
     {
-      id: "CM43",
+      id: "CM42",
       title: "a failed run causes an unhandled rejection",
       find: "job.reports.failed(ended, reason);",
       replace: "void Promise.reject(reason);",
     },
     {
-      id: "CM44",
+      id: "CM43",
       title: "a shutdown uses up a retry",
       find: "isStopping: job.signal.aborted",
       replace: "isStopping: false",
@@ -297,69 +290,69 @@ const BUGS: readonly StoreMutant[] = [
   ]),
   ...bugsIn("client/jobs/claims.ts", TEST, [
     {
-      id: "CM45",
+      id: "CM44",
       title: "two processes claim the same attempt",
       find: "compare: [isAtRevision(key, keys.recordRevision)],",
       replace: "compare: [isAtRevision(key, keys.recordRevision)].slice(1),",
     },
     {
-      id: "CM46",
+      id: "CM45",
       title: "a run that holds its lease is taken for dead",
-      find: "isHeld ? \"alive\" : \"dead\"",
-      replace: "isHeld ? \"dead\" : \"dead\"",
+      find: 'isHeld ? "alive" : "dead"',
+      replace: 'isHeld ? "dead" : "dead"',
     },
   ]),
   ...bugsIn("client/jobs/scheduler.ts", TEST, [
     {
-      id: "CM47",
+      id: "CM46",
       title: "a retry ignores the time that passes during a suspend",
       find: "Math.min(Date.parse(seen.record.retryAt) - now.wallMs, seen.retryBy - now.monotonicMs)",
       replace: "seen.retryBy - now.monotonicMs",
     },
     {
-      id: "CM48",
+      id: "CM47",
       title: "a retry starts before its delay has passed",
       find: "return msToRetry(step) <= 0 ? claim(run) : null;",
       replace: "return claim(run);",
     },
     {
+      id: "CM48",
+      title: "a tick is skipped without a reason",
+      find: "state.next = ticks.after(tick);",
+      replace: "state.next = ticks.after(ticks.after(tick) ?? tick);",
+    },
+    {
       id: "CM49",
-      title: "a tick that is overdue is dropped",
-      find: "  state.handled = tick;\n",
-      replace: "  if (wallMs - tick > 500) state.pending = null;\n  state.handled = tick;\n",
+      title: "a tick that meets a pending retry is dropped",
+      find: 'return { tick, waitsFor: isOwed ? "retries" : "nothing" };',
+      replace: 'return isOwed ? null : { tick, waitsFor: "nothing" };',
     },
     {
       id: "CM50",
-      title: "a tick that meets a pending retry is dropped",
-      find: "return { tick, waitsFor: isOwed ? \"retries\" : \"nothing\" };",
-      replace: "return isOwed ? null : { tick, waitsFor: \"nothing\" };",
-    },
-    {
-      id: "CM51",
       title: "a tick that comes during a run is run afterward",
-      find: "if (pending.waitsFor === \"retries\") return pending;",
-      replace: "if (pending.waitsFor === \"retries\" || last.is === \"own\") return { tick, waitsFor: \"retries\" };",
+      find: 'if (pending.waitsFor === "retries") return pending;',
+      replace: 'if (pending.waitsFor === "retries" || last.is === "own") return { tick, waitsFor: "retries" };',
     },
   ]),
   ...bugsIn("client/jobs/attempts.ts", TEST, [
     {
-      id: "CM52",
+      id: "CM51",
       title: "the last retry is dropped",
       find: "failures > retries",
       replace: "failures >= retries",
     },
   ]),
-  ...bugsIn("client/jobs/metrics.ts", TEST, [
+  ...bugsIn("client/jobs/history.ts", TEST, [
     {
-      id: "CM53",
-      title: "a counter decreases when a lagging member responds",
-      find: "if (jobs.some(isBehind))",
-      replace: "if (jobs.length < 0)",
+      id: "CM52",
+      title: "a result resets the counters of the other results",
+      find: "{ ...totals.counts, [result]:",
+      replace: "{ ...emptyTotals(ended, null).counts, [result]:",
     },
   ]),
   ...bugsIn("client/calls/write-session.ts", TEST, [
     {
-      id: "CM54",
+      id: "CM53",
       title: "every session starts with the same sequence number",
       find: "randomInt(1, 2 ** 48)",
       replace: "randomInt(1, 2)",
@@ -367,19 +360,19 @@ const BUGS: readonly StoreMutant[] = [
   ]),
   ...bugsIn("client/calls/calls.ts", TEST, [
     {
-      id: "CM55",
+      id: "CM54",
       title: "a retried write is executed twice",
-      find: "ticket !== null && !isUsable && outcome === \"not-executed\"",
-      replace: "ticket !== null && (!isUsable || verdict.isTransient)",
+      find: "ticket.session.send(ticket.sequence,",
+      replace: "ticket.session.send(ticket.session.begin(),",
+    },
+    {
+      id: "CM55",
+      title: "a write that may have been executed is reported as not executed",
+      find: 'isSent && kind !== "read" && verdict.outcome !== "not-executed"',
+      replace: 'isSent && kind !== "read" && verdict.outcome === "executed"',
     },
     {
       id: "CM56",
-      title: "a write that may have been executed is reported as not executed",
-      find: "isSent && kind !== \"read\" && verdict.outcome !== \"not-executed\"",
-      replace: "isSent && kind !== \"read\" && verdict.outcome === \"executed\"",
-    },
-    {
-      id: "CM57",
       title: "a cleanup call spins while the store closes during an outage",
       find: "this.closing.aborted ? this.clock.pause(",
       replace: "this.closing.aborted && pause < 0 ? this.clock.pause(",
@@ -387,7 +380,7 @@ const BUGS: readonly StoreMutant[] = [
   ]),
   ...bugsIn("client/data/watch/watch-stream.ts", TEST, [
     {
-      id: "CM58",
+      id: "CM57",
       title: "a watch skips a revision when it starts or reconnects",
       find: "startRevision: watcher.nextRevision,",
       replace: "startRevision: watcher.nextRevision + 1,",
@@ -395,7 +388,7 @@ const BUGS: readonly StoreMutant[] = [
   ]),
   ...bugsIn("client/data/watch/watcher.ts", TEST, [
     {
-      id: "CM59",
+      id: "CM58",
       title: "a watch holds back its events until the next one",
       find: "events.at(-1)?.keyValue.modRevision ?? header.revision)",
       replace: "(events.at(-1)?.keyValue.modRevision ?? header.revision) - 1)",

@@ -109,7 +109,10 @@ export class Execution {
     try {
       this.#held.check();
     } catch (error) {
-      this.#require(["closed", "lost", "timeout"].includes(codeOf(error) ?? ""), "check() threw, although the function was merely asked to stop");
+      this.#require(
+        ["closed", "lost", "timeout"].includes(codeOf(error) ?? ""),
+        "check() threw, although the function was merely asked to stop",
+      );
       this.tell("check()", error);
       throw error;
     }

@@ -51,8 +51,7 @@ export class Holders {
     const call = this.#register(app, kind, caller, signal);
     const { name, value, ttlMs } = call;
     const options = { value, ttlMs, timeoutMs: world.pick(isNested ? [0, 1500] : [0, 300, undefined, undefined]) };
-    const work = (held: Leadership): Promise<string> =>
-      runFunction(this.#start(call, held), isNested ? null : this.nest);
+    const work = (held: Leadership): Promise<string> => runFunction(this.#start(call, held), isNested ? null : this.nest);
     const calls = {
       lock: () => store.lock(name, options, work),
       semaphore: () => store.semaphore(name, PERMITS, options, work),
