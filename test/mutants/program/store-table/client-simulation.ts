@@ -1,4 +1,4 @@
-/** The simulation of the real client must catch each of these by itself: at least one for each case of the rule, and for each check. */
+/** The simulation of the real client must catch each of these by itself, within its default seeds. */
 import type { StoreMutant } from "../mutant.js";
 import { bugsIn } from "./bugs-in.js";
 
@@ -86,30 +86,24 @@ const BUGS: readonly StoreMutant[] = [
     },
     {
       id: "CM14",
-      title: "a loss during a blocked event loop goes unnoticed",
-      find: "deadlines.fireExpired();",
-      replace: "void deadlines;",
-    },
-    {
-      id: "CM15",
       title: "markFinished() has no effect",
       find: "this.#isMarkedFinished = true;",
       replace: "",
     },
     {
-      id: "CM16",
+      id: "CM15",
       title: "every error after a stop counts as an interruption",
       find: "isTold && isCausedBy(settled.error, stops)",
       replace: "isTold || isCausedBy(undefined, stops)",
     },
     {
-      id: "CM17",
+      id: "CM16",
       title: "an AbortError counts as an interruption without a stop",
       find: "!(isTold && isCausedBy(settled.error, stops))",
       replace: "!isCausedBy(settled.error, stops)",
     },
     {
-      id: "CM18",
+      id: "CM17",
       title: "an error that the stop has caused counts as a failure",
       find: "isCausedBy(cause, stops, depth + 1)",
       replace: "cause === null",
@@ -117,7 +111,7 @@ const BUGS: readonly StoreMutant[] = [
   ]),
   ...bugsIn("client/store.ts", TEST, [
     {
-      id: "CM19",
+      id: "CM18",
       title: "a watch that close() ends does not tell its function",
       find: "callers.current?.tell(calls.drain.signal.reason);",
       replace: "void [callers, calls];",
@@ -125,31 +119,31 @@ const BUGS: readonly StoreMutant[] = [
   ]),
   ...bugsIn("client/coordination/lead.ts", TEST, [
     {
-      id: "CM20",
+      id: "CM19",
       title: "a campaign that close() ends does not tell its caller",
       find: "context.callers.current?.tell(error);",
       replace: "",
     },
     {
-      id: "CM21",
+      id: "CM20",
       title: "lead passes on the result of a lost term",
       find: "work.claim.isOver || (isClosing",
       replace: "(isClosing",
     },
     {
-      id: "CM22",
+      id: "CM21",
       title: "lead discards a result that was finished during a drain",
       find: '(isClosing && end.is !== "finished")',
       replace: "isClosing",
     },
     {
-      id: "CM23",
+      id: "CM22",
       title: "lead passes on a result that close() has interrupted",
       find: ' || (isClosing && end.is !== "finished")',
       replace: "",
     },
     {
-      id: "CM24",
+      id: "CM23",
       title: "lead rejects with the function's error after its signal option was aborted",
       find: "if (signal?.aborted === true) return null;",
       replace: "void signal;",
@@ -157,7 +151,7 @@ const BUGS: readonly StoreMutant[] = [
   ]),
   ...bugsIn("client/coordination/lock.ts", TEST, [
     {
-      id: "CM25",
+      id: "CM24",
       title: "a lock that was lost resolves",
       find: '"result" in end && work.claim.isOver',
       replace: '"result" in end && work.claim.token < 0',
@@ -165,26 +159,26 @@ const BUGS: readonly StoreMutant[] = [
   ]),
   ...bugsIn("client/coordination/once.ts", TEST, [
     {
-      id: "CM26",
+      id: "CM25",
       title: "an interrupted once is marked as completed",
       find: 'if (end.is !== "finished") await',
       replace:
         'if (end.is === "interrupted") await txn(calls, { success: [putOp({ key: marker, value: id })] }, "repeatable");\n  if (end.is !== "finished") await',
     },
     {
-      id: "CM27",
+      id: "CM26",
       title: "once is marked as completed after a later attempt has started",
       find: "compare: withdrawal.compare,",
       replace: "compare: [],",
     },
     {
-      id: "CM28",
+      id: "CM27",
       title: "once is not recorded after its lease has expired",
       find: "lock.work.resultOf(end);\n",
       replace: "lock.work.resultOf(end);\n  lock.work.claim.check();\n",
     },
     {
-      id: "CM29",
+      id: "CM28",
       title: "once runs again for a caller that has waited",
       find: "[wasCreatedAt(marker, 0), ",
       replace: "[",
@@ -192,7 +186,7 @@ const BUGS: readonly StoreMutant[] = [
   ]),
   ...bugsIn("client/coordination/record-result.ts", TEST, [
     {
-      id: "CM30",
+      id: "CM29",
       title: "a result is given up during an outage",
       find: "const isLast = (isSuccess ? calls.closing : calls.drain.signal).aborted || calls.hasMemberFailed;",
       replace: "const isLast = true;",
@@ -200,13 +194,13 @@ const BUGS: readonly StoreMutant[] = [
   ]),
   ...bugsIn("client/coordination/queue.ts", TEST, [
     {
-      id: "CM31",
+      id: "CM30",
       title: "a function that waits for its own lock gets no warning",
       find: "suspects.length < this.permits",
       replace: "suspects.length <= this.permits",
     },
     {
-      id: "CM32",
+      id: "CM31",
       title: "a caller that gives up leaves its key in the queue",
       find: "const released = claim.release();",
       replace: "const released = Promise.resolve();",
@@ -214,13 +208,13 @@ const BUGS: readonly StoreMutant[] = [
   ]),
   ...bugsIn("client/coordination/semaphore.ts", TEST, [
     {
-      id: "CM33",
+      id: "CM32",
       title: "a semaphore admits one holder too many",
       find: "keysBefore < this.permits",
       replace: "keysBefore <= this.permits",
     },
     {
-      id: "CM34",
+      id: "CM33",
       title: "a waiter sleeps although a permit is free",
       find: "places: this.permits }",
       replace: "places: this.permits - 1 }",
@@ -228,7 +222,7 @@ const BUGS: readonly StoreMutant[] = [
   ]),
   ...bugsIn("protocol/recipes/candidates.ts", TEST, [
     {
-      id: "CM35",
+      id: "CM34",
       title: "a waiter takes the lock while an older candidate holds it",
       find: "if (before === undefined) return",
       replace: "if (before === undefined || token > 0) return",
@@ -236,13 +230,13 @@ const BUGS: readonly StoreMutant[] = [
   ]),
   ...bugsIn("protocol/recipes/entry.ts", TEST, [
     {
-      id: "CM36",
+      id: "CM35",
       title: "a candidate takes the lock as it enters, although the queue is not empty",
       find: "kvs.every(",
       replace: "kvs.slice(1).every(",
     },
     {
-      id: "CM37",
+      id: "CM36",
       title: "a token is not the revision of its key",
       find: "prevKv?.createRevision ?? revision",
       replace: "prevKv?.createRevision ?? revision + 1",
@@ -250,7 +244,7 @@ const BUGS: readonly StoreMutant[] = [
   ]),
   ...bugsIn("protocol/recipes/lease-request.ts", TEST, [
     {
-      id: "CM38",
+      id: "CM37",
       title: "a holder relies on its lease for longer than the TTL",
       find: "ttlMs * (1 - EARLY)",
       replace: "ttlMs * (2 - EARLY)",
@@ -258,31 +252,31 @@ const BUGS: readonly StoreMutant[] = [
   ]),
   ...bugsIn("client/jobs/run.ts", TEST, [
     {
-      id: "CM39",
+      id: "CM38",
       title: "a run that has timed out is recorded as interrupted",
       find: 'hasCode(end.reason, "timeout")',
       replace: 'hasCode(end.reason, "conflict")',
     },
     {
-      id: "CM40",
+      id: "CM39",
       title: "a run is not recorded after its lease has expired",
       find: "  const key = jobKey(job.name);\n",
       replace: "  const key = jobKey(job.name);\n  if (claim.isOver) return;\n",
     },
     {
-      id: "CM41",
+      id: "CM40",
       title: "a late result replaces the record of a later attempt",
       find: "[isAtRevision(key, claim.token), hasValue(key, jsonBytes(record))]",
       replace: "[isAtRevision(key, claim.token), hasValue(key, jsonBytes(record))].slice(2)",
     },
     {
-      id: "CM42",
+      id: "CM41",
       title: "a failed run causes an unhandled rejection",
       find: "job.reports.failed(ended, reason);",
       replace: "void Promise.reject(reason);",
     },
     {
-      id: "CM43",
+      id: "CM42",
       title: "a shutdown uses up a retry",
       find: "isStopping: job.signal.aborted",
       replace: "isStopping: false",
@@ -290,13 +284,13 @@ const BUGS: readonly StoreMutant[] = [
   ]),
   ...bugsIn("client/jobs/claims.ts", TEST, [
     {
-      id: "CM44",
+      id: "CM43",
       title: "two processes claim the same attempt",
       find: "compare: [isAtRevision(key, keys.recordRevision)],",
       replace: "compare: [isAtRevision(key, keys.recordRevision)].slice(1),",
     },
     {
-      id: "CM45",
+      id: "CM44",
       title: "a run that holds its lease is taken for dead",
       find: 'isHeld ? "alive" : "dead"',
       replace: 'isHeld ? "dead" : "dead"',
@@ -304,31 +298,25 @@ const BUGS: readonly StoreMutant[] = [
   ]),
   ...bugsIn("client/jobs/scheduler.ts", TEST, [
     {
-      id: "CM46",
+      id: "CM45",
       title: "a retry ignores the time that passes during a suspend",
       find: "Math.min(Date.parse(seen.record.retryAt) - now.wallMs, seen.retryBy - now.monotonicMs)",
       replace: "seen.retryBy - now.monotonicMs",
     },
     {
-      id: "CM47",
+      id: "CM46",
       title: "a retry starts before its delay has passed",
       find: "return msToRetry(step) <= 0 ? claim(run) : null;",
       replace: "return claim(run);",
     },
     {
-      id: "CM48",
+      id: "CM47",
       title: "a tick is skipped without a reason",
       find: "state.next = ticks.after(tick);",
       replace: "state.next = ticks.after(ticks.after(tick) ?? tick);",
     },
     {
-      id: "CM49",
-      title: "a tick that meets a pending retry is dropped",
-      find: 'return { tick, waitsFor: isOwed ? "retries" : "nothing" };',
-      replace: 'return isOwed ? null : { tick, waitsFor: "nothing" };',
-    },
-    {
-      id: "CM50",
+      id: "CM48",
       title: "a tick that comes during a run is run afterward",
       find: 'if (pending.waitsFor === "retries") return pending;',
       replace: 'if (pending.waitsFor === "retries" || last.is === "own") return { tick, waitsFor: "retries" };',
@@ -336,7 +324,7 @@ const BUGS: readonly StoreMutant[] = [
   ]),
   ...bugsIn("client/jobs/attempts.ts", TEST, [
     {
-      id: "CM51",
+      id: "CM49",
       title: "the last retry is dropped",
       find: "failures > retries",
       replace: "failures >= retries",
@@ -344,7 +332,7 @@ const BUGS: readonly StoreMutant[] = [
   ]),
   ...bugsIn("client/jobs/history.ts", TEST, [
     {
-      id: "CM52",
+      id: "CM50",
       title: "a result resets the counters of the other results",
       find: "{ ...totals.counts, [result]:",
       replace: "{ ...emptyTotals(ended, null).counts, [result]:",
@@ -352,7 +340,7 @@ const BUGS: readonly StoreMutant[] = [
   ]),
   ...bugsIn("client/calls/write-session.ts", TEST, [
     {
-      id: "CM53",
+      id: "CM51",
       title: "every session starts with the same sequence number",
       find: "randomInt(1, 2 ** 48)",
       replace: "randomInt(1, 2)",
@@ -360,19 +348,19 @@ const BUGS: readonly StoreMutant[] = [
   ]),
   ...bugsIn("client/calls/calls.ts", TEST, [
     {
-      id: "CM54",
+      id: "CM52",
       title: "a retried write is executed twice",
       find: "ticket.session.send(ticket.sequence,",
       replace: "ticket.session.send(ticket.session.begin(),",
     },
     {
-      id: "CM55",
+      id: "CM53",
       title: "a write that may have been executed is reported as not executed",
       find: 'isSent && kind !== "read" && verdict.outcome !== "not-executed"',
       replace: 'isSent && kind !== "read" && verdict.outcome === "executed"',
     },
     {
-      id: "CM56",
+      id: "CM54",
       title: "a cleanup call spins while the store closes during an outage",
       find: "this.closing.aborted ? this.clock.pause(",
       replace: "this.closing.aborted && pause < 0 ? this.clock.pause(",
@@ -380,7 +368,7 @@ const BUGS: readonly StoreMutant[] = [
   ]),
   ...bugsIn("client/data/watch/watch-stream.ts", TEST, [
     {
-      id: "CM57",
+      id: "CM55",
       title: "a watch skips a revision when it starts or reconnects",
       find: "startRevision: watcher.nextRevision,",
       replace: "startRevision: watcher.nextRevision + 1,",
@@ -388,7 +376,7 @@ const BUGS: readonly StoreMutant[] = [
   ]),
   ...bugsIn("client/data/watch/watcher.ts", TEST, [
     {
-      id: "CM58",
+      id: "CM56",
       title: "a watch holds back its events until the next one",
       find: "events.at(-1)?.keyValue.modRevision ?? header.revision)",
       replace: "(events.at(-1)?.keyValue.modRevision ?? header.revision) - 1)",

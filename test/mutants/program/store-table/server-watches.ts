@@ -233,6 +233,7 @@ export const SERVER_WATCHES: readonly StoreMutant[] = [
       title: "a slow watcher misses the events that it has rejected",
       find: "watcher.place = null;\n        watcher.next = this.given;",
       replace: "watcher.place = null;\n        watcher.next = reading;",
+      caughtBy: { file: "store/watch/hub.test.ts" },
     },
     {
       id: "SW35",
@@ -241,7 +242,7 @@ export const SERVER_WATCHES: readonly StoreMutant[] = [
       replace: "this.collect(history);\n      if (this.touched.length > 0)",
     },
   ]),
-  ...bugsIn("store/watch/hub.ts", "store/watch/interleavings.test.ts", [
+  ...bugsIn("store/watch/hub.ts", "store/watch/hub.test.ts", [
     {
       id: "SW36",
       title: "a watcher that starts at the latest revision gets no progress (etcd issue 15220)",
@@ -249,7 +250,7 @@ export const SERVER_WATCHES: readonly StoreMutant[] = [
       replace: "watcher.startRevision < currentRevision",
     },
   ]),
-  ...bugsIn("store/mvcc/records.ts", "store/watch/interleavings.test.ts", [
+  ...bugsIn("store/mvcc/records.ts", "store/watch/hub.test.ts", [
     {
       id: "SW37",
       title: "compaction removes the deletions of its own revision (etcd issue 18089)",
