@@ -31,8 +31,8 @@ export const CLIENT_DRAIN: readonly StoreMutant[] = [
     {
       id: "CD05",
       title: "once records work that returned early at shutdown",
-      find: "  resultOf(end);\n",
-      replace: '  if (end.is === "failed") resultOf(end);\n',
+      find: "  lock.work.resultOf(end);\n",
+      replace: '  if (end.is === "failed") lock.work.resultOf(end);\n',
     },
   ]),
   ...bugsIn("client/data/lease.ts", "client/drain.test.ts", [

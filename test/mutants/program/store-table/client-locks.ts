@@ -91,14 +91,15 @@ export const CLIENT_LOCKS: readonly StoreMutant[] = [
     {
       id: "CL14",
       title: "a function that outlived its lock is reported as successful",
-      find: 'if ("result" in end && work.claim.isOver) throw',
-      replace: 'if ("error" in end && work.claim.isOver) throw',
+      find: '"result" in end && work.claim.isOver;',
+      replace: '"result" in end && work.claim.token < 0;',
     },
     {
       id: "CL15",
       title: "a function that outlived its lock is reported as not executed",
-      find: 'work.claim.ended.reason, "executed"',
-      replace: 'work.claim.ended.reason, "not-executed"',
+      find: "return work.resultOf(isLost",
+      replace:
+        'if (isLost) throw new StoreError("lost", KEY_DELETED, { outcome: "not-executed" });\n    return work.resultOf(isLost',
     },
     {
       id: "CL16",
