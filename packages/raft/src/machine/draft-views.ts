@@ -193,14 +193,14 @@ class MovableArrayHandler extends ArrayHandler {
       this.#expectsSpecies = true;
     };
     // Unlike a function expression, a method has no `prototype`, which would lead to `Object.prototype`.
-    const { call } = {
+    const methods: { call: (...args: never[]) => unknown } = {
       call(this: unknown, ...args: never[]): unknown {
         if (this === draft.view && method !== undefined) return method(draft, ...args);
         if (this === draft.view) expectSpecies();
         return Reflect.apply(builtIn, this, args);
       },
     };
-    return readOnly(call);
+    return readOnly(methods.call);
   }
 }
 

@@ -93,9 +93,10 @@ describe("a command", () => {
 
   test("causes a warning only if it leaves one object in two places", async () => {
     type User = { tags: string[] };
+    const initial: { queue: User[]; current: User; last?: User } = { queue: [{ tags: [] }, { tags: [] }], current: { tags: [] } };
     const machine = defineMachine({
       version: 1,
-      initial: { queue: [{ tags: [] }, { tags: [] }] as User[], current: { tags: [] } as User, last: {} as object },
+      initial,
       commands: {
         move(state) {
           state.last = state.current;
@@ -116,9 +117,10 @@ describe("a command", () => {
   });
 
   test("finds no inherited constructor if its arguments contain that word", async () => {
+    const initial: Record<string, { balance: number }> = {};
     const machine = defineMachine({
       version: 1,
-      initial: {} as Record<string, { balance: number }>,
+      initial,
       commands: {
         deposit(accounts, name: string) {
           const account = accounts[name];
@@ -145,9 +147,10 @@ describe("a command", () => {
     ["an array's method", ["list", "map", "prototype", "__proto__", "polluted"]],
   ])("cannot modify a built-in through %s", async (_, path) => {
     type Tree = Record<string, unknown>;
+    const initial: Tree = { group: {}, list: [], key: "constructor" };
     const machine = defineMachine({
       version: 1,
-      initial: { group: {}, list: [], key: "constructor" } as Tree,
+      initial,
       commands: {
         set(state, keys: string[]) {
           structuredClone(state["group"]);

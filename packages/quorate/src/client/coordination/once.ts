@@ -63,7 +63,7 @@ export async function once(context: LockContext, name: string, work: Body, optio
 
 async function run(calls: Calls, { marker, key, id }: Attempt, lock: Lock, work: Body, signal?: AbortSignal): Promise<void> {
   // The record is permanent, and the function may have obeyed a signal of its callers.
-  const stops = (): unknown[] => [...lock.work.stopsWithCallers, ...(signal?.aborted === true ? [signal.reason] : [])];
+  const stops = (): unknown[] => [...lock.work.stopsWithCallers, ...(signal?.aborted === true ? [signal.reason as unknown] : [])];
   const end = await lock.work.run(() => work(lock), stops);
   const withdrawal = { compare: [hasValue(key, id)], success: [deleteOp({ key })] };
   // If this fails, the next attempt replaces the key.

@@ -23,10 +23,7 @@ export interface Run {
 export function startRun(context: LockContext, job: Job, claimed: Claimed): Run {
   const running = context.calls.drain.enter(`job "${job.name}"`);
   const ended = execute(context, job, claimed);
-  const recorded = ended
-    .then((end) => recordEnd(context, job, claimed, end))
-    .finally(() => claimed.claim.release())
-    .finally(() => running[Symbol.dispose]());
+  const recorded = ended.then((end) => recordEnd(context, job, claimed, end)).finally(() => running[Symbol.dispose]());
   return { ended, recorded };
 }
 
@@ -63,6 +60,7 @@ function resultOf(end: End<unknown>): { readonly state: RunResult; readonly reas
 
 /** Until this succeeds, the record stays `running`. Once the lease is gone too, other processes take the run for dead. */
 async function recordEnd({ calls }: LockContext, job: Job, { claim, record, totals }: Claimed, end: End<unknown>): Promise<void> {
+  await using _claim = { [Symbol.asyncDispose]: () => claim.release() };
   const { state, reason } = resultOf(end);
   const ended = endedRecord(job, record, { state, reason, isStopping: job.signal.aborted }, calls.clock.wallMs());
   if (state === "interrupted") job.reports.interrupted(ended, reason);
