@@ -45,8 +45,12 @@ export function callWithDrafts<Result>(root: object, options: DraftOptions, call
 }
 
 export function refusesProxy(error: unknown): boolean {
-  const message = (error as Error | null | undefined)?.message;
-  return !(error instanceof Rejection) && typeof message === "string" && REFUSED_PROXY.test(message);
+  try {
+    return !(error instanceof Rejection) && REFUSED_PROXY.test((error as Error).message);
+  } catch {
+    // A function can throw anything, including an object whose `message` throws.
+    return false;
+  }
 }
 
 function attempt<Result>(drafts: DraftScope, call: (state: object) => Result): Outcome<Result> {

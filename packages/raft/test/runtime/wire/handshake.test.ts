@@ -159,19 +159,19 @@ describe("versions", () => {
   test("a caller that supports only newer versions gets a readable rejection, whatever its body", () => {
     expect(opening(envelope(1, 97, 99, Uint8Array.of(1, 2, 3)))).toEqual({
       ok: false,
-      reason: "the caller speaks peer protocol version 97 to 99, but this node speaks 5 to 9: upgrade this node first",
+      reason: "the caller speaks peer protocol version 97 to 99, but this node speaks 5 to 10: upgrade this node first",
     });
   });
 
   test("a caller that is too old is told to upgrade", () => {
     expect(opening(encodeOpening("main", HELLO), { min: 97, max: 98 })).toEqual({
       ok: false,
-      reason: "the caller speaks peer protocol version 5 to 9, but this node speaks 97 to 98: upgrade the caller first",
+      reason: "the caller speaks peer protocol version 5 to 10, but this node speaks 97 to 98: upgrade the caller first",
     });
   });
 
   test("the highest common version is chosen", () => {
-    const bytes = encodeOpening("main", HELLO, { min: 1, max: 9 });
+    const bytes = encodeOpening("main", HELLO, { min: 1, max: 99 });
     expect(opening(bytes)).toMatchObject({ ok: true, value: { hello: { version: PROTOCOL_VERSIONS.max } } });
     expect(opening(bytes, { min: 1, max: 1 })).toMatchObject({ ok: true, value: { hello: { version: 1 } } });
     expect(opening(bytes, { min: 1, max: 3 })).toMatchObject({ ok: true, value: { hello: { version: 3 } } });
