@@ -444,7 +444,7 @@ describe("migrations", () => {
 
   test.each<[string, (state: Prices) => unknown, RegExp]>([
     ["throws", (state) => state.history?.length ?? (state.history as string[]).length, /TypeError.*versioned\.test\.ts/],
-    ["returns a new state", (state) => ({ ...state, history: [] }), /it returned a new object/],
+    ["returns a new state", (state) => ({ ...state, history: [] }), /it both modified the state and returned another/],
     ["stores a function", (state) => Object.assign(state, { history: () => 1 }), /state\.history is the function/],
   ])("a migration that %s changes nothing, and commands continue", async (_, mistake, message) => {
     for (const size of [10, 10_000]) {
