@@ -18,6 +18,7 @@ describe("moves", () => {
         for (let id = 0; id < count; id += 1) ids.push(rows.push({ id }));
       },
       shift: ({ rows, ids }) => [rows.shift()?.id, ids.shift()],
+      repeatFirst: ({ rows }) => rows.unshift(rows[0] as { id: number }),
       filter(state) {
         state.rows = state.rows.filter(({ id }) => id !== 7);
         state.ids = state.ids.filter((id) => id !== 7);
@@ -44,6 +45,14 @@ describe("moves", () => {
     expect(await client.shift()).toEqual([0, 1]);
     expect(log.slice(-2).map(hasMoves)).toEqual([false, false]);
     expect(machine.state.rows[0]).toEqual({ id: 1 });
+  });
+
+  test("do not put one element in two places", async () => {
+    const { client, machine } = new LocalLeader(queue, undefined, withMembers(CURRENT));
+    await client.add(2);
+    await client.repeatFirst();
+    expect(machine.state.rows).toEqual([{ id: 0 }, { id: 0 }, { id: 1 }]);
+    expect(machine.state.rows[0]).not.toBe(machine.state.rows[1]);
   });
 
   test("stay allowed while a member is down, once an array has been long", async () => {
