@@ -40,6 +40,8 @@ export interface NamedTest {
 export interface StoreMutant extends Edit {
   /** The only tests that run for this bug. One of them must fail. */
   readonly caughtBy: NamedTest;
+  /** Its test can take minutes, so `--rotate` never draws it. */
+  readonly isSlow?: boolean;
 }
 
 export type Edit = Pick<Mutant, "id" | "title" | "file" | "find" | "replace">;

@@ -52,7 +52,8 @@ export function readStoreOptions(arguments_: readonly string[], table: readonly 
   });
   const { only, rotate, compile } = values;
   if (only !== undefined && rotate !== undefined) throw new Error("--only and --rotate exclude each other");
-  if (rotate !== undefined) return { mutants: draw(table, whole("--rotate", rotate, table.length), changing()), compile };
+  const quick = table.filter(({ isSlow }) => isSlow !== true);
+  if (rotate !== undefined) return { mutants: draw(quick, whole("--rotate", rotate, quick.length), changing()), compile };
   return { mutants: only === undefined ? table : listed("--only", only, table, ({ id }) => id), compile };
 }
 

@@ -385,4 +385,8 @@ const BUGS: readonly StoreMutant[] = [
 ];
 
 /** The file's other tests replay the seeds and count situations, which proves nothing about a bug. */
-export const CLIENT_SIMULATION = BUGS.map((bug) => ({ ...bug, caughtBy: { file: TEST, test: "keeps its promises" } }));
+export const CLIENT_SIMULATION = BUGS.map((bug) => ({
+  ...bug,
+  isSlow: true,
+  caughtBy: { file: TEST, test: "keeps its promises" },
+}));
