@@ -15,7 +15,7 @@ import { startRun } from "../../src/client/jobs/run.js";
 import { type ScheduledJob, type ScheduleOptions, schedule } from "../../src/client/jobs/schedule.js";
 import { decide, initialState } from "../../src/client/jobs/scheduler.js";
 import { listRuns } from "../../src/client/jobs/status.js";
-import { CallCode, CallError } from "../../src/client/transport/channel.js";
+import { CallCode, CallError, RefusedCall } from "../../src/client/transport/channel.js";
 import { ScriptedCluster, settle, TTL_MS, track } from "./scripted-cluster.js";
 import { recordingLogger } from "./warnings.js";
 
@@ -559,6 +559,17 @@ test("stop does not wait for an outage that keeps a result from being recorded, 
   cluster.beforeRequest = () => undefined;
   await settle();
   expect(await state()).toBe("succeeded");
+});
+
+test("a run whose result the cluster refuses is not repeated", async () => {
+  const refuseOnce = (): never => {
+    cluster.beforeRequest = () => undefined;
+    throw new RefusedCall(CallCode.PERMISSION_DENIED, "denied");
+  };
+  await start(() => runs.length === 1 && Object.assign(cluster, { beforeRequest: refuseOnce }), {}, "1 0 0 * * *");
+  await settle(60_000);
+  expect(messages()).toContainEqual(expect.stringContaining("that cannot be stored"));
+  expect(runs).toEqual([1]);
 });
 
 test("idle jobs share one lease and send no requests, and stopping one leaves the others announced", async () => {
