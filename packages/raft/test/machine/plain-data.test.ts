@@ -204,7 +204,8 @@ describe("a migration's result", () => {
   });
 
   test("causes a warning if it is a member, and nothing has changed", () => {
-    const { executor, warnings } = migrated((state) => state.nested, 3);
+    const { executor, leader, warnings } = migrated((state) => state.nested, 3);
+    expect(leader.warnings()).toEqual(warnings);
     expect([executor.status().stateVersion, warnings]).toEqual([2, [expect.stringContaining("only returned a part")]]);
   });
 

@@ -40,6 +40,7 @@ export class Leader implements MachineLeader {
   #rewrite: Rewrite | null = null;
   /** Set when a version change has failed. The next leader, which may run fixed code, tries again. */
   #versionFailure: string | null = null;
+  #migrationWarning: string | null = null;
   #timerFailure: { readonly id: number; readonly message: string } | null = null;
   readonly #warnings: WarningLimit;
 
@@ -217,12 +218,16 @@ export class Leader implements MachineLeader {
     const timer = this.#timerFailure;
     return [
       ...(waitingFor.length > 0 ? [unconverted] : []),
-      ...(this.#versionFailure === null ? [] : [this.#versionFailure]),
+      ...[this.#versionFailure, this.#migrationWarning].filter((warning) => warning !== null),
       ...(timer !== null && timers.items.has(timer.id) ? [timer.message] : []),
     ];
   }
 
-  readonly #warnOfMigration = (message: string): void => this.#warnings.report("a migration", `after a migration, ${message}`);
+  /** A migration runs only once, so its warning stays in the status, where an operator will find it. */
+  readonly #warnOfMigration = (message: string): void => {
+    this.#migrationWarning = `after a migration, ${message}`;
+    this.#warnings.report("a migration", this.#migrationWarning);
+  };
 
   #warn(command: Uint8Array, message: string): void {
     const name = splitCommand(command)?.name;
