@@ -46,7 +46,8 @@ function withOperator(store: Store, other: Store, server: Server, tls?: Certific
     },
     async rob(name) {
       const { response } = await range(calls, rangeOf(`${name}/`));
-      for (const { key } of response.kvs) await calls.rpc(Lease.method.leaseRevoke, { ID: leaseInName(key) ?? 0n }, "write");
+      const leases = response.kvs.flatMap(({ key }) => leaseInName(key) ?? []);
+      for (const ID of leases) await calls.rpc(Lease.method.leaseRevoke, { ID }, "write");
     },
     async close() {
       calls.channel.close();

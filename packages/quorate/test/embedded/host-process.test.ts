@@ -71,13 +71,13 @@ await note("after closing");
 console.log(JSON.stringify(seen));
 `;
 
-test("await is slowed down only while the application has a signal", async () => {
+test("await is slowed down only while the application has a signal, or before Node.js 24, a running function", async () => {
   expect(await run(HOOKS)).toEqual({
     "with a lease": false,
     "with a lock, and waiting to lead": false,
     "with the lock's signal": true,
     "with the checks turned off": false,
-    leading: false,
+    leading: Number.parseInt(process.versions.node, 10) < 24,
     "leading with the signal": true,
     "after releasing": false,
     "with the lease's signal": true,
