@@ -10,6 +10,13 @@ function schemaOf<Input, Output>(validate: (value: unknown) => Result<Output>, i
   return { "~standard": { version: 1, validate: isAsync ? async (value) => validate(value) : validate } };
 }
 
+/** The least that `await` accepts: it is not a native promise, has no `catch`, and cannot be chained. */
+function thenable<T>(body: () => T): Promise<T> {
+  const then = (resolve: (value: T) => void, reject: (error: unknown) => void): void =>
+    void Promise.resolve().then(body).then(resolve, reject);
+  return { then } as Promise<T>;
+}
+
 interface Order {
   readonly cents: number;
   readonly note: string;
@@ -33,8 +40,9 @@ beforeEach(async () => {
 });
 afterEach(() => store.close());
 
-describe.each(["synchronous", "asynchronous", "callable"])("a %s schema", (kind) => {
-  const plain = schemaOf<{ euros: number; note?: string }, Order>(validateOrder, kind === "asynchronous");
+describe.each(["synchronous", "asynchronous", "thenable", "callable"])("a %s schema", (kind) => {
+  const validate = kind === "thenable" ? (value: unknown) => thenable(() => validateOrder(value)) as never : validateOrder;
+  const plain = schemaOf<{ euros: number; note?: string }, Order>(validate, kind === "asynchronous");
   const codec = json(kind === "callable" ? Object.assign(() => "not a parse function", plain) : plain);
 
   test("writes take its input, and every read returns its output", async () => {
@@ -175,6 +183,7 @@ function parseNumber(value: unknown): number {
 test.each<[string, (value: unknown) => unknown]>([
   ["function", parseNumber],
   ["asynchronous function", async (value) => parseNumber(value)],
+  ["function that returns a thenable", (value) => thenable(() => parseNumber(value))],
 ])("with a parse %s, an invalid write is stored, with one warning for the prefix", async (_, parse) => {
   const numbers = store.as(json(parse));
   await numbers.put("numbers/1", 1);

@@ -1,5 +1,4 @@
 /** The interface of codecs, and those for text and bytes. */
-import { types } from "node:util";
 
 /** Converts values to bytes and back. Reads return `Value`, and writes take `Input`, which differs if a schema transforms it. */
 export interface Codec<Value, Input = Value> {
@@ -55,7 +54,10 @@ export function validationOf<Value>(codec: Codec<Value, never>): Validation<Valu
   return Object.hasOwn(codec, VALIDATION) ? (Reflect.get(codec, VALIDATION) as Validation<Value>) : undefined;
 }
 
-/** Unlike `instanceof`, this recognizes a promise from outside Jest's sandbox. */
+/**
+ * Recognizes a promise as `await` does, by its `then` method. That includes the promises of Bluebird and zone.js, and those from
+ * outside Jest's sandbox. Pass a user's promise through `Promise.resolve` before chaining, because it may have no other method.
+ */
 export function isPending<T>(result: T | Promise<T>): result is Promise<T> {
-  return types.isPromise(result);
+  return typeof (result as Partial<PromiseLike<T>> | null | undefined)?.then === "function";
 }

@@ -30,7 +30,11 @@ export function json(validator?: StandardSchema | ((value: unknown) => unknown))
   if (isStandardSchema(validator)) return schemaCodec(validator);
   const decode = (bytes: Uint8Array): unknown => validator(deserialize(bytes));
   const decodeBoxed = (bytes: Uint8Array): { readonly value: unknown } => ({ value: decode(bytes) });
-  return withValidation({ encode: serialize, decode }, { isEnforced: false, serialize, check: decode, decode: decodeBoxed });
+  const check = (bytes: Uint8Array): unknown => {
+    const value = decode(bytes);
+    return isPending(value) ? Promise.resolve(value) : value;
+  };
+  return withValidation({ encode: serialize, decode }, { isEnforced: false, serialize, check, decode: decodeBoxed });
 }
 
 function serialize(value: unknown): Uint8Array {
@@ -54,7 +58,7 @@ function schemaCodec(schema: StandardSchema): Codec<unknown> {
       throw Object.assign(new TypeError(describeIssues(result.issues) + note()), { issues: result.issues });
     };
     const outcome = schema["~standard"].validate(deserialize(bytes));
-    return isPending(outcome) ? outcome.then(unwrap) : unwrap(outcome);
+    return isPending(outcome) ? Promise.resolve(outcome).then(unwrap) : unwrap(outcome);
   };
   const validation: Validation<unknown> = {
     isEnforced: true,
