@@ -7,6 +7,7 @@
  * multiple if x stands for a shift by 128 bits. The first word of an input can therefore be dropped after XORing it into five
  * later words. The method is known as Chorba (Sam Russell, 2024).
  */
+import { readFileSync } from "node:fs";
 import type { Crc32cFolder } from "../runtime/crc32c.js";
 
 const WORD_BYTES = 16;
@@ -77,10 +78,21 @@ declare const WebAssembly: {
   readonly Instance: new (module: object) => { readonly exports: Kernel };
 };
 
-/** Returns null if WebAssembly is unavailable, as with `--jitless`, without SIMD, or under a limit on virtual memory. */
+/**
+ * V8 reserves 10 GiB of address space for each WebAssembly memory, however small. That is free only if address space is unlimited.
+ * Under any `ulimit -v`, the application may need it, for example for the HTTP parser of `fetch`.
+ */
+function hasUnlimitedAddressSpace(): boolean {
+  // These systems enforce no such limit.
+  if (process.platform === "darwin" || process.platform === "win32") return true;
+  return /^Max address space +unlimited /m.test(readFileSync("/proc/self/limits", "latin1"));
+}
+
+/** Returns null if address space is limited or the limit is unknown, or if WebAssembly SIMD is unavailable, as with `--jitless`. */
 export function createSimdFolder(): Crc32cFolder | null {
   let kernel: Kernel;
   try {
+    if (!hasUnlimitedAddressSpace()) return null;
     kernel = new WebAssembly.Instance(new WebAssembly.Module(assemble())).exports;
   } catch {
     return null;
