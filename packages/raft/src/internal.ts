@@ -8,6 +8,7 @@ export { sampleData } from "./offline.js";
 // The main entry point also loads `defineMachine`, which a server does not need.
 export { openRaftNode } from "./open.js";
 export { isDirectoryLocked, lockDirectory, shortPathTo } from "./platform/directory-lock.js";
+export { locateFile } from "./platform/disk.js";
 export { watchFileIdentity } from "./platform/file-identity.js";
 export { freeBuffer } from "./platform/free-buffer.js";
 export { describeEvent, type EventLine, roleWord } from "./platform/log/event-lines.js";

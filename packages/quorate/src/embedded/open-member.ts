@@ -7,7 +7,7 @@ import { rejectIfTimersAreFrozen } from "./fake-timers.js";
 import { logEvents } from "./log-events.js";
 import { withoutPeers } from "./no-peers.js";
 import { hasClientPort, type MemberOptions } from "./options.js";
-import { FIRST_NAME, NO_ADDRESS } from "./single-member.js";
+import { FIRST_NAME, NO_ADDRESS, restoredToken } from "./single-member.js";
 
 /** Short timeouts, because a single member can elect itself immediately after a restart. */
 const SINGLE_MEMBER_TIMEOUTS = { electionTimeoutMs: 100, heartbeatIntervalMs: 50 };
@@ -27,7 +27,9 @@ export async function openMember(options: MemberOptions, log: Log): Promise<Quor
       discoveryLog: discoveryLogOf(log),
     };
     const isAlone = options.cluster === undefined && options.discover === undefined;
-    const server = await openServer(serverOptionsOf(options), isAlone ? { ...extras, wrapPorts: withoutPeers } : extras);
+    const clusterToken = isAlone ? restoredToken(options.directory) : null;
+    const serverOptions = serverOptionsOf(clusterToken === null ? options : { ...options, clusterToken });
+    const server = await openServer(serverOptions, isAlone ? { ...extras, wrapPorts: withoutPeers } : extras);
     const refusal = isAlone ? singleMemberError(server, options.directory) : null;
     if (refusal !== null) {
       await server.close();
@@ -84,7 +86,7 @@ function explainClusterMismatch(error: StoreError, options: MemberOptions): Stor
   if (options.discover !== undefined) return error;
   if (cluster === undefined)
     return refuse(
-      `does not belong to a single-member cluster of "${name}": pass openStore the same name and cluster, or discover, as on its first start. After a restore, pass the clusterToken that quorate restore has printed`,
+      `does not belong to a single-member cluster of "${name}": pass openStore the same name and cluster, or discover, as on its first start. After a restore with --cluster, pass the cluster and the clusterToken that quorate restore has printed`,
     );
   if (error.value !== hexadecimal(clusterIdOf([name], clusterToken))) return error;
   const founders = typeof cluster === "string" ? parseCluster(cluster) : cluster;

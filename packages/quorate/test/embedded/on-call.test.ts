@@ -1,5 +1,5 @@
 /** The commands of docs/guides/on-call.md, run as written against an application in another process. */
-import { mkdirSync, readdirSync, readFileSync, renameSync } from "node:fs";
+import { copyFileSync, mkdirSync, readdirSync, readFileSync, renameSync } from "node:fs";
 import { hostname } from "node:os";
 import { join } from "node:path";
 import { freePorts, Processes, present } from "@quorate/test-support";
@@ -86,10 +86,7 @@ test("every question is answered by one command", async () => {
   renameSync(join(cwd, "data"), join(cwd, "data.old"));
   const [backup = ""] = readdirSync(join(cwd, "backups"));
   const restored = await run(documented("restore").replace(/shop-\S+/, backup));
-  const options = printedOptions(restored);
-  const directory = join(cwd, options.directory);
-  await expect(openStore({ ...SMALL, directory })).rejects.toThrow("pass the clusterToken that quorate restore has printed");
-  await using store = await openStore({ ...options, directory });
+  await using store = await openStore({ ...SMALL, directory: join(cwd, printedOptions(restored).directory) });
   expect(await store.get("orders/42/total")).toBe("18");
   expect((await store.lock("orders/43")).token).toBeGreaterThan(1_000_000_000);
 });
@@ -126,4 +123,25 @@ test("the steps that restore prints work for a discovered cluster, a single memb
   expect(await quorate(add.replace("ADDRESS", ADDRESS))).toMatch(/^0 /);
   await using joined = await joining;
   expect(await joined.get("a")).toBe("1");
+});
+
+test("a single store starts unchanged after each restore, but only on a directory that was restored for it", async () => {
+  const usual = { ...SMALL, name: "web", clusterToken: "from an earlier restore", singleNode: true };
+  const [original, backup] = [processes.folder(), join(processes.folder(), "backup")];
+  await using before = await openStore({ ...usual, directory: original });
+  await before.put("a", "1");
+  await quorate(`backup --data ${original} ${backup}`);
+
+  const directory = processes.folder();
+  await quorate(`restore ${backup} --data ${directory}`);
+  for (const placement of [{}, { shared: true }, { thread: true }]) {
+    await using store = await openStore({ ...usual, ...placement, directory });
+    expect(await store.get("a")).toBe("1");
+  }
+
+  const member = processes.folder();
+  await quorate(`restore ${backup} --data ${member} --name web --cluster web=127.0.0.1:2380`);
+  await expect(openStore({ ...usual, directory: member })).rejects.toMatchObject({ reason: "otherCluster" });
+  copyFileSync(join(directory, "cluster-token"), join(member, "cluster-token"));
+  await expect(openStore({ ...usual, directory: member })).rejects.toMatchObject({ reason: "otherCluster" });
 });

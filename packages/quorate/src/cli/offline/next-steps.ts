@@ -14,10 +14,11 @@ export function nextSteps(cluster: NewCluster, directory: string, isCustom: bool
 }
 
 function singleSteps({ name, token }: NewCluster, directory: string): readonly string[] {
-  const named = name === FIRST_NAME ? "" : `, name: ${text(name)}`;
+  const named = name === FIRST_NAME ? "" : `, name: ${text(name)}, singleNode: true`;
   return [
-    "if the application uses neither cluster nor discover, add these options, and keep them from now on:",
-    `  openStore({ directory: ${text(directory)}${named}, clusterToken: ${text(token)}, singleNode: true })`,
+    "if the application uses neither cluster nor discover, start it unchanged:",
+    `  openStore({ directory: ${text(directory)}${named} })`,
+    `if it later adds members, or runs an older release, it also needs clusterToken: ${text(token)}`,
     "if it uses cluster, or is a server with --cluster, restore again with --name and --cluster",
   ];
 }

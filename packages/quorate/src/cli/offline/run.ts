@@ -25,7 +25,7 @@ import { refuseUnlessBackup } from "./file-kind.js";
 import { type OfflineHost, tell } from "./host.js";
 import { exitCodeOf, inspectJson, inspectLines, verifyLines } from "./log-view.js";
 import { holdsCustomMachine, notTheStore } from "./machine-kind.js";
-import { intoNewDirectory } from "./new-directory.js";
+import { intoNewDirectory, recordToken } from "./new-directory.js";
 import { type NewCluster, nextSteps } from "./next-steps.js";
 import { withProgress } from "./progress.js";
 import { NO_BUMP_WARNING, RevisionBump } from "./revision-bump.js";
@@ -166,6 +166,7 @@ async function restore(command: Command<"restore">, host: OfflineHost): Promise<
   const made = await withProgress(host, (progress) =>
     intoNewDirectory(directory, () => restoreDirectory(file, directory, cluster, bump, progress)),
   );
+  if (cluster.address === NO_ADDRESS) await recordToken(directory, cluster.token);
   const lines = [
     summaryLine(file, made.backup),
     madeLine(directory, made),
