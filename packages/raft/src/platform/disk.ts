@@ -4,7 +4,7 @@
  * Small writes go to the page cache on the calling thread, which usually costs no more than a memory copy. They cost about ten
  * times as much when the kernel has to allocate pages first, so background writes use the thread pool. Syncs also use the thread
  * pool, so that a slow disk cannot delay heartbeats. The exception is a small sync on a fast disk (quick-syncs.ts). A file is
- * always synced through the descriptor that wrote it.
+ * always synced through a descriptor that was open when it was written. file-calls.ts takes over when the thread pool is full.
  */
 import * as fs from "node:fs";
 import { basename, dirname, join, resolve } from "node:path";
@@ -12,6 +12,7 @@ import { accelerateCrc32c } from "../runtime/crc32c.js";
 import { type Disk, type DiskCallback, DiskError, type DiskErrorCode, type DiskFile, type DiskResult } from "../runtime/ports.js";
 import { createSimdFolder } from "./crc32c-simd.js";
 import { type DirectoryLock, lockDirectory } from "./directory-lock.js";
+import { CAN_BYPASS_POOL, type Done, fileCalls } from "./file-calls.js";
 import { QuickSyncs } from "./quick-syncs.js";
 import { flushDirectory, retryWhileInUse } from "./windows.js";
 
@@ -31,7 +32,14 @@ const SYNCHRONOUS_WRITE_BYTES = 1024 * 1024;
 /** Node's read and write calls take signed 32-bit lengths. */
 const MAX_BYTES_PER_CALL = 2 ** 30;
 
+/** The delay before another attempt to get a file descriptor. */
+const DESCRIPTOR_RETRY_MS = 50;
+
 type SystemError = NodeJS.ErrnoException;
+
+function lacksDescriptors(error: SystemError | null): boolean {
+  return error?.code === "EMFILE" || error?.code === "ENFILE";
+}
 
 function diskError(error: SystemError, operation: string, path: string): DiskError {
   const code = error.code === "EPERM" ? "EACCES" : error.code === "EDQUOT" ? "ENOSPC" : (error.code ?? "");
@@ -48,13 +56,24 @@ function ended(operation: string, path: string, callback: DiskCallback): (error?
 class RealFile implements DiskFile {
   readonly path: string;
   readonly #descriptor: number;
+  /**
+   * A second descriptor, for syncs outside the thread pool. Linux reports a failed write-back once to each descriptor that was open
+   * at the time. If two threads synced through the same one, only one of them would learn of the failure.
+   */
+  #second: number | null;
   readonly #quick: QuickSyncs;
+  /** Once a sync has failed, all later ones fail, because a sync whose result was no longer needed may have taken their error. */
+  #syncFailure: SystemError | null = null;
+  /** The syncs in flight, including those whose result is no longer needed. */
+  #syncing = 0;
+  #afterSyncs: (() => void) | null = null;
   /** Bytes written since the last sync. */
   #unsynced = 0;
 
-  constructor(path: string, descriptor: number, quick: QuickSyncs) {
+  constructor(path: string, descriptor: number, second: number | null, quick: QuickSyncs) {
     this.path = path;
     this.#descriptor = descriptor;
+    this.#second = second;
     this.#quick = quick;
   }
 
@@ -62,7 +81,7 @@ class RealFile implements DiskFile {
     const bytes = space?.subarray(0, length) ?? new Uint8Array(length);
     const step = (at: number): void => {
       const chunk = bytes.subarray(at, at + MAX_BYTES_PER_CALL);
-      fs.read(this.#descriptor, chunk, 0, chunk.length, position + at, (error, count) => {
+      fileCalls.run("read", [this.#descriptor, chunk, 0, chunk.length, position + at], (error, count) => {
         if (error !== null) callback(diskError(error, "read", this.path), null);
         else if (count > 0 && at + count < length) step(at + count);
         else callback(null, bytes.subarray(0, at + count));
@@ -81,7 +100,7 @@ class RealFile implements DiskFile {
     }
     const step = (at: number): void => {
       const chunk = data.subarray(at, at + MAX_BYTES_PER_CALL);
-      fs.write(this.#descriptor, chunk, 0, chunk.length, position + at, (error, count) => {
+      fileCalls.run("write", [this.#descriptor, chunk, 0, chunk.length, position + at], (error, count) => {
         if (error !== null) callback(diskError(error, "write", this.path));
         else if (at + count < data.length) step(at + count);
         else callback(null);
@@ -99,8 +118,33 @@ class RealFile implements DiskFile {
       this.#quick.took(end - begun, end);
       callback(failure ?? this.#checkLinked());
     };
-    if (mayBlock && this.#quick.allows(bytes, begun)) done(this.#attempt("fdatasync", () => fs.fdatasyncSync(this.#descriptor)));
-    else fs.fdatasync(this.#descriptor, ended("fdatasync", this.path, done));
+    if (mayBlock && this.#syncFailure === null && this.#syncing === 0 && this.#quick.allows(bytes, begun))
+      done(this.#attempt("fdatasync", () => fs.fdatasyncSync(this.#descriptor)));
+    else this.#syncInThread(ended("fdatasync", this.path, done));
+  }
+
+  /** If the sync is stuck in the thread pool, it is repeated outside. Either result is valid, so the first one is reported. */
+  #syncInThread(done: Done): void {
+    let isReported = false;
+    const begin = (): Done => {
+      this.#syncing += 1;
+      return (error) => {
+        this.#syncing -= 1;
+        this.#syncFailure ??= error;
+        if (this.#syncing === 0) this.#afterSyncs?.();
+        if (isReported) return;
+        isReported = true;
+        done(this.#syncFailure);
+      };
+    };
+    const second = this.#second;
+    if (fileCalls.usesWorker) fileCalls.run("fdatasync", [second ?? this.#descriptor], begin());
+    // An abandoned sync is still in the pool, and could take this one's error. That happens only if the worker has crashed.
+    else if (this.#syncing > 0) done(new Error("the thread for disk I/O has exited"));
+    else {
+      const repeat = second === null ? null : () => fileCalls.run("fdatasync", [second], begin());
+      fileCalls.inPool("fdatasync", [this.#descriptor], begin(), repeat);
+    }
   }
 
   /** A deleted file can still be written and synced, but no restart finds its data. */
@@ -121,22 +165,48 @@ class RealFile implements DiskFile {
   }
 
   truncate(length: number, callback: DiskCallback): void {
-    fs.ftruncate(this.#descriptor, length, ended("ftruncate", this.path, callback));
+    fileCalls.run("ftruncate", [this.#descriptor, length], ended("ftruncate", this.path, callback));
   }
 
   size(callback: DiskResult<number>): void {
-    fs.fstat(this.#descriptor, (error, stats) =>
+    fileCalls.run("fstat", [this.#descriptor], (error, stats) =>
       error === null ? callback(null, stats.size) : callback(diskError(error, "fstat", this.path), null),
     );
   }
 
   close(callback: DiskCallback): void {
-    fs.close(this.#descriptor, ended("close", this.path, callback));
+    const close = (done: DiskCallback): void => {
+      const second = this.#second;
+      this.#second = null;
+      // This is quick, because the descriptor has written nothing and is not the file's last one.
+      if (second !== null) this.#attempt("close", () => fs.closeSync(second));
+      fileCalls.run("close", [this.#descriptor], ended("close", this.path, done));
+    };
+    if (this.#syncing === 0) return close(callback);
+    // An abandoned sync still needs the descriptor's number, which must not be given to another file before then.
+    this.#afterSyncs = () => {
+      this.#afterSyncs = null;
+      close(() => undefined);
+    };
+    callback(null);
+  }
+}
+
+/** Returns null if the descriptor would be of no use or is unavailable. A sync that is stuck in the thread pool then waits. */
+function openAgain(path: string, mode: keyof typeof FLAGS): number | null {
+  try {
+    return CAN_BYPASS_POOL && mode !== "read" ? fs.openSync(path, "r") : null;
+  } catch {
+    return null;
   }
 }
 
 const LOCK_LOST =
   "the data directory, or its lock file, was deleted, renamed or replaced while in use. Put the directory back and restart, or treat it as a lost disk";
+
+const NO_DESCRIPTORS = "the process has run out of file descriptors; close some files or connections, or raise ulimit -n";
+const POOL_FULL =
+  "Node's thread pool is full; run fewer tasks in it at once, such as password hashes, or raise UV_THREADPOOL_SIZE";
 
 const FLAGS = { read: "r", write: "r+", create: "wx+" } as const;
 
@@ -156,36 +226,65 @@ export function createDisk(directory: string): Disk {
     if (error !== null) callback(error, null);
     return error !== null;
   };
+  let waitsForDescriptors = false;
+  /** The number of operations that are waiting for a descriptor. */
+  let starved = 0;
+  /** Runs an operation that needs a descriptor. It has had no effect if it got none, so it is safe to repeat. */
+  const withDescriptor = <T>(mayRun: () => boolean, attempt: (done: Done<T>) => void, done: Done<T>): void => {
+    let isStarved = false;
+    const setStarved = (value: boolean): void => {
+      starved += Number(value) - Number(isStarved);
+      isStarved = value;
+    };
+    const next = (): void => {
+      if (!mayRun()) return setStarved(false);
+      attempt((error, result) => {
+        setStarved(waitsForDescriptors && lacksDescriptors(error));
+        if (isStarved) setTimeout(next, DESCRIPTOR_RETRY_MS);
+        else done(error, result);
+      });
+    };
+    next();
+  };
   return {
     location,
     checkLock,
+    waitForDescriptors(isOn) {
+      waitsForDescriptors = isOn;
+    },
+    shortage: () => (starved > 0 ? NO_DESCRIPTORS : fileCalls.isPoolFull ? POOL_FULL : null),
     open(path, mode, callback) {
-      if (isRefused(callback)) return;
-      fs.open(at(path), FLAGS[mode], 0o600, (error, descriptor) => {
-        if (error !== null) callback(diskError(error, "open", at(path)), null);
-        else callback(null, new RealFile(at(path), descriptor, quick));
-      });
+      withDescriptor<number>(
+        () => !isRefused(callback),
+        (done) => fileCalls.run("open", [at(path), FLAGS[mode], 0o600], done),
+        (error, descriptor) => {
+          if (error !== null) callback(diskError(error, "open", at(path)), null);
+          else callback(null, new RealFile(at(path), descriptor, openAgain(at(path), mode), quick));
+        },
+      );
     },
     list(path, callback) {
-      fs.readdir(at(path), (error, names) =>
-        error === null ? callback(null, names.sort()) : callback(diskError(error, "list", at(path)), null),
+      withDescriptor<string[]>(
+        () => true,
+        (done) => fileCalls.run("readdir", [at(path)], done),
+        (error, names) => (error === null ? callback(null, names.sort()) : callback(diskError(error, "list", at(path)), null)),
       );
     },
     makeDirectory(path, callback) {
-      if (isRefused(callback)) return;
-      makeDurably(at(path), ended("mkdir", at(path), callback));
+      const make = (done: Done): void => makeDurably(at(path), done);
+      withDescriptor(() => !isRefused(callback), make, ended("mkdir", at(path), callback));
     },
     rename(from, to, callback) {
       if (isRefused(callback)) return;
-      changeName((done) => fs.rename(at(from), at(to), done), ended("rename", at(to), callback));
+      changeName((done) => fileCalls.run("rename", [at(from), at(to)], done), ended("rename", at(to), callback));
     },
     remove(path, callback) {
       if (isRefused(callback)) return;
-      changeName((done) => fs.unlink(at(path), done), ended("unlink", at(path), callback));
+      changeName((done) => fileCalls.run("unlink", [at(path)], done), ended("unlink", at(path), callback));
     },
     syncDirectory(path, callback) {
-      if (isRefused(callback)) return;
-      syncFolder(at(path), ended("fsync", at(path), callback));
+      const sync = (done: Done): void => syncFolder(at(path), done);
+      withDescriptor(() => !isRefused(callback), sync, ended("fsync", at(path), callback));
     },
     lock(callback) {
       makeDurably(location, (error) => {
@@ -227,23 +326,26 @@ function changeName(attempt: (done: fs.NoParamCallback) => void, done: fs.NoPara
 
 function syncFolder(path: string, done: (error: SystemError | null) => void): void {
   if (process.platform === "win32") return flushDirectory(path, done);
-  fs.open(path, "r", (error, descriptor) => {
+  fileCalls.run("open", [path, "r"], (error, descriptor) => {
     if (error !== null) return done(error);
-    fs.fsync(descriptor, (syncError) => fs.close(descriptor, (closeError) => done(syncError ?? closeError ?? null)));
+    fileCalls.run("fsync", [descriptor], (syncError) =>
+      fileCalls.run("close", [descriptor], (closeError) => done(syncError ?? closeError ?? null)),
+    );
   });
 }
 
 /** Creates a directory and any missing parents, and syncs the parent of each so that the new names are durable. */
 function makeDurably(path: string, done: (error: SystemError | null) => void, parentIsThere = false): void {
-  fs.mkdir(path, { mode: 0o700 }, (error) => {
+  fileCalls.run("mkdir", [path, { mode: 0o700 }], (error) => {
     if (error === null) return syncFolder(dirname(path), done);
     if (error.code === "EEXIST") {
-      return fs.stat(path, (failure, stats) => {
+      return fileCalls.run("stat", [path], (failure, stats) => {
         if (failure !== null) return done(failure);
-        if (!stats.isDirectory()) return done(Object.assign(new Error("not a directory"), { code: "ENOTDIR" }));
+        if ((stats.mode & fs.constants.S_IFMT) !== fs.constants.S_IFDIR)
+          return done(Object.assign(new Error("not a directory"), { code: "ENOTDIR" }));
         // Another process may have created the directory and been killed before syncing its parent. If the parent cannot be
         // synced at all, because it is unreadable or on a read-only file system, the directory must have existed for some time.
-        syncFolder(dirname(path), (unsynced) => done(unsynced?.code === "EIO" ? unsynced : null));
+        syncFolder(dirname(path), (unsynced) => done(unsynced?.code === "EIO" || lacksDescriptors(unsynced) ? unsynced : null));
       });
     }
     // Some file systems, such as /proc, return ENOENT although the parent exists. Retrying would loop forever.

@@ -113,6 +113,13 @@ export interface Disk {
    * other operation need fail. It is called after every sync of the log, and must be cheap. If it is absent, the check passes.
    */
   checkLock?(): DiskError | null;
+  /**
+   * While this is on, an operation that cannot get a file descriptor waits for one instead of failing. A node turns it on once it
+   * has started and off when it stops, so that neither opening nor closing can wait forever.
+   */
+  waitForDescriptors?(isOn: boolean): void;
+  /** Describes a shortage in this process that is delaying operations, and the remedy. Null if none is known. */
+  shortage?(): string | null;
   unlock(callback: DiskCallback): void;
 }
 

@@ -85,3 +85,25 @@ describe("a wildcard address", () => {
     expect(codes).toEqual(["invalidArgument", "invalidArgument"]);
   });
 });
+
+test.each([[["a"]], [THREE]])(
+  "a stalled log makes a member of %j unready, with one warning, until the write completes",
+  (names) => {
+    const nodes = new VirtualNodes(names);
+    const name = nodes.lead();
+    const { host, events, virtualDisk } = nodes.node(name);
+    nodes.until("it is ready", () => host.readiness.isReady);
+    virtualDisk.faults.extraSyncMicros = 10_000_000;
+    nodes.propose(name, 20_000);
+    nodes.run(500);
+    expect(host.readiness.isReady).toBe(true);
+    nodes.run(8000);
+    const reason = host.readiness.obstacle;
+    expect([host.readiness.isReady, reason]).toEqual([false, expect.stringMatching(/^the log is stalled.*the disk is slow/)]);
+    expect(host.status().obstacles).toContain(reason);
+    expect(events.filter((event) => event.type === "warning" && event.message === reason)).toHaveLength(1);
+    virtualDisk.faults.extraSyncMicros = 0;
+    nodes.until("it is ready again", () => host.readiness.isReady);
+    expect(host.obstacle).toBeNull();
+  },
+);

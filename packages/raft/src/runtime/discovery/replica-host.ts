@@ -3,6 +3,7 @@
  * and lends both to its node once it has committed to a cluster. Until then it is an applicant (applicant.ts), and afterwards a
  * member (member.ts). Like a node, it runs on ports, so the simulator runs this same class.
  */
+
 import { NO_CONFIGURATION } from "../../core/membership/configuration.js";
 import type { Raft } from "../../core/raft.js";
 import type { RaftStart } from "../../core/start.js";
@@ -10,6 +11,7 @@ import { RaftError } from "../api/errors.js";
 import { asOpeningError } from "../api/given-options.js";
 import type { StateMachine } from "../api/state-machine.js";
 import { newIncarnation } from "../member-id.js";
+import { overriding } from "../overriding.js";
 import type { Disk, Ports, TimerHandle, Transport } from "../ports.js";
 import { blockCopy } from "../process/block.js";
 import { NodeHost } from "../process/host.js";
@@ -442,16 +444,9 @@ export class ReplicaHost<Machine extends StateMachine> {
 
 /** The disk as the node sees it. The replica holds the lock. */
 function lent(disk: Disk): Disk {
-  return {
-    location: disk.location,
-    open: disk.open.bind(disk),
-    list: disk.list.bind(disk),
-    makeDirectory: disk.makeDirectory.bind(disk),
-    rename: disk.rename.bind(disk),
-    remove: disk.remove.bind(disk),
-    syncDirectory: disk.syncDirectory.bind(disk),
+  return overriding(disk, {
     lock: (done) => done(null),
     checkLock: () => disk.checkLock?.() ?? null,
     unlock: (done) => done(null),
-  };
+  });
 }

@@ -21,6 +21,7 @@ export interface GroupProcess {
   places: readonly PeerAddress[];
   readonly idleHeartbeatMicros: Micros;
   readonly isInitialMember: boolean;
+  readonly diskShortage: string | null;
   storageOf(group: StoredGroup): Task<NodeStorage>;
   giveUpDirectory(group: Group, done: () => void): void;
   initialConfigurationOf(incarnation: bigint, initialMembers: readonly FounderRecord[]): Configuration | null;

@@ -40,6 +40,8 @@ import { Transfers } from "./transfers.js";
 /** How long a removed node keeps running, so that its last messages are delivered. */
 const FINAL_HEARTBEATS = 3;
 const MAX_OBSTACLES = 8;
+/** The log counts as stalled when a write has waited this long, or for an election timeout if that is longer. */
+const MIN_STALL_MS = 2000;
 /** Events that change which peers the node must connect to. */
 const REACHES_OTHERS: ReadonlySet<NodeEvent["type"]> = new Set([
   "configurationChanged",
@@ -276,9 +278,19 @@ export class Group<Machine extends StateMachine = StateMachine> {
     return this.#readiness;
   }
 
+  /** @internal Why the log is stalled, or null if it is not. The text is constant for one cause, so that repeats can be dropped. */
+  get stall(): string | null {
+    const started = this.#started;
+    const since = started?.log.oldestUnfinishedSince ?? null;
+    const limitMs = Math.max(MIN_STALL_MS, this.options.electionTimeoutMs);
+    if (since === null || this.clock.now() - since < limitMs * 1000) return null;
+    const cause = this.hostProcess.diskShortage ?? "the disk is slow or does not respond";
+    return started?.driver.outOfSpace ?? `the log is stalled, and a write has waited for more than ${limitMs} ms: ${cause}`;
+  }
+
   /** @internal */
   get obstacles(): readonly string[] {
-    const current = [this.executor?.refusal ?? null, this.#started?.driver.outOfSpace ?? null];
+    const current = [this.executor?.refusal ?? null, this.#started?.driver.outOfSpace ?? this.stall];
     return [...new Set([...this.#obstacles, ...current.filter((each) => each !== null)])];
   }
 
@@ -286,7 +298,7 @@ export class Group<Machine extends StateMachine = StateMachine> {
   get obstacle(): string | null {
     const started = this.#started;
     const recovering = started === null ? null : recoveringIn(started.raft);
-    return started?.driver.outOfSpace ?? this.executor?.refusal ?? this.#obstacles.at(-1) ?? recovering;
+    return started?.driver.outOfSpace ?? this.stall ?? this.executor?.refusal ?? this.#obstacles.at(-1) ?? recovering;
   }
 
   warning(message: string): void {

@@ -1,6 +1,7 @@
 /**
  * Decides whether calls through this node succeed now. The proof is a linearizable read, which needs a leader with a quorum, working
- * connections in both directions, and a state machine that has caught up.
+ * connections in both directions, and a state machine that has caught up. A read does not use the disk, so a stalled log is
+ * checked separately.
  *
  * Each read costs the leader a round of heartbeats, so a healthy node reads rarely. It watches for signs of trouble instead, and
  * after any sign, it keeps reading until a read succeeds. It remains ready meanwhile for as long as an election can take, because
@@ -30,6 +31,8 @@ export class Readiness {
   #isReading = false;
   /** What was known to be committed at the previous tick, and should have been applied by the next. */
   #dueIndex: Index = 0;
+  /** The number of consecutive ticks at which the log was stalled. */
+  #stalledTicks = 0;
 
   constructor(group: Group) {
     this.#group = group;
@@ -48,13 +51,14 @@ export class Readiness {
     this.#look();
     const isOverdue = this.#group.clock.now() - this.#soundAt > GRACE_TIMEOUTS * this.#electionMicros;
     const isOutdated = (this.#group.executor?.refusal ?? null) !== null;
-    return this.#group.isUp && !isOutdated && this.hasServed && !isOverdue;
+    return this.#group.isUp && !isOutdated && this.hasServed && !isOverdue && this.#group.stall === null;
   }
 
   /** Why a node that is not ready cannot serve. */
   get obstacle(): string {
-    const { state, failure, obstacle, obstacles, running, hostProcess } = this.#group;
+    const { state, failure, obstacle, obstacles, running, hostProcess, stall } = this.#group;
     if (state === "closed" || failure !== null) return failure ?? "the member is closed";
+    if (stall !== null) return stall;
     const leader = this.#group.leader();
     if (leader !== null && running !== null) {
       const { role, leaderId } = running.raft;
@@ -78,8 +82,17 @@ export class Readiness {
       if (raft.lastApplied < this.#dueIndex) this.#isInDoubt = true;
       this.#dueIndex = Math.max(raft.commitIndex, notes.leaderCommit);
     }
+    this.#warnOfStall();
     this.#look();
     this.#read();
+  }
+
+  /** Warns once, at the second tick. After a pause of the process, the first can come before the disk's response is read. */
+  #warnOfStall(): void {
+    const { stall, running } = this.#group;
+    this.#stalledTicks = stall === null ? 0 : this.#stalledTicks + 1;
+    // The driver reports a full disk itself.
+    if (stall !== null && this.#stalledTicks === 2 && running?.driver.outOfSpace === null) this.#group.warning(stall);
   }
 
   #look(): void {

@@ -346,6 +346,7 @@ export class GroupHost<Machine extends StateMachine> {
   /** Closes all groups, transferring leadership first if requested, and then closes the shared resources. */
   close(done: () => void, handsOver = false): void {
     this.#closed = true;
+    this.#ports.disk.waitForDescriptors?.(false);
     if (this.#retry !== null) this.#ports.clock.clearTimer(this.#retry);
     for (const { settle } of [...this.#waiting]) settle(closedMeanwhile(), null);
     let left = this.#groups.size + 1;

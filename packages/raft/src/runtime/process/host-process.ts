@@ -94,6 +94,10 @@ export class HostProcess implements TransportHandler {
     return this.#ports.random;
   }
 
+  get diskShortage(): string | null {
+    return this.#ports.disk.shortage?.() ?? null;
+  }
+
   get idleHeartbeatMicros(): Micros {
     return this.#many?.idleHeartbeatMicros ?? 0;
   }
@@ -203,6 +207,7 @@ export class HostProcess implements TransportHandler {
     else this.#beginOrResume(root, storage, loaded);
     this.peers.renew();
     this.#endLockWatch = watchLock(this.#ports, ({ message }) => this.#failAll(message));
+    this.#ports.disk.waitForDescriptors?.(true);
     this.#isTransportStarted = true;
     this.#ports.transport.start(this);
     // A transport that cannot listen calls `failed`, in this turn or a later one.
@@ -481,6 +486,7 @@ export class HostProcess implements TransportHandler {
     }
     this.peers.end();
     this.#endLockWatch?.();
+    this.#ports.disk.waitForDescriptors?.(false);
     this.#watch?.end();
     if (!this.#isTransportStarted) return done();
     // Flush the final messages of other groups.

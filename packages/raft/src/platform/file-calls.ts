@@ -1,0 +1,238 @@
+/**
+ * Runs the disk's asynchronous system calls. They normally use Node's thread pool, which the application can fill for seconds, for
+ * example with password hashes. While the pool is full, a worker thread runs them instead.
+ *
+ * Node.js cannot withdraw a call from the pool's queue, and most calls must not run twice. So there are two ways out of the queue:
+ *
+ * - A sync is repeated in the worker, through another descriptor (`RealFile` in disk.ts). Syncs are on the path of every command,
+ *   so they enter the pool without a check.
+ * - Any other call first sends an empty probe through the pool, and runs in the worker if the probe is stuck. A call that directly
+ *   follows another needs no probe, because the pool has just responded.
+ *
+ * A call can still be caught if the pool fills just before it is queued. It then waits, and the log may stall.
+ */
+import { randomBytes } from "node:crypto";
+import fs from "node:fs";
+import { Worker, type WorkerOptions } from "node:worker_threads";
+
+export type Done<T = void> = (error: NodeJS.ErrnoException | null, result: T) => void;
+
+/** The functions of `node:fs` that the disk uses, without their callbacks. */
+interface Calls {
+  open(path: string, flags: string, mode?: number): number;
+  close(descriptor: number): void;
+  read(descriptor: number, into: Uint8Array, offset: 0, length: number, position: number): number;
+  write(descriptor: number, data: Uint8Array, offset: 0, length: number, position: number): number;
+  fsync(descriptor: number): void;
+  fdatasync(descriptor: number): void;
+  ftruncate(descriptor: number, length: number): void;
+  fstat(descriptor: number): Pick<fs.Stats, "size">;
+  stat(path: string): Pick<fs.Stats, "mode">;
+  readdir(path: string): string[];
+  mkdir(path: string, options: { readonly mode: number }): void;
+  rename(from: string, to: string): void;
+  unlink(path: string): void;
+}
+
+type AnyFunction = (...args: unknown[]) => unknown;
+
+/** Other runtimes have other pools, and only Linux is known to report a failed write-back to every descriptor of a file. */
+export const CAN_BYPASS_POOL = process.platform === "linux" && !("bun" in process.versions || "deno" in process.versions);
+
+const TICK_MS = 50;
+/** Waits are counted in ticks, with a poll for I/O between any two, so that a blocked event loop does not look like a full pool. */
+const LATE_TICKS = 2;
+/** The worker exits once the pool has responded promptly for this many ticks. */
+const CALM_TICKS = 200;
+const POOL_THREADS = Math.max(1, Number.parseInt(process.env["UV_THREADPOOL_SIZE"] ?? "4", 10) || 1);
+
+/** The source is inline, so that it survives bundling. Loading a file could also need the pool. */
+const WORKER_SOURCE = `
+const fs = require("node:fs");
+const { parentPort } = require("node:worker_threads");
+parentPort.on("message", ({ name, args }) => {
+  try {
+    const result = fs[name + "Sync"](...args);
+    if (name === "read") parentPort.postMessage({ result, bytes: args[1] }, [args[1].buffer]);
+    else parentPort.postMessage({ result });
+  } catch ({ code, message }) {
+    parentPort.postMessage({ error: { code, message } });
+  }
+});
+parentPort.postMessage({});
+`;
+
+interface Reply {
+  readonly error?: { readonly code: string; readonly message: string };
+  readonly result?: unknown;
+  readonly bytes?: Uint8Array;
+}
+
+/** Runs calls one at a time, in order. */
+class FileWorker {
+  /** False while the worker is starting, and for good if it cannot start or has exited. */
+  isReady = false;
+  readonly #waiting: ((reply: Reply) => void)[] = [];
+  readonly #worker: Worker | null = null;
+
+  constructor(onReady: () => void) {
+    try {
+      // The application's preloaded modules are left out, and so is most of the address space that V8 would reserve for code.
+      const options: WorkerOptions = { eval: true, execArgv: [], env: {}, resourceLimits: { codeRangeSizeMb: 8 } };
+      // A bundler may take the first argument of `new Worker` for the path of a module.
+      this.#worker = Reflect.construct(Worker, [WORKER_SOURCE, options]);
+    } catch {
+      return;
+    }
+    this.#waiting.push(({ error }) => {
+      this.isReady = error === undefined;
+      if (this.isReady) onReady();
+    });
+    this.#worker.on("message", (reply: Reply) => {
+      const done = this.#waiting.shift();
+      if (this.isIdle) this.#worker?.unref();
+      done?.(reply);
+    });
+    this.#worker.on("error", () => undefined);
+    this.#worker.on("exit", () => {
+      this.isReady = false;
+      for (const done of this.#waiting.splice(0)) done({ error: { code: "", message: "the thread for disk I/O has exited" } });
+    });
+  }
+
+  get isIdle(): boolean {
+    return this.#waiting.length === 0;
+  }
+
+  run(name: keyof Calls, args: readonly unknown[], done: Done<unknown>): void {
+    // A view would be sent with its whole buffer.
+    const copy = args[1] instanceof Uint8Array ? new Uint8Array(args[1]) : null;
+    this.#waiting.push(({ error, result, bytes }) => {
+      if (bytes !== undefined) (args[1] as Uint8Array).set(bytes);
+      done(error === undefined ? null : Object.assign(new Error(error.message), error), result);
+    });
+    this.#worker?.ref();
+    this.#worker?.postMessage({ name, args: copy === null ? args : args.with(1, copy) }, copy === null ? [] : [copy.buffer]);
+  }
+
+  stop(): void {
+    void this.#worker?.terminate();
+  }
+}
+
+interface Queued {
+  readonly tick: number;
+  readonly isProbe: boolean;
+  /** Does the work in the worker instead. Null if that is impossible, or has been done. */
+  rescue: (() => void) | null;
+}
+
+class FileCalls {
+  /** What is waiting or running in the pool, oldest first. */
+  readonly #queued = new Set<Queued>();
+  #worker: FileWorker | null = null;
+  #isTicking = false;
+  #ticks = 0;
+  /** The last tick at which the pool was full. */
+  #fullAt = Number.NEGATIVE_INFINITY;
+  /** True during the callback of a call that ran in the pool. */
+  #hasJustResponded = false;
+
+  get isPoolFull(): boolean {
+    return this.#isTicking && this.#fullAt === this.#ticks;
+  }
+
+  get usesWorker(): boolean {
+    return this.#worker?.isReady === true;
+  }
+
+  /** Runs a call exactly once. */
+  run<Name extends keyof Calls>(name: Name, args: Parameters<Calls[Name]>, done: Done<ReturnType<Calls[Name]>>): void {
+    if (this.usesWorker) return this.#outsidePool(name, args, done as Done<unknown>);
+    if (this.#hasJustResponded || !CAN_BYPASS_POOL) return this.inPool(name, args, done);
+    let isStarted = false;
+    const start = (): void => {
+      if (isStarted) return;
+      isStarted = true;
+      this.run(name, args, done);
+    };
+    this.#probe(start);
+  }
+
+  /** Queues a call in the pool. If it is still there when the worker takes over, `rescue` is called. `done` is called regardless. */
+  inPool<Name extends keyof Calls>(
+    name: Name,
+    args: Parameters<Calls[Name]>,
+    done: Done<ReturnType<Calls[Name]>>,
+    rescue: (() => void) | null = null,
+  ): void {
+    (fs[name] as AnyFunction)(...args, this.#watched({ tick: this.#ticks, isProbe: false, rescue }, done));
+  }
+
+  #probe(then: (() => void) | null): void {
+    // This runs in the pool, and makes no system call.
+    randomBytes(
+      1,
+      this.#watched({ tick: this.#ticks, isProbe: true, rescue: then }, () => then?.()),
+    );
+  }
+
+  #watched<T>(queued: Queued, done: Done<T>): Done<T> {
+    this.#queued.add(queued);
+    this.#keepTicking();
+    return (error, result) => {
+      this.#queued.delete(queued);
+      this.#hasJustResponded = true;
+      try {
+        done(error, result);
+      } finally {
+        this.#hasJustResponded = false;
+      }
+    };
+  }
+
+  #outsidePool(name: keyof Calls, args: readonly unknown[], done: Done<unknown>): void {
+    if (name !== "open" && name !== "close") return this.#worker?.run(name, args, done);
+    // A worker closes the descriptors that it has opened when it exits, so each must be opened and closed by the same thread.
+    try {
+      setImmediate(done, null, (fs[`${name}Sync`] as AnyFunction)(...args));
+    } catch (error) {
+      setImmediate(done, error as Error, undefined);
+    }
+  }
+
+  #keepTicking(): void {
+    if (this.#isTicking) return;
+    this.#isTicking = true;
+    setTimeout(() => this.#tick(), TICK_MS).unref();
+  }
+
+  #tick(): void {
+    this.#isTicking = false;
+    this.#ticks += 1;
+    const queued = [...this.#queued];
+    const isLate = ({ tick }: Queued): boolean => this.#ticks - tick > LATE_TICKS;
+    const probes = queued.filter(({ isProbe }) => isProbe);
+    // If these calls can occupy every thread themselves, the disk may be slow, and one more thread would not help.
+    if (probes.some(isLate) && queued.length - probes.length < POOL_THREADS) {
+      this.#fullAt = this.#ticks;
+      if (CAN_BYPASS_POOL) this.#worker ??= new FileWorker(() => this.#rescue());
+    } else if (this.#ticks - this.#fullAt > CALM_TICKS && queued.length === probes.length && this.#worker?.isIdle === true) {
+      this.#worker.stop();
+      this.#worker = null;
+    }
+    if (probes.length === 0 && (this.#worker !== null || queued.some(isLate))) this.#probe(null);
+    if (this.#queued.size > 0 || this.#worker !== null) this.#keepTicking();
+  }
+
+  #rescue(): void {
+    for (const queued of [...this.#queued]) {
+      const { rescue } = queued;
+      queued.rescue = null;
+      rescue?.();
+    }
+  }
+}
+
+/** All disks of a thread share one instance, as they share the pool. */
+export const fileCalls = new FileCalls();
