@@ -18,6 +18,7 @@ import type { Readiness, ServerOptions } from "./server/index.js";
 
 export { type Alarm, type Founder, type NodeEvent, type NodeStatus, type PeerTlsOptions, RaftError } from "@quorate/raft";
 export {
+  type BackfillJobOptions,
   type BadValue,
   type BadValueOptions,
   bytes,
@@ -56,6 +57,7 @@ export {
   type Mirror,
   type MirrorOptions,
   type ObserveOptions,
+  type OnceOptions,
   type ReadOptions,
   type RequestOptions,
   type RunJobOptions,

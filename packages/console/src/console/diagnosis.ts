@@ -1,5 +1,5 @@
 /** Turns the cluster's state into the problems that an operator must know about, each with its remedy. */
-import type { ClusterState, MemberDetails, MemberState, StoreAlarm } from "./api.js";
+import type { ClusterState, JobProblems, MemberDetails, MemberState, StoreAlarm } from "./api.js";
 import { formatBytes, formatCount, formatNames, plural, sentence } from "./format.js";
 import type { History } from "./state.js";
 
@@ -11,6 +11,8 @@ export interface Finding {
   readonly detail: string;
   /** The alarm that the operator can disarm. */
   readonly alarm?: StoreAlarm;
+  /** The names of the jobs to link to. */
+  readonly jobs?: readonly string[];
 }
 
 export const LAG_ENTRIES = 10_000;
@@ -27,14 +29,45 @@ const DISCOVERY_TITLES: Readonly<Record<string, string>> = {
 };
 
 /** The most severe finding comes first. There is always at least one. */
-export function diagnose(state: ClusterState, history: History = new Map()): Finding[] {
+export function diagnose(state: ClusterState, history: History = new Map(), jobs: JobProblems | null = null): Finding[] {
   const start = startup(state);
   const findings = [
     ...(start === null ? [...availability(state), ...memberProblems(state), ...instability(history)] : [start]),
     ...state.alarms.map((alarm) => storeAlarm(state, alarm)),
     ...discoveryAlarms(state),
+    ...jobFindings(jobs),
   ].sort((a, b) => SEVERITY.indexOf(a.tone) - SEVERITY.indexOf(b.tone));
   return start !== null || findings.some(({ tone }) => tone !== "accent") ? findings : [healthy(state), ...findings];
+}
+
+const JOB_PROBLEMS = [
+  {
+    problem: "failed",
+    tone: "warn",
+    verbs: ["has failed", "have failed"],
+    detail: "The last attempt did not succeed.",
+    remedy: "Open the job to see why, and to repeat its tick.",
+  },
+  {
+    problem: "late",
+    tone: "warn",
+    verbs: ["is late", "are late"],
+    detail: "A tick is long past, and has not succeeded.",
+    remedy: "Check that a process schedules the job, and that no run is stuck. `quorate jobs backfill` runs missed ticks.",
+  },
+  {
+    problem: "paused",
+    tone: "accent",
+    verbs: ["is paused", "are paused"],
+    detail: "A paused job skips its ticks until you resume it.",
+  },
+] as const;
+
+export function jobFindings(jobs: JobProblems | null): Finding[] {
+  return JOB_PROBLEMS.flatMap(({ problem, verbs, ...finding }) => {
+    const { rows = [], total = 0 } = jobs?.[problem] ?? {};
+    return total === 0 ? [] : [{ ...finding, title: `${plural(total, "job")} ${verbs[total === 1 ? 0 : 1]}`, jobs: rows }];
+  });
 }
 
 function startup({ servedBy, members, notReady }: ClusterState): Finding | null {

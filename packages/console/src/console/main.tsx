@@ -2,9 +2,11 @@ import { render } from "preact";
 import { useEffect } from "preact/hooks";
 import { AppHeader, Badge, Button, Empty } from "../ui/components.js";
 import "./console.css";
-import { diagnose } from "./diagnosis.js";
+import { query } from "./api.js";
+import { diagnose, jobFindings } from "./diagnosis.js";
 import { visible } from "./format.js";
 import { shortName } from "./nodes.js";
+import { usePolled } from "./poll.js";
 import { logOut, needsLogin, session } from "./session.js";
 import { cluster, failure, followCluster, history, linkTo, place, viewer } from "./state.js";
 import { ClusterPage } from "./views/cluster.js";
@@ -27,7 +29,12 @@ function App() {
   const { user = null, isRoot = true, nowMs = 0 } = viewer.value ?? {};
   const views = VIEWS.filter(({ id }) => isRoot || id !== "cluster");
   const view = views.find(({ id }) => id === place.value.view) ?? VIEWS[isRoot ? 0 : 3];
-  const findings = state === null || failure.value !== null ? [] : diagnose(state, history.value);
+  const isServing = !isRoot || Boolean(state?.servedBy);
+  const jobs = usePolled("job-problems", String(isServing), async () =>
+    isServing ? await query("job-problems", {}) : null,
+  ).data;
+  const diagnosed = state === null ? jobFindings(jobs) : diagnose(state, history.value, jobs);
+  const findings = failure.value === null ? diagnosed : [];
   const status = failure.value === null ? (findings[0]?.title ?? (isRoot ? "Connecting" : view.label)) : "Disconnected";
   const headline = needsLogin.value ? "Log in" : status;
   useEffect(() => {
@@ -64,10 +71,10 @@ function App() {
         />
         {isRoot && state === null && failure.value === null && <Empty>Connecting…</Empty>}
         {state?.servedBy === null && <Empty>Members, locks and keys appear here once this member has joined.</Empty>}
-        {(!isRoot || state?.servedBy) && (
+        {isServing && (
           <div class="view" data-stale={failure.value !== null}>
             {view.id === "cluster" && state !== null && <ClusterPage state={state} />}
-            {view.id === "locks" && <HoldersPage nowMs={state?.nowMs ?? nowMs} />}
+            {view.id === "locks" && <HoldersPage nowMs={state?.nowMs ?? nowMs} actions={state?.actions === true} />}
             {view.id === "jobs" && <JobsPage nowMs={state?.nowMs ?? nowMs} actions={state?.actions === true} />}
             {view.id === "keys" && <KeysPage actions={state?.actions === true} />}
           </div>

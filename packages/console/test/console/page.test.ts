@@ -90,21 +90,33 @@ describe.skipIf(chromiumMissing)("the console", () => {
     expect(problems).toEqual([]);
   });
 
-  test("shows a job's failure, and repeats its tick", async () => {
+  test("shows a job's failure on the first page, repeats its tick, pauses it, and releases a lock", async () => {
     const logger = { debug() {}, info() {}, warn() {}, error() {} };
-    const { page, store } = await start({ console: { actions: true }, logger }, "#jobs");
+    const { page, store } = await start({ console: { actions: true }, logger });
     const ticks: Date[] = [];
     await store.schedule("report", "0 0 0 1 1 * 2999", ({ tick }) => {
       if (ticks.push(tick) === 1) throw new Error("no paper");
     });
     const { tick } = await store.runJob("report", { wait: true });
-    await shows(page, "no paper");
+    await shows(page, "1 job has failed");
+    expect(await page.getByText("Healthy").count()).toBe(0);
     await page.getByRole("link", { name: "report" }).click();
+    await shows(page, "no paper");
     await press(page, "Run now…");
     expect(await accessibilityViolations(page)).toEqual([]);
     await press(page, "Run");
     await shows(page, "Succeeded");
     expect(ticks).toEqual([tick, tick]);
+    await press(page, "Pause…");
+    await press(page, "Pause");
+    await shows(page, "The job is paused");
+    expect(await store.resumeJob("report")).toBe(true);
+    await store.lock("orders");
+    await page.getByRole("link", { name: "Locks" }).click();
+    await press(page, "Release…");
+    await press(page, "Release");
+    await shows(page, "The holder was evicted");
+    expect(await store.locks()).toEqual([]);
   });
 
   test("pages through keys, follows changes, and edits a key by keyboard", async () => {

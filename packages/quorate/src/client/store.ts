@@ -10,7 +10,7 @@ import { type Leadership, type LeadOptions, lead } from "./coordination/lead.js"
 import { type Leader, type ObserveOptions, observeLeader, readLeader } from "./coordination/leader.js";
 import { type Lock, type LockOptions, type TryLockOptions, workLocked } from "./coordination/lock.js";
 import { acquireLock, tryLock } from "./coordination/lock-queue.js";
-import { once } from "./coordination/once.js";
+import { type OnceOptions, once } from "./coordination/once.js";
 import { acquirePermit } from "./coordination/semaphore.js";
 import { type UnlockOptions, unlock } from "./coordination/unlock.js";
 import { Counters, type IncrementOptions } from "./data/counter.js";
@@ -26,16 +26,18 @@ import {
   toWrite,
   type Write,
 } from "./data/entries.js";
-import { ExpiringKeys, type LifetimeOptions, ttlSecondsOf } from "./data/expiring-keys.js";
+import { type LifetimeOptions, ttlSecondsOf } from "./data/expiring-keys.js";
 import { contains, type Keys, keyBytes, rangeOf } from "./data/keys.js";
 import { currentHeader, deleteRange, put, range, txn } from "./data/kv.js";
 import type { Lease, LeaseOptions } from "./data/lease.js";
 import { type Mirror, MirrorMap, type MirrorOptions } from "./data/mirror.js";
 import { type Transaction, transact } from "./data/transaction.js";
 import { type Change, type WatchOptions, watchChanges } from "./data/watch/changes.js";
+import { type BackfillJobOptions, backfillJob } from "./jobs/backfill.js";
 import { createJobContext, type JobContext } from "./jobs/context.js";
 import type { JobRun } from "./jobs/job.js";
 import { type JobMetricsOptions, jobMetrics } from "./jobs/metrics.js";
+import { setPaused } from "./jobs/pause.js";
 import { removeJob } from "./jobs/remove.js";
 import { type RunJobOptions, runJob } from "./jobs/request.js";
 import { type ScheduledJob, type ScheduleOptions, schedule } from "./jobs/schedule.js";
@@ -67,7 +69,6 @@ interface StoreSettings {
 /** Shared by all views of a store. */
 interface Shared extends JobContext {
   readonly counters: Counters;
-  readonly expiring: ExpiringKeys;
   readonly member: EmbeddedMember | undefined;
   closed: Promise<void> | null;
 }
@@ -89,8 +90,8 @@ export class Store<Value = string, Input = Value> implements AsyncDisposable {
     { log, drainTimeoutMs, member, replacesByName }: StoreSettings = {},
   ): Store<Value, Input> {
     const calls = new Calls(channel, log, drainTimeoutMs);
-    const expiring = new ExpiringKeys(calls);
-    const context = { ...createJobContext(calls, replacesByName), counters: new Counters(calls, expiring), expiring };
+    const jobs = createJobContext(calls, replacesByName);
+    const context = { ...jobs, counters: new Counters(calls, jobs.expiring) };
     // The holders must not work on until their TTL has passed. If the directory was deleted, a new cluster may already be using it.
     void member?.failed.then(({ message }) => {
       calls.hasMemberFailed = true;
@@ -479,7 +480,7 @@ export class Store<Value = string, Input = Value> implements AsyncDisposable {
    * console.log(await store.once("migrations/0007", () => console.log("again"))); // false
    * ```
    */
-  async once(name: string, work: (lock: Lock) => unknown, options: LockOptions = {}): Promise<boolean> {
+  async once(name: string, work: (lock: Lock) => unknown, options: OnceOptions = {}): Promise<boolean> {
     this.#checkOptions("once", options);
     checkTask("once", name, work);
     return await this.#shared.callers.own(once(this.#shared, name, work, options));
@@ -552,6 +553,52 @@ export class Store<Value = string, Input = Value> implements AsyncDisposable {
     this.#checkOptions("runJob", options);
     checkName("runJob", name);
     return await this.#shared.callers.own(runJob(this.#shared, name, options));
+  }
+
+  /**
+   * Runs a job once for each of its ticks in a past period, in order, whether or not the tick has run before. Stops after the first
+   * run that does not succeed, and resolves with the last attempt of each run. The period may have at most 1,000 ticks.
+   *
+   * ```ts
+   * await using job = await store.schedule("rollup", "0 3 * * *", ({ tick }) => {});
+   * const runs = await store.backfillJob("rollup", { from: new Date("2020-01-01"), to: new Date("2020-01-04") });
+   * console.log(runs.length); // 3
+   * ```
+   */
+  async backfillJob(name: string, options: BackfillJobOptions): Promise<JobAttempt[]> {
+    this.#checkOptions("backfillJob", options);
+    checkName("backfillJob", name);
+    return await this.#shared.callers.own(backfillJob(this.#shared, name, { ...options }));
+  }
+
+  /**
+   * Pauses a job in every process, and resolves with whether it was active. Its ticks are skipped, and its retries wait. A run in
+   * progress continues, and `runJob` still works.
+   *
+   * ```ts
+   * await using job = await store.schedule("mailer", "0 * * * *", () => {});
+   * console.log(await store.pauseJob("mailer")); // true
+   * ```
+   */
+  async pauseJob(name: string, options: RequestOptions = {}): Promise<boolean> {
+    this.#checkOptions("pauseJob", options);
+    checkName("pauseJob", name);
+    return await setPaused(this.#shared, name, true, options);
+  }
+
+  /**
+   * Resumes a job with its pending retry or its next tick, and resolves with whether it was paused.
+   *
+   * ```ts
+   * await using job = await store.schedule("reminders", "0 * * * *", () => {});
+   * await store.pauseJob("reminders");
+   * console.log(await store.resumeJob("reminders")); // true
+   * ```
+   */
+  async resumeJob(name: string, options: RequestOptions = {}): Promise<boolean> {
+    this.#checkOptions("resumeJob", options);
+    checkName("resumeJob", name);
+    return await setPaused(this.#shared, name, false, options);
   }
 
   /**

@@ -68,7 +68,30 @@ test("names and errors cannot control the terminal, and a job can be removed onc
   expect(await store.jobs({ prefix: "x" })).toEqual([]);
 });
 
+test("a job is paused, backfilled, repeated and resumed", async () => {
+  const ticks: string[] = [];
+  await using _job = await store.schedule("yearly", "0 0 1 1 *", ({ tick }) => {
+    if (ticks.push(tick.toISOString().slice(0, 4)) === 2) throw new Error("no paper", { cause: new Error("tray 2") });
+  });
+  expect(await jobs("pause yearly")).toBe('0 Job "yearly" is paused.');
+  expect(await jobs("run yearly --failed")).toContain('1 quorate: job "yearly" has no failed tick');
+  expect((await jobs("backfill yearly --from 2020-01-01T00:00Z --to 2023-01-01T00:00Z")).split("\n")).toEqual([
+    expect.stringMatching(/^1 Job "yearly" for 2020-01-01T00:00:00Z succeeded/),
+    expect.stringMatching(/^Job "yearly" for 2021-01-01T00:00:00Z failed .*: no paper: tray 2$/),
+    "The backfill has stopped. Continue it with --from 2021-01-01T00:00:00Z",
+  ]);
+  expect(await jobs("--prefix yearly")).toMatch(/ paused +1\n.*\nyearly: paused \d+ s ago$/s);
+  expect(await jobs("run yearly --tick 2019-01-01T00:00Z --wait")).toContain(
+    "did not repeat the failed tick 2021-01-01T00:00:00Z",
+  );
+  expect(await jobs("run yearly --failed --wait")).toMatch(/^0 Job "yearly" for 2021-01-01T00:00:00Z succeeded .*\.$/);
+  expect([await jobs("resume yearly"), ticks]).toEqual(['0 Job "yearly" is resumed.', ["2020", "2021", "2019", "2021"]]);
+});
+
 test.concurrent.each([
+  ["pause typo", '1 quorate: there is no job "typo"'],
+  ["backfill typo --from 2020-01-01T00:00Z", '1 quorate: there is no job "typo"'],
+  ["backfill report --from yesterday", '2 quorate: --from is "yesterday"'],
   ["run typo", '1 quorate: there is no job "typo"'],
   ["history typo", '1 quorate: there is no job "typo"'],
   ["remove typo", '1 quorate: there is no job "typo"'],

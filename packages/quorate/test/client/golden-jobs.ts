@@ -10,13 +10,21 @@
  *   lose-response a                         its next claim succeeds without its knowledge, and it is cut off
  *   reconnect a
  *   request                                 asks for a run now
+ *   pause, resume                           pauses or resumes the job
  */
 import type { Moment } from "../../src/client/basics/clock.js";
 import { endedRecord, startedRecord } from "../../src/client/jobs/attempts.js";
 import type { Ticks } from "../../src/client/jobs/cron.js";
 import { type Policy, runnerName } from "../../src/client/jobs/job.js";
 import { type Action, decide, initialState, type LastRun, type SchedulerState } from "../../src/client/jobs/scheduler.js";
-import type { JobRecord, JobRequest, JobSchedule, RunResult } from "../../src/protocol/index.js";
+import {
+  type JobPause,
+  type JobRecord,
+  type JobRequest,
+  type JobSchedule,
+  pauseAfter,
+  type RunResult,
+} from "../../src/protocol/index.js";
 
 const START = Date.parse("2030-01-01T00:00:00Z");
 
@@ -41,6 +49,7 @@ export class GoldenJobs {
   #record: JobRecord | null = null;
   #request: JobRequest | null = null;
   #schedule: JobSchedule | null = null;
+  #pause: JobPause | null = null;
   #lines: string[] = [];
 
   constructor(anyTicks: Ticks) {
@@ -59,6 +68,8 @@ export class GoldenJobs {
     else if (command === "lose-response") process().link = "losesResponse";
     else if (command === "reconnect") process().link = "up";
     else if (command === "request") this.#request = { id: `at ${clockTime(this.#now.wallMs)}` };
+    else if (command === "pause" || command === "resume")
+      this.#pause = pauseAfter(this.#pause, command === "pause", new Date(this.#now.wallMs).toISOString());
     else fail(`unknown command: ${line}`);
     // A death changes no key that is watched, so the others notice it only when their sleep ends.
     if (command !== "wait" && command !== "kill") this.#wakeAll();
@@ -115,7 +126,14 @@ export class GoldenJobs {
       .filter((each) => each !== process && each.name[0] === process.name[0] && each.retiredAt === null)
       .map((each) => ({ ...each.job.ticks, isNewer: all.indexOf(each) > all.indexOf(process), since: each.state.start }));
     const last = this.#record && { is: this.#fateOf(this.#record, process), record: this.#record };
-    const seen = { last, request: this.#request, schedule: this.#schedule, siblings, retiredAt: process.retiredAt };
+    const seen = {
+      last,
+      request: this.#request,
+      schedule: this.#schedule,
+      pause: this.#pause,
+      siblings,
+      retiredAt: process.retiredAt,
+    };
     const { state, action, reports } = decide(process.job, process.state, seen, this.#now);
     process.state = state;
     for (const report of reports)
@@ -144,8 +162,9 @@ export class GoldenJobs {
       if (action.takesRequest) this.#request = null;
       const isHeard = process.link === "up";
       Object.assign(process, isHeard ? { own: record } : { unstarted: record, link: "down" });
+      const gap = record.skippedFrom === undefined ? "" : `, after a gap from ${clockTime(record.skippedFrom)}`;
       const run = `${record.manualTick === undefined ? "tick" : "manual run"} ${clockTime(record.manualTick ?? record.tick)}`;
-      this.#say(process, `${isHeard ? "runs" : "claims, without a response,"} ${run}, attempt ${record.attempt}`);
+      this.#say(process, `${isHeard ? "runs" : "claims, without a response,"} ${run}, attempt ${record.attempt}${gap}`);
       this.#wakeAll();
     }
   }

@@ -72,5 +72,5 @@ test("the metrics that the alert rules use are reported even without a quorum", 
   const rules = readFileSync(new URL("../../../../examples/deploy/job-alerts.yaml", import.meta.url), "utf8");
   const used = rules.match(/quorate_job_\w+/g) ?? [];
   const text = await store.metrics();
-  expect(used.map((name) => text.includes(`\n${name}{job_name="report"} `))).toEqual([true, true]);
+  expect(used.map((name) => text.includes(`\n${name}{job_name="report"} `))).toEqual([true, true, true, true]);
 });

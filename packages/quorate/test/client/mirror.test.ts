@@ -56,3 +56,30 @@ test("close and the signal stop the updates", async () => {
   await settle();
   expect([closed.get("config/a"), aborted.get("config/a")]).toEqual(["old", "old"]);
 });
+
+test.each([
+  [true, { "config/a": "old" }],
+  [false, {}],
+])(
+  "with keepLastValid: %s, a bad value leaves %j, also after a reload, and a deletion still counts",
+  async (keepLastValid, expected) => {
+    const decode = (bytes: Uint8Array): string =>
+      text.decode(bytes) === "typo" ? expect.fail() : (text.decode(bytes) as string);
+    const bad: string[] = [];
+    const options = { keepLastValid, onBadValue: ({ key }: { readonly key: string }) => void bad.push(key) };
+    const mirror = await MirrorMap.open(cluster.context, { ...text, decode }, "config/", options);
+    await settle();
+    cluster.store.put({ key: "config/a", value: "typo" });
+    await settle();
+    expect(Object.fromEntries(mirror)).toEqual(expected);
+    cluster.dropsWatchResponses = true;
+    for (const value of ["new", "typo"]) cluster.store.put({ key: "config/b", value });
+    cluster.store.compact(cluster.store.machine.currentRevision);
+    cluster.reconnectWatches();
+    await settle();
+    expect([Object.fromEntries(mirror), bad]).toEqual([expected, ["config/a", "config/a", "config/b"]]);
+    cluster.store.delete({ key: "config/a" });
+    await settle();
+    expect(mirror.size).toBe(0);
+  },
+);

@@ -33,6 +33,7 @@ const SITUATIONS = [
   ...["finished by markFinished()", "job timedOut", "lead campaigned again", "waited for its own lock"],
   ...["job recorded after its lease expired", "once recorded after its lease expired", "once superseded"],
   ...["job.stop()", "edited schedule", "manual run", "retry", "retry of a dead run"],
+  ...["manual run during a pause", "retry after a pause", "backfill completed", "backfill stopped"],
   ...["write not executed", "write with unknown outcome", "watch lost its history"],
 ];
 

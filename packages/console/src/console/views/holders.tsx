@@ -1,9 +1,10 @@
 /** Who holds what: locks and leaders with their queues, and leases. */
-import { Badge, Empty, Panel } from "../../ui/components.js";
-import { type ContenderRow, type LeaseRow, type Listing, type LockRow, query } from "../api.js";
+import { Badge, Button, Empty, Panel } from "../../ui/components.js";
+import { act, type ContenderRow, type LeaseRow, type Listing, type LockRow, query } from "../api.js";
 import { formatCount, formatDuration, NONE, plural, visible } from "../format.js";
 import { usePolled } from "../poll.js";
 import { linkTo, place } from "../state.js";
+import { ask } from "./confirm.js";
 import { type Column, emptyText, extent, LoadError, Pending, Search, Table } from "./table.js";
 
 const KINDS: Readonly<Record<LockRow["kind"], string>> = {
@@ -13,7 +14,7 @@ const KINDS: Readonly<Record<LockRow["kind"], string>> = {
   job: "Job run",
 };
 
-export function HoldersPage({ nowMs }: { readonly nowMs: number }) {
+export function HoldersPage({ nowMs, actions }: { readonly nowMs: number; readonly actions: boolean }) {
   const filter = place.value.parameters.get("filter") ?? "";
   const { data, error } = usePolled("holders", filter, () => query("holders", { filter }));
   const section = <Row,>(title: string, listing: Listing<Row> | undefined, table: TableOf<Row>, empty: string) => (
@@ -27,7 +28,12 @@ export function HoldersPage({ nowMs }: { readonly nowMs: number }) {
     <div class="holders">
       <Search label="Filter by name or lease" parameter="filter" />
       <LoadError what="locks" error={error} />
-      {section("Locks and leaders", data?.locks, lockTable(nowMs), "Nothing is held. Try: quorate lock demo -- sleep 60")}
+      {section(
+        "Locks and leaders",
+        data?.locks,
+        lockTable(nowMs, actions),
+        "Nothing is held. Try: quorate lock demo -- sleep 60",
+      )}
       {section("Leases", data?.leases, LEASES, "There are no leases. Locks and expiring keys create them.")}
     </div>
   );
@@ -38,7 +44,32 @@ interface TableOf<Row> {
   readonly keyOf: (row: Row) => string;
 }
 
-function Contenders({ listing: { rows, total }, nowMs }: { readonly listing: Listing<ContenderRow>; readonly nowMs: number }) {
+function askToRelease(name: string, { lease, token }: ContenderRow): void {
+  ask({
+    title: `Release ${visible(name)}?`,
+    verb: "Release",
+    destructive: true,
+    body: (
+      <p>
+        The holder with token {token} is told to stop, and the next waiter takes over without waiting for that. Only fencing
+        tokens protect against a holder that keeps working.
+      </p>
+    ),
+    async run() {
+      await act("unlock", { lease, token });
+      return "The holder was evicted";
+    },
+  });
+}
+
+interface ContendersProps {
+  readonly listing: Listing<ContenderRow>;
+  readonly nowMs: number;
+  /** The name of the lock, if its holders can be evicted. */
+  readonly evictsFrom?: string | undefined;
+}
+
+function Contenders({ listing: { rows, total }, nowMs, evictsFrom }: ContendersProps) {
   return (
     <ol class="contenders">
       {rows.map(({ value, token, lease, leftMs, owner }) => (
@@ -56,7 +87,10 @@ function Contenders({ listing: { rows, total }, nowMs }: { readonly listing: Lis
           <span class="muted">token</span> <span class="mono">{token}</span>{" "}
           <a href={linkTo("locks", { filter: lease })} class="lease" title={`Lease ${lease}`}>
             lease: {formatDuration(leftMs)} left
-          </a>
+          </a>{" "}
+          {evictsFrom !== undefined && (
+            <Button onClick={() => askToRelease(evictsFrom, { value, token, lease, leftMs, owner })}>Release…</Button>
+          )}
         </li>
       ))}
       {rows.length < total && <li class="muted">and {formatCount(total - rows.length)} more</li>}
@@ -64,12 +98,16 @@ function Contenders({ listing: { rows, total }, nowMs }: { readonly listing: Lis
   );
 }
 
-const lockTable = (nowMs: number): TableOf<LockRow> => ({
+const lockTable = (nowMs: number, actions: boolean): TableOf<LockRow> => ({
   keyOf: ({ kind, name }) => `${kind} ${name}`,
   columns: [
     { title: "Name", kind: "text", cell: ({ name }) => <b class="mono">{visible(name)}</b> },
     { title: "Kind", kind: "tag", cell: ({ kind }) => <Badge>{KINDS[kind]}</Badge> },
-    { title: "Held by", kind: "text", cell: ({ holders }) => <Contenders listing={holders} nowMs={nowMs} /> },
+    {
+      title: "Held by",
+      kind: "text",
+      cell: ({ name, holders }) => <Contenders listing={holders} nowMs={nowMs} evictsFrom={actions ? name : undefined} />,
+    },
     {
       title: "Waiting",
       kind: "text",

@@ -1,4 +1,4 @@
-/** Scheduled jobs: whether each one ran, the history of one of them, and a button to run it now. */
+/** Scheduled jobs: whether each one ran, the history of one of them, and buttons to run and pause it. */
 import { Badge, Button, Empty, Panel, type Tone } from "../../ui/components.js";
 import { act, type JobRow, query, type RunRow } from "../api.js";
 import { capitalized, formatCount, formatDuration, formatRelative, NONE, visible } from "../format.js";
@@ -14,7 +14,7 @@ const TONES: ReadonlyMap<string, Tone> = new Map([
   ["timedOut", "bad"],
   ["interrupted", "warn"],
 ]);
-/** A job whose next tick is this far in the past has no process that runs it. */
+/** A job that is not running is overdue if a tick that has not succeeded is this far in the past. */
 const OVERDUE_MS = 60_000;
 /** The list shows only this much of a name or an error. */
 const MAX_LISTED_LENGTH = 120;
@@ -60,12 +60,17 @@ function JobList({ nowMs }: Props) {
 function JobHistory({ name, nowMs, actions }: Props & { readonly name: string }) {
   const { data, error } = usePolled("job", name, async () => ({ job: await query("job", { name }) }));
   const job = data?.job ?? null;
-  const runNow = actions && job !== null && <Button onClick={() => askToRun(job)}>Run now…</Button>;
+  const buttons = actions && job !== null && (
+    <div class="row">
+      <Button onClick={() => askToPause(name, job.pausedAt === null)}>{job.pausedAt === null ? "Pause…" : "Resume…"}</Button>
+      <Button onClick={() => askToRun(job)}>Run now…</Button>
+    </div>
+  );
   return (
     <>
       <a href={linkTo("jobs")}>← All jobs</a>
       <LoadError what="the job" error={error} />
-      <Panel title={brief(name)} aside={runNow} flush>
+      <Panel title={brief(name)} aside={buttons} flush>
         {data === null && <Pending error={error} />}
         {data?.job === null && <Empty>{emptyText("This job does not exist.")}</Empty>}
         {job !== null && <Table columns={jobColumns(nowMs)} rows={[job]} keyOf={() => name} />}
@@ -80,6 +85,23 @@ function JobHistory({ name, nowMs, actions }: Props & { readonly name: string })
       )}
     </>
   );
+}
+
+function askToPause(name: string, isPaused: boolean): void {
+  const verb = isPaused ? "Pause" : "Resume";
+  ask({
+    title: `${verb} ${brief(name)}?`,
+    verb,
+    body: isPaused ? (
+      <p>Its ticks are skipped, and its retries wait. A run in progress continues, and you can still run the job by hand.</p>
+    ) : (
+      <p>It continues with its pending retry or its next tick. The ticks during the pause do not run.</p>
+    ),
+    async run() {
+      await act("pause-job", { name, isPaused });
+      return `The job is ${isPaused ? "paused" : "resumed"}`;
+    },
+  });
 }
 
 function askToRun({ name, lastRun, retryAt }: JobRow): void {
@@ -110,8 +132,8 @@ function askToRun({ name, lastRun, retryAt }: JobRow): void {
 }
 
 function jobColumns(nowMs: number): Column<JobRow>[] {
-  const isOverdue = ({ lastRun, nextTick }: JobRow): boolean =>
-    lastRun?.state !== "running" && nowMs - Date.parse(nextTick ?? "") > OVERDUE_MS;
+  const isOverdue = ({ lastRun, dueAt }: JobRow): boolean =>
+    lastRun?.state !== "running" && nowMs - Date.parse(dueAt ?? "") > OVERDUE_MS;
   return [
     {
       title: "Last run",
@@ -130,12 +152,15 @@ function jobColumns(nowMs: number): Column<JobRow>[] {
     { title: "Last success", cell: ({ lastSuccessAt }) => <When time={lastSuccessAt} nowMs={nowMs} /> },
     {
       title: "Next",
-      cell: (job) => (
-        <>
-          <When time={job.retryAt ?? job.nextTick} nowMs={nowMs} />{" "}
-          {job.retryAt === null ? isOverdue(job) && <Badge tone="warn">Overdue</Badge> : <Badge>Retry</Badge>}
-        </>
-      ),
+      cell: (job) =>
+        job.pausedAt !== null ? (
+          <Badge tone="warn">Paused</Badge>
+        ) : (
+          <>
+            <When time={job.retryAt ?? job.nextTick} nowMs={nowMs} />{" "}
+            {job.retryAt === null ? isOverdue(job) && <Badge tone="warn">Overdue</Badge> : <Badge>Retry</Badge>}
+          </>
+        ),
     },
     { title: "Processes", cell: ({ processes }) => (processes === 0 ? <Badge tone="warn">None</Badge> : formatCount(processes)) },
     {
@@ -155,9 +180,14 @@ function runColumns(nowMs: number): Column<RunRow>[] {
     {
       title: "Tick",
       kind: "text",
-      cell: ({ tick, isManual }) => (
+      cell: ({ tick, isManual, skippedFrom }) => (
         <>
           <span class="mono tick">{timeOf(tick)}</span> {isManual && <Badge>Manual</Badge>}
+          {skippedFrom !== null && (
+            <div class="muted">
+              <Badge tone="warn">Gap</Badge> skipped from <span class="mono tick">{timeOf(skippedFrom)}</span>
+            </div>
+          )}
         </>
       ),
     },

@@ -13,14 +13,22 @@ const RECOUNT_MS = 30_000;
 /** How much of a key the list shows, in base64 digits. */
 const MAX_KEY_DIGITS = 268;
 
+/** The keys of jobs, semaphores and holder records start with this and a slash. */
+const OWN_PREFIX = "_quorate";
+
 interface CountedPage extends KeyPage {
   readonly count: number;
   readonly countedAt: number;
 }
 
-async function loadPage(prefix: string, from: string | null, previous: CountedPage | null): Promise<CountedPage> {
+async function loadPage(
+  prefix: string,
+  from: string | null,
+  hidesOwn: boolean,
+  previous: CountedPage | null,
+): Promise<CountedPage> {
   const isRecent = previous !== null && performance.now() - previous.countedAt < RECOUNT_MS;
-  const page = await query("keys", { prefix: toBase64(prefix), from, through: isRecent ? previous.next : null });
+  const page = await query("keys", { prefix: toBase64(prefix), from, hidesOwn, through: isRecent ? previous.next : null });
   if (page.count === null && previous !== null) return { ...page, count: previous.count, countedAt: previous.countedAt };
   return { ...page, count: page.count ?? 0, countedAt: performance.now() };
 }
@@ -35,7 +43,11 @@ export function KeysPage({ actions }: { readonly actions: boolean }) {
   const prefix = place.value.parameters.get("prefix") ?? "";
   const from = base64Parameter("from");
   const selected = base64Parameter("key");
-  const { data, error } = usePolled<CountedPage>("keys", `${from} ${prefix}`, (previous) => loadPage(prefix, from, previous));
+  const asksForOwn = prefix.startsWith(OWN_PREFIX);
+  const hidesOwn = !asksForOwn && !place.value.parameters.has("own");
+  const { data, error } = usePolled<CountedPage>("keys", `${hidesOwn} ${from} ${prefix}`, (previous) =>
+    loadPage(prefix, from, hidesOwn, previous),
+  );
   /** Where each page that was reached with "Next" came from. Reading backward would have to visit all earlier keys. */
   const before = useRef(new Map<string, string | null>()).current;
   const goOn = (next: string): void => {
@@ -57,6 +69,15 @@ export function KeysPage({ actions }: { readonly actions: boolean }) {
       <Panel title="Keys" class="key-list" aside={tools} flush>
         <nav class="row pager" aria-label="Pages">
           <span class="muted">{data === null ? "" : extent(data, from)}</span>
+          <label class="choice">
+            <input
+              type="checkbox"
+              checked={!hidesOwn}
+              disabled={asksForOwn}
+              onChange={() => setParameters({ own: hidesOwn ? "1" : null, from: null })}
+            />
+            Quorate's own keys
+          </label>
           <Button disabled={from === null} onClick={() => setParameters({ from: null })}>
             First
           </Button>
@@ -92,7 +113,7 @@ function extent({ rows, count, next }: CountedPage, from: string | null): string
 function emptyText(prefix: string, from: string | null): string {
   if (from !== null) return "There are no more keys.";
   if (viewer.value?.isRoot === false) return "There are no keys here that your roles let you read.";
-  return prefix === "" ? "The store is empty. Try: quorate put greeting hello" : "No key starts with this prefix.";
+  return prefix === "" ? "The store has no data. Try: quorate put greeting hello" : "No key starts with this prefix.";
 }
 
 function columnsOf(selected: string | null): Column<KeyRow>[] {

@@ -1,20 +1,30 @@
 /** What is wrong, at the top of every view. */
 import { Button, Notice } from "../../ui/components.js";
 import type { Finding } from "../diagnosis.js";
-import { sentence } from "../format.js";
+import { sentence, visible } from "../format.js";
 import { shortName } from "../nodes.js";
-import { canAct, cluster, consoleAt, failure } from "../state.js";
+import { canAct, cluster, consoleAt, failure, linkTo } from "../state.js";
 import { askToDisarm } from "./actions.js";
 
 const MAX_LINKS = 5;
+const MAX_NAME_LENGTH = 60;
 
 export function Findings({ findings }: { readonly findings: readonly Finding[] }) {
   if (findings.length === 0) return null;
   return (
     <div class="findings stack">
-      {findings.map(({ tone, title, detail, remedy, alarm }) => (
+      {findings.map(({ tone, title, detail, remedy, alarm, jobs }) => (
         <Notice key={title} tone={tone} title={title}>
           <p>{detail}</p>
+          {jobs !== undefined && (
+            <p class="row">
+              {jobs.map((job) => (
+                <a key={job} class="mono" href={linkTo("jobs", { job })}>
+                  {visible(job.slice(0, MAX_NAME_LENGTH))}
+                </a>
+              ))}
+            </p>
+          )}
           {remedy !== undefined && (
             <p>
               <b>What to do:</b> {remedy.split("`").map((part, at) => (at % 2 === 0 ? part : <code key={part}>{part}</code>))}

@@ -4,47 +4,67 @@ import { alignColumns, printable } from "../table.js";
 
 const NONE = "-";
 const MAX_CELL_LENGTH = 60;
-const MAX_ERROR_LENGTH = 120;
+const MAX_ERROR_LENGTH = 200;
 /** A job that has not succeeded this long after its tick, and is not working on it, is called late. */
 const LATE_MS = 60_000;
+/** A tick that is younger than this may be about to start. */
+const CLAIM_MS = 5000;
 
 export function jobsText(jobs: readonly JobStatus[], now: number): string {
   if (jobs.length === 0) return "No jobs are scheduled.";
-  const rows = jobs.map(({ name, cron, timeZone, lastRun, lastSuccessAt, retryAt, nextTick, processes }) => [
-    cell(name),
-    cell(timeZone === "UTC" ? cron : `${cron} ${timeZone}`),
-    lastRun === null ? "never ran" : `${stateOf(lastRun)}${lastRun.attempt > 1 ? ` (attempt ${lastRun.attempt})` : ""}`,
-    relative(lastRun?.startedAt ?? null, now),
-    relative(lastSuccessAt, now),
-    processes.length === 0 ? NONE : retryAt === null ? relative(nextTick, now) : `retry ${relative(retryAt, now)}`,
-    String(processes.length),
-  ]);
+  const rows = jobs.map((job) => rowOf(job, now));
   const headings = ["NAME", "SCHEDULE", "LAST RUN", "STARTED", "LAST SUCCESS", "NEXT", "PROCESSES"];
   const notes = jobs.flatMap((job) => problemsOf(job, now).map((problem) => `${cell(job.name)}: ${problem}`));
   return [...alignColumns(headings, rows, new Set(["PROCESSES"])), ...(notes.length > 0 ? ["", ...notes] : [])].join("\n");
 }
 
-function problemsOf({ lastRun, retryAt, dueAt, processes }: JobStatus, now: number): string[] {
+function rowOf(job: JobStatus, now: number): string[] {
+  const { name, cron, timeZone, lastRun, lastSuccessAt, processes } = job;
+  return [
+    cell(name),
+    cell(timeZone === "UTC" ? cron : `${cron} ${timeZone}`),
+    lastRun === null ? "never ran" : `${stateOf(lastRun)}${lastRun.attempt > 1 ? ` (attempt ${lastRun.attempt})` : ""}`,
+    relative(lastRun?.startedAt ?? null, now),
+    relative(lastSuccessAt, now),
+    nextOf(job, now),
+    String(processes.length),
+  ];
+}
+
+function nextOf({ pausedAt, processes, retryAt, nextTick }: JobStatus, now: number): string {
+  if (pausedAt !== null) return "paused";
+  if (processes.length === 0) return NONE;
+  return retryAt === null ? relative(nextTick, now) : `retry ${relative(retryAt, now)}`;
+}
+
+function problemsOf({ lastRun, retryAt, dueAt, pausedAt, processes }: JobStatus, now: number): string[] {
   const problems: string[] = [];
   if (lastRun !== null && lastRun.error !== null)
     problems.push(`${stateOf(lastRun)} for ${timeOf(lastRun.tick)}: ${cell(lastRun.error, MAX_ERROR_LENGTH)}`);
   else if (dueAt !== null && now - dueAt.getTime() > LATE_MS && lastRun?.state !== "running" && retryAt === null)
-    problems.push(`has not run for ${timeOf(dueAt)}`);
+    problems.push(`has not succeeded for ${timeOf(dueAt)}`);
+  if (pausedAt !== null) problems.push(`paused ${relative(pausedAt, now)}`);
   if (processes.length === 0) problems.push("no process is known to schedule it");
   return problems;
 }
 
-export function historyText(runs: readonly JobAttempt[], now: number): string {
+export function historyText({ skippedFrom }: JobStatus, runs: readonly JobAttempt[], now: number): string {
   if (runs.length === 0) return "The job has never run.";
-  const rows = runs.map((run) => [
-    timeOf(run.tick) + (run.isManual ? " (manual)" : ""),
-    String(run.attempt),
-    stateOf(run),
-    relative(run.startedAt, now),
-    durationOf(run) ?? NONE,
-    cell(run.runner),
-    cell(run.error ?? "", MAX_ERROR_LENGTH),
+  const gap = (from: Date | null, until: string): string[][] =>
+    from === null ? [] : [[timeOf(from), NONE, "skipped", NONE, NONE, NONE, `no tick ran from this one until ${until}`]];
+  const rows = runs.flatMap((run) => [
+    [
+      timeOf(run.tick) + (run.isManual ? " (manual)" : ""),
+      String(run.attempt),
+      stateOf(run),
+      relative(run.startedAt, now),
+      durationOf(run) ?? NONE,
+      cell(run.runner),
+      cell(run.error ?? "", MAX_ERROR_LENGTH),
+    ],
+    ...gap(run.skippedFrom, timeOf(run.tick)),
   ]);
+  if (skippedFrom !== null && now - skippedFrom.getTime() > CLAIM_MS) rows.unshift(...gap(skippedFrom, "now"));
   const headings = ["TICK", "ATTEMPT", "RESULT", "STARTED", "TOOK", "PROCESS", "ERROR"];
   return alignColumns(headings, rows, new Set(["ATTEMPT", "TOOK"])).join("\n");
 }
@@ -68,7 +88,7 @@ function stateOf({ state }: JobAttempt): string {
 }
 
 /** In the form that --tick accepts. */
-function timeOf(time: Date): string {
+export function timeOf(time: Date): string {
   return time.toISOString().replace(".000Z", "Z");
 }
 

@@ -26,7 +26,7 @@ const OPTION_NAMES = {
   lock: LOCK,
   tryLock: ["signal", "ttlMs", "value"],
   semaphore: LOCK,
-  once: LOCK,
+  once: [...LOCK, "keepMs"],
   lead: LOCK,
   locks: REQUEST,
   unlock: [...REQUEST, "kind"],
@@ -36,9 +36,12 @@ const OPTION_NAMES = {
   jobs: [...READ, "prefix"],
   jobRuns: REQUEST,
   runJob: [...REQUEST, "tick", "wait"],
+  backfillJob: [...REQUEST, "from", "to", "onRun"],
+  pauseJob: REQUEST,
+  resumeJob: REQUEST,
   removeJob: REQUEST,
   jobMetrics: [...REQUEST, "prefix"],
-  mirror: [...REQUEST, "includeLockKeys", "onBadValue"],
+  mirror: [...REQUEST, "includeLockKeys", "onBadValue", "keepLastValid"],
 } satisfies Record<string, readonly string[]>;
 
 export type Method = keyof typeof OPTION_NAMES;

@@ -89,6 +89,30 @@ export function messageOf(error: unknown): string {
   return typeof error === "string" ? error : describeValue(error);
 }
 
+const MAX_DESCRIBED_ERRORS = 10;
+const MAX_DESCRIPTION_LENGTH = 1000;
+
+/** The messages of an error and of its causes, such as "fetch failed: connect ECONNREFUSED 10.0.0.7:443". It never throws. */
+export function describeError(error: unknown): string {
+  const seen = new Set<unknown>();
+  const describe = (each: unknown): string => {
+    if (seen.has(each) || seen.size === MAX_DESCRIBED_ERRORS) return "";
+    seen.add(each);
+    if (!(each instanceof Error || types.isNativeError(each))) return messageOf(each);
+    const { name, cause, errors, code } = each as Error & { readonly errors?: unknown; readonly code?: unknown };
+    const causes = [...(Array.isArray(errors) ? errors.slice(0, MAX_DESCRIBED_ERRORS) : []), ...(cause == null ? [] : [cause])];
+    // An error's `message` can be set to anything, and often repeats that of its cause.
+    const message = messageOf(each.message);
+    const details = new Set(causes.map(describe).filter((text) => !message.includes(text)));
+    return [message, [...details].join("; ")].filter((text) => text !== "").join(": ") || messageOf(code ?? name);
+  };
+  try {
+    return describe(error).slice(0, MAX_DESCRIPTION_LENGTH) || describeValue(error);
+  } catch {
+    return "an error whose properties cannot be read";
+  }
+}
+
 /** Converts the errors of opening a member or checking its options. */
 export function fromRaftError(error: unknown): unknown {
   if (!(error instanceof RaftError)) return error;

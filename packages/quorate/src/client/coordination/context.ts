@@ -1,5 +1,6 @@
 /** The state that the recipes of one store share. */
 import type { Calls } from "../calls/calls.js";
+import { ExpiringKeys } from "../data/expiring-keys.js";
 import { Leases } from "../data/lease.js";
 import { Watches } from "../data/watch/watches.js";
 import { Batcher } from "./batcher.js";
@@ -12,6 +13,7 @@ import { Callers } from "./work.js";
 export interface LockContext {
   readonly calls: Calls;
   readonly leases: Leases;
+  readonly expiring: ExpiringKeys;
   readonly watches: Watches;
   /** For held locks and mirrors, which must not keep the process alive. */
   readonly backgroundWatches: Watches;
@@ -35,6 +37,7 @@ export function createLockContext(calls: Calls, replacesByName = false): LockCon
   return {
     calls,
     leases,
+    expiring: new ExpiringKeys(calls),
     watches,
     backgroundWatches: new Watches(calls, true),
     pool: new LeasePool(leases, calls.clock),

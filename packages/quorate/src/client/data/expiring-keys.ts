@@ -32,12 +32,12 @@ const MAX_KEYS_PER_LEASE = 1000;
 const MAX_SHARED_LEASES = 1000;
 
 /** The TTL in whole seconds, or null for none. Earlier releases ignored `ttlMs`, so misuse causes a warning instead of an error. */
-export function ttlSecondsOf(log: Log, options: LifetimeOptions | undefined): number | null {
+export function ttlSecondsOf(log: Log, options: LifetimeOptions | undefined, name = "ttlMs"): number | null {
   const { lease, ttlMs } = options ?? {};
   if (ttlMs === undefined || ttlMs === null) return null;
   if (lease) log.warnOnce("the option ttlMs is ignored, because lease is set too: pass only one of them");
   else if (ttlMs >= 1 && ttlMs <= MAX_TTL_MS) return Math.ceil(ttlMs / 1000);
-  else log.warnOnce(`ttlMs is ${describeValue(ttlMs)}, so the key does not expire: it must be from 1 to ${MAX_TTL_MS}`, "ttlMs");
+  else log.warnOnce(`${name} is ${describeValue(ttlMs)}, so the key does not expire: it must be from 1 to ${MAX_TTL_MS}`, name);
   return null;
 }
 

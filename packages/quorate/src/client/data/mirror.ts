@@ -11,10 +11,16 @@ import { type Replica, readSnapshot, replicate } from "./watch/replica.js";
 import type { Watches } from "./watch/watches.js";
 
 /**
- * Options of `store.mirror`. `timeoutMs` applies to the first load, and `signal` also closes the mirror. A mirror always omits bad
- * values, and warns unless `onBadValue` is set.
+ * Options of `store.mirror`. `timeoutMs` applies to the first load, and `signal` also closes the mirror. A mirror never shows a bad
+ * value, and warns about it unless `onBadValue` is set.
  */
-export interface MirrorOptions extends RequestOptions, LockKeyOptions, BadValueOptions {}
+export interface MirrorOptions extends RequestOptions, LockKeyOptions, BadValueOptions {
+  /**
+   * Keeps a key's last valid value when a bad one is written, instead of omitting the key. A mirror that opens later has no such
+   * value, so processes can then disagree. Default: false.
+   */
+  readonly keepLastValid?: boolean | undefined;
+}
 
 /**
  * A map from full keys to values. It changes only between turns of the event loop or at an `await`, and always shows the keys as
@@ -72,24 +78,28 @@ export class MirrorMap<Value> extends Map<string, Value> implements Mirror<Value
 
   /** Values are decoded first. Nothing awaits while the map is changing, which is what makes each revision atomic for readers. */
   #replica(codec: Codec<Value, never>, omitsLocks: boolean, { log, clock }: Calls, options: MirrorOptions): Replica {
+    const keeps = (key: string): boolean => options.keepLastValid === true && this.has(key);
     const onBadValue = async (bad: BadValue): Promise<void> => {
       try {
         if (typeof options.onBadValue === "function") await options.onBadValue(bad);
-        else log.warnOnce(`a mirror omits a key: ${bad.error.message}`);
+        else log.warnOnce(`a mirror ${keeps(bad.key) ? "keeps the last valid value of" : "omits"} a key: ${bad.error.message}`);
       } catch (error) {
         log.failure("the onBadValue function of a mirror failed", error, { key: bad.key });
       }
     };
-    const decode = (keyValue: KeyValue): ReturnType<typeof toEntryOrSkip<Value>> | null =>
-      omitsLocks && isNamedAfterItsLease(keyValue) ? null : toEntryOrSkip(codec, keyValue, { onBadValue });
+    const isOmitted = (keyValue: KeyValue): boolean => omitsLocks && isNamedAfterItsLease(keyValue);
+    /** Resolves with null for a bad value. */
+    const decode = (keyValue: KeyValue) => toEntryOrSkip(codec, keyValue, { onBadValue });
     return {
       reset: async ({ keyValues, revision }) => {
-        const entries: Entry<Value>[] = [];
+        const entries: Pick<Entry<Value>, "key" | "value">[] = [];
         for (const [index, each] of keyValues.entries()) {
+          if ((index + 1) % DECODED_PER_TURN === 0) await nextTurn(clock);
+          if (isOmitted(each)) continue;
           const decoded = decode(each);
           const entry = isPending(decoded) ? await decoded : decoded;
-          if (entry !== null) entries.push(entry);
-          if ((index + 1) % DECODED_PER_TURN === 0) await nextTurn(clock);
+          const key = entry?.key ?? keyText(each.key);
+          if (entry !== null || keeps(key)) entries.push(entry ?? { key, value: this.get(key) as Value });
         }
         if (this.#stopped.signal.aborted) return;
         this.clear();
@@ -97,17 +107,16 @@ export class MirrorMap<Value> extends Map<string, Value> implements Mirror<Value
         this.#revision = revision;
       },
       apply: async (events) => {
-        const entries: (Entry<Value> | null)[] = [];
+        const entries: (Entry<Value> | null | "absent")[] = [];
         for (const { isDelete, keyValue } of events) {
-          const decoded = isDelete ? null : decode(keyValue);
+          const decoded = isDelete || isOmitted(keyValue) ? "absent" : decode(keyValue);
           entries.push(isPending(decoded) ? await decoded : decoded);
         }
         if (this.#stopped.signal.aborted) return;
         for (const [index, { keyValue }] of events.entries()) {
           const entry = entries[index];
-          // After a bad value, keeping the previous one would make this process disagree with one that starts later.
-          if (entry) this.set(entry.key, entry.value);
-          else this.delete(keyText(keyValue.key));
+          if (entry && entry !== "absent") this.set(entry.key, entry.value);
+          else if (entry === "absent" || options.keepLastValid !== true) this.delete(keyText(keyValue.key));
           this.#revision = keyValue.modRevision;
         }
       },

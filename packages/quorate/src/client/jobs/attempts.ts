@@ -3,7 +3,7 @@
  * follow. Every other process obeys the record rather than its own options, so a deployment that edits them strands no run.
  */
 import type { JobRecord, RunResult } from "../../protocol/index.js";
-import { messageOf } from "../basics/errors.js";
+import { describeError } from "../basics/errors.js";
 import type { Pattern } from "./cron.js";
 
 export interface RetryPolicy {
@@ -14,11 +14,10 @@ export interface RetryPolicy {
 
 /** A run that itself makes its process shut down must not block the later ticks forever. */
 const MAX_SHUTDOWNS = 10;
-const MAX_ERROR_LENGTH = 1000;
 
 type Attempt = Pick<JobRecord, "attempt" | "shutdowns">;
 
-export type PlannedRun = Attempt & Pick<JobRecord, "tick" | "nextTick" | "claimed" | "manualTick" | "requestId">;
+export type PlannedRun = Attempt & Pick<JobRecord, "tick" | "nextTick" | "claimed" | "manualTick" | "requestId" | "skippedFrom">;
 
 export function startedRecord(
   policy: RetryPolicy & { readonly ticks: Pattern },
@@ -28,8 +27,8 @@ export function startedRecord(
 ): JobRecord {
   const { cron, timeZone } = policy.ticks;
   // `run` may be the whole record of an earlier attempt, whose other fields must not carry over.
-  const { tick, nextTick, claimed, attempt = 1, shutdowns, manualTick, requestId } = run;
-  const planned = { cron, timeZone, tick, nextTick, claimed, attempt, shutdowns, manualTick, requestId };
+  const { tick, nextTick, claimed, attempt = 1, shutdowns, manualTick, requestId, skippedFrom } = run;
+  const planned = { cron, timeZone, tick, nextTick, claimed, attempt, shutdowns, manualTick, requestId, skippedFrom };
   const startedAt = new Date(now).toISOString();
   return { ...planned, ...owner, state: "running", startedAt, retryAt: retryAtAfter(policy, run, now) };
 }
@@ -45,8 +44,7 @@ export function endedRecord(
   // A shutdown can also make the function fail, for example by closing its database pool.
   const isShutdown = isStopping && state !== "timedOut";
   const retry = isShutdown ? retryAfterShutdown(policy, record, now) : { retryAt: retryAtAfter(policy, record, now) };
-  // An error's `message` can be set to anything.
-  return { ...ended, ...retry, error: messageOf(messageOf(reason)).slice(0, MAX_ERROR_LENGTH) };
+  return { ...ended, ...retry, error: describeError(reason) };
 }
 
 /** When the attempt after this one is due. Returns undefined if this one is the last. */

@@ -9,6 +9,7 @@ import {
   type JobRecord,
   type JobTotals,
   keyValuesOf,
+  parseJobPause,
   parseJobRecord,
   parseJobRequest,
   parseJobSchedule,
@@ -29,10 +30,11 @@ import { jobKey, jsonBytes, parseStored } from "./records.js";
 import type { LastRun, Observation } from "./scheduler.js";
 
 /** A job's keys at one revision. */
-export interface JobKeys extends Pick<Observation, "last" | "request" | "schedule"> {
+export interface JobKeys extends Pick<Observation, "last" | "request" | "schedule" | "pause"> {
   readonly revision: number;
   readonly recordRevision: number;
   readonly requestRevision: number;
+  readonly pauseRevision: number;
   /** Once they exist, they change only together with the record. */
   readonly totals: JobTotals | null;
 }
@@ -63,14 +65,14 @@ export class Claims {
 
   async read(): Promise<JobKeys> {
     const { name, signal } = this.#job;
-    const suffixes = [JobKey.record, JobKey.totals, JobKey.request, JobKey.schedule];
+    const suffixes = [JobKey.record, JobKey.totals, JobKey.request, JobKey.schedule, JobKey.pause];
     // Only the record names the key of its run, and both must be read together, or a run that ends in between would look dead.
     for (let lease: string | undefined; ; ) {
       const success = [...suffixes, ...(lease === undefined ? [] : [`/${lease}`])].map((each) =>
         rangeOp({ key: jobKey(name, each) }),
       );
       const { header, response } = await txn(this.#context.calls, { success }, "read", { signal });
-      const [stored, totals, request, schedule, held] = response.responses.map((each) => keyValuesOf(each)[0]);
+      const [stored, totals, request, schedule, pause, held] = response.responses.map((each) => keyValuesOf(each)[0]);
       const record = parseStored(stored, parseJobRecord);
       if (record?.state === "running" && record.lease !== lease) {
         lease = record.lease;
@@ -80,10 +82,12 @@ export class Claims {
         revision: header.revision,
         recordRevision: stored?.modRevision ?? 0,
         requestRevision: request?.modRevision ?? 0,
+        pauseRevision: pause?.modRevision ?? 0,
         last: record && { is: this.#fateOf(record, held !== undefined), record },
         totals: parseStored(totals, parseJobTotals),
         request: parseStored(request, parseJobRequest),
         schedule: parseStored(schedule, parseJobSchedule),
+        pause: parseStored(pause, parseJobPause),
       };
     }
   }
@@ -99,7 +103,7 @@ export class Claims {
     const value = jsonBytes(record);
     const { totals, writes } = archivePrevious(name, keys);
     const request = {
-      compare: [isAtRevision(key, keys.recordRevision)],
+      compare: [isAtRevision(key, keys.recordRevision), isAtRevision(jobKey(name, JobKey.pause), keys.pauseRevision)],
       success: [putOp({ key, value }), putOp({ key: claim.key, value: keyBytes(record.runner), lease: lease.id }), ...writes],
       failure: [rangeOp({ key })],
     };

@@ -1,4 +1,5 @@
 /** The ticks of a cron pattern, as milliseconds since the epoch. */
+import { loadCronParser } from "../../cron/index.js";
 import { describeValue, invalid, messageOf } from "../basics/errors.js";
 
 export interface Pattern {
@@ -17,9 +18,6 @@ export function isSamePattern(a: Pattern, b: Pattern): boolean {
   return a.cron === b.cron && a.timeZone === b.timeZone;
 }
 
-let library: Promise<typeof import("croner")> | undefined;
-
-/** Loads the cron library on first use, so that other programs do not pay for it. */
 export async function parseTicks(cron: string, timeZone: string, now = Date.now()): Promise<Ticks> {
   const example = 'write five fields, like "0 3 * * *", or six to start with seconds';
   // The library would read a string with a colon as a single date.
@@ -29,18 +27,9 @@ export async function parseTicks(cron: string, timeZone: string, now = Date.now(
   } catch {
     throw invalid(`timeZone is ${describeValue(timeZone)}: pass an IANA name, like "Europe/Berlin"`);
   }
-  library ??= import("croner");
-  const { Cron, CronPattern } = await library;
+  const parse = await loadCronParser();
   const ticksOf = (given: Pattern): Ticks => {
-    // By default, the library treats a list of times as an interval, and skips or repeats those times when the clocks change.
-    const fixedTimeRule = "no-wildcard";
-    const afterIn = (zone: { readonly timezone: string } | { readonly utcOffset: 0 }): After => {
-      const pattern = new Cron(given.cron, { ...zone, fixedTimeRule });
-      return (time) => pattern.nextRun(new Date(time))?.getTime() ?? null;
-    };
-    const zoned = afterIn({ timezone: given.timeZone });
-    const maySkip = given.timeZone !== "UTC" && new CronPattern(given.cron, undefined, { fixedTimeRule }).isFixedTime;
-    const after = maySkip ? withSkippedTimes(zoned, afterIn({ utcOffset: 0 }), offsetsIn(given.timeZone)) : zoned;
+    const after = parse(given);
     // The library checks the time zone on first use.
     after(now);
     return { cron: given.cron, timeZone: given.timeZone, after, withPattern };
@@ -61,44 +50,6 @@ export async function parseTicks(cron: string, timeZone: string, now = Date.now(
   if (ticks.after(now) === null)
     throw invalid(`the cron pattern is "${cron}", which matches no future date: check its day and month`);
   return ticks;
-}
-
-type After = Ticks["after"];
-
-const DAY_MS = 86_400_000;
-
-/**
- * A local time that the clocks skip is due when they change. The library drops it if the change leads into the next day, as in
- * America/Nuuk. A local time is represented as the UTC time with the same date and hour, and `local` finds the matching ones.
- */
-function withSkippedTimes(zoned: After, local: After, offsetAt: (time: number) => number): After {
-  return (time) => {
-    const next = zoned(time);
-    const end = next === null ? Number.POSITIVE_INFINITY : next + offsetAt(next);
-    // The library has passed over these matches, because the clocks either repeat or skip them.
-    for (let match = local(time + offsetAt(time)); match !== null && match < end; match = local(match)) {
-      const before = offsetAt(match - DAY_MS);
-      const later = offsetAt(match + DAY_MS);
-      if (later <= before) continue;
-      let change = match - before;
-      for (let early = match - later; change - early > 1; ) {
-        const middle = Math.floor((early + change) / 2);
-        if (offsetAt(middle) === before) early = middle;
-        else change = middle;
-      }
-      return change;
-    }
-    return next;
-  };
-}
-
-/** Returns a function that gives the zone's offset from UTC at a time, in milliseconds. */
-function offsetsIn(timeZone: string): (time: number) => number {
-  const format = new Intl.DateTimeFormat("en", { timeZone, timeZoneName: "longOffset" });
-  return (time) => {
-    const [, sign, hours = 0, minutes = 0, seconds = 0] = /GMT([+-])(\d+):(\d+)(?::(\d+))?/.exec(format.format(time)) ?? [];
-    return (sign === "-" ? -1000 : 1000) * (3600 * Number(hours) + 60 * Number(minutes) + Number(seconds));
-  };
 }
 
 /**

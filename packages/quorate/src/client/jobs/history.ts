@@ -2,8 +2,8 @@
  * Adds an attempt to a job's history and totals. The writes join the transaction that records the attempt's end or, if its process
  * could not do that, the claim of the next attempt. Both compare the record's revision, so no attempt is added twice.
  */
+import { progressWith } from "../../cron/index.js";
 import {
-  isJobTime,
   JobKey,
   type JobPattern,
   type JobRecord,
@@ -41,25 +41,14 @@ export function totalsWith(before: JobTotals | null, ended: JobRecord): JobTotal
   const totals = before ?? emptyTotals(ended, null);
   const result = RUN_RESULTS.find((each) => each === ended.state) ?? "interrupted";
   const durationMs = durationMsOf(ended);
-  const outcome =
-    result === "succeeded"
-      ? { lastSuccessAt: ended.finishedAt ?? null, dueAt: isJobTime(ended.nextTick) ? ended.nextTick : null }
-      : { dueAt: earliestDue(totals.dueAt, ended) };
   return {
     ...totals,
-    ...outcome,
-    cron: ended.cron,
-    timeZone: ended.timeZone,
+    ...progressWith(totals, ended),
     counts: { ...totals.counts, [result]: totals.counts[result] + 1 },
     timedCount: totals.timedCount + (durationMs === undefined ? 0 : 1),
     durationMs: totals.durationMs + (durationMs ?? 0),
     lastRunId: runIdOf(ended),
   };
-}
-
-/** A tick that did not succeed precedes the expected one if the pattern was edited. */
-function earliestDue(dueAt: string | null, { tick, manualTick }: JobRecord): string | null {
-  return manualTick === undefined && (dueAt === null || tick < dueAt) ? tick : dueAt;
 }
 
 export function archive(name: string, before: JobTotals | null, ended: JobRecord): { totals: JobTotals; writes: RequestOp[] } {
@@ -68,8 +57,8 @@ export function archive(name: string, before: JobTotals | null, ended: JobRecord
   const number = attemptCountOf(totals);
   const slot =
     ended.state === "succeeded" ? `success-${succeeded % HISTORY_SLOTS}` : `other-${(number - succeeded) % HISTORY_SLOTS}`;
-  const { tick, runner, state, startedAt, finishedAt, error, attempt, manualTick, requestId } = ended;
-  const run: PastRun = { number, tick, runner, state, startedAt, finishedAt, error, attempt, manualTick, requestId };
+  const { tick, runner, state, startedAt, finishedAt, error, attempt, manualTick, requestId, skippedFrom } = ended;
+  const run: PastRun = { number, tick, runner, state, startedAt, finishedAt, error, attempt, manualTick, requestId, skippedFrom };
   const writes = [
     putOp({ key: jobKey(name, JobKey.history + slot), value: jsonBytes(run) }),
     putOp({ key: jobKey(name, JobKey.totals), value: jsonBytes(totals) }),

@@ -1,5 +1,5 @@
 /** The I/O around the scheduler of one job: observe, decide, act. Watches and timers only wake it, and never change its state. */
-import { JobKey, putOp } from "../../protocol/index.js";
+import { isInForce, JobKey, putOp } from "../../protocol/index.js";
 import { now } from "../basics/clock.js";
 import { hasCode, StoreError } from "../basics/errors.js";
 import { link } from "../basics/signals.js";
@@ -23,6 +23,7 @@ export class JobLoop {
   #retiredAt: number | null = null;
   /** The latest revision at which something has changed since the last observation began. */
   #changedAt = 0;
+  readonly #watched = new Set<string>();
   #wake = (): void => undefined;
 
   constructor(context: JobContext, job: Job, start: number) {
@@ -43,7 +44,7 @@ export class JobLoop {
     for (const suffix of [JobKey.record, JobKey.request]) this.#watch(suffix, active.signal);
     while (!active.signal.aborted) {
       try {
-        if ((await this.#step()) === "exit") exited.abort();
+        if ((await this.#step(active.signal)) === "exit") exited.abort();
       } catch (error) {
         // Calls warns about a long outage.
         const isExpected = signal.aborted || hasCode(error, "lost") || (error instanceof StoreError && error.retry === "now");
@@ -65,10 +66,12 @@ export class JobLoop {
     this.#retiredAt ??= newer.#state.start;
   }
 
-  async #step(): Promise<Action["type"]> {
+  async #step(active: AbortSignal): Promise<Action["type"]> {
     const { name, signal } = this.job;
     this.#changedAt = 0;
     const keys = await this.#claims.read();
+    // Only a resume must wake the loop, so most jobs never need this watch.
+    if (isInForce(keys.pause)) this.#watch(JobKey.pause, active);
     const action = this.#decide(keys);
     if (action.type === "sleep") await this.#sleep(action.ms, () => this.#changedAt > keys.revision);
     else if (action.type === "register") {
@@ -85,7 +88,7 @@ export class JobLoop {
   async #execute(claimed: Claimed): Promise<void> {
     const { calls } = this.#context;
     const { signal } = this.job;
-    const own = { last: { is: "own", record: claimed.record }, request: null, schedule: null } as const;
+    const own = { last: { is: "own", record: claimed.record }, request: null, schedule: null, pause: null } as const;
     const { ended, recorded } = startRun(this.#context, this.job, claimed);
     let hasEnded = false;
     void ended.then(() => {
@@ -103,7 +106,7 @@ export class JobLoop {
     if (signal.aborted) await calls.waitFor(recorded, FINISH_MS);
   }
 
-  #decide(keys: Pick<Observation, "last" | "request" | "schedule">): Action {
+  #decide(keys: Pick<Observation, "last" | "request" | "schedule" | "pause">): Action {
     const { job } = this;
     const loops = this.#context.jobLoops.get(job.name) ?? [];
     const siblings = loops
@@ -135,6 +138,8 @@ export class JobLoop {
   }
 
   #watch(suffix: string, signal: AbortSignal): void {
+    if (this.#watched.has(suffix)) return;
+    this.#watched.add(suffix);
     const { calls, backgroundWatches: watches } = this.#context;
     const range = { key: jobKey(this.job.name, suffix), rangeEnd: new Uint8Array(0) };
     // After a restore from a backup, the revision of a snapshot is lower than the last one that was observed.

@@ -63,10 +63,11 @@ const FAMILIES: readonly Family[] = [
   [
     "due_timestamp_seconds",
     "gauge",
-    "The first tick after the last success. If it is long past, the job is late.",
+    "The first tick that no success has covered. If it is long past, the job is late.",
     ({ dueAt }) => [{ value: seconds(dueAt?.getTime()) }],
   ],
   ["running", "gauge", "1 while an attempt is in progress.", ({ lastRun }) => [{ value: Number(lastRun?.state === "running") }]],
+  ["paused", "gauge", "1 while the job is paused.", ({ pausedAt }) => [{ value: Number(pausedAt !== null) }]],
   ["processes", "gauge", "The processes that have scheduled the job.", ({ processes }) => [{ value: processes.length }]],
 ];
 

@@ -38,11 +38,12 @@ export class Presence {
   async announce(job: Job, signal: AbortSignal): Promise<void> {
     const calls = this.#calls;
     const number = ++this.#totalCount;
+    const since = calls.clock.wallMs();
     const keyUnder = ({ id }: Lease): Uint8Array => jobKey(job.name, `${JobKey.process}${id.toString(16)}-${number}`);
     let unanswered = 0;
     const register = async (): Promise<Lease> => {
       const lease = await untilAborted(this.#currentLease(), signal, () => calls.check(signal));
-      const request = registration(job, keyUnder(lease), lease, calls.clock.wallMs());
+      const request = registration(job, keyUnder(lease), lease, since);
       await txn(calls, request, "repeatable", { signal, onSend: () => void ++unanswered }).catch((error: unknown) => {
         if (hasCode(error, "lost")) void lease.release();
         throw error;
@@ -103,11 +104,16 @@ export class Presence {
   }
 }
 
-function registration({ name, ticks }: Job, key: Uint8Array, lease: Lease, now: number): TxnRequest {
-  const process: JobProcess = { runner: runnerName(), cron: ticks.cron, timeZone: ticks.timeZone };
+function registration({ name, ticks }: Job, key: Uint8Array, lease: Lease, since: number): TxnRequest {
+  const process: JobProcess = {
+    runner: runnerName(),
+    cron: ticks.cron,
+    timeZone: ticks.timeZone,
+    since: new Date(since).toISOString(),
+  };
   const own = putOp({ key, value: jsonBytes(process), lease: lease.id });
   // The totals say when the first tick is due, so that a job that never runs is noticed too.
-  const first = ticks.after(now);
+  const first = ticks.after(since);
   const totals = jsonBytes(emptyTotals(ticks, first === null ? null : new Date(first).toISOString()));
   const totalsKey = jobKey(name, JobKey.totals);
   return { compare: [wasCreatedAt(totalsKey, 0)], success: [own, putOp({ key: totalsKey, value: totals })], failure: [own] };

@@ -38,6 +38,7 @@ export async function removeJob(context: JobContext, name: string, options: Requ
       ...(job.record === null ? [] : [await retireRecord(calls, name, job.record, options)]),
       deleteOp({ key: jobKey(name, JobKey.schedule) }),
       deleteOp({ key: jobKey(name, JobKey.totals) }),
+      deleteOp({ key: jobKey(name, JobKey.pause) }),
       deleteOp(history),
     ];
     if ((await txn(calls, { compare, success }, "write", options)).response.succeeded) return true;

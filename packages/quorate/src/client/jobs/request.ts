@@ -6,6 +6,7 @@ import { randomUUID } from "node:crypto";
 import { types } from "node:util";
 import {
   deleteOp,
+  isInForce,
   isJobTime,
   JobKey,
   type JobRequest,
@@ -43,7 +44,7 @@ export async function runJob(context: JobContext, name: string, given: RunJobOpt
   const { tick, wait = false, signal, timeoutMs = DEFAULT_TIMEOUT_MS } = given;
   const options = { signal, timeoutMs };
   if (typeof wait !== "boolean") throw invalid(`wait is ${describeValue(wait)}: pass true or false`);
-  const request = { id: randomUUID(), tick: tick === undefined ? undefined : timeOf(tick) };
+  const request = { id: randomUUID(), tick: tick === undefined ? undefined : timeOf("tick", tick) };
   calls.drain.check();
   await context.presence.untilAnnounced(options);
   if ((await offer(context, name, request, options)) === "withdrawn") {
@@ -59,7 +60,7 @@ export async function runJob(context: JobContext, name: string, given: RunJobOpt
       if (run === undefined)
         throw new StoreError("lost", `the run of job "${name}" is not in its history: check its latest runs`);
       hasStarted = true;
-      const isOpen = run === runs[0] && (run.state === "running" || job?.retryAt !== null);
+      const isOpen = run === runs[0] && job !== null && isActive(job);
       if (!wait || !isOpen) return attemptOf(run);
       await untilChanged(watches, jobKey(name), header, signal, POLL_MS);
       calls.drain.check();
@@ -78,8 +79,8 @@ async function offer(
 ): Promise<"gone" | "withdrawn"> {
   const { signal, timeoutMs } = options;
   const { job } = await readJob(calls, name, false, options);
-  const busy = job === null ? null : whyJobIsBusy(job, request.tick);
-  if (busy !== null) throw new StoreError("refused", busy);
+  const busy = busyError(job, request);
+  if (busy !== null) throw busy;
   const deadline = calls.clock.monotonicMs() + ((job?.processes.length ?? 0) > 0 ? timeoutMs : Math.min(timeoutMs, GRACE_MS));
   const key = jobKey(name, JobKey.request);
   const lease = await leases.grant(options);
@@ -89,7 +90,7 @@ async function offer(
   const creation = { compare: [wasCreatedAt(key, 0)], success: [putOp({ key, value: jsonBytes(request), lease: lease.id })] };
   const { header, response } = await txn(calls, creation, "write", options);
   if (!response.succeeded)
-    throw new StoreError("refused", `a run of job "${name}" has already been requested: wait for that run`);
+    throw new StoreError("refused", `a run of job "${name}" has already been requested: wait for that run`, { retry: "now" });
   try {
     if ((await untilChanged(watches, key, header, signal, deadline - calls.clock.monotonicMs())) === "deleted") return "gone";
     const withdrawal = { compare: [wasCreatedAt(key, header.revision)], success: [deleteOp({ key })] };
@@ -106,14 +107,23 @@ function latestAttemptOf({ id }: JobRequest, runs: readonly RunFields[]): RunFie
   return runs[place];
 }
 
-function notStarted(name: string, job: StoredJob | null, { tick }: JobRequest): StoreError {
-  const busy = job === null ? null : whyJobIsBusy(job, tick);
-  const code = busy === null && (job?.processes.length ?? 0) > 0 ? "timeout" : "refused";
-  return new StoreError(code, busy ?? whyJobDidNotStart(name, job));
+/** Whether the last run is in progress, or will continue by itself. */
+function isActive({ record, retryAt, pause }: StoredJob): boolean {
+  return record?.state === "running" || (retryAt !== null && !isInForce(pause));
 }
 
-function timeOf(tick: Date): string {
-  const time: unknown = types.isDate(tick) ? tick.toJSON() : null;
-  if (!isJobTime(time)) throw invalid(`tick is ${describeValue(tick)}: pass a valid Date`);
-  return tick.toISOString();
+function busyError(job: StoredJob | null, { tick }: JobRequest): StoreError | null {
+  const busy = job && whyJobIsBusy(job, tick);
+  return job === null || busy === null ? null : new StoreError("refused", busy, { retry: isActive(job) ? "now" : "never" });
+}
+
+function notStarted(name: string, job: StoredJob | null, request: JobRequest): StoreError {
+  const code = (job?.processes.length ?? 0) > 0 ? "timeout" : "refused";
+  return busyError(job, request) ?? new StoreError(code, whyJobDidNotStart(name, job));
+}
+
+export function timeOf(option: string, date: Date): string {
+  const time: unknown = types.isDate(date) ? date.toJSON() : null;
+  if (!isJobTime(time)) throw invalid(`${option} is ${describeValue(date)}: pass a valid Date`);
+  return date.toISOString();
 }

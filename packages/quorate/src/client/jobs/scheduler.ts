@@ -4,14 +4,25 @@
  *
  * 1. Of several overdue ticks, only the latest counts. A tick that has been claimed never runs again.
  * 2. Runs never overlap. A tick that finds a run in progress is skipped.
- * 3. An attempt that this process has claimed, but not started, is claimed again.
- * 4. A retry precedes every later tick. The latest such tick waits for it.
- * 5. A request starts the pending retry, or a run of its own if no tick is waiting.
+ * 3. While the job is paused, only a request starts an attempt. The ticks until it is resumed are skipped, and retries wait.
+ * 4. An attempt that this process has claimed, but not started, is claimed again.
+ * 5. A retry precedes every later tick. The latest such tick waits for it.
+ * 6. A request starts the pending retry, or a run of its own if no tick is waiting.
  *
  * Clocks only decide when a process tries. A claim is a compare-and-swap, so no skew can make an attempt run twice.
  */
+
 import assert from "node:assert";
-import { asksForRetry, type JobRecord, type JobRequest, type JobSchedule, runIdOf } from "../../protocol/index.js";
+import { skippedSince } from "../../cron/index.js";
+import {
+  asksForRetry,
+  isInForce,
+  type JobPause,
+  type JobRecord,
+  type JobRequest,
+  type JobSchedule,
+  runIdOf,
+} from "../../protocol/index.js";
 import type { Moment } from "../basics/clock.js";
 import { msUntilRetry, type PlannedRun } from "./attempts.js";
 import { findMissedTick, isRegistered } from "./catch-up.js";
@@ -44,6 +55,7 @@ export interface Observation {
   readonly last: LastRun | null;
   readonly request: JobRequest | null;
   readonly schedule: JobSchedule | null;
+  readonly pause: JobPause | null;
   readonly siblings: readonly Sibling[];
   /** When a newer scheduler replaced this one for good, or null. */
   readonly retiredAt: number | null;
@@ -147,9 +159,10 @@ function admitTick({ job: { ticks }, state, now: { wallMs }, retiredAt }: Step):
 }
 
 /** Returns what becomes of the pending tick, or null if it is skipped or has been claimed. */
-function judgeTick({ job, state: { pending }, last, siblings, now, reports }: Step, isNew: boolean): Pending | null {
+function judgeTick({ job, state: { pending }, last, pause, siblings, now, reports }: Step, isNew: boolean): Pending | null {
   if (pending === null) return null;
   const { tick } = pending;
+  if (isSkippedBy(pause, tick, now)) return null;
   if (siblings.some((each) => each.isNewer && isSamePattern(each, job.ticks) && each.since < tick)) return null;
   if (last === null) return { tick, waitsFor: "nothing" };
   const { record } = last;
@@ -170,20 +183,27 @@ function judgeTick({ job, state: { pending }, last, siblings, now, reports }: St
   return { tick, waitsFor: isOwed ? "retries" : "nothing" };
 }
 
+/** A resume in the future was timed by a clock that is ahead, and must not prolong the pause. */
+function isSkippedBy(pause: JobPause | null, tick: number, { wallMs }: Moment): boolean {
+  const resumedAt = Date.parse(pause?.resumedAt ?? "");
+  return isInForce(pause) || (tick <= resumedAt && resumedAt <= wallMs);
+}
+
 function claimOf(step: Step): Action | null {
-  const { job, state, last, request, now, retiredAt } = step;
+  const { job, state, last, request, pause, now, retiredAt } = step;
   if (isInProgress(last)) return null;
   const record = last?.record ?? null;
   if (state.pending?.waitsFor === "nothing") {
     const { tick } = state.pending;
-    return claim({ tick: timeOf(tick), nextTick: tickAfter(job, tick), claimed: claimedWith(tick, record) });
+    const run = { tick: timeOf(tick), nextTick: tickAfter(job, tick), claimed: claimedWith(tick, record) };
+    return claim({ ...run, skippedFrom: skippedBefore(job, tick, last) });
   }
-  if (last?.is === "unstarted") return claim(last.record);
+  if (last?.is === "unstarted" && !isInForce(pause)) return claim(last.record);
   if (retiredAt !== null || !isResponsible(step)) return null;
   if (record?.retryAt !== undefined) {
-    const run = { ...record, attempt: (record.attempt ?? 1) + 1 };
+    const run = { ...record, attempt: (record.attempt ?? 1) + 1, skippedFrom: undefined };
     if (request !== null && asksForRetry(request.tick, record)) return claim({ ...run, requestId: request.id }, true);
-    return msToRetry(step) <= 0 ? claim(run) : null;
+    return !isInForce(pause) && msToRetry(step) <= 0 ? claim(run) : null;
   }
   if (request === null) return null;
   // The run leaves the schedule where it is, so it neither skips a tick nor lets one run again, in any release. Every record must
@@ -193,8 +213,16 @@ function claimOf(step: Step): Action | null {
   return claim({ tick, claimed, nextTick: tickAfter(job, now.wallMs), manualTick, requestId: request.id }, true);
 }
 
+function skippedBefore({ ticks }: Policy, tick: number, last: LastRun | null): string | undefined {
+  // The history will not have an attempt that never started.
+  if (last?.is === "unstarted" && last.record.attempt === 1 && last.record.manualTick === undefined)
+    return last.record.skippedFrom ?? last.record.tick;
+  const first = skippedSince(ticks, last?.record ?? null, tick, (_, time) => ticks.after(time));
+  return first === null ? undefined : timeOf(first);
+}
+
 function idleActionOf(step: Step): Action {
-  const { job, state, last, now, retiredAt } = step;
+  const { job, state, last, pause, now, retiredAt } = step;
   const toTick = (state.next ?? Number.POSITIVE_INFINITY) - now.wallMs;
   if (last?.is === "own") return { type: "sleep", ms: retiredAt === null ? toTick : Number.POSITIVE_INFINITY };
   if (retiredAt !== null) return { type: "exit" };
@@ -203,7 +231,7 @@ function idleActionOf(step: Step): Action {
     return { type: "register", schedule: { cron: job.ticks.cron, timeZone: job.ticks.timeZone, since: timeOf(state.start) } };
   if (last?.is === "alive") return { type: "sleep", ms: Math.min(toTick, job.ttlMs / CHECKS_PER_TTL) };
   if (last?.record.retryAt === undefined) return state.next === null ? { type: "exit" } : { type: "sleep", ms: toTick };
-  return { type: "sleep", ms: isResponsible(step) ? Math.min(toTick, msToRetry(step)) : toTick };
+  return { type: "sleep", ms: isResponsible(step) && !isInForce(pause) ? Math.min(toTick, msToRetry(step)) : toTick };
 }
 
 /** Either clock can make a retry due. The monotonic clock stops during a suspend, and the wall clock can be set back. */
@@ -218,11 +246,12 @@ function isResponsible({ job, last, siblings }: Step): boolean {
   return siblings.every((each) => (fits(each) === fits(job.ticks) ? !each.isNewer : fits(job.ticks)));
 }
 
-function checkInvariants({ state, last, now }: Step, action: Action): void {
+function checkInvariants({ state, last, pause, now }: Step, action: Action): void {
   assert(state.start <= state.handled && state.handled <= now.wallMs, "no tick is handled ahead of its time");
   assert(state.next === null || state.next > state.handled, "the next tick has not been handled");
   assert(state.pending?.waitsFor !== "nothing" || action.type === "claim", "a tick that can run is claimed");
   assert(action.type !== "sleep" || action.ms > 0, "the scheduler does not spin");
+  assert(action.type !== "claim" || action.takesRequest || !isInForce(pause), "a paused job runs only on request");
   if (action.type !== "claim" || last === null) return;
   assert(!isInProgress(last), "runs do not overlap");
   const { attempt = 1, manualTick, tick } = action.run;

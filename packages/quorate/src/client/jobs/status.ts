@@ -1,11 +1,11 @@
 /** `store.jobs` and `store.jobRuns`. */
-import { isInTotals, type JobTotals, type RunFields, type StoredJob } from "../../protocol/index.js";
+
+import { dueAtOf, loadTickAfter, skippedSince } from "../../cron/index.js";
+import { isInForce, type RunFields, type StoredJob } from "../../protocol/index.js";
 import { describeValue, invalid } from "../basics/errors.js";
 import type { Calls, RequestOptions } from "../calls/calls.js";
 import type { ReadOptions } from "../data/entries.js";
 import type { JobContext } from "./context.js";
-import { parseTicks } from "./cron.js";
-import { totalsWith } from "./history.js";
 import { readJob, readJobs } from "./records.js";
 
 /** Options of `store.jobs`. */
@@ -29,8 +29,10 @@ export interface JobAttempt {
   readonly startedAt: Date;
   /** Null while the attempt is running, and if its process died. */
   readonly finishedAt: Date | null;
-  /** Why the attempt did not succeed, in at most 1,000 characters. */
+  /** Why the attempt did not succeed: the messages of the error and of its causes, in at most 1,000 characters. */
   readonly error: string | null;
+  /** If this is set, the ticks from this one up to the attempt's own did not run. Only a first attempt has it. */
+  readonly skippedFrom: Date | null;
 }
 
 /** A job, as the whole cluster sees it. */
@@ -48,8 +50,12 @@ export interface JobStatus {
   readonly retryAt: Date | null;
   /** The next time that matches the pattern. */
   readonly nextTick: Date | null;
-  /** The first tick after the last success, or after the job was first scheduled. If it is long past, the job is late. */
+  /** The first tick that no successful run has covered. If it is long past, the job is late. */
   readonly dueAt: Date | null;
+  /** If this is set, the ticks from this one until now have not run. */
+  readonly skippedFrom: Date | null;
+  /** When the job was paused, or null if it is not paused. */
+  readonly pausedAt: Date | null;
 }
 
 export async function listJobs(context: JobContext, options: JobsOptions): Promise<JobStatus[]> {
@@ -68,12 +74,8 @@ export function selectJobs(calls: Calls, { prefix = "", stale, signal, timeoutMs
 }
 
 export async function statusOf(job: StoredJob, now: number): Promise<JobStatus> {
-  const { name, cron, timeZone, record, lastSuccessAt } = job;
-  // The stored pattern may have run out of dates, or come from a release that accepts more.
-  const ticks = await parseTicks(cron, timeZone, now).catch(() => null);
-  const stored = dateOf(currentTotalsOf(job)?.dueAt ?? (record?.state === "running" ? record.tick : null));
-  // The pattern may have been edited since, and the ticks during the successful run were skipped.
-  const covered = Math.max((stored?.getTime() ?? 0) - 1, dateOf(lastSuccessAt)?.getTime() ?? 0);
+  const { name, cron, timeZone, record, lastSuccessAt, pause } = job;
+  const after = await loadTickAfter();
   return {
     name,
     cron,
@@ -82,14 +84,11 @@ export async function statusOf(job: StoredJob, now: number): Promise<JobStatus> 
     lastRun: record === null ? null : attemptOf(record),
     lastSuccessAt: dateOf(lastSuccessAt),
     retryAt: dateOf(job.retryAt),
-    nextTick: dateOf(ticks?.after(now)),
-    dueAt: stored === null || ticks === null ? stored : dateOf(ticks.after(covered)),
+    nextTick: dateOf(after(job, now)),
+    dueAt: dateOf(dueAtOf(job, after)),
+    skippedFrom: dateOf(skippedSince(job, record, now, after)),
+    pausedAt: isInForce(pause) ? dateOf(pause.pausedAt) : null,
   };
-}
-
-/** Includes the last run if it has ended, but only the next claim will add it to the stored totals. */
-function currentTotalsOf({ record, totals }: StoredJob): JobTotals | null {
-  return record === null || record.state === "running" || isInTotals(record, totals) ? totals : totalsWith(totals, record);
 }
 
 export function attemptOf(run: RunFields): JobAttempt {
@@ -103,6 +102,7 @@ export function attemptOf(run: RunFields): JobAttempt {
     startedAt: dateOf(run.startedAt) ?? tick,
     finishedAt: dateOf(run.finishedAt),
     error: run.error ?? null,
+    skippedFrom: dateOf(run.skippedFrom),
   };
 }
 

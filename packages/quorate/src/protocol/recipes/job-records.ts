@@ -15,6 +15,8 @@ export const JobKey = {
   totals: "/@totals",
   /** A `JobRequest`, attached to the lease of its sender. */
   request: "/@request",
+  /** The `JobPause`, once the job has been paused. */
+  pause: "/@pause",
   /** Followed by a lease ID and a number: a `JobProcess`, attached to that lease. */
   process: "/@process-",
   /** Followed by a slot: a `PastRun`. */
@@ -22,7 +24,7 @@ export const JobKey = {
 } as const;
 
 /** Matches the end of any key but the record and the key of a run. */
-export const JOB_KEY_SUFFIX = /\/@(schedule|totals|request|(process|history)-[^/]*)$/;
+export const JOB_KEY_SUFFIX = /\/@(schedule|totals|request|pause|(process|history)-[^/]*)$/;
 
 export const RUN_RESULTS = ["succeeded", "failed", "timedOut", "interrupted"] as const;
 export type RunResult = (typeof RUN_RESULTS)[number];
@@ -49,6 +51,8 @@ export interface RunFields {
   readonly manualTick?: string | undefined;
   /** The ID of the request that started this attempt or an earlier one of the same run. */
   readonly requestId?: string | undefined;
+  /** Set on a first attempt if the ticks from this one up to its own did not run. */
+  readonly skippedFrom?: string | undefined;
 }
 
 /** The last run of a scheduled job. */
@@ -85,8 +89,10 @@ export interface JobTotals extends JobPattern {
   readonly timedCount: number;
   readonly durationMs: number;
   readonly lastSuccessAt: string | null;
-  /** The first tick that no successful run has followed, or null if the pattern has no more. */
+  /** The first tick that no successful scheduled run has followed, or null if the pattern has no more. */
   readonly dueAt: string | null;
+  /** The ticks up to this time need no further run. Release 0.4.0 omits it, and `lastSuccessAt` then applies. */
+  readonly coveredUntil?: string | undefined;
   /** The `runIdOf` the last attempt that is included. */
   readonly lastRunId: string | null;
 }
@@ -100,6 +106,18 @@ export interface JobRequest {
 /** A process that has scheduled the job. */
 export interface JobProcess extends JobPattern {
   readonly runner: string;
+  /** When it scheduled the job. Release 0.4.0 omits it, and ignores pauses. */
+  readonly since?: string | undefined;
+}
+
+/** The latest pause. It is kept after the job was resumed, so that no process catches up on its ticks. */
+export interface JobPause {
+  readonly pausedAt: string;
+  readonly resumedAt?: string | undefined;
+}
+
+export function isInForce(pause: JobPause | null): pause is JobPause {
+  return pause !== null && pause.resumedAt === undefined;
 }
 
 /** Identifies an attempt. The lease alone does not, because a process reuses its leases. */
@@ -139,7 +157,14 @@ function parser<Value>(required: Checks, optional: Checks = {}): (text: string) 
 
 const PATTERN = { cron: isText, timeZone: isText };
 const RUN = { tick: isJobTime, runner: isText, state: isText, startedAt: isText };
-const RUN_DETAILS = { finishedAt: isJobTime, error: isText, attempt: isCount, manualTick: isJobTime, requestId: isText };
+const RUN_DETAILS = {
+  finishedAt: isJobTime,
+  error: isText,
+  attempt: isCount,
+  manualTick: isJobTime,
+  requestId: isText,
+  skippedFrom: isJobTime,
+};
 
 export const parseJobRecord = parser<JobRecord>(
   { ...PATTERN, ...RUN, lease: isText },
@@ -148,12 +173,16 @@ export const parseJobRecord = parser<JobRecord>(
 export const parsePastRun = parser<PastRun>({ ...RUN, number: isCount }, RUN_DETAILS);
 export const parseJobSchedule = parser<JobSchedule>({ ...PATTERN, since: isJobTime });
 export const parseJobRequest = parser<JobRequest>({ id: isText }, { tick: isJobTime });
-export const parseJobProcess = parser<JobProcess>({ ...PATTERN, runner: isText });
-export const parseJobTotals = parser<JobTotals>({
-  ...PATTERN,
-  counts: (counts) => RUN_RESULTS.every((result) => isCount((counts as JobTotals["counts"])[result])),
-  timedCount: isCount,
-  durationMs: isCount,
-  lastSuccessAt: isTimeOrNull,
-  dueAt: isTimeOrNull,
-});
+export const parseJobProcess = parser<JobProcess>({ ...PATTERN, runner: isText }, { since: isJobTime });
+export const parseJobPause = parser<JobPause>({ pausedAt: isJobTime }, { resumedAt: isJobTime });
+export const parseJobTotals = parser<JobTotals>(
+  {
+    ...PATTERN,
+    counts: (counts) => RUN_RESULTS.every((result) => isCount((counts as JobTotals["counts"])[result])),
+    timedCount: isCount,
+    durationMs: isCount,
+    lastSuccessAt: isTimeOrNull,
+    dueAt: isTimeOrNull,
+  },
+  { coveredUntil: isJobTime },
+);

@@ -2,12 +2,15 @@
 import { endOfPrefix, type KeyRange } from "../keys.js";
 import type { KeyValue } from "../kv/messages.js";
 import {
+  isInForce,
   JOB_KEY_SUFFIX,
   JobKey,
   type JobPattern,
+  type JobPause,
   type JobProcess,
   type JobRecord,
   type JobTotals,
+  parseJobPause,
   parseJobProcess,
   parseJobRecord,
   parseJobTotals,
@@ -23,6 +26,7 @@ export interface StoredJob extends JobPattern {
   readonly record: JobRecord | null;
   readonly totals: JobTotals | null;
   readonly processes: readonly JobProcess[];
+  readonly pause: JobPause | null;
   readonly lastSuccessAt: string | null;
   /** When the next attempt is due, if the job is waiting for one. */
   readonly retryAt: string | null;
@@ -68,6 +72,7 @@ export function storedJobIn(name: string, found: readonly KeyValue[], decode: (b
     record,
     totals,
     processes,
+    pause: parseJobPause(textAt(JobKey.pause)),
     lastSuccessAt: (record?.state === "succeeded" ? record.finishedAt : totals?.lastSuccessAt) ?? null,
     retryAt: record?.state === "running" ? null : (record?.retryAt ?? null),
     runs: record === null || (history.length > 0 && isInTotals(record, totals)) ? history : [record, ...history],
@@ -99,8 +104,27 @@ export function whyJobIsBusy({ name, record }: StoredJob, tick?: string): string
 
 /** Why a request was not taken up. */
 export function whyJobDidNotStart(name: string, job: StoredJob | null): string {
-  if (job === null) return `there is no job "${name}": check the name, and that a process has scheduled it`;
+  if (job === null) return noSuchJob(name);
   if (job.processes.length === 0)
     return `no process has scheduled job "${name}", or only processes of a release that cannot run jobs on request: start or upgrade one`;
   return `no process started job "${name}" in time: check that ${job.processes[0]?.runner} is still running, and try again`;
+}
+
+/** Why the job cannot be paused or resumed, or null if it can. */
+export function whyPauseCannotChange(name: string, job: StoredJob | null, isPaused: boolean): string | null {
+  if (job === null) return noSuchJob(name);
+  const old = isPaused ? job.processes.find(({ since }) => since === undefined) : undefined;
+  return old === undefined
+    ? null
+    : `job "${name}" cannot be paused, because ${old.runner} runs a release that ignores pauses: upgrade or stop that process first`;
+}
+
+/** The new value of the job's pause, or null if it is already as wanted. */
+export function pauseAfter(pause: JobPause | null, isPaused: boolean, time: string): JobPause | null {
+  if (isInForce(pause)) return isPaused ? null : { ...pause, resumedAt: time };
+  return isPaused ? { pausedAt: time } : null;
+}
+
+function noSuchJob(name: string): string {
+  return `there is no job "${name}": check the name, and that a process has scheduled it`;
 }

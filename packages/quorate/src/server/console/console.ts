@@ -15,8 +15,8 @@ import type { ServerOptions } from "../options/table.js";
 import * as actions from "./actions.js";
 import { NOT_STARTED, observeCluster } from "./cluster.js";
 import { allowsActions, checkActionsEnabled, checkHost, checkSameOrigin } from "./guard.js";
-import { listHolders } from "./holders.js";
-import { describeJob, listJobs, runJob } from "./jobs.js";
+import { evictHolder, listHolders } from "./holders.js";
+import { describeJob, findJobProblems, listJobs, runJob, setPaused } from "./jobs.js";
 import { readHistory, readPage } from "./keys.js";
 import type { ProcessControl } from "./options.js";
 import { Peers } from "./peers.js";
@@ -96,8 +96,10 @@ export function openConsole(options: ServerOptions, host: ConsoleHost): WebConso
     ...whileStarting.map((route): HttpEndpoint => ({ ...route, servesWhileStarting: true })),
     query("login", z.object({ user: z.string(), password: z.string() }), logIn),
     query("member", recent, ({ seconds }) => recorder.report(backendNow(), seconds)),
-    query("keys", z.object({ prefix: bytes, from: bytes.nullable(), through: bytes.nullable() }), (request, call, context) =>
-      readPage(call, readable(context), request),
+    query(
+      "keys",
+      z.object({ prefix: bytes, from: bytes.nullable(), through: bytes.nullable(), hidesOwn: z.boolean().optional() }),
+      (request, call, context) => readPage(call, readable(context), request),
     ),
     query("history", z.object({ key: bytes, revision, known: revision.nullable() }), (request, call) =>
       readHistory(call, request),
@@ -108,9 +110,18 @@ export function openConsole(options: ServerOptions, host: ConsoleHost): WebConso
     query("jobs", z.object({ filter: z.string().max(1000) }), ({ filter }, call, context) =>
       listJobs(call, readable(context), filter),
     ),
+    query("job-problems", z.object({}), (_request, call, context) => findJobProblems(call, readable(context))),
     query("job", z.object({ name: z.string() }), ({ name }, call, context) => describeJob(call, readable(context), name)),
     action("run-job", z.object({ name: z.string(), tick: z.string().nullable() }), ({ name, tick }, call, context) =>
       runJob(call, readable(context), name, tick ?? undefined),
+    ),
+    action("pause-job", z.object({ name: z.string(), isPaused: z.boolean() }), ({ name, isPaused }, call, context) =>
+      setPaused(call, readable(context), name, isPaused),
+    ),
+    action(
+      "unlock",
+      z.object({ lease: z.string().regex(/^-?[\da-f]{1,16}$/), token: revision }),
+      ({ lease, token }, call, context) => evictHolder(backendNow(), call, readable(context), lease, token),
     ),
     action("put", z.object({ key: bytes, value: bytes, modRevision: revision }), (edit, call) => actions.putKey(call, edit)),
     action("delete", z.object({ key: bytes, modRevision: revision }), (edit, call) => actions.deleteKey(call, edit)),

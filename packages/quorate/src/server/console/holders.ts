@@ -7,10 +7,12 @@ import { begin } from "../../api/long-reads.js";
 import type { InnerCall } from "../../api/pipeline/inner-call.js";
 import {
   type Contender,
+  deleteOp,
   groupLocks,
   HOLDERS_PREFIX,
   hasHolderRecords,
   holderRecordKey,
+  isAtRevision,
   type KeyValue,
   MAX_TXN_OPS,
   parseHolderRecord,
@@ -18,6 +20,7 @@ import {
 } from "../../protocol/index.js";
 import { keyFromBytes, keyToBytes } from "../../protocol/keys.js";
 import { type KvMachine, type Lease, STEP_KEYS, type Steps, sorting } from "../../store/index.js";
+import { GrpcCode, GrpcError } from "../../transport/grpc/status.js";
 import type { Readable } from "./readable.js";
 import { txn } from "./store-calls.js";
 import { shortened, text } from "./text.js";
@@ -59,7 +62,7 @@ export async function listHolders(backend: Backend, call: InnerCall, readable: R
   const listing = (contenders: readonly Contender[]): Listing<ContenderRow> => ({
     total: contenders.length,
     rows: contenders.slice(0, MAX_CONTENDERS).map(({ value, token, lease }) => {
-      const live = table.get(lease.startsWith("-") ? -BigInt(`0x${lease.slice(1)}`) : BigInt(`0x${lease}`));
+      const live = table.get(leaseIdOf(lease));
       const owner = parseHolderRecord(records.get(holderRecordKey(lease)));
       return { value: shortened(value), token, lease, leftMs: live === undefined ? null : leftMs(live), owner };
     }),
@@ -74,6 +77,30 @@ export async function listHolders(backend: Backend, call: InnerCall, readable: R
   );
   const locks = { rows, total: names.length > MAX_ROWS ? names.length : rows.length };
   return { locks, leases };
+}
+
+/** Like `store.unlock`, this deletes only the key. A lease and a token identify it, even if its name is too long to be shown. */
+export async function evictHolder(
+  backend: Backend,
+  call: InnerCall,
+  readable: Readable,
+  lease: string,
+  token: number,
+): Promise<void> {
+  const isCandidate = (key: string): boolean => key.endsWith(`/${lease}`) && !key.startsWith(HOLDERS_PREFIX) && readable.has(key);
+  const keys = await backend.node.read(({ leases }) => [...leases.keysOf(leaseIdOf(lease))].filter(isCandidate), {
+    consistency: "stale",
+  });
+  const [holder, ...others] = (await readKeys(call, keys)).filter(({ createRevision }) => createRevision === token);
+  if (others.length > 0)
+    throw new GrpcError(GrpcCode.FAILED_PRECONDITION, `several locks have the token ${token} on this lease: use quorate unlock`);
+  const request = holder && { compare: [isAtRevision(holder.key, holder.modRevision)], success: [deleteOp({ key: holder.key })] };
+  if (request === undefined || !(await txn(call, request)).succeeded)
+    throw new GrpcError(GrpcCode.ABORTED, `the holder with token ${token} is already gone, so nothing was changed`);
+}
+
+function leaseIdOf(hexadecimal: string): bigint {
+  return hexadecimal.startsWith("-") ? -BigInt(`0x${hexadecimal.slice(1)}`) : BigInt(`0x${hexadecimal}`);
 }
 
 function* scanning({ leases }: KvMachine, readable: Readable, filter: string, leftMs: (lease: Lease) => number): Steps<Scan> {

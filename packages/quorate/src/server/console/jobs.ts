@@ -1,11 +1,15 @@
 /** Lists scheduled jobs and their runs from this member's own copy, and asks for a run in the same way as `store.runJob`. */
+
 import { randomUUID } from "node:crypto";
 import { setImmediate, setTimeout as sleep } from "node:timers/promises";
 import type { InnerCall } from "../../api/pipeline/inner-call.js";
 import { joined } from "../../api/pipeline/store-calls.js";
+import { dueAtOf, loadTickAfter, type TickAfter } from "../../cron/index.js";
 import { Lease } from "../../protocol/gen/lease_pb.js";
 import {
   deleteOp,
+  isAtRevision,
+  isInForce,
   isJobTime,
   isNamedAfterItsLease,
   JOBS_PREFIX,
@@ -14,6 +18,7 @@ import {
   jobNamesIn,
   jobRanges,
   MAX_TXN_OPS,
+  pauseAfter,
   putOp,
   type RunFields,
   rangeOp,
@@ -22,18 +27,23 @@ import {
   wasCreatedAt,
   whyJobDidNotStart,
   whyJobIsBusy,
+  whyPauseCannotChange,
 } from "../../protocol/index.js";
 import { decode, encode } from "../../protocol/rpc.js";
 import { GrpcCode, GrpcError } from "../../transport/grpc/status.js";
 import type { Readable } from "./readable.js";
 import { prefixRange, range, readableRange, txn } from "./store-calls.js";
 import { shortened, text } from "./text.js";
-import type { JobDetails, JobRow, Listing, RunRow } from "./wire.js";
+import type { JobDetails, JobProblems, JobRow, Listing, RunRow } from "./wire.js";
 
 const MAX_ROWS = 100;
 /** A job with a full history has about 110 keys. */
 const MAX_JOB_KEYS = 50_000;
 const JOBS_PER_TURN = 16;
+const MAX_PROBLEM_NAMES = 5;
+const LATE_MS = 60_000;
+/** As in examples/deploy/job-alerts.yaml. */
+const LATE_WHILE_RUNNING_MS = 3_600_000;
 const MAX_ERROR_LENGTH = 1000;
 const START_TIMEOUT_MS = 5000;
 const POLL_MS = 50;
@@ -41,24 +51,60 @@ const POLL_MS = 50;
 const REQUEST_TTL_SECONDS = 10n;
 
 /** Lists the jobs whose name contains `filter`. Those that the caller may not read affect neither the rows nor the total. */
-export async function listJobs(call: InnerCall, readable: Readable, filter: string): Promise<Listing<JobRow>> {
+export async function listJobs(
+  call: InnerCall,
+  readable: Readable,
+  filter: string,
+  maxRows = MAX_ROWS,
+): Promise<Listing<JobRow>> {
   const request = { ...prefixRange(Buffer.from(JOBS_PREFIX)), limit: MAX_JOB_KEYS, keysOnly: true };
   const { kvs } = await readableRange(call, readable, request);
   const keys = kvs.filter((each) => !isNamedAfterItsLease(each)).map(({ key }) => text(key));
   const names = jobNamesIn(keys).filter((name) => name.includes(filter));
+  if (names.length === 0) return { rows: [], total: 0 };
+  const after = await loadTickAfter();
   const rows: JobRow[] = [];
-  for (const [place, name] of names.slice(0, MAX_ROWS).entries()) {
+  for (const [place, name] of names.slice(0, maxRows).entries()) {
     // A local read resolves without I/O, so many jobs would otherwise block the event loop.
     if (place % JOBS_PER_TURN === JOBS_PER_TURN - 1) await setImmediate();
     const job = await readJob(call, readable, name, false);
-    if (job !== null) rows.push(jobRowOf(job));
+    if (job !== null) rows.push(jobRowOf(job, after));
   }
-  return { rows, total: names.length > MAX_ROWS ? names.length : rows.length };
+  return { rows, total: names.length > maxRows ? names.length : rows.length };
+}
+
+/** Each job is listed under at most one problem. */
+export async function findJobProblems(call: InnerCall, readable: Readable): Promise<JobProblems> {
+  const { rows } = await listJobs(call, readable, "", Number.POSITIVE_INFINITY);
+  const problemOf = ({ pausedAt, lastRun, dueAt }: JobRow): keyof JobProblems | null => {
+    if (pausedAt !== null) return "paused";
+    const isRunning = lastRun?.state === "running";
+    if (lastRun !== null && !isRunning && lastRun.state !== "succeeded") return "failed";
+    return Date.now() - Date.parse(dueAt ?? "") > (isRunning ? LATE_WHILE_RUNNING_MS : LATE_MS) ? "late" : null;
+  };
+  const listing = (problem: keyof JobProblems): Listing<string> => {
+    const names = rows.filter((row) => problemOf(row) === problem).map(({ name }) => name);
+    return { rows: names.slice(0, MAX_PROBLEM_NAMES), total: names.length };
+  };
+  return { failed: listing("failed"), late: listing("late"), paused: listing("paused") };
 }
 
 export async function describeJob(call: InnerCall, readable: Readable, name: string): Promise<JobDetails | null> {
   const job = await readJob(call, readable, name, true);
-  return job === null ? null : { ...jobRowOf(job), runs: job.runs.map(runRowOf) };
+  return job === null ? null : { ...jobRowOf(job, await loadTickAfter()), runs: job.runs.map(runRowOf) };
+}
+
+export async function setPaused(call: InnerCall, readable: Readable, name: string, isPaused: boolean): Promise<void> {
+  const key = Buffer.from(JOBS_PREFIX + name + JobKey.pause);
+  const revision = (await range(call, { key })).kvs[0]?.modRevision ?? 0;
+  const job = await readJob(call, readable, name, false);
+  const refusal = whyPauseCannotChange(name, job, isPaused);
+  if (refusal !== null) throw new GrpcError(GrpcCode.FAILED_PRECONDITION, refusal);
+  const pause = pauseAfter(job?.pause ?? null, isPaused, new Date().toISOString());
+  // This member's copy may lag, so the leader must also confirm that nothing is left to do.
+  const success = pause === null ? [] : [putOp({ key, value: Buffer.from(JSON.stringify(pause)) })];
+  if (!(await txn(call, { compare: [isAtRevision(key, revision)], success })).succeeded)
+    throw new GrpcError(GrpcCode.ABORTED, `job "${name}" has just been paused or resumed: check its state, and try again`);
 }
 
 /** Resolves when a process has started the job. Otherwise it withdraws the request, and rejects with the reason. */
@@ -93,7 +139,9 @@ async function readJob(call: InnerCall, readable: Readable, name: string, withHi
   return storedJobIn(name, found, text);
 }
 
-function jobRowOf({ name, cron, timeZone, record, totals, processes, lastSuccessAt, retryAt }: StoredJob): JobRow {
+function jobRowOf(job: StoredJob, after: TickAfter): JobRow {
+  const { name, cron, timeZone, record, totals, processes, pause, lastSuccessAt, retryAt } = job;
+  const dueAt = dueAtOf(job, after);
   const nextTick = record === null ? totals?.dueAt : record.nextTick;
   return {
     name,
@@ -104,10 +152,22 @@ function jobRowOf({ name, cron, timeZone, record, totals, processes, lastSuccess
     lastSuccessAt,
     retryAt,
     nextTick: typeof nextTick === "string" ? nextTick : null,
+    dueAt: dueAt === null ? null : new Date(dueAt).toISOString(),
+    pausedAt: isInForce(pause) ? pause.pausedAt : null,
   };
 }
 
-function runRowOf({ tick, manualTick, attempt = 1, state, runner, startedAt, finishedAt, error }: RunFields): RunRow {
+function runRowOf({
+  tick,
+  manualTick,
+  attempt = 1,
+  state,
+  runner,
+  startedAt,
+  finishedAt,
+  error,
+  skippedFrom,
+}: RunFields): RunRow {
   return {
     tick: manualTick ?? tick,
     isManual: manualTick !== undefined,
@@ -117,5 +177,6 @@ function runRowOf({ tick, manualTick, attempt = 1, state, runner, startedAt, fin
     startedAt,
     finishedAt: finishedAt ?? null,
     error: error === undefined ? null : shortened(error, MAX_ERROR_LENGTH),
+    skippedFrom: skippedFrom ?? null,
   };
 }

@@ -1,11 +1,13 @@
 /** The key browser's reads: a page of keys, and the history of one key. */
 import type { InnerCall } from "../../api/pipeline/inner-call.js";
 import { COMPACTED, type KeyValue } from "../../protocol/index.js";
+import { keyRange } from "../../store/index.js";
 import { GrpcError } from "../../transport/grpc/status.js";
-import type { Readable } from "./readable.js";
+import { intersect, type Readable } from "./readable.js";
 import { prefixRange, range, readableRange } from "./store-calls.js";
 import type { KeyHistory, KeyPage, KeyRow, KeyVersion } from "./wire.js";
 
+const OWN_PREFIX = "_quorate/";
 const PAGE_KEYS = 50;
 const PREVIEW_BYTES = 120;
 const PAGE_VERSIONS = 20;
@@ -17,13 +19,19 @@ interface PageRequest {
   readonly prefix: Uint8Array;
   readonly from: Uint8Array | null;
   readonly through: Uint8Array | null;
+  readonly hidesOwn?: boolean | undefined;
 }
 
 /**
  * A range request counts all keys in its range, which can mean visiting a million of them. A refresh therefore first tries the
  * range that the page covered before, and counts only if keys on the page were deleted.
  */
-export async function readPage(call: InnerCall, readable: Readable, { prefix, from, through }: PageRequest): Promise<KeyPage> {
+export async function readPage(
+  call: InnerCall,
+  permitted: Readable,
+  { prefix, from, through, hidesOwn }: PageRequest,
+): Promise<KeyPage> {
+  const readable = hidesOwn === true ? withoutOwnKeys(permitted) : permitted;
   const all = prefixRange(prefix);
   const isInside = (key: Uint8Array | null): key is Uint8Array =>
     key !== null && key.length > 0 && Buffer.compare(key.subarray(0, prefix.length), prefix) === 0;
@@ -42,6 +50,23 @@ export async function readPage(call: InnerCall, readable: Readable, { prefix, fr
   }
   const next = found.kvs[PAGE_KEYS];
   return { rows, next: next === undefined ? null : base64(next.key), count: found === same ? null : found.count };
+}
+
+function withoutOwnKeys(readable: Readable): Pick<Readable, "within"> {
+  const own = prefixRange(Buffer.from(OWN_PREFIX));
+  const around = [
+    { key: Uint8Array.of(0), rangeEnd: own.key },
+    { key: own.rangeEnd, rangeEnd: Uint8Array.of(0) },
+  ];
+  return {
+    within: (wanted) =>
+      readable.within(wanted).flatMap((part) =>
+        intersect(
+          part,
+          around.map(({ key, rangeEnd }) => keyRange(key, rangeEnd)),
+        ),
+      ),
+  };
 }
 
 interface HistoryRequest {

@@ -48,12 +48,16 @@ export class Readable {
 
   /** The readable parts of a range, in key order. */
   within(wanted: ByteRange): readonly ByteRange[] {
-    if (this.isEverything) return [wanted];
-    const bounds = keyRange(wanted.key, wanted.rangeEnd);
-    return this.#ranges.flatMap((range) => {
-      const low = compareKeys(range.low, bounds.low) > 0 ? range.low : bounds.low;
-      const high = compareKeys(range.high, bounds.high) < 0 ? range.high : bounds.high;
-      return low < high ? [{ key: keyToBytes(low), rangeEnd: keyToBytes(high === AFTER_ALL_KEYS ? "\0" : high) }] : [];
-    });
+    return this.isEverything ? [wanted] : intersect(wanted, this.#ranges);
   }
+}
+
+/** The parts of `wanted` that lie in these ranges. */
+export function intersect(wanted: ByteRange, ranges: readonly KeyRange[]): ByteRange[] {
+  const bounds = keyRange(wanted.key, wanted.rangeEnd);
+  return ranges.flatMap((range) => {
+    const low = compareKeys(range.low, bounds.low) > 0 ? range.low : bounds.low;
+    const high = compareKeys(range.high, bounds.high) < 0 ? range.high : bounds.high;
+    return low < high ? [{ key: keyToBytes(low), rangeEnd: keyToBytes(high === AFTER_ALL_KEYS ? "\0" : high) }] : [];
+  });
 }

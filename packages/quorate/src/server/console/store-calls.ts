@@ -26,7 +26,7 @@ export async function range(call: InnerCall, request: Asking<RangeRequest>): Pro
 /** Like `range`, but skips the keys that the caller may not read instead of failing. */
 export async function readableRange(
   call: InnerCall,
-  readable: Readable,
+  readable: Pick<Readable, "within">,
   request: Asking<RangeRequest> & ByteRange & { readonly limit: number },
 ): Promise<RangeResponse> {
   const kvs: KeyValue[] = [];

@@ -201,6 +201,8 @@ export interface RunRow {
   readonly startedAt: string;
   readonly finishedAt: string | null;
   readonly error: string | null;
+  /** The ticks from this one up to the attempt's own did not run. */
+  readonly skippedFrom: string | null;
 }
 
 export interface JobRow {
@@ -214,6 +216,18 @@ export interface JobRow {
   readonly retryAt: string | null;
   /** The tick after the last run, or the job's first tick. */
   readonly nextTick: string | null;
+  /** The first tick that no success has covered. */
+  readonly dueAt: string | null;
+  readonly pausedAt: string | null;
+}
+
+/** The jobs that need attention. */
+export interface JobProblems {
+  /** Their last attempt has ended without success. */
+  readonly failed: Listing<string>;
+  /** They are long past a tick that has not succeeded. */
+  readonly late: Listing<string>;
+  readonly paused: Listing<string>;
 }
 
 export interface JobDetails extends JobRow {
@@ -240,12 +254,13 @@ export interface Queries {
   /** `seconds`: how many of the latest samples to include. */
   member: [{ seconds: number }, MemberReport];
   cluster: [{ seconds: number }, ClusterState];
-  /** `through`: the `next` of an earlier response for the same page. */
-  keys: [{ prefix: string; from: string | null; through: string | null }, KeyPage];
+  /** `through`: the `next` of an earlier response for the same page. `hidesOwn` omits the keys under `_quorate/`. */
+  keys: [{ prefix: string; from: string | null; through: string | null; hidesOwn?: boolean | undefined }, KeyPage];
   /** Starts at `revision`, or at the current one for 0. The response is null if the key's `modRevision` is still `known`. */
   history: [{ key: string; revision: number; known: number | null }, KeyHistory | null];
   holders: [{ filter: string }, Holders];
   jobs: [{ filter: string }, Listing<JobRow>];
+  "job-problems": [Record<string, never>, JobProblems];
   job: [{ name: string }, JobDetails | null];
 }
 
@@ -256,6 +271,9 @@ export interface Actions {
   delete: { key: string; modRevision: number };
   /** Succeeds once a process has started the run. */
   "run-job": { name: string; tick: string | null };
+  "pause-job": { name: string; isPaused: boolean };
+  /** Fails unless the key that this lease created at `token` still exists. */
+  unlock: { lease: string; token: number };
   transfer: { name: string };
   "add-member": { address: string; learner: boolean };
   "remove-member": { id: string };

@@ -14,6 +14,7 @@ const FOR_USERS = {
   holders: { filter: "" },
   jobs: { filter: "" },
   job: { name: "app/job" },
+  "job-problems": {},
 };
 /** The type makes this list complete. */
 const FOR_ROOT: Record<Exclude<keyof Queries | keyof Actions, keyof typeof FOR_USERS | "login">, object> = {
@@ -21,6 +22,8 @@ const FOR_ROOT: Record<Exclude<keyof Queries | keyof Actions, keyof typeof FOR_U
   member: { seconds: 0 },
   put: EDIT,
   delete: EDIT,
+  "pause-job": { name: "x", isPaused: true },
+  unlock: { lease: "1", token: 1 },
   "run-job": { name: "app/job", tick: null },
   transfer: { name: "m0" },
   "add-member": { address: "127.0.0.1:1", learner: true },

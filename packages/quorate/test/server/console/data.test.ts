@@ -167,3 +167,47 @@ test("a job runs on request, for the given tick, and otherwise the response says
     runs: [{ tick, isManual: true, state: "succeeded" }],
   });
 });
+
+test("failed, late and paused jobs are found, and a job can be paused and resumed", async () => {
+  const { port, store } = await open();
+  const tick = "2020-01-01T00:00:00.000Z";
+  const run = { cron: "@daily", timeZone: "UTC", tick, nextTick: "2020-01-02T00:00:00.000Z", runner: "w 1", lease: "a1" };
+  for (const state of ["failed", "succeeded"])
+    await store.put(JOBS_PREFIX + state, JSON.stringify({ ...run, state, startedAt: tick, finishedAt: tick }));
+  await using _job = await store.schedule("fine", "0 0 0 1 1 * 2999", () => undefined);
+  await store.jobs();
+  expect((await post(port, "pause-job", { name: "typo", isPaused: true })).text).toContain('there is no job "typo"');
+  await post(port, "pause-job", { name: "fine", isPaused: true });
+  expect(await query(port, "job-problems", {})).toMatchObject({
+    failed: { rows: ["failed"] },
+    late: { rows: ["succeeded"] },
+    paused: { rows: ["fine"] },
+  });
+  await post(port, "pause-job", { name: "fine", isPaused: false });
+  expect(await store.resumeJob("fine")).toBe(false);
+});
+
+test("releasing a lock evicts only the holder with that token", async () => {
+  const { port, store } = await open();
+  const lock = await store.lock("orders");
+  const [{ lease } = { lease: "" }] = (await store.locks("orders"))[0]?.holders ?? [];
+  const release = async (token: number): Promise<string> => (await post(port, "unlock", { lease, token })).text;
+  expect(await release(lock.token + 1)).toContain("already gone");
+  expect(await store.locks("orders")).toHaveLength(1);
+  expect(await release(lock.token)).toMatch(/^null/);
+  expect(await store.locks("orders")).toEqual([]);
+});
+
+test("a page can omit the store's own keys", async () => {
+  const { port, store } = await open();
+  const keys = ["A", "_quorate/jobs/a", "_quorate0", "b"];
+  for (const key of keys) await store.put(key, "");
+  const list = async (hidesOwn: boolean): Promise<unknown> => {
+    const { rows, count } = await query(port, "keys", { prefix: "", from: null, through: null, hidesOwn });
+    return [rows.map(({ key }) => fromBase64(key)), count];
+  };
+  expect([await list(false), await list(true)]).toEqual([
+    [keys, 4],
+    [["A", "_quorate0", "b"], 3],
+  ]);
+});

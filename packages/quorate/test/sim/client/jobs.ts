@@ -1,6 +1,6 @@
 /** Schedules a job with generated functions, and checks its records against docs/guides/jobs.md. */
 import type { JobRun, ScheduleOptions } from "../../../src/client/index.js";
-import type { JobRecord } from "../../../src/protocol/index.js";
+import type { JobPause, JobRecord } from "../../../src/protocol/index.js";
 import { type App, describe, settle } from "./app.js";
 import type { Cluster } from "./cluster.js";
 import { type End, Execution, TTLS_MS } from "./execution.js";
@@ -30,6 +30,7 @@ interface Attempt {
 const PROMPT_MS = 1300;
 /** How long it takes a healthy process to read the record after a tick. */
 const READ_MS = 100;
+const BACKFILL_MS = 6000;
 const STATES = { finished: "succeeded", failed: "failed", interrupted: "interrupted", timedOut: "timedOut" } as const;
 
 export class Job {
@@ -41,6 +42,9 @@ export class Job {
   /** The last times at which a run held its lease, and at which the record changed. */
   #inProgressAtMs = 0;
   #changedAtMs = 0;
+  #backfills = 0;
+  /** The last time at which the job was paused. */
+  #pausedAtMs = Number.NEGATIVE_INFINITY;
   /** The periods in which a retry was pending. The last may be open. */
   readonly #retryWaits: { readonly fromMs: number; untilMs: number }[] = [];
 
@@ -88,12 +92,54 @@ export class Job {
     app.world.note(`runJob ${this.name} ${describe(settled)}`);
   }
 
+  /** Pauses the job for a while. Another process resumes it if this one cannot. */
+  async pause(app: App): Promise<void> {
+    const { world, store } = app;
+    world.note(`pauseJob ${this.name} ${describe(await settle(store.pauseJob(this.name, { timeoutMs: 3000 })))}`);
+    await app.sleep(1, 5000);
+    await this.resume(app);
+  }
+
+  async resume({ world, store }: App): Promise<void> {
+    world.note(`resumeJob ${this.name} ${describe(await settle(store.resumeJob(this.name, { timeoutMs: 3000 })))}`);
+  }
+
+  /** Backfills a period that no other call uses, so that the store's records show which runs this call has caused. */
+  async backfill(app: App): Promise<void> {
+    const { world, store } = app;
+    this.#backfills += 1;
+    const from = Date.UTC(2000, 0, this.#backfills);
+    const to = from + BACKFILL_MS;
+    const options = { from: new Date(from), to: new Date(to), timeoutMs: 3000, signal: app.abortAfter(3000, 15_000) };
+    const settled = await settle(store.backfillJob(this.name, options));
+    world.note(
+      `backfillJob ${this.name} ${"error" in settled ? describe(settled) : settled.result.map(({ state }) => state).join()}`,
+    );
+    if ("error" in settled || app.history.epoch > 0) return;
+    const runs = settled.result;
+    const ticks = runs.map(({ tick }) => tick.getTime());
+    const own = this.#attempts.filter(
+      ({ record }) => from <= Date.parse(record.manualTick ?? "") && Date.parse(record.manualTick ?? "") <= to,
+    );
+    const claimed = [...new Set(own.map(({ record }) => Date.parse(record.manualTick ?? "")))];
+    this.#require(claimed.join() === ticks.join(), "a backfill reports other ticks than were claimed");
+    const isComplete = runs.at(-1)?.state === "succeeded";
+    const fits = ({ periodMs }: Scheduling): boolean =>
+      ticks.every((tick, place) => tick === from + place * periodMs) && (!isComplete || from + ticks.length * periodMs > to);
+    this.#require(this.#schedulings.some(fits), "a backfill has left out a tick");
+    this.#require(
+      runs.slice(0, -1).every(({ state }) => state === "succeeded"),
+      "a backfill continued after a failure",
+    );
+    world.reach(isComplete ? "backfill completed" : "backfill stopped");
+  }
+
   /** Checks liveness: in a healthy process, results are recorded, and retries and ticks start on time. */
   audit(): void {
     this.#observe();
     const { world } = this.#cluster;
     this.#auditRecording();
-    if (world.nowMs - Math.max(this.#inProgressAtMs, this.#changedAtMs) < PROMPT_MS) return;
+    if (world.nowMs - Math.max(this.#inProgressAtMs, this.#changedAtMs, this.#pausedAtMs) < PROMPT_MS) return;
     for (const by of this.#schedulings) {
       const { app, attempts } = by;
       const busyUntilMs = attempts.length === 0 ? by.sinceMs : (attempts.at(-1)?.started?.run.end?.atMs ?? world.nowMs);
@@ -121,6 +167,8 @@ export class Job {
     const [tick, tickAtMs] = [app.process.wallMs - ageMs, nowMs - ageMs];
     if (ageMs < PROMPT_MS || tickAtMs <= Math.max(sinceMs, app.host.clockSetAtMs + PROMPT_MS) + 1) return;
     if (this.#record !== null && Date.parse(this.#record.tick) >= tick) return;
+    // The caller's clock decides which ticks a pause has covered.
+    if (tickAtMs <= this.#pausedAtMs || tick <= Date.parse(this.#pause?.resumedAt ?? "")) return;
     const metRetry = this.#retryWaits.some(({ fromMs, untilMs }) => fromMs < tickAtMs && tickAtMs + READ_MS < untilMs);
     const isWaiting = metRetry && app.hasBeenHealthyFor(ageMs + PROMPT_MS) && !this.#wasBusyAt(app, tickAtMs);
     const isBlocked = Math.max(this.#inProgressAtMs, busyUntilMs) >= tickAtMs - READ_MS;
@@ -134,6 +182,14 @@ export class Job {
 
   get #record(): JobRecord | null {
     return JSON.parse(this.#cluster.history.keys.get(this.#key)?.value ?? "null") as JobRecord | null;
+  }
+
+  get #pause(): JobPause | null {
+    return JSON.parse(this.#cluster.history.keys.get(`${this.#key}/@pause`)?.value ?? "null") as JobPause | null;
+  }
+
+  get #isPaused(): boolean {
+    return this.#pause !== null && this.#pause.resumedAt === undefined;
   }
 
   #isInProgress(record: JobRecord | null): boolean {
@@ -150,6 +206,7 @@ export class Job {
     const record = this.#record;
     const sinceMs = Math.max(this.#inProgressAtMs, this.#changedAtMs);
     const wait = this.#retryWaits.at(-1);
+    if (this.#isPaused) this.#pausedAtMs = nowMs;
     if (this.#isInProgress(record)) this.#inProgressAtMs = nowMs;
     else if (record?.retryAt === undefined) return;
     else if (wait?.fromMs === sinceMs) wait.untilMs = nowMs;
@@ -160,8 +217,26 @@ export class Job {
     this.#changedAtMs = event.atMs;
     if (record.state !== "running") return this.#checkEnd(record);
     const previous = this.#record;
+    this.#checkPause(record);
     if (previous !== null) this.#checkSuccession(previous, record);
     this.#attempts.push({ event, record, started: null, isRecorded: false });
+  }
+
+  #checkPause({ tick, manualTick, attempt, requestId, startedAt }: JobRecord): void {
+    const { world, history } = this.#cluster;
+    if (this.#isPaused) {
+      // The claim deletes the request, but that event comes after this one.
+      const request = history.keys.get(`${this.#key}/@request`)?.value ?? "{}";
+      const isRequested = requestId !== undefined && requestId === (JSON.parse(request) as { id?: string }).id;
+      this.#require(isRequested, "an attempt was claimed during a pause");
+      world.reach("manual run during a pause");
+    }
+    const resumedAt = this.#pause?.resumedAt;
+    if (resumedAt === undefined || manualTick !== undefined) return;
+    if (attempt !== 1) return world.reach("retry after a pause");
+    const wasClaimed = this.#attempts.some(({ record }) => record.tick === tick);
+    const maySurvive = wasClaimed || startedAt < resumedAt || world.reached.has("wall clock step");
+    this.#require(tick > resumedAt || maySurvive, `the tick ${tick} ran although it came before the job was resumed`);
   }
 
   #checkSuccession(previous: JobRecord, next: JobRecord): void {

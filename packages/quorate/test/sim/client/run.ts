@@ -99,9 +99,15 @@ class Run {
     const [holders, data, job] = [this.#holders, this.#data, this.#job];
     const hold = (kind: HolderKind) => (app: App) => app.repeat(kind, 1500, () => holders.call(app, kind));
     const holdPermits: Workload = (app) => [1, 2].map(() => hold("semaphore")(app));
+    const hasOperator = world.random.chance(400);
     const runJob: Workload = (app) => {
       app.repeat("schedule", 1000, () => job.schedule(app, holders.nest));
       app.repeat("runJob", 20_000, () => job.request(app));
+      if (hasOperator) {
+        app.repeat("pauseJob", 40_000, () => job.pause(app));
+        app.repeat("resumeJob", 15_000, () => job.resume(app));
+        app.repeat("backfillJob", 40_000, () => job.backfill(app));
+      }
       app.repeat("jobMetrics", 1200, metricsScraper(app));
     };
     const writeAndWatch: Workload = (app) => {
