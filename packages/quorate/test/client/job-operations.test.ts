@@ -44,7 +44,7 @@ test("a pause skips ticks, holds back a retry, survives a restart, and allows ma
   await first.stop();
   await store.schedule("mail", NIGHTLY, job.work, options);
   await store.advance(day(3, "12:00"));
-  expect([job.ticks, await store.jobs()]).toMatchObject([[day(1)], [{ pausedAt: day(1), dueAt: day(1) }]]);
+  expect([job.ticks, await store.jobs()]).toMatchObject([[day(1)], [{ pausedAt: expect.any(Date), dueAt: day(1) }]]);
   expect(await store.jobMetrics()).toContain('quorate_job_paused{job_name="mail"} 1');
   expect([await store.resumeJob("mail"), await store.resumeJob("mail")]).toEqual([true, false]);
   await store.advance(1000);

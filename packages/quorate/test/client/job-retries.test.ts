@@ -448,6 +448,7 @@ describe("metrics", () => {
       `quorate_job_last_success_timestamp_seconds{name} ${START / 1000 + HOUR + 13}`,
       `quorate_job_due_timestamp_seconds{name} ${START / 1000 + 2 * HOUR}`,
       "quorate_job_running{name} 0",
+      "quorate_job_paused{name} 0",
       "quorate_job_processes{name} 1",
     ]);
   });

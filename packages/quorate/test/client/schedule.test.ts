@@ -491,7 +491,7 @@ describe("a name that is scheduled twice on one store", () => {
 
 describe("reports", () => {
   test.each([
-    [new Error("no paper", { cause: "tray 2" }), "no paper"],
+    [new Error("no paper", { cause: "tray 2" }), "no paper: tray 2"],
     [Object.create(null) as Error, "[Object: null prototype] {}"],
   ])("an error is recorded and logged, and the job goes on", async (err, text) => {
     await start(() => Promise.reject(err));

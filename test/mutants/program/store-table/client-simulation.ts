@@ -382,6 +382,38 @@ const BUGS: readonly StoreMutant[] = [
       replace: "(events.at(-1)?.keyValue.modRevision ?? header.revision) - 1)",
     },
   ]),
+  ...bugsIn("client/jobs/claims.ts", TEST, [
+    {
+      id: "CM57",
+      title: "a claim that was decided before a pause succeeds during it",
+      find: "isAtRevision(jobKey(name, JobKey.pause), keys.pauseRevision)",
+      replace: "isAtRevision(key, keys.recordRevision)",
+    },
+  ]),
+  ...bugsIn("client/jobs/loop.ts", TEST, [
+    {
+      id: "CM58",
+      title: "a resume does not wake the job, so its retry is late",
+      find: "this.#watch(JobKey.pause, active);",
+      replace: "this.#watch(JobKey.record, active);",
+    },
+  ]),
+  ...bugsIn("client/jobs/scheduler.ts", TEST, [
+    {
+      id: "CM59",
+      title: "a tick of a pause runs after the resume",
+      find: "tick <= resumedAt && resumedAt <= wallMs",
+      replace: "tick <= resumedAt && resumedAt <= wallMs && tick < 0",
+    },
+  ]),
+  ...bugsIn("client/jobs/backfill.ts", TEST, [
+    {
+      id: "CM60",
+      title: "a backfill continues after a failed run",
+      find: 'if (run.state !== "succeeded") break;',
+      replace: "",
+    },
+  ]),
 ];
 
 /** The file's other tests replay the seeds and count situations, which proves nothing about a bug. */

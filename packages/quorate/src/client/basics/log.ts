@@ -1,6 +1,6 @@
 /** Where a store reports what it cannot throw: to the application's logger if there is one, and otherwise as process warnings. */
 import { inspect } from "node:util";
-import { messageOf } from "./errors.js";
+import { describeError } from "./errors.js";
 
 /** The part of pino's interface that the store uses. `console` fits too. */
 export interface Logger {
@@ -61,7 +61,7 @@ export function createLog(logger: Logger | null, fallback = emitWarning): Log {
       warn(message);
     },
     failure(message, error, fields) {
-      const text = `${message}: ${messageOf(error)}`;
+      const text = `${message}: ${describeError(error)}`;
       // pino serializes the field `err` with its stack and causes.
       if (logger !== null) logger.error({ ...fields, err: error }, text);
       else emitFailure(text, error);
