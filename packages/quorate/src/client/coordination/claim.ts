@@ -69,6 +69,11 @@ export class Claim {
     if (this.isOver) throw this.#whyOver();
   }
 
+  /** Whether this is the reason with which a release ended the claim, while its lease was still valid. */
+  isRelease(reason: unknown): boolean {
+    return this.#isReleased && reason === this.#reason && reason !== this.lease.ended.reason;
+  }
+
   /** Must be called before each request that may write the key. */
   sending(): void {
     this.#unanswered += 1;

@@ -173,9 +173,9 @@ export class Work {
     if (this.#phase === "held") this.#tellCaller(reason);
   }
 
-  /** Only the stops that come from the store count, and a release by the holder is not one. */
+  /** Only the stops that come from the store count, from any depth of nesting. A release by the holder is not one. */
   #tellCaller(reason: unknown): void {
-    if (hasCode(reason, "closed") || reason === this.claim.lease.ended.reason) this.running?.tell(reason);
+    if (hasCode(reason, "closed") || (hasCode(reason, "lost") && !this.claim.isRelease(reason))) this.running?.tell(reason);
   }
 
   /** Returns the result of a function that has finished, and otherwise throws what its caller should get. */
