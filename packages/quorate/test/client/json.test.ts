@@ -14,6 +14,7 @@ function schemaOf<Input, Output>(validate: (value: unknown) => Result<Output>, i
 function thenable<T>(body: () => T): Promise<T> {
   const then = (resolve: (value: T) => void, reject: (error: unknown) => void): void =>
     void Promise.resolve().then(body).then(resolve, reject);
+  // oxlint-disable-next-line unicorn/no-thenable -- The thenable is what is being tested.
   return { then } as Promise<T>;
 }
 

@@ -12,7 +12,7 @@ import { accelerateCrc32c } from "../runtime/crc32c.js";
 import { type Disk, type DiskCallback, DiskError, type DiskErrorCode, type DiskFile, type DiskResult } from "../runtime/ports.js";
 import { createSimdFolder } from "./crc32c-simd.js";
 import { type DirectoryLock, lockDirectory } from "./directory-lock.js";
-import { CAN_BYPASS_POOL, type Done, fileCalls } from "./file-calls.js";
+import { canBypassPool, type Done, fileCalls } from "./file-calls.js";
 import { QuickSyncs } from "./quick-syncs.js";
 import { flushDirectory, retryWhileInUse } from "./windows.js";
 
@@ -195,7 +195,7 @@ class RealFile implements DiskFile {
 /** Returns null if the descriptor would be of no use or is unavailable. A sync that is stuck in the thread pool then waits. */
 function openAgain(path: string, mode: keyof typeof FLAGS): number | null {
   try {
-    return CAN_BYPASS_POOL && mode !== "read" ? fs.openSync(path, "r") : null;
+    return canBypassPool() && mode !== "read" ? fs.openSync(path, "r") : null;
   } catch {
     return null;
   }

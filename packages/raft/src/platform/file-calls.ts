@@ -12,7 +12,7 @@
  * A call can still be caught if the pool fills just before it is queued. It then waits, and the log may stall.
  */
 import { randomBytes } from "node:crypto";
-import fs from "node:fs";
+import * as fs from "node:fs";
 import { Worker, type WorkerOptions } from "node:worker_threads";
 
 export type Done<T = void> = (error: NodeJS.ErrnoException | null, result: T) => void;
@@ -34,10 +34,14 @@ interface Calls {
   unlink(path: string): void;
 }
 
-type AnyFunction = (...args: unknown[]) => unknown;
+function callFs(name: keyof Calls | "openSync" | "closeSync", args: readonly unknown[]): unknown {
+  return (Reflect.get(fs, name) as (...args: unknown[]) => unknown)(...args);
+}
 
 /** Other runtimes have other pools, and only Linux is known to report a failed write-back to every descriptor of a file. */
-export const CAN_BYPASS_POOL = process.platform === "linux" && !("bun" in process.versions || "deno" in process.versions);
+export function canBypassPool(): boolean {
+  return process.platform === "linux" && !("bun" in process.versions || "deno" in process.versions);
+}
 
 const TICK_MS = 50;
 /** Waits are counted in ticks, with a poll for I/O between any two, so that a blocked event loop does not look like a full pool. */
@@ -149,7 +153,7 @@ class FileCalls {
   /** Runs a call exactly once. */
   run<Name extends keyof Calls>(name: Name, args: Parameters<Calls[Name]>, done: Done<ReturnType<Calls[Name]>>): void {
     if (this.usesWorker) return this.#outsidePool(name, args, done as Done<unknown>);
-    if (this.#hasJustResponded || !CAN_BYPASS_POOL) return this.inPool(name, args, done);
+    if (this.#hasJustResponded || !canBypassPool()) return this.inPool(name, args, done);
     let isStarted = false;
     const start = (): void => {
       if (isStarted) return;
@@ -166,7 +170,7 @@ class FileCalls {
     done: Done<ReturnType<Calls[Name]>>,
     rescue: (() => void) | null = null,
   ): void {
-    (fs[name] as AnyFunction)(...args, this.#watched({ tick: this.#ticks, isProbe: false, rescue }, done));
+    callFs(name, [...args, this.#watched({ tick: this.#ticks, isProbe: false, rescue }, done)]);
   }
 
   #probe(then: (() => void) | null): void {
@@ -195,7 +199,7 @@ class FileCalls {
     if (name !== "open" && name !== "close") return this.#worker?.run(name, args, done);
     // A worker closes the descriptors that it has opened when it exits, so each must be opened and closed by the same thread.
     try {
-      setImmediate(done, null, (fs[`${name}Sync`] as AnyFunction)(...args));
+      setImmediate(done, null, callFs(`${name}Sync`, args));
     } catch (error) {
       setImmediate(done, error as Error, undefined);
     }
@@ -216,7 +220,7 @@ class FileCalls {
     // If these calls can occupy every thread themselves, the disk may be slow, and one more thread would not help.
     if (probes.some(isLate) && queued.length - probes.length < POOL_THREADS) {
       this.#fullAt = this.#ticks;
-      if (CAN_BYPASS_POOL) this.#worker ??= new FileWorker(() => this.#rescue());
+      if (canBypassPool()) this.#worker ??= new FileWorker(() => this.#rescue());
     } else if (this.#ticks - this.#fullAt > CALM_TICKS && queued.length === probes.length && this.#worker?.isIdle === true) {
       this.#worker.stop();
       this.#worker = null;

@@ -45,6 +45,7 @@ test.each(Object.keys(NEED_DESCRIPTORS).flatMap((name) => ["EMFILE", "ENFILE"].m
       setImmediate(args.at(-1) as (error: Error) => void, failure(code));
     };
     for (const call of ["open", "readdir"] as const) vi.spyOn(fs, call).mockImplementation(refuse);
+    syncBuiltinESMExports();
 
     disk.waitForDescriptors?.(true);
     const abandoned = outcome(operation);
@@ -56,6 +57,7 @@ test.each(Object.keys(NEED_DESCRIPTORS).flatMap((name) => ["EMFILE", "ENFILE"].m
     const completed = outcome(operation);
     await vi.waitUntil(() => disk.shortage?.()?.includes("file descriptors"), 30_000);
     vi.restoreAllMocks();
+    syncBuiltinESMExports();
     expect(await completed).toBe("ok");
     expect(disk.shortage?.() ?? "").not.toContain("file descriptors");
   },
@@ -70,9 +72,9 @@ function fillPool(): { readonly descriptor: number; readonly finish: fs.NoParamC
   return stuck;
 }
 
-const onLinux = test.runIf(process.platform === "linux");
+const IS_LINUX = process.platform === "linux";
 
-onLinux("a stuck sync is repeated through another descriptor, and its late failure is not lost", async () => {
+test.runIf(IS_LINUX)("a stuck sync is repeated through another descriptor, and its late failure is not lost", async () => {
   const file = await create();
   const stuck = fillPool();
   const sent = vi.spyOn(Worker.prototype, "postMessage");
@@ -88,19 +90,20 @@ onLinux("a stuck sync is repeated through another descriptor, and its late failu
   await outcome((done) => file.close(done));
 });
 
-onLinux("a descriptor stays open until its abandoned sync has returned", async () => {
+test.runIf(IS_LINUX)("a descriptor stays open until its abandoned sync has returned", async () => {
   const file = await create();
   const stuck = fillPool();
   await outcome((done) => file.sync(done));
   const { descriptor, finish } = stuck[0] ?? expect.unreachable();
   const closed = vi.spyOn(fs, "closeSync");
+  syncBuiltinESMExports();
   expect(await outcome((done) => file.close(done))).toBe("ok");
   expect(fs.fstatSync(descriptor).isFile()).toBe(true);
   finish(null);
   expect(closed).toHaveBeenCalledWith(descriptor);
 });
 
-onLinux("other calls run once, outside the pool, with their usual results", async () => {
+test.runIf(IS_LINUX)("other calls run once, outside the pool, with their usual results", async () => {
   const file = await create();
   fillPool();
   await outcome((done) => file.write(1, Uint8Array.of(1, 2, 3, 4).subarray(1, 3), done, true));

@@ -76,7 +76,7 @@ test("a replica that falls behind is not ready until it has caught up", () => {
   replicas.wait(0.5);
   follower.disk.faults.extraSyncMicros = 12 * SECOND;
   write(replicas, 5);
-  expect(reasonOf(follower)).toBe("the member is catching up with the leader");
+  expect(reasonOf(follower)).toMatch(/^the log is stalled/);
   follower.disk.faults.extraSyncMicros = 0;
   const lagOf = ({ raft }: Pod) => (replicas.leader.raft?.commitIndex ?? 0) - (raft?.lastApplied ?? 0);
   write(replicas, 10, () => expect(reasonOf(follower) !== null || lagOf(follower) < 5).toBe(true));
