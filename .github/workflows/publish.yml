@@ -42,21 +42,29 @@ jobs:
     steps:
       - uses: actions/setup-node@v6
         with:
-          # Trusted publishing needs npm 11.5.
+          # Trusted publishing needs npm 11.5.1.
           node-version: 24
       - uses: actions/download-artifact@v4
         with:
           name: tarballs
       - name: Publish the library, and then the package that depends on it
         run: |
+          # npm does not read NODE_AUTH_TOKEN by itself. The file gets the variable's name, which npm expands, and not the token.
+          # A trusted publisher needs no token.
+          if [ -n "$NODE_AUTH_TOKEN" ]; then
+            registry=$(npm config get registry)
+            registry=${registry%/*}
+            echo "${registry#*:}/:_authToken=\${NODE_AUTH_TOKEN}" >> ~/.npmrc
+          fi
           version=${GITHUB_REF_NAME#v}
           publish() {
             # A rerun skips a package that the failed run has already published.
             if [ "$(npm view "$1@$version" version 2>/dev/null)" = "$version" ]; then return; fi
-            npm publish "./$2-$version.tgz" --provenance --access public --tag "$DIST_TAG"
+            npm publish "./$2-$version.tgz" --access public --tag "$DIST_TAG"
           }
           publish @quorate/raft quorate-raft
           publish quorate quorate
         env:
           DIST_TAG: ${{ contains(github.ref_name, '-') && 'next' || 'latest' }}
+          NPM_CONFIG_PROVENANCE: "true"
           NODE_AUTH_TOKEN: ${{ secrets.NPM_TOKEN }}
