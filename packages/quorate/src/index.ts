@@ -17,6 +17,7 @@ import type { EmbeddedStore, StoreOptions } from "./embedded/index.js";
 import type { Readiness, ServerOptions } from "./server/index.js";
 
 export { type Alarm, type Founder, type NodeEvent, type NodeStatus, type PeerTlsOptions, RaftError } from "@quorate/raft";
+export type { MessageLogger } from "./client/basics/log.js";
 export {
   type BadValue,
   type BadValueOptions,

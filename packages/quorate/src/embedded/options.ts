@@ -1,5 +1,7 @@
 /** The options of `openStore`, and the checks that need no server. */
+
 import type { Founder } from "@quorate/raft";
+import type { MessageLogger } from "../client/basics/log.js";
 import { type Codec, invalid, type Logger } from "../client/index.js";
 import type { ServerOptions } from "../server/index.js";
 
@@ -50,7 +52,7 @@ export interface StoreOptions<Value = string, Input = Value> extends Partial<Omi
    * Receives the member's events, all warnings, and the errors of jobs. By default, only the last two are reported, with
    * `process.emitWarning`.
    */
-  readonly logger?: Logger | undefined;
+  readonly logger?: Logger | MessageLogger | undefined;
   /** How long `close` waits for running jobs, leaders and lock holders to stop. Default 10,000. */
   readonly drainTimeoutMs?: number | undefined;
   /** Collects metrics for `store.metrics()`. Default: true if `listenClient` is set. */

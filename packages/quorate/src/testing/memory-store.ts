@@ -1,5 +1,6 @@
 /// <reference lib="esnext.disposable" preserve="true" />
 /** A store for unit tests: the real client and member in memory, on a clock that the test advances. */
+import type { MessageLogger } from "../client/basics/log.js";
 import {
   type Codec,
   createLog,
@@ -23,7 +24,7 @@ export interface MemoryStoreOptions<Value = string, Input = Value> {
   /** Default `text`. */
   readonly codec?: Codec<Value, Input> | undefined;
   /** Receives the warnings of all clients, such as those about failed jobs. By default, they are process warnings. */
-  readonly logger?: Logger | undefined;
+  readonly logger?: Logger | MessageLogger | undefined;
   /** How long `close` waits for running work, as for `openStore`. Default 10,000. */
   readonly drainTimeoutMs?: number | undefined;
   /** How long, in real time, `advance` waits for a job's run that has real I/O or real timers pending. Default 2,000. */

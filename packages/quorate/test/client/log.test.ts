@@ -1,7 +1,7 @@
 /** A store with a logger reports everything through it. */
 import { connect, type Lease } from "quorate";
 import { expect, test, vi } from "vitest";
-import { PROCESS_LOG } from "../../src/client/basics/log.js";
+import { logOf, PROCESS_LOG } from "../../src/client/basics/log.js";
 import { mockServer, succeed } from "./mock-server.js";
 import { collectWarnings, recordingLogger } from "./warnings.js";
 
@@ -20,6 +20,25 @@ test("warnings about options and arguments go to the logger, once per store", as
     expect(logger.lines).toMatchObject(topics.map((topic) => ({ level: "warn", message: expect.stringContaining(topic) })));
   }
   expect(warnings).toEqual([]);
+});
+
+test("a logger with log instead of info gets only messages, and the stack and causes of an error", () => {
+  const given = { log: vi.fn(), warn: vi.fn(), error: vi.fn() };
+  const warnings = vi.spyOn(process, "emitWarning");
+  const log = logOf(given);
+  log.logger?.debug({}, "has no method");
+  log.logger?.info({ member: "a" }, "elected");
+  log.warn("late", { job: "report" });
+  log.logger?.error({ member: "a" }, "stopped");
+  log.failure("printing failed", new Error("no paper", { cause: new Error("tray 2 is empty") }), { job: "report" });
+  expect(given.log.mock.calls).toEqual([["elected"]]);
+  expect(given.warn.mock.calls).toEqual([["late"]]);
+  expect(given.error.mock.calls).toEqual([
+    ["stopped"],
+    ["printing failed: no paper", expect.stringMatching(/^Error: no paper\n +at .*tray 2 is empty/s)],
+  ]);
+  expect(warnings).not.toHaveBeenCalled();
+  warnings.mockRestore();
 });
 
 test("without a logger, a failure becomes a process warning that keeps its cause", () => {

@@ -10,6 +10,14 @@ export interface Logger {
   error(fields: object, message: string): void;
 }
 
+/** A logger that has `log` instead of `info`, such as NestJS's. It receives each message without its fields. */
+export interface MessageLogger {
+  debug?(message: string): void;
+  log(message: string): void;
+  warn(message: string): void;
+  error(message: string, stack?: string): void;
+}
+
 export type LogLevel = keyof Logger;
 
 /** None of its functions throws. */
@@ -43,7 +51,9 @@ function emitFailure(message: string, cause: unknown): void {
   }
 }
 
-export function createLogger(write: (level: LogLevel, fields: object, message: string) => void): Logger {
+type Write = (level: LogLevel, fields: object, message: string) => void;
+
+export function createLogger(write: Write): Logger {
   const at = (level: LogLevel) => (fields: object, message: string) => write(level, fields, message);
   return { debug: at("debug"), info: at("info"), warn: at("warn"), error: at("error") };
 }
@@ -72,17 +82,33 @@ export function createLog(logger: Logger | null, fallback = emitWarning): Log {
 /** Shared by all stores without a logger, so that they do not repeat each other's warnings. */
 export const PROCESS_LOG = createLog(null);
 
+function hasMethods<Type>(given: object, names: readonly (keyof Type)[]): given is object & Type {
+  return names.every((name) => typeof (given as Type)[name] === "function");
+}
+
+/** Returns null if `given` is neither kind of logger. */
+function writerOf(given: object): Write | null {
+  if (hasMethods<Logger>(given, LEVELS)) return (level, fields, message) => given[level](fields, message);
+  if (!hasMethods<MessageLogger>(given, ["log", "warn", "error"])) return null;
+  return (level, fields, message) => {
+    // NestJS prints any other argument as a message of its own, or takes it for the name of the context.
+    if (level === "error" && "err" in fields) given.error(message, inspect(fields.err));
+    else given[level === "info" ? "log" : level]?.(message);
+  };
+}
+
 /** Reads the option `logger`. */
-export function logOf(given: Logger | undefined): Log {
+export function logOf(given: Logger | MessageLogger | undefined): Log {
   if (given === undefined || given === null) return PROCESS_LOG;
-  if (LEVELS.some((level) => typeof given[level] !== "function")) {
+  const write = writerOf(given);
+  if (write === null) {
     const remedy = `pass an object with the methods ${LEVELS.join(", ")}`;
     emitWarning(`logger is ${inspect(given, { depth: 0 })}, so it is ignored: ${remedy}`);
     return PROCESS_LOG;
   }
   const logger = createLogger((level, fields, message) => {
     try {
-      given[level](fields, message);
+      write(level, fields, message);
     } catch (error) {
       emitWarning(`the logger threw ${String(error)} while logging: ${message}`);
     }
