@@ -2,18 +2,28 @@
 // `npm run test:install [-- --from tarballs|git] [--npm 10]`. From git it is the newest commit that is installed.
 import { spawn } from "node:child_process";
 import { once } from "node:events";
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
-import { basename, join } from "node:path";
+import { join } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
 import { parseArgs } from "node:util";
 import { Etcd3 } from "etcd3";
-import { check, chosen, installFrom, LIMIT_MS, pack, printTotals, ROOT, run, SOURCES, tool } from "./user-project.mjs";
+import {
+  check,
+  chosen,
+  followGuide,
+  installFrom,
+  LIMIT_MS,
+  printTotals,
+  ROOT,
+  run,
+  SOURCES,
+  tool,
+  useProgram,
+} from "./user-project.mjs";
 
 /** @type {readonly string[]} */
 let ways;
-/** The words that start npm. */
-let npm = ["npm"];
 /** Added to the ports that the README and `quorate dev` take, where something else has those. */
 let shift = 0;
 try {
@@ -21,7 +31,7 @@ try {
     options: { from: { type: "string" }, npm: { type: "string" }, "port-shift": { type: "string" } },
   });
   ways = chosen("--from", values.from, SOURCES);
-  if (values.npm !== undefined) npm = otherNpm(values.npm);
+  if (values.npm !== undefined) useNpm(values.npm);
   shift = Number(values["port-shift"] ?? 0);
 } catch (error) {
   console.error(`install-test: ${error instanceof Error ? error.message : String(error)}`);
@@ -29,9 +39,12 @@ try {
 }
 
 /** @param {string} version */
-function otherNpm(version) {
+function useNpm(version) {
   if (!/^\d+(\.\d+){0,2}$/.test(version)) throw new Error(`--npm is "${version}": give a version, like 10`);
-  return [process.execPath, tool("npm", version, "bin/npm-cli.js")];
+  const npm = tool("npm", version, "../.bin/npm");
+  // npm 12 does not support Node.js 20.
+  if (Number.parseInt(version, 10) >= 12) useProgram(tool(`node-${process.platform}-${process.arch}`, "24", "bin/node"));
+  useProgram(npm);
 }
 
 /** The compiler of this checkout on a program of the folder, as the two kinds of projects have it. @param {string} folder */
@@ -116,7 +129,7 @@ async function webConsole(url) {
 /** @param {string} folder */
 async function development(folder) {
   const ports = ["--base-client-port", String(2379 + shift), "--base-peer-port", String(2380 + shift)];
-  const words = [...npm, "exec", "--", "quorate", "dev", ...(shift === 0 ? [] : ports)];
+  const words = ["npm", "exec", "--", "quorate", "dev", ...(shift === 0 ? [] : ports)];
   const cluster = spawn(words[0] ?? "", words.slice(1), { cwd: folder, stdio: ["pipe", "pipe", "pipe"] });
   let printed = "";
   for (const stream of [cluster.stdout, cluster.stderr]) stream.setEncoding("utf8").on("data", (text) => (printed += text));
@@ -164,20 +177,24 @@ async function playground(folder) {
   }
 }
 
-/** The command that earlier releases documented must produce the same packages as `npm run pack`. @param {string} folder */
-function packWorkspaces(folder) {
-  const destination = mkdtempSync(join(folder, "packed-"));
-  run([...npm, "pack", "--workspace=@quorate/raft", "--workspace=quorate", "--pack-destination", destination], ROOT);
-  for (const tarball of pack(folder))
-    if (!readFileSync(tarball).equals(readFileSync(join(destination, basename(tarball)))))
-      throw new Error(`${basename(tarball)} differs`);
+/**
+ * The guide's command, and the one that earlier releases documented, must produce the tarballs that were installed.
+ * @param {string} folder
+ */
+function packAgain(folder) {
+  const [project, destination] = [mkdtempSync(join(folder, "project-")), mkdtempSync(join(folder, "packed-"))];
+  followGuide("npm run pack", project, ROOT);
+  run(["npm", "pack", "--workspace=@quorate/raft", "--workspace=quorate", "--pack-destination", destination], ROOT);
+  for (const name of readdirSync(join(folder, "vendor")))
+    for (const other of [join(project, "vendor", name), join(destination, name)])
+      if (!readFileSync(join(folder, "vendor", name)).equals(readFileSync(other))) throw new Error(`${other} differs`);
 }
 
 for (const way of ways) {
   const folder = mkdtempSync(join(tmpdir(), `quorate-${way}-`));
   try {
-    if (!(await check(`${way}: npm install`, () => installFrom(way, folder, npm)))) continue;
-    await check(`${way}: npm ls finds nothing amiss`, () => run([...npm, "ls", "--all"], folder));
+    if (!(await check(`${way}: npm install`, () => installFrom(way, folder)))) continue;
+    await check(`${way}: npm ls finds nothing amiss`, () => run(["npm", "ls", "--all"], folder));
     await check(`${way}: the counter example compiles and prints 5`, () => firstExample(folder));
     await check(`${way}: the stories at the top of the README run`, () => stories(folder));
     await check(`${way}: the README's state machine keeps its state`, () => seats(folder));
@@ -185,7 +202,7 @@ for (const way of ways) {
     await check(`${way}: startCluster gives tests a cluster of three`, () => testCluster(folder));
     await check(`${way}: quorate playground serves its page and worker`, () => playground(folder));
     await check(`${way}: npx quorate dev serves a client and the console`, () => development(folder));
-    if (way === "tarballs") await check(`${way}: npm pack --workspace gives the same tarballs`, () => packWorkspaces(folder));
+    if (way === "tarballs") await check(`${way}: npm run pack and npm pack give the same tarballs`, () => packAgain(folder));
   } finally {
     rmSync(folder, { recursive: true, force: true });
   }

@@ -1,11 +1,11 @@
 // Installs the packed packages with pnpm outside this checkout, and runs an application on other runtimes and as bundles:
 // `npm run suite -- portability [--only bun,deno]`. docs/reference/platforms.md reports the results.
 import { spawnSync } from "node:child_process";
-import { cpSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { cpSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { parseArgs } from "node:util";
-import { chosen, pack, ROOT, run, tool } from "./user-project.mjs";
+import { chosen, installFrom, ROOT, run, tool, useProgram } from "./user-project.mjs";
 
 /** Only catches hangs. */
 const LIMIT_MS = 120_000;
@@ -25,17 +25,15 @@ function attempt([command = "", ...args], cwd) {
   return { status, stdout, output: `${stdout}${stderr}${error?.message ?? ""}` };
 }
 
-/** pnpm hoists nothing here, so an undeclared dependency fails. @param {string} folder */
-function install(folder) {
-  const [raft, quorate] = pack(folder).map((path) => `file:${path}`);
-  const dependencies = { "@quorate/raft": raft, quorate };
-  writeFileSync(
-    join(folder, "package.json"),
-    JSON.stringify({ private: true, dependencies, pnpm: { overrides: { "@quorate/raft": raft } } }),
-  );
-  const registry = run(["npm", "config", "get", "registry"], ROOT).trim();
-  run([NODE, tool("pnpm", "10.34.10", "bin/pnpm.cjs"), "install", "--config.hoist=false", `--registry=${registry}`], folder);
+/** Returns the command that runs the application. @param {string} folder @param {string} pnpm the path of the program */
+function install(folder, pnpm) {
   cpSync(join(ROOT, "scripts/portability"), folder, { recursive: true });
+  writeFileSync(join(folder, "package.json"), "{}");
+  // These settings only make pnpm stricter: an undeclared dependency fails, and so does a request to the registry.
+  writeFileSync(join(folder, "pnpm-workspace.yaml"), "hoist: false\noffline: true\nupdateNotifier: false\n");
+  useProgram(pnpm);
+  installFrom("tarballs", folder, "pnpm add");
+  return [NODE, join(folder, "app.mjs")];
 }
 
 /** Bundles the application into a folder that has no node_modules. @param {string} folder @param {string} name @param {string[]} flags */
@@ -71,6 +69,7 @@ const WORKER = "quorate-worker=node_modules/quorate/dist/embedded/quorate-worker
  */
 const TARGETS = {
   pnpm: { command: () => [NODE, "app.mjs"] },
+  pnpm10: { command: (folder) => install(join(folder, "../pnpm10"), tool("pnpm", "10.34.10", "../.bin/pnpm")) },
   node22: node("22"),
   node24: node("24"),
   node26: node("26"),
@@ -94,8 +93,7 @@ const counts = { passed: 0, failed: 0 };
 const parent = mkdtempSync(join(tmpdir(), "quorate-portability-"));
 try {
   const folder = join(parent, "project");
-  mkdirSync(folder);
-  install(folder);
+  install(folder, tool("@pnpm/exe.linux-x64", "12.30.1", "pnpm"));
   for (const [name, { command, refuses = {} }] of Object.entries(TARGETS).filter(([each]) => targets.includes(each))) {
     const words = command(folder);
     for (const scenario of scenarios) {

@@ -192,7 +192,7 @@ export const SUITES = {
   portability: {
     about: "an application runs with pnpm, as esbuild bundles, on Bun and Deno, and on an emulation of Windows",
     program: "scripts/portability.mjs",
-    synopsis: "[--only pnpm,esm,cjs,windows,bun,deno] [--scenarios embedded,connect,…]",
+    synopsis: "[--only pnpm,pnpm10,esm,cjs,windows,bun,deno] [--scenarios embedded,connect,…]",
   },
   platform: {
     about: "the tests that depend most on Node.js, for use with scripts/with-node.sh",

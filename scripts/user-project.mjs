@@ -1,7 +1,7 @@
 // What the suites share that install the packages as a user does, in a project outside this checkout.
 import { spawnSync } from "node:child_process";
-import { existsSync, mkdirSync, writeFileSync } from "node:fs";
-import { join } from "node:path";
+import { cpSync, existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
+import { basename, delimiter, dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
 
 export const ROOT = fileURLToPath(new URL("..", import.meta.url));
@@ -59,12 +59,37 @@ export function chosen(flag, list, known) {
 
 export const SOURCES = ["tarballs", "git"];
 
+/** Puts a program on the PATH of all later commands. @param {string} path */
+export function useProgram(path) {
+  process.env["PATH"] = dirname(path) + delimiter + process.env["PATH"];
+}
+
+/**
+ * Returns the command line of a page that starts with `start`, so that a suite runs what a reader would type.
+ * @param {string} page relative to docs @param {string} start
+ */
+export function documented(page, start) {
+  const lines = readFileSync(join(ROOT, "docs", page), "utf8").split("\n");
+  const line = lines.find((each) => each.startsWith(start));
+  if (line === undefined) throw new Error(`docs/${page} has no command that starts with "${start}"`);
+  return line;
+}
+
+/** Runs a command of the installation guide. @param {string} start @param {string} project @param {string} [cwd] */
+export function followGuide(start, project, cwd = project) {
+  const line = documented("guides/installing.md", start).replace("/path/to/clone", '"$1"').replace("/path/to/project", '"$2"');
+  run(["sh", "-c", line, "sh", ROOT, project], cwd);
+}
+
 /**
  * From git, this installs the latest commit.
- * @param {string} source @param {string} folder @param {readonly string[]} npm the words that start npm
+ * @param {string} source @param {string} folder @param {"npm install" | "pnpm add"} [command] for the tarballs
  */
-export function installFrom(source, folder, npm = ["npm"]) {
-  run([...npm, "install", ...(source === "git" ? [`git+file://${ROOT}`] : pack(folder))], folder);
+export function installFrom(source, folder, command = "npm install") {
+  if (source === "git") return followGuide("npm install --allow-git", folder);
+  const vendor = join(folder, "vendor");
+  for (const tarball of pack(vendor)) if (dirname(tarball) !== vendor) cpSync(tarball, join(vendor, basename(tarball)));
+  followGuide(`${command} ./vendor/`, folder);
 }
 
 const totals = { passed: 0, failed: 0 };

@@ -95,7 +95,11 @@ function publishedManifest(manifest) {
           .map(({ subpath, entry }) => [subpath.slice(2), [`./dist/${entry}.d.cts`]]),
       ),
     },
-    ...(library === undefined ? {} : { dependencies: { "@quorate/raft": library } }),
+    // As a peer, the library is shared with the application. Otherwise, pnpm would ask the registry for it even if the application
+    // has installed its tarball. It is a dependency as well, because Yarn does not install peers.
+    ...(library === undefined
+      ? {}
+      : { dependencies: { "@quorate/raft": library }, peerDependencies: { "@quorate/raft": library } }),
   };
 }
 
