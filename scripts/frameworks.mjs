@@ -7,7 +7,7 @@ import { basename, join } from "node:path";
 import { parseArgs } from "node:util";
 import { withServer } from "./frameworks/server.mjs";
 import { readManifest, writeFile } from "./package/files.mjs";
-import { check, chosen, installFrom, printTotals, ROOT, run, SOURCES } from "./user-project.mjs";
+import { check, chosen, documented, installFrom, printTotals, ROOT, run, SOURCES } from "./user-project.mjs";
 
 /** @typedef {import("./frameworks/server.mjs").Server} Server */
 
@@ -30,18 +30,22 @@ async function visit(server, visits) {
   assert.equal(await server.request("/visits", "POST"), JSON.stringify({ visits }));
 }
 
-/** @param {string} folder */
-function build(folder) {
-  const output = run(["sh", "-c", "npm run build 2>&1"], folder);
+/** @param {string} folder @param {string} [flags] */
+function build(folder, flags = "") {
+  const output = run(["sh", "-c", `npm run build -- ${flags} 2>&1`], folder);
   assert.doesNotMatch(output, /warning/i);
   assert.ok(!existsSync(join(folder, "data")), "the build has opened the store");
 }
 
-/** Data survives a restart, and the leader gets to save its progress. @param {string} commandLine @param {string} folder */
-async function production(commandLine, folder) {
+/**
+ * Data survives a restart, and the leader gets to save its progress.
+ * @param {string} commandLine @param {string} folder @param {(server: Server) => unknown} [inspect] runs after two visits
+ */
+async function production(commandLine, folder, inspect) {
   await withServer(commandLine, folder, async (server) => {
     await visit(server, 1);
     await visit(server, 2);
+    await inspect?.(server);
     await server.stop();
   });
   await withServer(commandLine, folder, async (server) => {
@@ -91,39 +95,60 @@ function hotReload(folder) {
   });
 }
 
-/** The output is moved away from the project's node_modules, as into a container image. @param {string} folder */
-async function standalone(folder) {
-  const config = join(folder, "next.config.mjs");
-  const image = join(folder, "../image");
-  writeFileSync(config, 'export default { output: "standalone" };\n');
-  build(folder);
-  rmSync(config);
-  cpSync(join(folder, ".next/standalone"), image, { recursive: true, verbatimSymlinks: true });
-  await production("NEXT_MANUAL_SIG_HANDLE=true node server.js", image);
+/** @param {string} folder @param {string} settings replace those of the example @param {string} [flags] */
+function buildWith(folder, settings, flags) {
+  const path = join(folder, "next.config.mjs");
+  const original = readFileSync(path, "utf8");
+  edit(path, "\n};", `\n${settings} };`);
+  try {
+    build(folder, flags);
+  } finally {
+    writeFileSync(path, original);
+  }
 }
 
-/** Next.js loads such a package from node_modules, by a name that it derives from the package's real path. @param {string} folder */
-async function external(folder) {
-  const config = join(folder, "next.config.mjs");
-  writeFileSync(config, 'export default { serverExternalPackages: ["quorate"] };\n');
-  build(folder);
-  rmSync(config);
-  await production(`${script(folder, "start")} --hostname 127.0.0.1`, folder);
+/** The output is moved away from the project's node_modules, as into a container image. @param {string} folder @param {string} [flags] */
+async function standalone(folder, flags) {
+  const image = mkdtempSync(join(folder, "../image-"));
+  buildWith(folder, 'output: "standalone"', flags);
+  cpSync(join(folder, ".next/standalone"), image, { recursive: true, verbatimSymlinks: true });
+  await production("NEXT_MANUAL_SIG_HANDLE=true node server.js", image, () => {
+    assert.match(run(["sh", "-c", documented("guides/frameworks.md", "node node_modules/")], image), /^report /m);
+    assert.ok(existsSync(join(image, "node_modules/quorate/dist/web/console/index.html")), "the console's pages are missing");
+  });
 }
+
+/** @param {string} folder */
+function nextStart(folder) {
+  return production(`${script(folder, "start")} --hostname 127.0.0.1`, folder, async (server) =>
+    assert.match(await server.request("/"), /Visits: 2/),
+  );
+}
+
+/** Unlike webpack, Turbopack can bundle the worker threads. @param {string} folder */
+function bundled(folder) {
+  buildWith(folder, "serverExternalPackages: []");
+  return nextStart(folder);
+}
+
+/** A build takes long, and these steps only vary the bundler, so they run for one source. */
+const ONLY_FROM_TARBALLS = ["standalone output with webpack", "without serverExternalPackages"];
 
 /** @type {Record<string, Record<string, (folder: string) => unknown>>} */
 const EXAMPLES = {
   nestjs: {
     build,
     "tests under Jest": (folder) => run(["npm", "test"], folder),
-    "production start and shutdown": (folder) => production(script(folder, "start"), folder),
+    "production start and shutdown": (folder) =>
+      production(script(folder, "start"), folder, (server) => assert.match(server.output(), /LOG.*\[Quorate\].*leader/)),
     "restart after an edit": (folder) => restartOnEdit(folder, "src/background.service.ts"),
   },
   nextjs: {
     build,
-    "production start and shutdown": (folder) => production(`${script(folder, "start")} --hostname 127.0.0.1`, folder),
+    "production start and shutdown": nextStart,
     "standalone output": standalone,
-    serverExternalPackages: external,
+    "standalone output with webpack": (folder) => standalone(folder, "--webpack"),
+    "without serverExternalPackages": bundled,
     "hot reload": hotReload,
   },
   fastify: {
@@ -134,7 +159,7 @@ const EXAMPLES = {
 };
 
 /** What an example's folder contains after it was tried in place. */
-const LEFTOVERS = ["node_modules", "package-lock.json", "data", "dist", ".next"];
+const LEFTOVERS = ["node_modules", "package-lock.json", "data", "dist", ".next", "vendor"];
 
 const { values } = parseArgs({ options: { only: { type: "string" }, from: { type: "string" } } });
 const names = chosen("--only", values.only, Object.keys(EXAMPLES));
@@ -147,7 +172,8 @@ for (const source of chosen("--from", values.from, SOURCES))
       cpSync(join(ROOT, "examples/frameworks", name), folder, { recursive: true, filter });
       if (!(await check(`${name} from ${source}: npm install`, () => installFrom(source, folder)))) continue;
       for (const [step, body] of Object.entries(EXAMPLES[name] ?? {}))
-        await check(`${name} from ${source}: ${step}`, () => body(folder));
+        if (source === "tarballs" || !ONLY_FROM_TARBALLS.includes(step))
+          await check(`${name} from ${source}: ${step}`, () => body(folder));
     } finally {
       rmSync(parent, { recursive: true, force: true });
     }

@@ -9,7 +9,7 @@ const FOLDERS = ["nestjs/src", "nextjs", "nextjs/lib", "fastify"].map(
 test("every code block in the guide is part of an example", () => {
   const sources = FOLDERS.flatMap((folder) =>
     readdirSync(folder)
-      .filter((name) => /\.[jt]s$/.test(name))
+      .filter((name) => /\.m?[jt]s$/.test(name))
       .map((name) => readFileSync(new URL(name, folder), "utf8")),
   );
   const guide = readFileSync(new URL("../../docs/guides/frameworks.md", import.meta.url), "utf8");

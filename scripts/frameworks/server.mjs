@@ -11,6 +11,7 @@ const PATIENCE_MS = 150_000;
  * @typedef {object} Server
  * @property {(path: string, method?: string) => Promise<string>} request resolves with the body, and rejects unless the status is 2xx
  * @property {(path: string, expected: RegExp) => Promise<void>} waitFor polls, also while the server restarts
+ * @property {() => string} output returns what the server has printed so far
  * @property {() => Promise<void>} stop sends SIGTERM, and waits until the process has exited
  */
 
@@ -52,7 +53,7 @@ export async function withServer(commandLine, folder, work) {
 
   try {
     await waitFor("/status", /^\{/);
-    await work({ request, waitFor, stop });
+    await work({ request, waitFor, output: () => output, stop });
     if (/StoreError|QuorateWarning|Module not found/.test(output)) throw new Error("the server has reported a problem");
   } catch (error) {
     throw new Error(`${String(error)}\n${output.slice(-4000)}`);

@@ -1,17 +1,39 @@
 import { once } from "node:events";
-import { Injectable, OnApplicationBootstrap } from "@nestjs/common";
-import { Store } from "quorate";
+import { Injectable, Logger, OnApplicationBootstrap, OnModuleDestroy } from "@nestjs/common";
+import { ScheduledJob, Store, StoreError } from "quorate";
 
 @Injectable()
-export class BackgroundService implements OnApplicationBootstrap {
+export class BackgroundService implements OnApplicationBootstrap, OnModuleDestroy {
+  private readonly logger = new Logger(BackgroundService.name);
+  private readonly stopping = new AbortController();
+  private job?: ScheduledJob;
+  private leading?: Promise<void>;
+
   constructor(private readonly store: Store) {}
 
   async onApplicationBootstrap(): Promise<void> {
-    await this.store.schedule("report", "0 3 * * *", ({ tick }) => this.store.put("report", `Report for ${tick.toISOString()}`));
-    void this.store.lead("worker", async ({ signal }) => {
-      await once(signal, "abort");
-      // A closing store waits for its leaders, so this is the place to save progress.
-      await this.store.increment("handovers");
-    });
+    this.job = await this.store.schedule("report", "0 3 * * *", ({ tick }) => this.report(tick));
+    this.leading = this.store
+      .lead("worker", { signal: this.stopping.signal }, ({ signal }) => this.work(signal))
+      .catch((error) => {
+        // A process that is still waiting to be elected gets this error when it stops.
+        if (!(error instanceof StoreError && error.code === "aborted")) this.logger.error(error);
+      });
+  }
+
+  // Nest calls this hook before it shuts down the modules that this module imports, so their database pools are still open.
+  async onModuleDestroy(): Promise<void> {
+    this.stopping.abort();
+    await Promise.all([this.job?.stop(), this.leading]);
+  }
+
+  private async report(tick: Date): Promise<void> {
+    await this.store.put("report", `Report for ${tick.toISOString()}`);
+  }
+
+  private async work(signal: AbortSignal): Promise<void> {
+    if (!signal.aborted) await once(signal, "abort");
+    // The shutdown waits for this function, so this is the place to save progress.
+    await this.store.increment("handovers");
   }
 }

@@ -1,9 +1,11 @@
-import { Global, Module, OnApplicationShutdown } from "@nestjs/common";
+import { Global, Logger, Module, OnApplicationShutdown } from "@nestjs/common";
 import { openStore, Store } from "quorate";
+
+const options = { directory: "data", shared: true, thread: true, logger: new Logger("Quorate") };
 
 @Global()
 @Module({
-  providers: [{ provide: Store, useFactory: () => openStore({ directory: "data", shared: true, thread: true }) }],
+  providers: [{ provide: Store, useFactory: () => openStore(options) }],
   exports: [Store],
 })
 export class StoreModule implements OnApplicationShutdown {
