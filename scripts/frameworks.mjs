@@ -131,8 +131,12 @@ function bundled(folder) {
   return nextStart(folder);
 }
 
-/** A build takes long, and these steps only vary the bundler, so they run for one source. */
-const ONLY_FROM_TARBALLS = ["standalone output with webpack", "without serverExternalPackages"];
+/** A build takes long, so each variant of it runs for only one source. @type {Record<string, string>} */
+const ONLY_FROM = {
+  "standalone output": "git",
+  "standalone output with webpack": "tarballs",
+  "without serverExternalPackages": "tarballs",
+};
 
 /** @type {Record<string, Record<string, (folder: string) => unknown>>} */
 const EXAMPLES = {
@@ -172,8 +176,7 @@ for (const source of chosen("--from", values.from, SOURCES))
       cpSync(join(ROOT, "examples/frameworks", name), folder, { recursive: true, filter });
       if (!(await check(`${name} from ${source}: npm install`, () => installFrom(source, folder)))) continue;
       for (const [step, body] of Object.entries(EXAMPLES[name] ?? {}))
-        if (source === "tarballs" || !ONLY_FROM_TARBALLS.includes(step))
-          await check(`${name} from ${source}: ${step}`, () => body(folder));
+        if ((ONLY_FROM[step] ?? source) === source) await check(`${name} from ${source}: ${step}`, () => body(folder));
     } finally {
       rmSync(parent, { recursive: true, force: true });
     }

@@ -23,7 +23,7 @@ test("warnings about options and arguments go to the logger, once per store", as
 });
 
 test("a logger with log instead of info gets only messages, and the stack and causes of an error", () => {
-  const given = { log: vi.fn(), warn: vi.fn(), error: vi.fn() };
+  const given = { log: vi.fn<() => void>(), warn: vi.fn<() => void>(), error: vi.fn<() => void>() };
   const warnings = vi.spyOn(process, "emitWarning");
   const log = logOf(given);
   log.logger?.debug({}, "has no method");
