@@ -10,6 +10,7 @@ export { openRaftNode } from "./open.js";
 export { isDirectoryLocked, lockDirectory, shortPathTo } from "./platform/directory-lock.js";
 export { watchFileIdentity } from "./platform/file-identity.js";
 export { freeBuffer } from "./platform/free-buffer.js";
+export { finishRecovery, planRecoveryInPlace, prepareRecovery } from "./platform/in-place.js";
 export { describeEvent, type EventLine, roleWord } from "./platform/log/event-lines.js";
 export { EventLog } from "./platform/log/event-log.js";
 export { RepeatedWarnings } from "./platform/log/repeated-warnings.js";

@@ -1,5 +1,6 @@
 /// <reference lib="esnext.disposable" preserve="true" />
 /** Opens a replica of a self-managing cluster on the real ports, and wraps it in promises. */
+import { finishRecovery } from "./platform/in-place.js";
 import {
   createClock,
   createDisk,
@@ -12,6 +13,7 @@ import {
 import { logNode, writerOf } from "./platform/log/logger.js";
 import { peerSecurityOf } from "./platform/tls/peer-security.js";
 import { wrappedPorts } from "./platform/wrap-ports.js";
+import { asOpeningError } from "./runtime/api/given-options.js";
 import { PEER_ALIASES, resolveAliases } from "./runtime/api/member-options.js";
 import {
   checkReplicaOptions,
@@ -26,6 +28,7 @@ import {
   type StateMachine,
 } from "./runtime/index.js";
 import { exposition, type Metric } from "./runtime/prometheus.js";
+import { asError } from "./runtime/task.js";
 
 /** A member of a self-managing cluster. See docs/guides/discovery.md. */
 export interface Replica<Machine extends StateMachine = StateMachine> extends AsyncDisposable {
@@ -67,6 +70,13 @@ const REPLICA_METRICS: readonly Metric<ReplicaStatus>[] = [
   ],
 ];
 
+const BEFORE_RECOVERY = "before-recovery";
+const RECOVERY_NOTICES = {
+  recovered: `recovered as the only member of a new cluster. Empty replicas join it, so empty the directories of the other survivors. The old files are in the subdirectory ${BEFORE_RECOVERY}, which you can delete`,
+  discarded:
+    "the prepared recovery was discarded, because the cluster has had a leader since `quorate recover --in-place` ran. If it has lost its quorum again, repeat the command",
+};
+
 /** @internal Throws the RaftError that `openReplica` would reject with because of its options. It opens nothing. */
 export function validateReplicaOptions(given: ReplicaOptions): void {
   const { options, rethrow } = resolveAliases<ReplicaOptions>(given, PEER_ALIASES, () => undefined);
@@ -100,6 +110,10 @@ export async function openReplica<Machine extends StateMachine>(
   const { options } = resolveAliases<ReplicaOptions<Machine>>(given, PEER_ALIASES, (message) => log("warn", message));
   const settings = checkReplicaOptions(options, defaultReplicaName());
   for (const warning of settings.warnings) log("warn", warning);
+  const recovery = await finishRecovery(options.directory, BEFORE_RECOVERY).catch((error: unknown) => {
+    throw asOpeningError("dataDirectory", asError(error));
+  });
+  if (recovery !== null) log("warn", RECOVERY_NOTICES[recovery]);
   const ports: ReplicaPorts = {
     clock: createClock(),
     random: createRandom(),

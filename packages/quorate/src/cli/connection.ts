@@ -29,7 +29,7 @@ export interface Connection {
 const ENDPOINTS =
   "the client addresses of the nodes: host:port,host:port,…; use https://host:port for TLS; or set QUORATE_ENDPOINTS";
 
-export const DATA_HELP = "attach to the embedded store that is running in this data directory";
+const DATA_HELP = "attach to the embedded store that is running in this data directory; or set QUORATE_DATA";
 
 /** The options that only apply to a client port. The local socket needs no login, because only its owner can open it. */
 const PORT_OPTIONS = ["endpoints", "cacert", "cert", "key", "user", "passwordFile"];
@@ -39,8 +39,18 @@ export function addConnection(command: Command): Command {
   return addLoginOptions(addTlsOptions(command), () => command.getOptionValue("data") === undefined);
 }
 
-/** The option overrides QUORATE_ENDPOINTS and QUORATE_USER. It does not read QUORATE_DATA, which configures a server. */
-export function addDataOption(command: Command): Command {
+/** The commands that can attach to an embedded store, each with a test of whether its arguments leave the target open. */
+const attachable = new WeakMap<Command, () => boolean>();
+
+/** Whether QUORATE_DATA may stand in for `--data`: the command has that option, and nothing points it to a client port. */
+export function lacksTarget(command: Command): boolean {
+  const isSet = (name: string): boolean => (command.getOptionValueSource(name) ?? "default") !== "default";
+  return attachable.get(command)?.() === true && !["data", ...PORT_OPTIONS].some(isSet);
+}
+
+/** The option overrides QUORATE_ENDPOINTS and QUORATE_USER. */
+export function addDataOption(command: Command, isTargetOpen = (): boolean => true): Command {
+  attachable.set(command, isTargetOpen);
   return command.option("--data <directory>", DATA_HELP).hook("preAction", () => {
     const isTyped = (name: string): boolean => PORT_OPTIONS.includes(name) && command.getOptionValueSource(name) === "cli";
     const rival = command.options.find((option) => isTyped(option.attributeName()));

@@ -189,6 +189,8 @@ const actions: Actions = {
     const { offlineCommand } = await import("./offline/run.js");
     return await offlineCommand(command, {
       print: printLine,
+      write: process.stdout.isTTY ? null : (bytes) => output.deliver(bytes),
+      inform: (line) => void errors.write(`${line}\n`),
       warn: (message) => void errors.write(`quorate: warning: ${message}\n`),
       ask: process.stdin.isTTY ? (question) => ask(question, process.stdin, process.stdout) : null,
       showProgress: (line) =>

@@ -19,6 +19,7 @@ export class StandardOutput {
   readonly #stream: StandardStream;
   #gone: () => void = () => {};
   #failure: Error | null = null;
+  #hasFailed = false;
   #linesLeftOut = 0;
 
   constructor(stream: StandardStream) {
@@ -34,6 +35,13 @@ export class StandardOutput {
     if (!(this.#stream instanceof Socket)) return this.#writeToFile(data);
     if (this.#stream.write(data)) return;
     await new Promise<void>((resolve) => this.#stream.write("", () => resolve()));
+  }
+
+  /** Resolves with whether everything so far has left the process. Unlike `finish`, it counts a closed pipe as a failure. */
+  async deliver(data: Uint8Array): Promise<boolean> {
+    await this.write(data);
+    await this.finish();
+    return !this.#hasFailed;
   }
 
   /**
@@ -67,6 +75,7 @@ export class StandardOutput {
 
   #failed(error: Error): void {
     const code = "code" in error && typeof error.code === "string" ? error.code : "";
+    this.#hasFailed = true;
     if (READER_GONE.has(code)) this.#gone();
     else this.#failure ??= error;
   }

@@ -45,6 +45,15 @@ export async function hasLiveSocket(directory: string): Promise<boolean> {
   return (await isListening(directory, "grpc")) || (await isListening(directory, "http"));
 }
 
+/**
+ * Whether an embedded store with a local socket uses the directory, or used it last. A stopped store counts, so that a command
+ * fails during a restart instead of reaching some other store.
+ */
+export async function belongsToEmbeddedStore(directory: string): Promise<boolean> {
+  if (!existsSync(socketFolder(directory))) return false;
+  return (await hasLiveSocket(directory)) || !(await isDirectoryLocked(directory).catch(() => false));
+}
+
 async function isListening(directory: string, name: SocketName): Promise<boolean> {
   return (await connectLocally(directory, name))?.destroy() !== undefined;
 }

@@ -55,6 +55,8 @@ function commandLine({ endpoints }: { readonly endpoints: readonly string[] }) {
           ask: null,
           showProgress: print,
           isTerminal: false,
+          write: null,
+          inform: print,
           catchSignals: () => new Promise(() => {}),
         }),
       status: (settings) => status(settings, print),

@@ -16,6 +16,8 @@ async function backUp(directory: string, file: string): Promise<{ readonly file:
     { kind: "backup", source: directory, endpoints: [directory], directory, file, uncommitted: false, keep: 2, json: true },
     {
       print: (line) => void lines.push(line),
+      write: null,
+      inform: ignore,
       warn: ignore,
       ask: null,
       showProgress: ignore,

@@ -1,6 +1,7 @@
 /** `quorate console`. */
 import type { Command } from "commander";
-import { checkDirectory, DATA_HELP } from "../connection.js";
+import { addDataOption, checkDirectory } from "../connection.js";
+import { usage } from "../failure.js";
 import { notes } from "../help-notes.js";
 import { parseWhole } from "../values.js";
 
@@ -17,14 +18,14 @@ this machine. A server has its own console: see quorate serve --console.
 `;
 
 export function addConsole(program: Command, take: (settings: ConsoleSettings) => Promise<void>): void {
-  program
-    .command("console")
+  addDataOption(program.command("console"))
     .description("Serve the web console of a running embedded store.")
-    .requiredOption("--data <directory>", DATA_HELP)
     .option("--port <port>", "the port to listen on; 0 selects a free port", "0")
     .option("--actions", "allow changes, such as editing keys")
     .addHelpText("after", notes(HELP))
-    .action(({ data, port, actions }: { readonly data: string; readonly port: string; readonly actions?: true }) =>
-      take({ directory: checkDirectory(data), port: parseWhole("--port", port, 0, 65_535), actions: actions === true }),
-    );
+    .action(({ data, port, actions }: { readonly data?: string; readonly port: string; readonly actions?: true }) => {
+      if (data === undefined)
+        throw usage("required option '--data <directory>' not specified, and QUORATE_DATA names no embedded store's directory");
+      return take({ directory: checkDirectory(data), port: parseWhole("--port", port, 0, 65_535), actions: actions === true });
+    });
 }

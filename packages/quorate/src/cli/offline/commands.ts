@@ -1,5 +1,5 @@
 /** Defines the offline commands, which work on backups and on the data directories of stopped nodes. */
-import type { Command } from "commander";
+import { type Command, Option } from "commander";
 import { usage } from "../failure.js";
 import { notes } from "../help-notes.js";
 import { checkPeerAddress, parseCluster, parseWhole, shown } from "../values.js";
@@ -56,7 +56,16 @@ export type OfflineCommand = { readonly json?: boolean } & (
       readonly yes: boolean;
       readonly bumpRevision?: number;
     }
+  | {
+      readonly kind: "recoverInPlace";
+      readonly directory: string;
+      readonly dropAfter: number | null;
+      readonly yes: boolean;
+      readonly bumpRevision?: number;
+    }
 );
+
+export const STANDARD_OUTPUT = "-";
 
 export type Take = (command: OfflineCommand) => Promise<void>;
 
@@ -109,6 +118,9 @@ const BACKUP_HELP = `
 Back up a running embedded store, and keep its 24 newest backups:
   quorate backup --data ./data --keep 24 /backups/shop
 This creates /backups/shop-TIME.backup. Once that file is verified, the store's oldest backups with that prefix are deleted.
+
+Copy a backup out of a container:
+  kubectl exec POD -- quorate backup - > shop.backup
 `;
 
 function addBackup(program: Command, take: Take): void {
@@ -119,7 +131,7 @@ function addBackup(program: Command, take: Take): void {
       "<source>",
       "a server's client address (host:port) or a data directory; omit it with --endpoints or --data; with --check, the backup file",
     )
-    .argument("[file]", "the backup file to create; an existing file is never overwritten");
+    .argument("[file]", "the backup file to create, or - for standard output; an existing file is never overwritten");
   addSourceOptions(backup, "back up")
     .option("--check", "verify an existing backup instead of creating one")
     .option("--keep <n>", "append a timestamp to the file name, and keep only the newest n backups with that prefix")
@@ -129,7 +141,10 @@ function addBackup(program: Command, take: Take): void {
       const keep = args.keep === undefined ? {} : { keep: parseWhole("--keep", args.keep, 1) };
       if (args.check === true && "keep" in keep) throw usage("--check creates no backup, so it deletes none: remove --keep");
       if (args.check === true) return take({ kind: "check", file: source, ...asJson(args) });
-      return take({ kind: "backup", ...sourceOf(backup, source, file, args, "backup"), ...keep, ...asJson(args) });
+      const from = sourceOf(backup, source, file, args, "backup");
+      if (from.file === STANDARD_OUTPUT && ("keep" in keep || args.json === true))
+        throw usage(`${"keep" in keep ? "--keep" : "--json"} cannot be used with - (standard output): remove it, or name a file`);
+      return take({ kind: "backup", ...from, ...keep, ...asJson(args) });
     });
 }
 
@@ -180,15 +195,30 @@ function restoredMember(name: string | undefined, cluster: string | undefined): 
   return { name, address: checkPeerAddress("--cluster", only.address) };
 }
 
+interface RecoverArgs extends JsonArgs, BumpArgs {
+  readonly inPlace?: true;
+  readonly name?: string;
+  readonly peerAddress?: string;
+  readonly to?: string;
+  readonly clusterToken?: string;
+  readonly dropAfter?: string;
+  readonly yes?: true;
+}
+
 function addRecover(program: Command, take: Take): void {
+  const inPlace = new Option(
+    "--in-place",
+    "with discovery: prepare the recovery while the replica runs; its next start finishes it",
+  );
   program
     .command("recover")
     .description(
       "Recover from a permanent loss of quorum: create a new single-member cluster from a surviving member's data directory.",
     )
     .argument("<directory>", "the surviving member's data directory, whose data is not modified")
-    .requiredOption("--name <name>", "the member's name in the new cluster; may be its old name")
-    .requiredOption("--peer-address <host:port>", "the member's peer address in the new cluster")
+    .addOption(inPlace.conflicts(["name", "peerAddress", "to", "clusterToken"]))
+    .option("--name <name>", "the member's name in the new cluster; may be its old name; required without --in-place")
+    .option("--peer-address <host:port>", "the member's peer address in the new cluster; required without --in-place")
     .option("--to <directory>", "the new data directory (default: the old path with .recovered appended)")
     .option("--cluster-token <text>", "distinguishes the new cluster from the old one (default: generated and printed)")
     .option("--bump-revision <amount>", BUMP_OPTION)
@@ -196,33 +226,15 @@ function addRecover(program: Command, take: Take): void {
     .option("--drop-after <index>", "discard all entries after this index, if the log is damaged beyond it")
     .option("--yes", "do not ask for confirmation")
     .option("--json", `${JSON_OPTION}; requires --yes`)
-    .action(
-      (
-        directory: string,
-        args: JsonArgs &
-          BumpArgs & {
-            readonly name: string;
-            readonly peerAddress: string;
-            readonly to?: string;
-            readonly clusterToken?: string;
-            readonly dropAfter?: string;
-            readonly yes?: true;
-          },
-      ) => {
-        const address = checkPeerAddress("--peer-address", args.peerAddress);
-        const dropAfter = args.dropAfter === undefined ? null : parseWhole("--drop-after", args.dropAfter);
-        const into = args.to ?? `${directory.replace(/\/+$/, "")}.recovered`;
-        const cluster = { name: args.name, address, token: args.clusterToken ?? null };
-        return take({
-          kind: "recover",
-          directory,
-          into,
-          cluster,
-          dropAfter,
-          yes: args.yes === true,
-          ...bumpOf(args),
-          ...asJson(args),
-        });
-      },
-    );
+    .action((directory: string, args: RecoverArgs, recover: Command) => {
+      const dropAfter = args.dropAfter === undefined ? null : parseWhole("--drop-after", args.dropAfter);
+      const common = { directory, dropAfter, yes: args.yes === true, ...bumpOf(args), ...asJson(args) };
+      if (args.inPlace === true) return take({ kind: "recoverInPlace", ...common });
+      const required = (flags: string): never =>
+        recover.error(`error: required option '${flags}' not specified, unless you pass --in-place`);
+      const name = args.name ?? required("--name <name>");
+      const address = checkPeerAddress("--peer-address", args.peerAddress ?? required("--peer-address <host:port>"));
+      const into = args.to ?? `${directory.replace(/\/+$/, "")}.recovered`;
+      return take({ kind: "recover", into, cluster: { name, address, token: args.clusterToken ?? null }, ...common });
+    });
 }

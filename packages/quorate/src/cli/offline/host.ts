@@ -3,7 +3,11 @@ import type { Facts } from "./facts.js";
 
 export interface OfflineHost {
   readonly print: (line: string) => void;
-  /** Writes to standard error. */
+  /** Writes binary data to standard output, and resolves with whether all of it was accepted. Null if that is a terminal. */
+  readonly write: ((bytes: Uint8Array) => Promise<boolean>) | null;
+  /** Writes a line to standard error. */
+  readonly inform: (line: string) => void;
+  /** Writes a warning to standard error. */
   readonly warn: (message: string) => void;
   /** Prompts the user and resolves with the reply. Null if there is no terminal. */
   readonly ask: ((question: string) => Promise<string>) | null;

@@ -1,5 +1,8 @@
 /** Runs the commands for stopped nodes, and prints what was done and what to do next. */
 import { randomBytes } from "node:crypto";
+import { createReadStream, existsSync, mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
 import {
   type BackupSummary,
   backUpDirectory,
@@ -13,12 +16,12 @@ import {
   type ScannedDirectory,
   writeBackupFile,
 } from "@quorate/raft";
-import { checkName, hexadecimal, incarnationText } from "@quorate/raft/internal";
+import { checkName, hexadecimal, incarnationText, planRecoveryInPlace, prepareRecovery } from "@quorate/raft/internal";
 import { hasLiveSocket } from "../../embedded/attach.js";
-import { NO_ADDRESS } from "../../embedded/single-member.js";
+import { FIRST_NAME, NO_ADDRESS } from "../../embedded/single-member.js";
 import { CommandFailure, type ExitCode, isExpected, messageOf, usage } from "../failure.js";
 import { deleteOlder, nextInSeries, readHead } from "./backup-series.js";
-import type { NewClusterArgs, OfflineCommand } from "./commands.js";
+import { type NewClusterArgs, type OfflineCommand, STANDARD_OUTPUT } from "./commands.js";
 import { blobsOf, download } from "./download.js";
 import { backupFacts, clusterFacts, type MadeCluster, verifyFacts } from "./facts.js";
 import { refuseUnlessBackup } from "./file-kind.js";
@@ -51,13 +54,15 @@ async function perform(command: OfflineCommand, host: OfflineHost): Promise<Exit
     case "verify":
       return verify(command, host);
     case "backup":
-      return backUp(await attachedIfLive(command), host);
+      return (command.file === STANDARD_OUTPUT ? backUpToOutput : backUp)(await attachedIfLive(command), host);
     case "check":
       return check(command, host);
     case "restore":
       return restore(command, host);
     case "recover":
       return recover(command, host);
+    case "recoverInPlace":
+      return recoverInPlace(command, host);
     case "import":
       return (await import("./migrate.js")).importSnapshot(command, host);
     case "export":
@@ -133,6 +138,38 @@ async function backUp(command: Command<"backup">, host: OfflineHost): Promise<Ex
   return 0;
 }
 
+/** Goes through a temporary file, so that nothing is written before the whole backup has been verified. */
+async function backUpToOutput(command: Command<"backup">, host: OfflineHost): Promise<ExitCode> {
+  const { write } = host;
+  if (write === null)
+    throw usage(
+      "standard output is a terminal, which would corrupt the backup: redirect it, and omit -t from docker or kubectl exec",
+    );
+  const file = join(temporaryFolder(), "quorate.backup");
+  try {
+    const lines: string[] = [];
+    await backUp({ ...command, file }, { ...host, print: (line) => lines.push(line.replace(file, "standard output")) });
+    await withProgress(host, async (progress) => {
+      for await (const chunk of createReadStream(file))
+        if (!(await progress.unlessInterrupted(write(chunk as Buffer))))
+          throw new CommandFailure("standard output did not accept the whole backup: discard what it has received");
+    });
+    for (const line of lines) host.inform(line);
+    return 0;
+  } finally {
+    rmSync(join(file, ".."), { recursive: true, force: true });
+  }
+}
+
+function temporaryFolder(): string {
+  try {
+    return mkdtempSync(join(tmpdir(), "quorate-"));
+  } catch (error) {
+    const reason = (error as NodeJS.ErrnoException).code;
+    throw new CommandFailure(`cannot verify the backup in ${tmpdir()} (${reason}): set TMPDIR to a writable directory`, 1, error);
+  }
+}
+
 async function check(command: Command<"check">, host: OfflineHost): Promise<ExitCode> {
   refuseUnlessBackup(command.file);
   const backup = await withProgress(host, (progress) => checkBackup(command.file, progress));
@@ -145,7 +182,11 @@ function clusterOf({ name, address, token }: NewClusterArgs): NewCluster {
   return { name, address, token: token ?? `after-${randomBytes(6).toString("hex")}` };
 }
 
-function bumpOf(command: Command<"restore" | "recover">, isCustom: boolean, host: OfflineHost): RevisionBump | undefined {
+function bumpOf(
+  command: Command<"restore" | "recover" | "recoverInPlace">,
+  isCustom: boolean,
+  host: OfflineHost,
+): RevisionBump | undefined {
   const { bumpRevision } = command;
   if (isCustom) {
     if (bumpRevision === undefined) return undefined;
@@ -211,6 +252,38 @@ async function recover(command: Command<"recover">, host: OfflineHost): Promise<
     ...clusterFacts(into, cluster, made),
     plan,
     unmarked: made.unmarked,
+    revisionBump: bump?.revisions ?? null,
+  });
+  return 0;
+}
+
+async function recoverInPlace(command: Command<"recoverInPlace">, host: OfflineHost): Promise<ExitCode> {
+  const { directory, dropAfter, json = false } = command;
+  // Other members take their cluster from their options, which would no longer match after the swap.
+  if (!existsSync(join(directory, "replica")))
+    throw new Refusal(
+      `${directory} is not the data directory of a replica that uses discovery: check the path, or stop the member and omit --in-place`,
+    );
+  const { request, plan } = await planRecoveryInPlace(directory, ({ owner }) => ({
+    ...clusterOf({ name: owner?.name ?? FIRST_NAME, address: NO_ADDRESS, token: null }),
+    dropAfter,
+  }));
+  if (!json) for (const line of planLines(plan, directory)) host.print(line);
+  const bump = bumpOf(command, await holdsCustomMachine(directory), host);
+  if (!command.yes && !(await agreed(json ? null : host.ask))) {
+    host.print("nothing was done");
+    return 1;
+  }
+  const made = await prepareRecovery(directory, request, bump);
+  const lines = [
+    ...(bump?.lines ?? []),
+    `${directory}: prepared; the next start makes it the only member of the new cluster ${hexadecimal(made.clusterId)}`,
+    "  1. restart this replica on the same directory; in a pod, run kill 1, and do not delete the pod",
+    "  2. once it is ready, empty the directories of the other survivors; empty replicas join it and copy its data",
+  ];
+  tell(host, command, lines, {
+    ...clusterFacts(directory, request, made),
+    plan: made.plan,
     revisionBump: bump?.revisions ?? null,
   });
   return 0;

@@ -64,7 +64,7 @@ export function addSourceOptions(command: Command, verb: string): Command {
     "--endpoints <list>",
     `${verb} the first of these servers that responds: host:port,host:port,…; or set QUORATE_ENDPOINTS`,
   );
-  addDataOption(command).option(
+  addDataOption(command, () => command.args.length === 1 && !isEndpoint(command.args[0] ?? "")).option(
     "--uncommitted",
     "for the directory of a stopped node: include entries that are not known to be committed",
   );
@@ -93,6 +93,8 @@ export function sourceOf(command: Command, source: string, file: string | undefi
       throw usage(`the source ${shown(source)} and --endpoints are both given: remove one of them`);
     return { ...common, source, file };
   }
+  if (args.endpoints === undefined && source === "-")
+    throw usage("the source is missing: pass --endpoints or --data, or set QUORATE_ENDPOINTS for a server");
   if (args.endpoints === undefined || isEndpoint(source))
     throw usage(`the file argument is missing: specify the path of the ${product} to create`);
   const endpoints = parseEndpoints("--endpoints", args.endpoints, tls !== undefined);

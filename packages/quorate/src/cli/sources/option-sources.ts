@@ -3,6 +3,7 @@
  * Commander's list of options, so a new option of `serve` needs no code here.
  */
 import { type Command, InvalidArgumentError, Option } from "commander";
+import { lacksTarget } from "../connection.js";
 import { describeFailure, usage } from "../failure.js";
 import { attributeOf, FLAGS, flagOf } from "../flags.js";
 import { shown } from "../values.js";
@@ -26,12 +27,20 @@ export class OptionSources {
     this.#warn = warn;
   }
 
-  /** Makes every command with `--endpoints` read QUORATE_ENDPOINTS. */
+  /** Makes every command with `--endpoints` read QUORATE_ENDPOINTS, and those that can attach to a store read QUORATE_DATA. */
   attachToClients(program: Command): void {
-    program.hook("preAction", (_program, command) => {
-      const setting = settingsOf(command).get("endpoints");
-      const text = this.#environment["QUORATE_ENDPOINTS"]?.trim() ?? "";
-      if (setting !== undefined && text !== "") this.#apply(command, [{ ...setting, text, origin: "QUORATE_ENDPOINTS" }]);
+    program.hook("preAction", async (_program, command) => {
+      const variable = (name: string): string => this.#environment[variableOf(name)]?.trim() ?? "";
+      const fill = (name: string): void => {
+        const [setting, text] = [settingsOf(command).get(name), variable(name)];
+        if (setting !== undefined && text !== "") this.#apply(command, [{ ...setting, text, origin: variableOf(name) }]);
+      };
+      fill("endpoints");
+      if (variable("data") === "" || !lacksTarget(command)) return;
+      if (variable("user") !== "" && settingsOf(command).has("user")) return;
+      // The variable also configures servers, which commands reach through the client port.
+      const { belongsToEmbeddedStore } = await import("../../embedded/attach.js");
+      if (await belongsToEmbeddedStore(variable("data"))) fill("data");
     });
   }
 

@@ -11,8 +11,10 @@ import type { ReplicaSettings } from "./options.js";
 import { areNamesakes, type ClusterSeed, idOf, type Report } from "./probe.js";
 import type { ReplicaState } from "./replica-file.js";
 
-export const RECOVERY_ADVICE =
-  "Discovery lists new replicas, but too few voters for a quorum. If the missing voters' disks are permanently lost, copy the data directory with the latest data before you stop its replica, and run `quorate recover` on the copy (docs/guides/disaster.md)";
+export const SCALE_ADVICE =
+  "If a scale-down stopped the missing voters, scale up until they run with their disks again, and then scale down by one replica at a time";
+
+export const RECOVERY_ADVICE = `Discovery lists new replicas, but too few voters for a quorum. ${SCALE_ADVICE}. If their disks are permanently lost, run \`quorate recover --in-place\` on the replica with the latest data, before you stop it (docs/guides/discovery.md)`;
 
 /** The replica with the lowest name proposes at once. The others wait this many election timeouts or more, to avoid duels. */
 const DEFERENCE_TIMEOUTS = 2;

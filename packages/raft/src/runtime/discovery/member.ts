@@ -10,7 +10,7 @@ import type { StateMachine } from "../api/state-machine.js";
 import type { Group } from "../group/group.js";
 import type { Readiness } from "../group/readiness.js";
 import type { StartedGroup } from "../group/start-group.js";
-import { listOf, RECOVERY_ADVICE } from "./applicant.js";
+import { listOf, RECOVERY_ADVICE, SCALE_ADVICE } from "./applicant.js";
 import { Autopilot } from "./autopilot.js";
 import type { Neighbors } from "./neighbors.js";
 import type { MembershipPolicy } from "./policy.js";
@@ -237,10 +237,13 @@ export class Member {
     }
     const missing = this.#missingVoters.map(({ name, address }) => `${name} at ${address}`);
     if (missing.length === 0) return group.obstacle ?? "no leader is known";
-    const advice = this.needsRecovery
-      ? RECOVERY_ADVICE
-      : (group.obstacle ?? "Check that they are running with their data, and can be reached");
-    return `no leader: waiting for the voters ${missing.join(", ")}. ${advice}`;
+    return `no leader: waiting for the voters ${missing.join(", ")}. ${this.#adviceOnMissingVoters}`;
+  }
+
+  get #adviceOnMissingVoters(): string {
+    if (this.needsRecovery) return RECOVERY_ADVICE;
+    if (this.#discoveryLacksQuorum) return `Discovery lists too few voters for a quorum. ${SCALE_ADVICE}`;
+    return this.#parts.group.obstacle ?? "Check that they are running with their data, and can be reached";
   }
 
   get #missingVoters(): readonly MemberRecord[] {
@@ -257,12 +260,18 @@ export class Member {
    */
   get needsRecovery(): boolean {
     const { neighbors, running } = this.#parts;
+    const isNew = (report: Report): boolean => !running.raft.configuration.members.some((member) => member.id === idOf(report));
+    return this.#discoveryLacksQuorum && [...neighbors.reports.values()].some(isNew);
+  }
+
+  /** Whether every discovered replica has responded, and they include no quorum of the voters. Waiting does not help then. */
+  get #discoveryLacksQuorum(): boolean {
+    const { neighbors, running } = this.#parts;
     if (this.leader !== null || neighbors.lookupFailure !== null || neighbors.silent.length > 0) return false;
     const reports = [...neighbors.reports.values()];
     const { id, configuration } = running.raft;
     const exists = (voter: string): boolean => voter === id || reports.some((report) => idOf(report) === voter);
-    const isNew = (report: Report): boolean => !configuration.members.some((member) => member.id === idOf(report));
-    return reports.some(isNew) && quorumValue(configuration, (voter) => (exists(voter) ? 1 : 0)) === 0;
+    return quorumValue(configuration, (voter) => (exists(voter) ? 1 : 0)) === 0;
   }
 
   #isForeign({ cluster }: Report): boolean {

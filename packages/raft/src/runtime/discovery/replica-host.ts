@@ -74,6 +74,10 @@ export interface ReplicaListener<Machine extends StateMachine> {
 const TICKS = 4;
 const LEAVING_TICKS = 20;
 
+/** Empty replicas cannot tell a first start from the loss of all disks, so every bootstrap is a warning. */
+const BOOTSTRAP_WARNING =
+  "bootstrapping a NEW, EMPTY cluster, because no discovered replica has data. Unless this is the first start, ALL PREVIOUS DATA IS LOST: restore a backup. To make empty replicas wait instead, set bootstrap: false (--no-bootstrap) after the first start";
+
 /** @internal A replica, with callbacks in place of promises. */
 export class ReplicaHost<Machine extends StateMachine> {
   readonly #settings: ReplicaSettings;
@@ -348,7 +352,10 @@ export class ReplicaHost<Machine extends StateMachine> {
     this.#applicant = null;
     this.#update(
       () => ({ cluster, acceptor: UNPROMISED }),
-      () => this.#startNode(),
+      (state) => {
+        if (cluster.initialVoters.some((voter) => idOf(voter) === idOf(state))) this.#listener.log?.("warn", BOOTSTRAP_WARNING);
+        this.#startNode();
+      },
     );
   }
 

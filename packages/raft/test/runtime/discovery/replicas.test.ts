@@ -128,6 +128,40 @@ test("recovery is suggested when the voters have come back empty, and not during
   expect([survivor, empty].map(reasonOf)).toEqual(Array(2).fill(expect.stringContaining("quorate recover")));
 });
 
+test("every initial voter warns that the cluster is empty, and no replica that joins or restarts does", () => {
+  const replicas = new Replicas();
+  const warnings = (): number => replicas.log.filter((line) => /warn: .*ALL PREVIOUS DATA IS LOST/.test(line)).length;
+  const [first] = replicas.start(3);
+  replicas.untilReady();
+  expect(warnings()).toBe(3);
+  replicas.move(first);
+  replicas.start(1);
+  replicas.untilReady();
+  expect(warnings()).toBe(3);
+
+  for (const pod of [...replicas.fleet.pods]) replicas.fleet.delete(pod);
+  replicas.start(3);
+  replicas.untilReady();
+  expect(warnings()).toBe(6);
+});
+
+test("replicas whose voters were scaled away say to scale up, which brings the quorum back", () => {
+  const replicas = new Replicas({ minVoters: 3 });
+  const [voter, ...away] = replicas.start(3);
+  replicas.untilReady();
+  const standbys = replicas.start(2);
+  replicas.untilReady();
+  for (const pod of away) replicas.fleet.kill(pod);
+  replicas.lookup = () => [voter, ...standbys].map(({ address }) => address);
+  replicas.wait(10);
+  for (const pod of [voter, ...standbys]) expect(reasonOf(pod)).toMatch(/^no leader: waiting for the voters .* scale up until/);
+  expect(replicas.log.join("\n")).not.toMatch("recover");
+
+  replicas.lookup = null;
+  for (const pod of away) replicas.fleet.start(pod);
+  replicas.untilReady();
+});
+
 test("voters are spread across zones, and stay spread when one is replaced", () => {
   const replicas = new Replicas();
   const start = (...zones: string[]) => {

@@ -1,0 +1,112 @@
+/** `quorate recover --in-place`, on replicas that keep running while the command does. */
+import { existsSync, mkdirSync, renameSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { freePorts, Processes, present } from "@quorate/test-support";
+import { type EmbeddedStore, openStore } from "quorate";
+import { afterAll, expect, type TestContext, test, vi } from "vitest";
+import { quorate } from "../embedded/commands.js";
+
+vi.setConfig({ testTimeout: 120_000 });
+const processes = new Processes();
+afterAll(() => processes.endAll());
+
+const ignore = (): void => undefined;
+const RECOVER = "recover . --in-place --bump-revision 1000000000 --mark-compacted";
+
+/** Three replicas have stored a key, and only the first is still running. */
+async function withoutQuorum({ onTestFinished }: TestContext) {
+  const addresses = (await freePorts(3)).map((port) => `127.0.0.1:${port}`);
+  const directories = addresses.map(() => processes.folder());
+  const warnings: string[] = [];
+  const stores: EmbeddedStore[] = [];
+  onTestFinished(async () => void (await Promise.all(stores.map((store) => store.close()))));
+  const open = async (place: number, directory = present(directories[place], "directory")): Promise<EmbeddedStore> => {
+    const store = await openStore({
+      directory,
+      discover: addresses,
+      peerAddress: present(addresses[place], "address"),
+      insecure: true,
+      minVoters: 3,
+      segmentBytes: 65_536,
+      electionTimeoutMs: 300,
+      heartbeatIntervalMs: 50,
+      logger: { debug: ignore, info: ignore, error: ignore, warn: (_: object, message: string) => void warnings.push(message) },
+    });
+    stores.push(store);
+    return store;
+  };
+  const [survivor, ...others] = await Promise.all([open(0), open(1), open(2)]);
+  await survivor.put("key", "value");
+  const lock = await survivor.lock("job");
+  await lock.release();
+  await Promise.all(others.map((store) => store.close()));
+  await expect.poll(() => survivor.readiness().reason, { timeout: 30_000 }).toMatch(/^no leader/);
+  return { survivor, token: lock.token, cwd: present(directories[0], "directory"), warnings, open };
+}
+
+test("the restarted survivor has the data and higher tokens, and empty replicas join it", async (context) => {
+  const { survivor, token, cwd, warnings, open } = await withoutQuorum(context);
+  expect(await quorate(RECOVER, { cwd })).toMatch(/^2 .*everything up to entry \d+ of term.*pass --yes/s);
+  expect(existsSync(join(cwd, "new-cluster"))).toBe(false);
+  // The second run replaces the result of the first.
+  for (const _ of [1, 2]) expect(await quorate(`${RECOVER} --yes`, { cwd })).toMatch(/^0 .*restart this replica/s);
+  expect(existsSync(join(cwd, "do-not-start"))).toBe(false);
+  await survivor.close();
+
+  const recovered = await open(0);
+  expect(warnings).toContainEqual(expect.stringContaining("recovered as the only member"));
+  expect((await recovered.lock("job")).token).toBeGreaterThan(token + 1_000_000_000);
+  const joined = await Promise.all([1, 2].map((place) => open(place, processes.folder())));
+  for (const store of joined) expect(await store.get("key")).toBe("value");
+
+  await recovered.put("key", "later");
+  await recovered.close();
+  expect(await (await open(0)).get("key")).toBe("later");
+});
+
+test("a prepared recovery is discarded if the quorum has returned", async (context) => {
+  const { survivor, cwd, warnings, open } = await withoutQuorum(context);
+  expect(await quorate(`${RECOVER} --yes`, { cwd })).toMatch(/^0 /);
+  const [other] = await Promise.all([open(1), open(2)]);
+  await survivor.put("key", "later");
+  await survivor.close();
+
+  const restarted = await open(0);
+  expect(await restarted.get("key")).toBe("later");
+  expect(restarted.node.status().clusterId).toBe(other.node.status().clusterId);
+  expect(warnings).toContainEqual(expect.stringContaining("recovery was discarded"));
+  expect(existsSync(join(cwd, "new-cluster"))).toBe(false);
+});
+
+const SWAP = [
+  ["new-cluster/old-end", "before-recovery/old-end"],
+  ["replica", "before-recovery/replica"],
+  ...["log", "snapshots", "identity"].flatMap((file) => [
+    [file, `before-recovery/${file}`],
+    [`new-cluster/${file}`, file],
+  ]),
+  ["do-not-start", "before-recovery/do-not-start"],
+];
+
+test.for([...SWAP.keys(), SWAP.length])("a swap that was interrupted after %i renames continues", async (count, context) => {
+  const { survivor, cwd, open } = await withoutQuorum(context);
+  const { clusterId } = survivor.node.status();
+  await survivor.close();
+  expect(await quorate(`${RECOVER} --yes`, { cwd })).toMatch(/^0 /);
+  writeFileSync(join(cwd, "do-not-start"), "recovered: interrupted");
+  for (const folder of ["before-recovery", "snapshots"]) mkdirSync(join(cwd, folder), { recursive: true });
+  for (const [from = "", to = ""] of SWAP.slice(0, count)) renameSync(join(cwd, from), join(cwd, to));
+
+  const recovered = await open(0);
+  expect(await recovered.get("key")).toBe("value");
+  expect(recovered.node.status().clusterId).not.toBe(clusterId);
+  expect(existsSync(join(cwd, "before-recovery/identity"))).toBe(true);
+});
+
+test("it refuses a directory without discovery, and options that do not apply", async () => {
+  const cwd = processes.folder();
+  await (await openStore({ directory: cwd, segmentBytes: 65_536 })).close();
+  expect(await quorate(`${RECOVER} --yes`, { cwd })).toMatch(/^1 .*uses discovery: .*omit --in-place/);
+  expect(await quorate(`${RECOVER} --to other`, { cwd })).toMatch(/^2 .*--in-place.*cannot be used with.*--to/);
+  expect(await quorate("recover .", { cwd })).toMatch(/^2 .*--name.*unless you pass --in-place/);
+});
