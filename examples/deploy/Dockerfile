@@ -7,7 +7,8 @@ RUN npm install --no-audit --no-fund ./*.tgz
 COPY app.mjs ./
 # A new named volume inherits this owner. The folder must stay empty, or all replicas would start as copies of one member.
 RUN install -d -o node -g node /data
-# The same image runs `quorate serve`.
+# The same image runs `quorate serve`, and the on-call commands, which find the store through QUORATE_DATA.
+ENV QUORATE_DATA=/data/quorate
 ENV PATH=/app/node_modules/.bin:$PATH
 # Kubernetes can verify runAsNonRoot only for a numeric user. This one is "node".
 USER 1000:1000

@@ -5,7 +5,7 @@ import { createServer } from "node:http";
 import { hostname } from "node:os";
 import { openStore } from "quorate";
 
-const { HOST, PORT = "8080", SINGLE_MACHINE, QUORATE_DATA = "data" } = process.env;
+const { HOST, PORT = "8080", SINGLE_MACHINE, QUORATE_DATA = "data", QUORATE_ZONE } = process.env;
 const { QUORATE_DISCOVER, QUORATE_SECRET, QUORATE_PEER_ADDRESS, QUORATE_MIN_VOTERS = "1", QUORATE_NO_BOOTSTRAP } = process.env;
 const DRAIN_MS = 5000;
 
@@ -23,6 +23,7 @@ function clusterOptions() {
     minVoters: Number(QUORATE_MIN_VOTERS),
     bootstrap: QUORATE_NO_BOOTSTRAP !== "true",
     ...(QUORATE_PEER_ADDRESS && { peerAddress: QUORATE_PEER_ADDRESS }),
+    ...(QUORATE_ZONE && { zone: QUORATE_ZONE }),
   };
 }
 

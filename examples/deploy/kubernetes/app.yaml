@@ -22,6 +22,8 @@ spec:
       topologySpreadConstraints:
         - topologyKey: kubernetes.io/hostname
           maxSkew: 1
+          # While a node is drained, its pod waits for a third node instead of joining another voter for good.
+          minDomains: 3
           whenUnsatisfiable: DoNotSchedule
           nodeTaintsPolicy: Honor
           labelSelector:
@@ -37,11 +39,17 @@ spec:
             - { name: PORT, value: "8080" }
             - { name: QUORATE_DATA, value: /data/quorate }
             - { name: QUORATE_DISCOVER, value: "dns:app-peers:2380" }
+            # Set this to "true" after the first rollout, so that deleting all pods stops the application instead of emptying it.
+            - { name: QUORATE_NO_BOOTSTRAP, value: "false" }
             - name: POD_IP
               valueFrom:
                 fieldRef: { fieldPath: status.podIP }
             # Lets a new pod join before cached DNS responses list it. With IPv6, write "[$(POD_IP)]:2380".
             - { name: QUORATE_PEER_ADDRESS, value: "$(POD_IP):2380" }
+            # With more than three pods, this keeps the voters on different nodes.
+            - name: QUORATE_ZONE
+              valueFrom:
+                fieldRef: { fieldPath: status.hostIP }
             - name: QUORATE_SECRET
               valueFrom:
                 secretKeyRef: { name: app-peers, key: secret }
@@ -100,5 +108,7 @@ metadata:
   name: app
 spec:
   maxUnavailable: 1
+  # Never AlwaysAllow: without a quorum all pods are unready, and a drain would delete the last copy of the data.
+  unhealthyPodEvictionPolicy: IfHealthyBudget
   selector:
     matchLabels: { app: app }

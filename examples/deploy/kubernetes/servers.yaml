@@ -24,6 +24,8 @@ spec:
       topologySpreadConstraints:
         - topologyKey: kubernetes.io/hostname
           maxSkew: 1
+          # While a node is drained, its pod waits for a third node instead of joining another voter for good.
+          minDomains: 3
           whenUnsatisfiable: DoNotSchedule
           nodeTaintsPolicy: Honor
           labelSelector:
@@ -40,6 +42,8 @@ spec:
           env:
             - { name: QUORATE_DATA, value: /data/quorate }
             - { name: QUORATE_CLIENT_LISTEN, value: "0.0.0.0:2379" }
+            # For commands in the pod, such as `quorate backup -`.
+            - { name: QUORATE_ENDPOINTS, value: "127.0.0.1:2379" }
             - { name: QUORATE_DISCOVER, value: "dns:quorate-peers:2380" }
             # With persistent volumes, any two servers can resume after a full shutdown.
             - { name: QUORATE_MIN_VOTERS, value: "3" }
@@ -48,8 +52,13 @@ spec:
             - name: POD_IP
               valueFrom:
                 fieldRef: { fieldPath: status.podIP }
-            # Lets a restarted pod rejoin before cached DNS responses list it. With IPv6, write "[$(POD_IP)]:2380".
+            # Lets a new server join before cached DNS responses list it. A restarted server has a new address, and rejoins only
+            # once DNS shows the move, which can take as long as records are cached. With IPv6, write "[$(POD_IP)]:2380".
             - { name: QUORATE_PEER_ADDRESS, value: "$(POD_IP):2380" }
+            # With more than three pods, this keeps the voters on different nodes.
+            - name: QUORATE_ZONE
+              valueFrom:
+                fieldRef: { fieldPath: status.hostIP }
             - name: QUORATE_SECRET
               valueFrom:
                 secretKeyRef: { name: quorate-peers, key: secret }
@@ -114,5 +123,7 @@ metadata:
   name: quorate
 spec:
   maxUnavailable: 1
+  # Lets a fix reach servers that are all unready. Their data stays on the volumes.
+  unhealthyPodEvictionPolicy: AlwaysAllow
   selector:
     matchLabels: { app: quorate }

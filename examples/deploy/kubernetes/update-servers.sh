@@ -1,8 +1,9 @@
 #!/bin/sh
 # Replaces the outdated pods of servers.yaml: sh update-servers.sh [NAMESPACE]
 #
-# Pods are evicted rather than deleted, so the disruption budget applies: a ready server stops only while the other two are ready.
-# If a server stays unready, the update waits for it. You can interrupt this script and run it again at any time.
+# Pods are evicted rather than deleted, so the disruption budget applies: a ready server stops only while all others are ready.
+# An outdated server that is unready is replaced at once. If an updated server stays unready, the update waits for it. You can
+# interrupt this script and run it again at any time.
 set -eu
 namespace=${1:-default}
 
@@ -14,9 +15,11 @@ wait_for() {
   kubectl --namespace "$namespace" wait statefulset quorate --for "jsonpath={$1}=$2" --timeout 10m
 }
 
+# evict NAME UID. The UID protects a replacement that has taken the name since the pods were listed.
 evict() {
-  printf '{"apiVersion": "policy/v1", "kind": "Eviction", "metadata": {"name": "%s"}}' "$1" |
-    kubectl create --raw "/api/v1/namespaces/$namespace/pods/$1/eviction" --filename - >/dev/null
+  printf '{"apiVersion": "policy/v1", "kind": "Eviction", "metadata": {"name": "%s"},
+    "deleteOptions": {"preconditions": {"uid": "%s"}}}' "$1" "$2" |
+    kubectl create --raw "/api/v1/namespaces/$namespace/pods/$1/eviction" --filename -
 }
 
 # The status names the new revision only after the controller has seen the change.
@@ -25,11 +28,25 @@ wait_for .status.observedGeneration "$generation"
 
 while true; do
   revision=$(field .status.updateRevision)
-  outdated=$(kubectl --namespace "$namespace" get pods --selector "app=quorate,controller-revision-hash!=$revision" --output name)
+  outdated=$(kubectl --namespace "$namespace" get pods --selector "app=quorate,controller-revision-hash!=$revision" \
+    --output 'jsonpath={range .items[*]}{.metadata.name} {.metadata.uid} {.metadata.deletionTimestamp}{"\n"}{end}')
   [ -n "$outdated" ] || break
-  for pod in $outdated; do
-    if evict "${pod#pod/}"; then echo "evicted $pod"; fi
-  done
+  waiting=
+  while read -r pod uid terminating; do
+    [ -z "$terminating" ] || continue
+    if response=$(evict "$pod" "$uid" 2>&1); then
+      echo "evicted pod/$pod"
+      continue
+    fi
+    case $response in
+      *"(TooManyRequests)"*) waiting="$waiting $pod" ;;
+      *"(NotFound)"* | *"(Conflict)"*) ;;
+      *) echo "cannot evict pod/$pod: $response" >&2 && exit 1 ;;
+    esac
+  done <<END
+$outdated
+END
+  [ -z "$waiting" ] || echo "waiting for all servers to be ready, before evicting:$waiting"
   sleep 5
 done
 

@@ -111,7 +111,7 @@ function containerEnvironment({ env }: Container, ip: string): Variables {
   const variables: Record<string, string> = {};
   for (const { name, value = "", valueFrom } of env) {
     if (valueFrom?.secretKeyRef !== undefined) variables[name] = `${SECRET}\n`;
-    else if (valueFrom?.fieldRef?.fieldPath === "status.podIP") variables[name] = ip;
+    else if (/^status\.(pod|host)IP$/.test(valueFrom?.fieldRef?.fieldPath ?? "")) variables[name] = ip;
     else variables[name] = value.replaceAll(/\$\((\w+)\)/g, (reference, other: string) => variables[other] ?? reference);
   }
   return variables;

@@ -138,11 +138,11 @@ describe.skipIf(APISERVER === undefined)("a kube-apiserver that stores its objec
     await call("PATCH", "/apis/apps/v1/namespaces/default/statefulsets/quorate", { spec: { template } });
     const environment = { KUBECONFIG: kubeconfig, HOME: folder };
     const script = processes.start("update", "sh", [join(FOLDER, "kubernetes/update-servers.sh")], environment);
-    const refusals = (): number => script.errors.split("disruption budget").length - 1;
+    const refusals = (): number => script.lines.filter((line) => line.startsWith("waiting")).length;
 
     // The unready pod goes first. The others stay until its replacement is ready, however often the script asks.
     await expect.poll(updated, { timeout: 60_000 }).toEqual(["quorate-1"]);
-    await expect.poll(refusals, { timeout: 60_000 }).toBeGreaterThanOrEqual(4);
+    await expect.poll(refusals, { timeout: 60_000 }).toBeGreaterThanOrEqual(2);
     expect(script.lines.filter((line) => line.startsWith("evicted"))).toEqual(["evicted pod/quorate-1"]);
     expect(await updated()).toEqual(["quorate-1"]);
 
@@ -152,6 +152,14 @@ describe.skipIf(APISERVER === undefined)("a kube-apiserver that stores its objec
     }
     for (const name of await updated()) await report(name, "True");
     expect(await script.ended).toMatchObject({ code: 0 });
+    expect(script.errors).toBe("");
+
+    // A fix reaches servers that are all unready.
+    for (const name of await updated()) await report(name, "False");
+    const fixed = { metadata: { annotations: { release: "3" } } };
+    await call("PATCH", "/apis/apps/v1/namespaces/default/statefulsets/quorate", { spec: { template: fixed } });
+    processes.start("fix", "sh", [join(FOLDER, "kubernetes/update-servers.sh")], environment);
+    await expect.poll(updated, { timeout: 60_000 }).toEqual([]);
   });
 
   test("rejects a misspelled field", async () => {
