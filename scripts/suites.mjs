@@ -141,6 +141,11 @@ export const SUITES = {
       MANIFESTS_COMPOSE: "docker-compose",
     },
   },
+  containers: {
+    about: "the example image, Compose file and manifests are operated on real Docker and Kubernetes, under writes",
+    program: "scripts/containers.mjs",
+    synopsis: "[--only servers,app,compose] [--directory <path>]",
+  },
   etcdctl: { about: "etcdctl 3.5 and 3.6, and etcd's Go client", program: "scripts/etcdctl.mjs", synopsis: "" },
   "etcd-common": {
     about: "etcd's own tests/common, against quorate etcd and against etcd",
