@@ -40,9 +40,9 @@ function visitsWorkload() {
   /** @param {string} url */
   const post = (url) =>
     new Promise((resolve, reject) => {
-      const sent = request(url, { method: "POST", agent: false, signal: AbortSignal.timeout(2000) }, (response) =>
-        response.toArray().then((chunks) => (response.statusCode === 200 ? resolve : reject)(chunks.join("")), reject),
-      );
+      const sent = request(url, { method: "POST", agent: false, signal: AbortSignal.timeout(2000) }, (response) => {
+        response.toArray().then((chunks) => (response.statusCode === 200 ? resolve : reject)(chunks.join("")), reject);
+      });
       sent.on("error", reject).end();
     });
   return {
@@ -58,18 +58,23 @@ function visitsWorkload() {
 const workload = mode === "store" ? await storeWorkload() : visitsWorkload();
 let isPaused = false;
 let inFlight = Promise.resolve();
-createServer(async ({ url }, response) => {
-  if (url !== "/") {
-    isPaused = url === "/pause";
+
+/** @param {string | undefined} path */
+async function respond(path) {
+  if (path !== "/") {
+    isPaused = path === "/pause";
     await inFlight.catch(() => {});
-    return void response.end();
+    return "";
   }
   noteGap();
   const writing = performance.now() - lastAck < 1000;
   if (writing) await workload.verify().catch((error) => (window.unverified = String(error)));
-  response.end(`${JSON.stringify({ writing, ...window })}\n`);
+  const report = `${JSON.stringify({ writing, ...window })}\n`;
   window = fresh();
-}).listen(9000);
+  return report;
+}
+
+createServer(({ url }, response) => void respond(url).then((body) => response.end(body))).listen(9000);
 process.on("SIGTERM", () => process.exit());
 
 while (performance.now() < 3_600_000) {

@@ -30,17 +30,18 @@ export class OptionSources {
   /** Makes every command with `--endpoints` read QUORATE_ENDPOINTS, and those that can attach to a store read QUORATE_DATA. */
   attachToClients(program: Command): void {
     program.hook("preAction", async (_program, command) => {
-      const variable = (name: string): string => this.#environment[variableOf(name)]?.trim() ?? "";
-      const fill = (name: string): void => {
-        const [setting, text] = [settingsOf(command).get(name), variable(name)];
-        if (setting !== undefined && text !== "") this.#apply(command, [{ ...setting, text, origin: variableOf(name) }]);
+      const settings = settingsOf(command);
+      const read = (variable: string): string => this.#environment[variable]?.trim() ?? "";
+      const fill = (name: string, origin: string): void => {
+        const [setting, text] = [settings.get(name), read(origin)];
+        if (setting !== undefined && text !== "") this.#apply(command, [{ ...setting, text, origin }]);
       };
-      fill("endpoints");
-      if (variable("data") === "" || !lacksTarget(command)) return;
-      if (variable("user") !== "" && settingsOf(command).has("user")) return;
+      fill("endpoints", "QUORATE_ENDPOINTS");
+      const directory = read("QUORATE_DATA");
+      if (directory === "" || !lacksTarget(command) || (settings.has("user") && read("QUORATE_USER") !== "")) return;
       // The variable also configures servers, which commands reach through the client port.
       const { belongsToEmbeddedStore } = await import("../../embedded/attach.js");
-      if (await belongsToEmbeddedStore(variable("data"))) fill("data");
+      if (await belongsToEmbeddedStore(directory)) fill("data", "QUORATE_DATA");
     });
   }
 
