@@ -11,6 +11,7 @@ export { isDirectoryLocked, lockDirectory, shortPathTo } from "./platform/direct
 export { locateFile } from "./platform/disk.js";
 export { watchFileIdentity } from "./platform/file-identity.js";
 export { freeBuffer } from "./platform/free-buffer.js";
+export { finishRecovery, planRecoveryInPlace, prepareRecovery } from "./platform/in-place.js";
 export { describeEvent, type EventLine, roleWord } from "./platform/log/event-lines.js";
 export { EventLog } from "./platform/log/event-log.js";
 export { RepeatedWarnings } from "./platform/log/repeated-warnings.js";
