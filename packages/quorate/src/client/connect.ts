@@ -2,7 +2,7 @@
 import { checkOptionNames } from "@quorate/raft/internal";
 import { type Codec, text } from "./basics/codec.js";
 import { fromRaftError, invalid } from "./basics/errors.js";
-import { type Logger, logOf } from "./basics/log.js";
+import { type Logger, logOf, type MessageLogger } from "./basics/log.js";
 import { Store } from "./store.js";
 import { normalizeAddress, parseAddress } from "./transport/address.js";
 import { withLogin } from "./transport/auth/login-channel.js";
@@ -27,7 +27,7 @@ export interface ConnectOptions<Value = string, Input = Value> {
   /** How values are encoded. Default: `text`. */
   readonly codec?: Codec<Value, Input> | undefined;
   /** Receives the store's warnings, and the errors of its jobs. By default, they go to `process.emitWarning`. */
-  readonly logger?: Logger | undefined;
+  readonly logger?: Logger | MessageLogger | undefined;
   /** How long `close` waits for running jobs, leaders and lock holders to stop. Default 10,000. */
   readonly drainTimeoutMs?: number | undefined;
 }

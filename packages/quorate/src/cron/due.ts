@@ -7,45 +7,60 @@
 import { isInTotals, isJobTime, type JobPattern, type JobRecord, type JobTotals, type StoredJob } from "../protocol/index.js";
 import type { TickAfter } from "./patterns.js";
 
-type Progress = Pick<JobTotals, "cron" | "timeZone" | "dueAt" | "lastSuccessAt" | "coveredUntil">;
+type Progress = Pick<JobTotals, "cron" | "timeZone" | "dueAt" | "lastSuccessAt" | "coveredUntil" | "coveredAsOf">;
 
 const EPOCH = "1970-01-01T00:00:00.000Z";
+
+/** Release 0.4.0 copies `coveredUntil` without updating it, so the field is valid only until that release records a success. */
+function coveredUntilOf({ lastSuccessAt, coveredUntil, coveredAsOf = null }: Partial<Progress>): number {
+  return Date.parse((coveredAsOf === lastSuccessAt ? coveredUntil : undefined) ?? lastSuccessAt ?? EPOCH);
+}
 
 /** An attempt that has not ended counts as one that did not succeed. */
 export function progressWith(before: Progress | null, record: JobRecord): Progress {
   const { cron, timeZone, tick, manualTick, nextTick, finishedAt = tick } = record;
-  const { dueAt = null, lastSuccessAt = null, coveredUntil = lastSuccessAt ?? EPOCH } = before ?? {};
-  const unchanged = { cron, timeZone, dueAt, lastSuccessAt, coveredUntil };
-  if (record.state !== "succeeded")
-    // The tick precedes the expected one if the pattern was edited.
-    return manualTick === undefined && (dueAt === null || tick < dueAt) ? { ...unchanged, dueAt: tick } : unchanged;
-  const succeeded = { ...unchanged, lastSuccessAt: finishedAt };
+  const { dueAt = null, lastSuccessAt = null } = before ?? {};
+  const covered = coveredUntilOf(before ?? {});
+  const progress = (due: string | null, success: string | null, until: number): Progress => {
+    const coveredUntil = new Date(until).toISOString();
+    return { cron, timeZone, dueAt: due, lastSuccessAt: success, coveredUntil, coveredAsOf: success };
+  };
   const next = isJobTime(nextTick) ? nextTick : null;
-  if (manualTick === undefined) return { ...succeeded, dueAt: next, coveredUntil: finishedAt };
-  const covered = Math.max(Date.parse(coveredUntil), Math.min(Date.parse(manualTick), Date.parse(finishedAt)));
-  return { ...succeeded, dueAt: dueAt ?? next, coveredUntil: new Date(covered).toISOString() };
+  if (record.state === "succeeded" && manualTick === undefined) return progress(next, finishedAt, Date.parse(finishedAt));
+  if (record.state === "succeeded" && manualTick !== undefined)
+    return progress(dueAt ?? next, finishedAt, Math.max(covered, Math.min(Date.parse(manualTick), Date.parse(finishedAt))));
+  if (manualTick !== undefined) return progress(dueAt, lastSuccessAt, covered);
+  // The tick precedes the expected one if the pattern was edited, and precedes the last success if it has waited for a retry.
+  return progress(dueAt === null || tick < dueAt ? tick : dueAt, lastSuccessAt, Math.min(covered, Date.parse(tick) - 1));
 }
 
 /** Returns null if the job has no more ticks. */
 export function dueAtOf(job: StoredJob, after: TickAfter): number | null {
   const { record, totals, processes } = job;
   const progress = record === null || isInTotals(record, totals) ? totals : progressWith(totals, record);
-  if (progress === null || progress.dueAt === null) return null;
-  const stored = Date.parse(progress.dueAt);
-  const coveredUntil = Date.parse(progress.coveredUntil ?? progress.lastSuccessAt ?? EPOCH);
-  const covered = Math.max(stored - 1, coveredUntil);
-  const parsed = after(progress, covered);
-  const first = parsed === undefined ? stored : (parsed ?? Number.POSITIVE_INFINITY);
-  // A tick that has been attempted stays due, whatever the pattern is now.
-  const attempted = Date.parse(record?.tick ?? EPOCH);
-  if (covered < attempted) return Math.min(first, attempted);
-  // Any other tick is due only if the pattern still has it. An edit can also add ticks, from the time when it was deployed.
-  const current = first === Number.POSITIVE_INFINITY ? null : after(job, first - 1);
+  if (progress === null) return null;
+  const coveredUntil = coveredUntilOf(progress);
+  // An edit can add ticks, from the time when it was deployed.
   const added = processes
     .filter(({ cron, timeZone }) => cron !== progress.cron || timeZone !== progress.timeZone)
     .map((each) => (each.since === undefined ? null : after(each, Math.max(Date.parse(each.since), coveredUntil))));
-  const due = [current === undefined ? first : current, ...added].filter((time) => typeof time === "number");
-  return due.length === 0 ? null : Math.min(...due);
+  if (progress.dueAt === null) return earliest(added);
+  const stored = Date.parse(progress.dueAt);
+  const covered = Math.max(stored - 1, coveredUntil);
+  const parsed = after(progress, covered);
+  const first = parsed === undefined ? stored : parsed;
+  // A tick that has been attempted stays due, whatever the pattern is now. If a job's first run is manual, its record has no real tick.
+  const tick = Date.parse(record?.tick ?? EPOCH);
+  const isAttempted = record !== null && (record.manualTick === undefined || after(record, tick - 1) === tick);
+  if (isAttempted && covered < tick) return earliest([first, tick]);
+  // Any other tick is due only if the pattern still has it.
+  const current = first === null ? null : after(job, first - 1);
+  return earliest([current === undefined ? first : current, ...added]);
+}
+
+function earliest(times: readonly (number | null | undefined)[]): number | null {
+  const known = times.filter((time) => typeof time === "number");
+  return known.length === 0 ? null : Math.min(...known);
 }
 
 /** The first tick of the current pattern that has passed since the last scheduled run without being claimed, or null. */

@@ -166,6 +166,57 @@ test("a tick that an edit has added is due even if no process claims it", async 
   expect(await dueAt(store)).toEqual(day(1, "13:00"));
 });
 
+test("a tick that has waited for a retry, and then fails, is due", async () => {
+  const store = await open();
+  const work = ({ tick, attempt }: { readonly tick: Date; readonly attempt: number }) =>
+    attempt === 1 || tick > day(1) ? fail() : undefined;
+  await store.schedule("bill", NIGHTLY, work, { retries: 1, retryDelayMs: 25 * 3_600_000 });
+  await store.advance(day(2, "05:00"));
+  expect(await dueAt(store)).toEqual(day(2));
+});
+
+test("a job whose first run is a backfill is then on time", async () => {
+  const store = await open();
+  await (await store.schedule("bill", NIGHTLY, succeed)).stop();
+  await store.advance(day(1, "10:00"));
+  await store.schedule("bill", NIGHTLY, succeed);
+  await store.backfillJob("bill", { from: day(1) });
+  expect(await dueAt(store)).toEqual(day(2));
+});
+
+test.each([
+  ["release 0.4.0 has recorded a later success", { lastSuccessAt: day(2, "04:00") }, day(3)],
+  ["a time is impossible", { coveredUntil: "2030-13-01T00:00:00.000Z" }, day(2)],
+])("the stored coverage is ignored if %s", async (_, change, expected) => {
+  const store = await open();
+  await store.schedule("bill", NIGHTLY, succeed);
+  await store.advance(day(1, "10:00"));
+  const key = "_quorate/jobs/bill/@totals";
+  await store.put(key, JSON.stringify({ ...JSON.parse((await store.get(key)) ?? ""), ...change }));
+  expect(await dueAt(store)).toEqual(expected);
+});
+
+test("a job whose pattern had no more ticks is due again after an edit", async () => {
+  const store = await open();
+  await store.schedule("sync", "0 0 3 1 1 * 2030", succeed);
+  await store.advance(day(1, "12:30"));
+  await store.pauseJob("sync");
+  await store.schedule("sync", HOURLY, succeed);
+  expect(await dueAt(store)).toEqual(day(1, "13:00"));
+});
+
+test("a job that swallows the loss of a lock two calls deep is interrupted", async () => {
+  const store = await open();
+  const inner = async (): Promise<void> => {
+    await using lock = await store.lock("innermost");
+    const lost = new Promise((resolve) => lock.signal.addEventListener("abort", resolve));
+    await Promise.all([store.unlock("innermost", lock.token), lost]);
+  };
+  await store.schedule("bill", NIGHTLY, () => store.lock("outer", inner).catch(succeed));
+  await store.advance(day(1, "03:01"));
+  expect(await store.jobRuns("bill")).toMatchObject([{ state: "interrupted" }]);
+});
+
 test("the record of once expires only with keepMs", async () => {
   const store = await open();
   const both = (): Promise<boolean[]> => Promise.all([store.once("a", succeed, { keepMs: 60_000 }), store.once("b", succeed)]);

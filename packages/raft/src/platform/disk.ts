@@ -12,7 +12,7 @@ import { accelerateCrc32c } from "../runtime/crc32c.js";
 import { type Disk, type DiskCallback, DiskError, type DiskErrorCode, type DiskFile, type DiskResult } from "../runtime/ports.js";
 import { createSimdFolder } from "./crc32c-simd.js";
 import { type DirectoryLock, lockDirectory } from "./directory-lock.js";
-import { canBypassPool, type Done, fileCalls } from "./file-calls.js";
+import { canBypassPool, type Done, fileCalls, realTimers } from "./file-calls.js";
 import { QuickSyncs } from "./quick-syncs.js";
 import { flushDirectory, retryWhileInUse } from "./windows.js";
 
@@ -240,7 +240,7 @@ export function createDisk(directory: string): Disk {
       if (!mayRun()) return setStarved(false);
       attempt((error, result) => {
         setStarved(waitsForDescriptors && lacksDescriptors(error));
-        if (isStarved) setTimeout(next, DESCRIPTOR_RETRY_MS);
+        if (isStarved) realTimers.setTimeout(next, DESCRIPTOR_RETRY_MS);
         else done(error, result);
       });
     };

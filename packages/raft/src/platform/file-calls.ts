@@ -13,7 +13,11 @@
  */
 import { randomBytes } from "node:crypto";
 import * as fs from "node:fs";
+import * as timers from "node:timers";
 import { Worker, type WorkerOptions } from "node:worker_threads";
+
+/** Captured now, because a test may fake the timers while a node is running, and the disk must keep working. */
+export const realTimers = { setTimeout: timers.setTimeout, setImmediate: timers.setImmediate };
 
 export type Done<T = void> = (error: NodeJS.ErrnoException | null, result: T) => void;
 
@@ -199,16 +203,16 @@ class FileCalls {
     if (name !== "open" && name !== "close") return this.#worker?.run(name, args, done);
     // A worker closes the descriptors that it has opened when it exits, so each must be opened and closed by the same thread.
     try {
-      setImmediate(done, null, callFs(`${name}Sync`, args));
+      realTimers.setImmediate(done, null, callFs(`${name}Sync`, args));
     } catch (error) {
-      setImmediate(done, error as Error, undefined);
+      realTimers.setImmediate(done, error as Error, undefined);
     }
   }
 
   #keepTicking(): void {
     if (this.#isTicking) return;
     this.#isTicking = true;
-    setTimeout(() => this.#tick(), TICK_MS).unref();
+    realTimers.setTimeout(() => this.#tick(), TICK_MS).unref();
   }
 
   #tick(): void {

@@ -198,7 +198,7 @@ function claimOf(step: Step): Action | null {
     const run = { tick: timeOf(tick), nextTick: tickAfter(job, tick), claimed: claimedWith(tick, record) };
     return claim({ ...run, skippedFrom: skippedBefore(job, tick, last) });
   }
-  if (last?.is === "unstarted" && !isInForce(pause)) return claim(last.record);
+  if (last?.is === "unstarted" && (!isInForce(pause) || isRequested(last.record))) return claim(last.record);
   if (retiredAt !== null || !isResponsible(step)) return null;
   if (record?.retryAt !== undefined) {
     const run = { ...record, attempt: (record.attempt ?? 1) + 1, skippedFrom: undefined };
@@ -251,7 +251,10 @@ function checkInvariants({ state, last, pause, now }: Step, action: Action): voi
   assert(state.next === null || state.next > state.handled, "the next tick has not been handled");
   assert(state.pending?.waitsFor !== "nothing" || action.type === "claim", "a tick that can run is claimed");
   assert(action.type !== "sleep" || action.ms > 0, "the scheduler does not spin");
-  assert(action.type !== "claim" || action.takesRequest || !isInForce(pause), "a paused job runs only on request");
+  assert(
+    action.type !== "claim" || action.takesRequest || isRequested(action.run) || !isInForce(pause),
+    "a paused job runs only on request",
+  );
   if (action.type !== "claim" || last === null) return;
   assert(!isInProgress(last), "runs do not overlap");
   const { attempt = 1, manualTick, tick } = action.run;
@@ -260,6 +263,10 @@ function checkInvariants({ state, last, pause, now }: Step, action: Action): voi
   else assert(last.record.retryAt === undefined, "no run displaces a retry");
   if (attempt === 1 && manualTick === undefined)
     assert(statusOf(Date.parse(tick), last.record, now.wallMs) === "free", "no tick runs twice");
+}
+
+function isRequested({ manualTick, attempt }: PlannedRun): boolean {
+  return manualTick !== undefined && attempt === 1;
 }
 
 function isInProgress(last: LastRun | null): boolean {

@@ -91,8 +91,10 @@ export interface JobTotals extends JobPattern {
   readonly lastSuccessAt: string | null;
   /** The first tick that no successful scheduled run has followed, or null if the pattern has no more. */
   readonly dueAt: string | null;
-  /** The ticks up to this time need no further run. Release 0.4.0 omits it, and `lastSuccessAt` then applies. */
+  /** The ticks up to this time need no further run. If it is missing or outdated, `lastSuccessAt` applies. */
   readonly coveredUntil?: string | undefined;
+  /** The value of `lastSuccessAt` when `coveredUntil` was written. */
+  readonly coveredAsOf?: string | null | undefined;
   /** The `runIdOf` the last attempt that is included. */
   readonly lastRunId: string | null;
 }
@@ -125,7 +127,7 @@ export function runIdOf({ tick, lease, startedAt, attempt, requestId }: JobRecor
   return [tick, lease, startedAt, attempt, requestId].join(" ");
 }
 
-const TIME = /^\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{3}Z$/;
+const TIME = /^\d{4}-(0[1-9]|1[0-2])-(0[1-9]|[12]\d|3[01])T([01]\d|2[0-3]):[0-5]\d:[0-5]\d\.\d{3}Z$/;
 
 type Check = (value: unknown) => boolean;
 type Checks = Readonly<Record<string, Check>>;

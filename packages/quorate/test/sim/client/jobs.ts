@@ -228,7 +228,8 @@ export class Job {
       // The claim deletes the request, but that event comes after this one.
       const request = history.keys.get(`${this.#key}/@request`)?.value ?? "{}";
       const isRequested = requestId !== undefined && requestId === (JSON.parse(request) as { id?: string }).id;
-      this.#require(isRequested, "an attempt was claimed during a pause");
+      const isRepeated = attempt === 1 && manualTick !== undefined && this.#attemptOf(this.#record)?.started === null;
+      this.#require(isRequested || isRepeated, "an attempt was claimed during a pause");
       world.reach("manual run during a pause");
     }
     const resumedAt = this.#pause?.resumedAt;
