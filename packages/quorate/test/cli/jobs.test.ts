@@ -81,11 +81,12 @@ test("a job is paused, backfilled, repeated and resumed", async () => {
     "The backfill has stopped. Continue it with --from 2021-01-01T00:00:00Z",
   ]);
   expect(await jobs("--prefix yearly")).toMatch(/ paused +1\n.*\nyearly: paused \d+ s ago$/s);
-  expect(await jobs("run yearly --wait")).toContain(
-    "did not repeat the failed tick 2021-01-01T00:00:00Z",
-  );
+  expect(await jobs("run yearly --wait")).toContain("did not repeat the failed tick 2021-01-01T00:00:00Z");
   expect(await jobs("run yearly --failed --wait")).toMatch(/^0 Job "yearly" for 2021-01-01T00:00:00Z succeeded .*\.$/);
-  expect([await jobs("resume yearly"), ticks]).toEqual(['0 Job "yearly" is resumed.', ["2020", "2021", expect.any(String), "2021"]]);
+  expect([await jobs("resume yearly"), ticks]).toEqual([
+    '0 Job "yearly" is resumed.',
+    ["2020", "2021", expect.any(String), "2021"],
+  ]);
 });
 
 test.concurrent.each([

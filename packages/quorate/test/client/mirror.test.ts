@@ -63,8 +63,7 @@ test.each([
 ])(
   "with keepLastValid: %s, a bad value leaves %j, also after a reload, and a deletion still counts",
   async (keepLastValid, expected) => {
-    const decode = (bytes: Uint8Array): string =>
-      text.decode(bytes) === "typo" ? expect.fail() : (text.decode(bytes) as string);
+    const decode = (bytes: Uint8Array): string => (text.decode(bytes) === "typo" ? expect.fail() : text.decode(bytes));
     const bad: string[] = [];
     const options = { keepLastValid, onBadValue: ({ key }: { readonly key: string }) => void bad.push(key) };
     const mirror = await MirrorMap.open(cluster.context, { ...text, decode }, "config/", options);

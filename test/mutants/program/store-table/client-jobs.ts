@@ -63,8 +63,8 @@ export const CLIENT_JOBS: readonly StoreMutant[] = [
     {
       id: "CX22",
       title: "two processes claim the same tick",
-      find: "compare: [isAtRevision(key, keys.recordRevision)],",
-      replace: "compare: [isAtRevision(key, keys.recordRevision)].slice(1),",
+      find: "compare: [isAtRevision(key, keys.recordRevision), ",
+      replace: "compare: [",
     },
     {
       id: "CX23",

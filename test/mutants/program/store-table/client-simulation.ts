@@ -286,8 +286,8 @@ const BUGS: readonly StoreMutant[] = [
     {
       id: "CM43",
       title: "two processes claim the same attempt",
-      find: "compare: [isAtRevision(key, keys.recordRevision)],",
-      replace: "compare: [isAtRevision(key, keys.recordRevision)].slice(1),",
+      find: "compare: [isAtRevision(key, keys.recordRevision), ",
+      replace: "compare: [",
     },
     {
       id: "CM44",
@@ -306,8 +306,8 @@ const BUGS: readonly StoreMutant[] = [
     {
       id: "CM46",
       title: "a retry starts before its delay has passed",
-      find: "return msToRetry(step) <= 0 ? claim(run) : null;",
-      replace: "return claim(run);",
+      find: " && msToRetry(step) <= 0 ? claim(run)",
+      replace: " ? claim(run)",
     },
     {
       id: "CM47",

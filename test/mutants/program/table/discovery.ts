@@ -223,8 +223,8 @@ const BUGS: readonly Bug[] = [
     "DS33",
     "a replica stays ready although its reads fail",
     "../group/readiness",
-    "this.hasServed && !isOverdue;",
-    "(this.hasServed || (isOverdue && this.hasServed));",
+    "this.hasServed && !isOverdue",
+    "(this.hasServed || (isOverdue && this.hasServed))",
     "liveness",
   ],
   [

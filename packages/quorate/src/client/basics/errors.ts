@@ -100,7 +100,8 @@ export function describeError(error: unknown): string {
     seen.add(each);
     if (!(each instanceof Error || types.isNativeError(each))) return messageOf(each);
     const { name, cause, errors, code } = each as Error & { readonly errors?: unknown; readonly code?: unknown };
-    const causes = [...(Array.isArray(errors) ? errors.slice(0, MAX_DESCRIBED_ERRORS) : []), ...(cause == null ? [] : [cause])];
+    const aggregated: unknown[] = Array.isArray(errors) ? errors.slice(0, MAX_DESCRIBED_ERRORS) : [];
+    const causes = [...aggregated, ...(cause == null ? [] : [cause])];
     // An error's `message` can be set to anything, and often repeats that of its cause.
     const message = messageOf(each.message);
     const details = new Set(causes.map(describe).filter((text) => !message.includes(text)));
