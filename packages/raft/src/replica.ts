@@ -74,7 +74,7 @@ const BEFORE_RECOVERY = "before-recovery";
 const RECOVERY_NOTICES = {
   recovered: `recovered as the only member of a new cluster. Empty replicas join it, so empty the directories of the other survivors. The old files are in the subdirectory ${BEFORE_RECOVERY}, which you can delete`,
   discarded:
-    "the prepared recovery was discarded, because the cluster has had a leader since `quorate recover --in-place` ran. If it has lost its quorum again, repeat the command",
+    "the prepared recovery was discarded, because it was cancelled, is more than 15 minutes old, or the cluster has had a leader since `quorate recover --in-place` ran. If the cluster has no quorum, repeat the command",
 };
 
 /** @internal Throws the RaftError that `openReplica` would reject with because of its options. It opens nothing. */
@@ -113,6 +113,11 @@ export async function openReplica<Machine extends StateMachine>(
   const recovery = await finishRecovery(options.directory, BEFORE_RECOVERY).catch((error: unknown) => {
     throw asOpeningError("dataDirectory", asError(error));
   });
+  // The lock may be free a moment later, and the old member would then start with the recovery still waiting.
+  if (recovery === "locked") {
+    const message = `${options.directory} is in use, so its prepared recovery cannot finish: stop the other process`;
+    throw asOpeningError("dataDirectory", new Error(message));
+  }
   if (recovery !== null) log("warn", RECOVERY_NOTICES[recovery]);
   const ports: ReplicaPorts = {
     clock: createClock(),

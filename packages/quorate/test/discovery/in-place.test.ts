@@ -1,5 +1,5 @@
 /** `quorate recover --in-place`, on replicas that keep running while the command does. */
-import { existsSync, mkdirSync, renameSync, writeFileSync } from "node:fs";
+import { existsSync, mkdirSync, renameSync, rmSync, utimesSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { freePorts, Processes, present } from "@quorate/test-support";
 import { type EmbeddedStore, openStore } from "quorate";
@@ -69,6 +69,7 @@ test("a prepared recovery is discarded if the quorum has returned", async (conte
   expect(await quorate(`${RECOVER} --yes`, { cwd })).toMatch(/^0 /);
   const [other] = await Promise.all([open(1), open(2)]);
   await survivor.put("key", "later");
+  expect(await quorate(`${RECOVER} --yes`, { cwd })).toMatch(/^1 .*has a leader, so a recovery would split it/s);
   await survivor.close();
 
   const restarted = await open(0);
@@ -76,6 +77,22 @@ test("a prepared recovery is discarded if the quorum has returned", async (conte
   expect(restarted.node.status().clusterId).toBe(other.node.status().clusterId);
   expect(warnings).toContainEqual(expect.stringContaining("recovery was discarded"));
   expect(existsSync(join(cwd, "new-cluster"))).toBe(false);
+});
+
+test.for([
+  ["was cancelled", (cwd: string) => rmSync(join(cwd, "new-cluster/old-end"))],
+  ["is incomplete", (cwd: string) => rmSync(join(cwd, "new-cluster/identity"))],
+  ["is too old", (cwd: string) => utimesSync(join(cwd, "new-cluster/old-end"), new Date(0), new Date(0))],
+] as const)("a prepared recovery is discarded if it %s", async ([, spoil], context) => {
+  const { survivor, cwd, warnings, open } = await withoutQuorum(context);
+  const { clusterId } = survivor.node.status();
+  await survivor.close();
+  expect(await quorate(`${RECOVER} --yes`, { cwd })).toMatch(/^0 /);
+  spoil(cwd);
+
+  const [restarted] = await Promise.all([open(0), open(1), open(2)]);
+  expect([restarted.node.status().clusterId, await restarted.get("key")]).toEqual([clusterId, "value"]);
+  expect(warnings).toContainEqual(expect.stringContaining("recovery was discarded"));
 });
 
 const SWAP = [

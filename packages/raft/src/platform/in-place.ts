@@ -4,7 +4,7 @@
  * files are marked with `do-not-start` first, and the marker is moved last, so no node starts on a mixture. An interrupted swap
  * continues at the next start.
  */
-import { closeSync, existsSync, fsyncSync, mkdirSync, openSync, readFileSync, renameSync, rmSync } from "node:fs";
+import { closeSync, existsSync, fsyncSync, mkdirSync, openSync, readFileSync, renameSync, rmSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { encodeUtf8 } from "../core/utf8.js";
 import { replaceFile } from "../runtime/log/replace-file.js";
@@ -34,6 +34,9 @@ const OLD_END = "old-end";
 /** The identity is last, so the swap of the others is unfinished as long as the new identity is waiting. */
 const NODE_FILES = ["log", "snapshots", "identity"];
 
+/** A stopped or partitioned member cannot see that the quorum has returned, so an unchanged log proves less with every minute. */
+const MAX_AGE_MS = 15 * 60_000;
+
 /** @internal Reports what `prepareRecovery` would keep and lose. A replica may be running in the directory. */
 export async function planRecoveryInPlace(
   directory: string,
@@ -50,7 +53,8 @@ export async function prepareRecovery(
   request: RecoveryRequest,
   rewrite?: StateRewrite,
 ): Promise<RecoveryMade> {
-  if (existsSync(join(directory, COMPLETE)) && !existsSync(join(directory, COMPLETE, OLD_END)))
+  const has = (...path: string[]): boolean => existsSync(join(directory, ...path));
+  if (has(COMPLETE) && has(BLOCK_PATH) && !has(COMPLETE, OLD_END))
     throw new Refusal(`${directory} is in the middle of a recovery: start its member, which finishes that recovery`);
   discard(directory);
   // The end is read first, so that an entry that arrives during the copy invalidates the copy.
@@ -66,20 +70,32 @@ export async function prepareRecovery(
 
 /**
  * @internal Swaps in a prepared member, and keeps the old files in the subdirectory `previous`. Resolves with null if none is
- * waiting, or if the directory is in use, which the caller's own attempt to lock it reports.
+ * waiting.
  *
  * A log that has changed since the preparation shows that the old cluster had a leader again. The swap would then lose
- * acknowledged writes and split a working cluster, so the prepared member is discarded.
+ * acknowledged writes and split a working cluster, so the prepared member is discarded. So is one that is too old or
+ * incomplete.
  */
-export async function finishRecovery(directory: string, previous: string): Promise<"recovered" | "discarded" | null> {
+export async function finishRecovery(directory: string, previous: string): Promise<"recovered" | "discarded" | "locked" | null> {
   const has = (...path: string[]): boolean => existsSync(join(directory, ...path));
-  const lock = has(COMPLETE) ? await lockDirectory(directory) : null;
-  if (lock === null) return null;
+  if (!has(COMPLETE)) return null;
+  const lock = await lockDirectory(directory);
+  if (lock === null) return "locked";
   try {
     // Another process may have finished the swap before this one got the lock.
     if (!has(COMPLETE)) return null;
+    // The marker exists from the first step of a swap to its last.
+    const isSwapping = has(BLOCK_PATH);
+    if (!isSwapping && !has(COMPLETE, OLD_END)) {
+      const wasSwapped = has(previous, BLOCK_PATH) && !NODE_FILES.some((file) => has(COMPLETE, file));
+      discard(directory);
+      return wasSwapped ? "recovered" : "discarded";
+    }
     if (has(COMPLETE, OLD_END)) {
-      if (readFileSync(join(directory, COMPLETE, OLD_END), "utf8") !== endText(await scan(directory))) {
+      const path = join(directory, COMPLETE, OLD_END);
+      const isUsable =
+        NODE_FILES.every((file) => has(COMPLETE, file)) && (isSwapping || Date.now() - statSync(path).mtimeMs < MAX_AGE_MS);
+      if (!isUsable || readFileSync(path, "utf8") !== endText(await scan(directory))) {
         discard(directory);
         return "discarded";
       }

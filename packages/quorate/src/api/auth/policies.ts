@@ -184,9 +184,9 @@ const ROUTES: readonly (readonly [RegExp, Policy])[] = [
   [/^POST \/console\/api\/login$/, "public"],
   [/^POST \/console\/api\/viewer$/, local(user)],
   // These read keys through the KV service, and omit whatever the caller may not read.
-  [/^POST \/console\/api\/(keys|history|holders|jobs|job)$/, local(keyUser)],
+  [/^POST \/console\/api\/(keys|history|holders|jobs|job|job-problems)$/, local(keyUser)],
   [/^POST \/console\/api\/(cluster|member|process)$/, local(root)],
-  [/^POST \/console\/api\/(put|delete|run-job|transfer|add-member|remove-member|disarm|backup)$/, cluster(root)],
+  [/^POST \/console\/api\/(put|delete|run-job|pause-job|unlock|transfer|add-member|remove-member|disarm|backup)$/, cluster(root)],
 ];
 
 const BY_PATH: ReadonlyMap<string, Policy> = new Map(METHODS.map(([method, policy]) => [pathOf(method), policy]));

@@ -19,6 +19,8 @@ import {
 import { checkName, hexadecimal, incarnationText, planRecoveryInPlace, prepareRecovery } from "@quorate/raft/internal";
 import { hasLiveSocket } from "../../embedded/attach.js";
 import { FIRST_NAME, NO_ADDRESS } from "../../embedded/single-member.js";
+import { Maintenance } from "../../protocol/gen/maintenance_pb.js";
+import { openMember } from "../channels.js";
 import { CommandFailure, type ExitCode, isExpected, messageOf, usage } from "../failure.js";
 import { deleteOlder, nextInSeries, readHead } from "./backup-series.js";
 import { type NewClusterArgs, type OfflineCommand, STANDARD_OUTPUT } from "./commands.js";
@@ -33,6 +35,8 @@ import { type NewCluster, nextSteps } from "./next-steps.js";
 import { withProgress } from "./progress.js";
 import { NO_BUMP_WARNING, RevisionBump } from "./revision-bump.js";
 import { isServer, type Source } from "./shared-options.js";
+
+const STATUS_TIMEOUT_MS = 5000;
 
 type Command<Kind extends OfflineCommand["kind"]> = Extract<OfflineCommand, { readonly kind: Kind }>;
 
@@ -275,6 +279,7 @@ async function recoverInPlace(command: Command<"recoverInPlace">, host: OfflineH
     host.print("nothing was done");
     return 1;
   }
+  await refuseIfLed(directory);
   const made = await prepareRecovery(directory, request, bump);
   const lines = [
     ...(bump?.lines ?? []),
@@ -288,6 +293,16 @@ async function recoverInPlace(command: Command<"recoverInPlace">, host: OfflineH
     revisionBump: bump?.revisions ?? null,
   });
   return 0;
+}
+
+/** Only an embedded store has a local socket on which to ask. */
+async function refuseIfLed(directory: string): Promise<void> {
+  if (!(await hasLiveSocket(directory))) return;
+  using member = await openMember({ directory }, directory, STATUS_TIMEOUT_MS).catch(() => null);
+  // A member that cannot start is no reason to refuse.
+  const status = await member?.rpc(Maintenance.method.status, {}).catch(() => null);
+  if ((status?.leader ?? 0n) !== 0n)
+    throw new Refusal(`the cluster of ${directory} has a leader, so a recovery would split it: check it with quorate status`);
 }
 
 async function agreed(ask: OfflineHost["ask"]): Promise<boolean> {

@@ -128,6 +128,8 @@ test("a user without permissions can only use leases and sessions, and look at t
   );
   const served = (await routesServing(nobody.token, DENIED)).filter((route) => !PUBLIC_ROUTES.test(route));
   // The console's tests check that these show only what the user may read.
-  const filtered = ["history", "holders", "job", "jobs", "keys", "viewer"].map((name) => `POST /console/api/${name}`);
+  const filtered = ["history", "holders", "job", "job-problems", "jobs", "keys", "viewer"].map(
+    (name) => `POST /console/api/${name}`,
+  );
   expect(served).toEqual(["GET /quorate/v1/members", ...filtered]);
 });
