@@ -67,7 +67,7 @@ describe.skipIf(chromiumMissing)("the console", () => {
       }
       expect(await page.locator("body img, body script").count()).toBe(0);
     };
-    await shows(page, "Healthy");
+    await shows(page, "1 job has failed");
     await page.locator("canvas").nth(5).waitFor();
     await check();
     await page.getByRole("link", { name: "Locks" }).click();

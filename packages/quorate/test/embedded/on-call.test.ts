@@ -35,9 +35,10 @@ function printedOptions(output: string, position = 0, placeholders: Readonly<Rec
 const APPLICATION = `
   const { openStore } = await import("${new URL("../../dist/index.js", import.meta.url).href}");
   process.chdir(process.argv[1]);
-  const store = await openStore({ directory: "data", segmentBytes: ${SMALL.segmentBytes} });
+  const logger = { debug() {}, info() {}, warn() {}, error() {} };
+  const store = await openStore({ directory: "data", segmentBytes: ${SMALL.segmentBytes}, logger });
   await store.put("config/limit", "100");
-  await store.schedule("invoices", "0 0 29 2 *", () => store.put("invoices/sent", "yes"));
+  await store.schedule("invoices", "0 0 29 2 *", () => store.get("config/printer").then((printer) => printer.length));
   const { signal } = await store.lock("orders/42");
   signal.addEventListener("abort", () => console.log("aborted:", signal.reason.code));
   await store.put("orders/42/total", "18");
@@ -55,7 +56,13 @@ test("every question is answered by one command", async () => {
   expect(await run(documented("status"))).toMatch(/^0 ENDPOINT.*\ndata +a .* yes /);
   expect(await run(documented("get"))).toBe("0 config/limit\n100");
 
+  expect(await run("jobs run invoices --wait --data data")).toMatch(/^1 .*failed/s);
+  expect(await run(documented("jobs history"))).toMatch(/^0 .*failed .*Cannot read properties of undefined/s);
+  expect(await run(documented("jobs pause"))).toBe('0 Job "invoices" is paused.');
+  await run("put config/printer laser --data data");
   expect(await run(documented("jobs run"))).toMatch(/^0 .*succeeded/s);
+  expect(await run(documented("jobs backfill").replace("2030", "2024"))).toMatch(/^0 .*2024-02-29.*complete/s);
+  expect(await run(documented("jobs resume"))).toBe('0 Job "invoices" is resumed.');
   expect(await run(documented("jobs"))).toMatch(/^invoices .*succeeded/m);
 
   const listed = await run(documented("locks"));
