@@ -54,7 +54,7 @@ test.skipIf(chromiumMissing)("follows a cluster through kill -9, the loss of its
   expect(await page.title()).toContain("Quorum is lost");
   expect(await accessibilityViolations(page)).toEqual([]);
   await page.getByRole("link", { name: "Keys" }).click();
-  await shows("The store is empty");
+  await shows("The store has no data");
   await page.getByRole("link", { name: "Cluster" }).click();
 
   await confirm(third, "Resume");

@@ -35,7 +35,7 @@ test("a logger with log instead of info gets only messages, and the stack and ca
   expect(given.warn.mock.calls).toEqual([["late"]]);
   expect(given.error.mock.calls).toEqual([
     ["stopped"],
-    ["printing failed: no paper", expect.stringMatching(/^Error: no paper\n +at .*tray 2 is empty/s)],
+    ["printing failed: no paper: tray 2 is empty", expect.stringMatching(/^Error: no paper\n +at .*tray 2 is empty/s)],
   ]);
   expect(warnings).not.toHaveBeenCalled();
   warnings.mockRestore();
@@ -47,7 +47,7 @@ test("without a logger, a failure becomes a process warning that keeps its cause
   PROCESS_LOG.failure("printing failed", error, {});
   expect(emitted.mock.lastCall?.[0]).toMatchObject({
     name: "QuorateWarning",
-    message: "printing failed: no paper",
+    message: "printing failed: no paper: tray 2 is empty",
     cause: error,
     detail: expect.stringContaining("tray 2 is empty"),
   });
