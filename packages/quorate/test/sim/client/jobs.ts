@@ -92,9 +92,10 @@ export class Job {
     app.world.note(`runJob ${this.name} ${describe(settled)}`);
   }
 
-  /** Pauses the job for a while. Another process resumes it if this one cannot. */
+  /** Pauses the job for a while, mostly when a retry is pending. Another process resumes it if this one cannot. */
   async pause(app: App): Promise<void> {
     const { world, store } = app;
+    if (this.#isPaused || !world.random.chance(this.#record?.retryAt === undefined ? 25 : 250)) return;
     world.note(`pauseJob ${this.name} ${describe(await settle(store.pauseJob(this.name, { timeoutMs: 3000 })))}`);
     await app.sleep(1, 5000);
     await this.resume(app);

@@ -104,7 +104,7 @@ class Run {
       app.repeat("schedule", 1000, () => job.schedule(app, holders.nest));
       app.repeat("runJob", 20_000, () => job.request(app));
       if (hasOperator) {
-        app.repeat("pauseJob", 40_000, () => job.pause(app));
+        app.repeat("pauseJob", 1000, () => job.pause(app));
         app.repeat("resumeJob", 15_000, () => job.resume(app));
         app.repeat("backfillJob", 40_000, () => job.backfill(app));
       }
