@@ -57,7 +57,7 @@ export const CLIENT_LOCKS: readonly StoreMutant[] = [
     {
       id: "CL09",
       title: "a holder does not watch its own key",
-      find: "claim.hold(header);",
+      find: "claim.hold(proof);",
       replace: "",
     },
     {
@@ -65,6 +65,46 @@ export const CLIENT_LOCKS: readonly StoreMutant[] = [
       title: "a failed acquisition reports the outcome of its last request",
       find: 'throw withOutcome(error, "not-executed");',
       replace: "throw error;",
+    },
+  ]),
+  ...bugsIn("client/coordination/hand-offs.ts", "client/hand-offs.test.ts", [
+    {
+      id: "HO01",
+      title: "a waiter misses the deletion of its key",
+      find: "this.#tokens.get(id) !== token) settle(null);",
+      replace: "this.#tokens.get(id) !== token) settle(enteredAt);",
+    },
+    {
+      id: "HO02",
+      title: "a turn is granted in the middle of a revision",
+      find: "this.#revision = keyValue.modRevision;",
+      replace: "this.#revision = keyValue.modRevision;\n        this.settleDue();",
+    },
+    {
+      id: "HO03",
+      title: "a waiter waits for data that was under the lock's name before it entered",
+      find: "!others.every((each) => isCandidate(keyName, each))",
+      replace: "keyName.length < 0",
+    },
+    {
+      id: "HO04",
+      title: "a waiter waits for data that is written while the queue is followed",
+      find: "else if (isCandidate(keyName, keyValue))",
+      replace: "else if (keyName.length > 0)",
+    },
+    {
+      id: "HO05",
+      title: "a waiter relies on a silent watch for as long as it may wait",
+      find: "Math.min(timeoutMs, SHORT_WAIT_MS)",
+      replace: "Math.min(timeoutMs, 60_000)",
+    },
+  ]),
+  ...bugsIn("protocol/recipes/entry.ts", "client/hand-offs.test.ts", [
+    {
+      id: "HO06",
+      title: "a partial listing is taken for the whole queue",
+      find: "others: more ? null : kvs",
+      replace: "others: kvs",
     },
   ]),
   ...bugsIn("client/coordination/own-key.ts", "client/lock-races.test.ts", [

@@ -414,6 +414,20 @@ const BUGS: readonly StoreMutant[] = [
       replace: "",
     },
   ]),
+  ...bugsIn("client/coordination/hand-offs.ts", TEST, [
+    {
+      id: "CM61",
+      title: "the events of a queue admit one waiter too many",
+      find: "++rank > permits",
+      replace: "rank++ > permits",
+    },
+    {
+      id: "CM62",
+      title: "a followed queue is ordered by key instead of by age",
+      find: "a.createRevision - b.createRevision",
+      replace: "Buffer.compare(a.key, b.key)",
+    },
+  ]),
 ];
 
 /** The file's other tests replay the seeds and count situations, which proves nothing about a bug. */

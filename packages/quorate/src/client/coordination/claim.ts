@@ -5,11 +5,12 @@
  * renewed and is revoked, so a failed request never leaves a lock held by a lease that lives on.
  */
 import { setTimeout as sleep } from "node:timers/promises";
-import { candidateKey, keyValuesOf, type ResponseHeader, rangeOp, withdrawalOfUntouched } from "../../protocol/index.js";
+import { candidateKey, keyValuesOf, rangeOp, withdrawalOfUntouched } from "../../protocol/index.js";
 import { nextTurn } from "../basics/clock.js";
 import { StoreError } from "../basics/errors.js";
 import { createController } from "../basics/signals.js";
 import type { Lease } from "../data/lease.js";
+import type { WatchStart } from "../data/watch/watcher.js";
 import type { LockContext } from "./context.js";
 import { followOwnKey } from "./own-key.js";
 import type { Work } from "./work.js";
@@ -85,8 +86,8 @@ export class Claim {
     if (!isRepeated) this.#unanswered -= 1;
   }
 
-  /** From now on, the deletion of the key ends the claim. `confirmed` is the header of the response that proved ownership. */
-  hold(confirmed: ResponseHeader): void {
+  /** From now on, the deletion of the key ends the claim. `confirmed` is the revision at which ownership was proved. */
+  hold(confirmed: WatchStart): void {
     if (!this.#isReleased) this.#context.held.add(this);
     const follow = (): void => {
       this.#cancelWatchTimer = null;

@@ -5,6 +5,7 @@ import { Leases } from "../data/lease.js";
 import { Watches } from "../data/watch/watches.js";
 import { Batcher } from "./batcher.js";
 import type { Claim } from "./claim.js";
+import { HandOffs } from "./hand-offs.js";
 import { HolderRecords } from "./holder-records.js";
 import { LeasePool } from "./lease-pool.js";
 import { QueueViews } from "./queue-views.js";
@@ -23,6 +24,7 @@ export interface LockContext {
   readonly holderRecords: HolderRecords;
   readonly entries: Batcher;
   readonly withdrawals: Batcher;
+  readonly handOffs: HandOffs;
   readonly queueViews: QueueViews;
   readonly callers: Callers;
   /** Whether `schedule` and `lead` replace an earlier call with the same name, as code that is reloaded needs. */
@@ -45,6 +47,7 @@ export function createLockContext(calls: Calls, replacesByName = false): LockCon
     holderRecords: new HolderRecords(calls),
     entries: new Batcher(calls),
     withdrawals: new Batcher(calls),
+    handOffs: new HandOffs(watches),
     queueViews: new QueueViews(calls, watches),
     callers: new Callers(),
     replacesByName,

@@ -23,7 +23,7 @@ import type { Claim } from "./claim.js";
 import type { LockContext } from "./context.js";
 import type { Lock, TryLockOptions } from "./lock.js";
 import { POLL_MS } from "./own-key.js";
-import { MIN_REQUEST_MS, Queue, type QueueOptions } from "./queue.js";
+import { MIN_REQUEST_MS, type Place, Queue, type QueueOptions } from "./queue.js";
 
 export async function acquireLock(context: LockContext, name: string, options: QueueOptions): Promise<Lock> {
   return await new LockQueue(context, name, options).acquire();
@@ -44,17 +44,17 @@ class LockQueue extends Queue {
     return `lock "${this.name}"`;
   }
 
-  protected async enter(claim: Claim): Promise<ResponseHeader | null> {
+  protected async enter(claim: Claim): Promise<Place> {
     if (this.remainingMs() <= 0) {
       const { header, responses, isRepeated } = await this.submit(claim, [entryIfFree(this.nameBytes, this.candidate(claim))]);
       const { succeeded, found } = conditionalOf(responses[0]);
       claim.answered(succeeded ? header.revision : 0, isRepeated);
-      if (succeeded) return header;
+      if (succeeded) return { header, others: [], isAcquired: true };
       if (found !== undefined && found.lease !== claim.lease.id && isCandidate(this.nameBytes, found))
         this.checkDeadline(`waiting for the key "${keyText(found.key)}"`);
     }
-    const { header, isFirst } = await this.append(claim);
-    return isFirst ? header : null;
+    const { header, others, isFirst } = await this.append(claim);
+    return { header, others, isAcquired: isFirst };
   }
 
   protected async waitForTurn({ key, token }: Claim, signal: AbortSignal): Promise<ResponseHeader | null> {

@@ -1,10 +1,10 @@
 /** Watches a holder's own key. If that key is deleted, the next candidate acquires the lock even though the lease is still alive. */
 import { Lease as LeaseService } from "../../protocol/gen/lease_pb.js";
-import type { ResponseHeader } from "../../protocol/index.js";
 import type { Calls, RequestOptions } from "../calls/calls.js";
 import { LEASE_GONE } from "../data/keep-alive.js";
 import { range } from "../data/kv.js";
 import { untilChanged } from "../data/watch/until-changed.js";
+import type { WatchStart } from "../data/watch/watcher.js";
 import type { Claim } from "./claim.js";
 import type { LockContext } from "./context.js";
 
@@ -15,7 +15,7 @@ export const KEY_DELETED = "the lock was lost: its key was deleted";
 export async function followOwnKey(
   { calls, backgroundWatches }: LockContext,
   claim: Claim,
-  confirmed: ResponseHeader,
+  confirmed: WatchStart,
 ): Promise<void> {
   const { key, token, lease, ended: signal } = claim;
   const retryLater = (): Promise<void> => calls.pause(POLL_MS, signal, true);

@@ -1,10 +1,19 @@
 /** What locks and semaphores have in common: taking a lease, joining the queue, retrying through outages, and giving up. */
-import { type Candidate, type Entered, enteredOf, entry, type RequestOp, type ResponseHeader } from "../../protocol/index.js";
+import {
+  type Candidate,
+  candidatesOf,
+  type Entered,
+  enteredOf,
+  entry,
+  type RequestOp,
+  type ResponseHeader,
+} from "../../protocol/index.js";
 import { hasCode, StoreError, withNeededPrefix } from "../basics/errors.js";
 import { link } from "../basics/signals.js";
 import { DEFAULT_TIMEOUT_MS, type RequestOptions } from "../calls/calls.js";
 import { withOutcome } from "../calls/outcomes.js";
 import { keyBytes, keyText } from "../data/keys.js";
+import type { WatchStart } from "../data/watch/watcher.js";
 import type { PartResult } from "./batcher.js";
 import { Claim } from "./claim.js";
 import type { LockContext } from "./context.js";
@@ -25,6 +34,13 @@ const NO_VALUE = new Uint8Array(0);
 export interface QueueOptions extends LockOptions {
   /** Aborts the `signal` of the acquired lock. */
   readonly stop?: AbortSignal | undefined;
+}
+
+/** What the response to an entry shows. */
+export interface Place extends Pick<Entered, "others"> {
+  readonly header: ResponseHeader;
+  /** The response already proves ownership. */
+  readonly isAcquired: boolean;
 }
 
 /** One call's wait in a queue. */
@@ -57,8 +73,8 @@ export abstract class Queue {
   /** Names the queue in messages. */
   protected abstract get label(): string;
 
-  /** Creates the claim's key. Resolves with the response's header if that response already proves ownership. */
-  protected abstract enter(claim: Claim): Promise<ResponseHeader | null>;
+  /** Creates the claim's key. */
+  protected abstract enter(claim: Claim): Promise<Place>;
 
   /** Resolves with the header of the read that confirmed ownership, or with null if the claim's key was deleted. */
   protected abstract waitForTurn(claim: Claim, signal: AbortSignal): Promise<ResponseHeader | null>;
@@ -90,11 +106,12 @@ export abstract class Queue {
     const claim = new Claim(this.context, this.name, this.keyName(), lease);
     const enteredAt = calls.clock.monotonicMs();
     try {
-      const header = (await this.enter(claim)) ?? (await this.#wait(claim));
+      const place = await this.enter(claim);
+      const proof = place.isAcquired ? place.header : await this.#wait(claim, place);
       claim.check();
       calls.drain.check();
-      if (header !== null) {
-        claim.hold(header);
+      if (proof !== null) {
+        claim.hold(proof);
         holderRecords.acquired(claim, calls.clock.monotonicMs() - enteredAt);
         claim.holder = new Work(this.context, claim, { label: this.label, caller: this.#caller, request: this.#options.stop });
         return new Lock(this.name, claim.holder, calls.drain);
@@ -116,13 +133,17 @@ export abstract class Queue {
     return null;
   }
 
-  async #wait(claim: Claim): Promise<ResponseHeader | null> {
+  async #wait(claim: Claim, { header, others }: Place): Promise<WatchStart | null> {
     using either = link(claim.ended, this.#options.signal, this.context.calls.drain.signal);
     const { clock } = this.context.calls;
     const since = clock.monotonicMs();
     const cancelTimer = clock.setTimer(SELF_WAIT_MS, () => this.#warnIfSelfBlocked(since), { isBackground: true });
+    const { key, token } = claim;
+    const { nameBytes, permits } = this;
+    const waiter = { queue: candidatesOf(nameBytes), keyName: this.keyName(), permits, key, token, enteredAt: header, others };
     try {
-      return await this.waitForTurn(claim, either.signal);
+      const proof = await this.context.handOffs.proveTurn(waiter, either.signal, this.remainingMs());
+      return proof ?? (await this.waitForTurn(claim, either.signal));
     } finally {
       cancelTimer();
     }

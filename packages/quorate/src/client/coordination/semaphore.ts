@@ -6,7 +6,7 @@ import { txn } from "../data/kv.js";
 import type { Claim } from "./claim.js";
 import type { LockContext } from "./context.js";
 import type { Lock, LockOptions } from "./lock.js";
-import { Queue } from "./queue.js";
+import { type Place, Queue } from "./queue.js";
 
 /** A waiter reads up to this many keys. */
 const MAX_PERMITS = 10_000;
@@ -30,9 +30,9 @@ class SemaphoreQueue extends Queue {
     return keyBytes(`${semaphorePrefix(this.name)}/${this.permits}`);
   }
 
-  protected async enter(claim: Claim): Promise<ResponseHeader | null> {
-    const { header, keysBefore } = await this.append(claim);
-    return keysBefore < this.permits ? header : null;
+  protected async enter(claim: Claim): Promise<Place> {
+    const { header, others, keysBefore } = await this.append(claim);
+    return { header, others, isAcquired: keysBefore < this.permits };
   }
 
   protected async waitForTurn({ key, token }: Claim, signal: AbortSignal): Promise<ResponseHeader | null> {

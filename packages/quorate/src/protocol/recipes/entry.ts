@@ -22,6 +22,8 @@ export interface Entered {
   readonly token: number;
   /** The number of keys that were under the name before. */
   readonly keysBefore: number;
+  /** Those keys, or null if there are too many to list. etcd 3.7 omits their leases. */
+  readonly others: readonly KeyValue[] | null;
   /** None of them can be a candidate, so the lock is acquired. If false, it may still be free. */
   readonly isFirst: boolean;
 }
@@ -31,7 +33,7 @@ export function enteredOf(name: Uint8Array, [listing, put]: readonly ResponseOp[
   if (listing?.kind !== "range" || put?.kind !== "put") throw new Error("the response does not match the lock request");
   const { kvs, more, count } = listing.response;
   const isFirst = !more && kvs.every(({ key }) => leaseOfCandidate(name, key) === null);
-  return { token: put.response.prevKv?.createRevision ?? revision, keysBefore: count, isFirst };
+  return { token: put.response.prevKv?.createRevision ?? revision, keysBefore: count, others: more ? null : kvs, isFirst };
 }
 
 /**

@@ -1,9 +1,9 @@
 /** Waits for the next change of a key or a range. */
-import type { ResponseHeader } from "../../../protocol/index.js";
 import { hasCode } from "../../basics/errors.js";
 import { link } from "../../basics/signals.js";
 import { MAX_TIMER_MS } from "../../calls/calls.js";
 import type { KeyRange } from "../keys.js";
+import type { WatchStart } from "./watcher.js";
 import type { Watches } from "./watches.js";
 
 /**
@@ -13,7 +13,7 @@ import type { Watches } from "./watches.js";
 export async function untilChanged(
   watches: Watches,
   keys: Uint8Array | KeyRange,
-  after: ResponseHeader,
+  after: WatchStart,
   signal: AbortSignal | undefined,
   timeoutMs = Number.POSITIVE_INFINITY,
 ): Promise<"deleted" | "unknown"> {

@@ -1,0 +1,125 @@
+/**
+ * Proves a waiter's turn without a read. The response to a waiter's entry lists the queue at one revision, and a watch delivers
+ * every later change in order, so together they show the queue at each revision.
+ *
+ * This is only a shortcut. It gives up, and leaves the decision to a read, if anything but candidates is stored under the name, if
+ * the watch fails, or if the wait is long.
+ */
+import { isCandidate, type KeyValue } from "../../protocol/index.js";
+import type { KeyRange } from "../data/keys.js";
+import type { WatchStart } from "../data/watch/watcher.js";
+import type { Watches } from "../data/watch/watches.js";
+
+/**
+ * After this long, a read adds little to the wait. A watch also cannot notice every restore from a backup, which takes longer than
+ * this, and following a whole queue costs more than following one predecessor.
+ */
+export const SHORT_WAIT_MS = 1000;
+
+export interface Waiter {
+  readonly queue: KeyRange;
+  /** The name that the keys of candidates extend. It determines `queue` and `permits`. */
+  readonly keyName: Uint8Array;
+  readonly permits: number;
+  readonly token: number;
+  readonly key: Uint8Array;
+  /** The queue right after the waiter has entered it. */
+  readonly enteredAt: WatchStart;
+  /** The other keys at that revision, or null if the response did not list all of them. */
+  readonly others: readonly KeyValue[] | null;
+}
+
+/** Receives the revision at which the turn had come, or null if a read must decide. */
+type Settle = (proof: WatchStart | null) => void;
+
+/** One queue, followed for all waiters of a store. */
+class FollowedQueue {
+  readonly stop = new AbortController();
+  readonly waiters = new Map<string, { readonly token: number; readonly settle: Settle }>();
+  readonly #first: Waiter;
+  /** The creation revisions of the keys, oldest first. */
+  readonly #tokens: Map<string, number>;
+  #revision: number;
+
+  constructor(first: Waiter, others: readonly KeyValue[]) {
+    const keys = [...others, { key: first.key, createRevision: first.token }].sort((a, b) => a.createRevision - b.createRevision);
+    this.#first = first;
+    this.#tokens = new Map(keys.map(({ key, createRevision }) => [idOf(key), createRevision]));
+    this.#revision = first.enteredAt.revision;
+  }
+
+  async follow(watches: Watches): Promise<void> {
+    const { queue, keyName, enteredAt } = this.#first;
+    for await (const events of watches.follow(queue, enteredAt, this.stop.signal)) {
+      for (const { isDelete, keyValue } of events) {
+        if (isDelete) this.#tokens.delete(idOf(keyValue.key));
+        else if (isCandidate(keyName, keyValue)) this.#tokens.set(idOf(keyValue.key), keyValue.createRevision);
+        else return this.stop.abort();
+        this.#revision = keyValue.modRevision;
+      }
+      this.settleDue();
+    }
+  }
+
+  settleDue(): void {
+    const { permits, enteredAt } = this.#first;
+    for (const [id, { token, settle }] of this.waiters)
+      if (this.#revision >= token && this.#tokens.get(id) !== token) settle(null);
+    let rank = 0;
+    for (const [id, token] of this.#tokens) {
+      if (++rank > permits) return;
+      const waiter = this.waiters.get(id);
+      if (waiter?.token === token) waiter.settle({ ...enteredAt, revision: this.#revision });
+    }
+  }
+}
+
+export class HandOffs {
+  readonly #watches: Watches;
+  readonly #queues = new Map<string, FollowedQueue>();
+
+  constructor(watches: Watches) {
+    this.#watches = watches;
+  }
+
+  /** Resolves with a revision at which it was the waiter's turn, or with null if a read must decide. Never rejects. */
+  async proveTurn(waiter: Waiter, signal: AbortSignal, timeoutMs: number): Promise<WatchStart | null> {
+    if (timeoutMs <= 0 || signal.aborted) return null;
+    const followed = this.#queues.get(idOf(waiter.keyName)) ?? this.#follow(waiter);
+    if (followed === null) return null;
+    const id = idOf(waiter.key);
+    const proof = new Promise<WatchStart | null>((settle) => followed.waiters.set(id, { token: waiter.token, settle }));
+    const giveUp = (): void => followed.waiters.get(id)?.settle(null);
+    // The watch keeps the process alive.
+    const cancelTimer = this.#watches.clock.setTimer(Math.ceil(Math.min(timeoutMs, SHORT_WAIT_MS)), giveUp, {
+      isBackground: true,
+    });
+    signal.addEventListener("abort", giveUp);
+    followed.settleDue();
+    await proof;
+    cancelTimer();
+    signal.removeEventListener("abort", giveUp);
+    followed.waiters.delete(id);
+    if (followed.waiters.size === 0) followed.stop.abort();
+    return proof;
+  }
+
+  #follow(waiter: Waiter): FollowedQueue | null {
+    const { keyName, others } = waiter;
+    if (others === null || !others.every((each) => isCandidate(keyName, each))) return null;
+    const followed = new FollowedQueue(waiter, others);
+    this.#queues.set(idOf(keyName), followed);
+    followed.stop.signal.addEventListener("abort", () => {
+      this.#queues.delete(idOf(keyName));
+      for (const { settle } of followed.waiters.values()) settle(null);
+    });
+    const stop = (): void => followed.stop.abort();
+    void followed.follow(this.#watches).then(stop, stop);
+    return followed;
+  }
+}
+
+/** Latin-1 preserves every byte. */
+function idOf(key: Uint8Array): string {
+  return Buffer.from(key.buffer, key.byteOffset, key.length).toString("latin1");
+}

@@ -1,0 +1,139 @@
+/** A short wait ends on the evidence of a watch, without a read. These tests run on a fake clock. */
+import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
+import { SHORT_WAIT_MS } from "../../src/client/coordination/hand-offs.js";
+import type { Lock } from "../../src/client/coordination/lock.js";
+import { acquireLock } from "../../src/client/coordination/lock-queue.js";
+import { acquirePermit } from "../../src/client/coordination/semaphore.js";
+import { deleteOp, putOp, txnRequest } from "../../src/protocol/index.js";
+import { ScriptedCluster, settle, type Tracked } from "./scripted-cluster.js";
+
+let cluster: ScriptedCluster;
+beforeEach(() => {
+  vi.useFakeTimers();
+  cluster = new ScriptedCluster();
+});
+afterEach(() => {
+  cluster.calls.beginToClose();
+  cluster.context.leases.lose();
+  vi.useRealTimers();
+});
+
+const lock = (): Promise<Lock> => acquireLock(cluster.context, "lock", {});
+const permit = (): Promise<Lock> => acquirePermit(cluster.context, "semaphore", 2, {});
+const count = (method: string): number => cluster.requests.filter((each) => each === method).length;
+const bytes = (text: string): Uint8Array => new TextEncoder().encode(text);
+/** Far shorter than a short wait. */
+const moment = (): Promise<void> => settle(30);
+
+/** Lease IDs count from 1, so the calls get the keys "lock/1", "lock/2" and so on. */
+async function queueUp(length: number, acquire = lock): Promise<Tracked<Lock>[]> {
+  const calls: Tracked<Lock>[] = Array.from({ length }, () => ({}));
+  for (const call of calls) {
+    acquire().then(
+      (value) => Object.assign(call, { value }),
+      (error: unknown) => Object.assign(call, { error }),
+    );
+    await moment();
+  }
+  return calls;
+}
+
+const holding = (calls: readonly Tracked<Lock>[]): boolean[] => calls.map(({ value }) => value?.lost.aborted === false);
+
+test.each([
+  ["3 callers of a lock", 3, lock],
+  ["40 callers of a lock", 40, lock],
+  ["5 callers of a semaphore", 5, permit],
+])("a hand-off between %s takes two writes and no read, in order of arrival", async (_, callers, acquire) => {
+  const tokens: number[] = [];
+  const rounds = 4;
+  const caller = async (): Promise<void> => {
+    for (let round = 0; round < rounds; round += 1) {
+      const held = await acquire();
+      tokens.push(held.token);
+      await held.release();
+    }
+  };
+  for (let started = 0; started < callers; started += 1) void caller();
+  for (let ms = 0; ms < SHORT_WAIT_MS / 2; ms += 1) await vi.advanceTimersByTimeAsync(1);
+  expect([count("Txn"), count("ReadTxn"), count("Range")]).toEqual([2 * callers * rounds, 0, 0]);
+  expect(tokens).toEqual(tokens.toSorted((a, b) => a - b));
+  expect(new Set(tokens).size).toBe(callers * rounds);
+});
+
+describe("during a short wait", () => {
+  test("a waiter keeps waiting for the holder when the waiter before it leaves", async () => {
+    const calls = await queueUp(3);
+    cluster.revoke(2n);
+    await moment();
+    expect(holding(calls)).toEqual([true, false, false]);
+  });
+
+  test("a waiter whose key is deleted together with the holder's enters again", async () => {
+    const [holder, waiter] = await queueUp(2);
+    cluster.store.delete({ key: "lock/", rangeEnd: "lock0" });
+    const deletedAt = cluster.store.machine.currentRevision;
+    await moment();
+    expect([holder?.value?.lost.aborted, (waiter?.value?.token ?? 0) > deletedAt]).toEqual([true, true]);
+  });
+
+  test("a waiter whose key was recreated does not take the turn of the new key", async () => {
+    const [holder, waiter] = await queueUp(2);
+    const created = cluster.store.machine.currentRevision;
+    cluster.store.delete({ key: "lock/2" });
+    cluster.store.put({ key: "lock/2", lease: 2n });
+    cluster.store.delete({ key: "lock/1" });
+    await moment();
+    expect([holder?.value?.lost.aborted, (waiter?.value?.token ?? 0) > created]).toEqual([true, true]);
+  });
+
+  test("a revision that also writes data proves nothing", async () => {
+    const [, waiter] = await queueUp(2);
+    const success = [deleteOp({ key: bytes("lock/1") }), putOp({ key: bytes("lock/data") }), deleteOp({ key: bytes("lock/2") })];
+    cluster.store.txn(txnRequest({ success }));
+    const deletedAt = cluster.store.machine.currentRevision;
+    await moment();
+    expect(waiter?.value?.token).toBeGreaterThan(deletedAt);
+  });
+
+  test("a holder notices a deletion that directly follows the proof of its turn", async () => {
+    const [holder, waiter] = await queueUp(2);
+    await holder?.value?.release();
+    await vi.advanceTimersByTimeAsync(1);
+    cluster.store.delete({ key: "lock/2" });
+    await moment();
+    expect(waiter?.value?.lost.aborted).toBe(true);
+  });
+
+  test.each(["before the first waiter", "between two waiters"])("data that is written %s delays nobody", async (when) => {
+    const [holder] = await queueUp(1);
+    const early = await queueUp(when === "between two waiters" ? 1 : 0);
+    cluster.store.put({ key: "lock/1a" });
+    const [last] = await queueUp(1);
+    for (const each of [holder, ...early]) {
+      await each?.value?.release();
+      await moment();
+    }
+    expect(last?.value?.lost.aborted).toBe(false);
+  });
+
+  test("a holder that is beyond the keys that an entry lists is not overlooked", async () => {
+    const leases = Array.from({ length: 20 }, () => cluster.grant());
+    const keys = leases.map((lease) => ({ key: `lock/${lease.toString(16)}`, lease })).sort((a, b) => a.key.localeCompare(b.key));
+    for (const key of keys) cluster.store.put(key);
+    const calls = await queueUp(1);
+    for (const { lease } of keys.slice(0, -1)) cluster.revoke(lease);
+    await moment();
+    expect(holding(calls)).toEqual([false]);
+  });
+});
+
+test("a waiter whose watch is silent asks after a short wait", async () => {
+  const [holder, waiter] = await queueUp(2);
+  cluster.dropsWatchResponses = true;
+  await holder?.value?.release();
+  await moment();
+  expect(waiter).toEqual({});
+  await settle(SHORT_WAIT_MS);
+  expect([waiter?.value?.lost.aborted, count("ReadTxn")]).toEqual([false, 1]);
+});
