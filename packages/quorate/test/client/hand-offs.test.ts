@@ -137,3 +137,29 @@ test("a waiter whose watch is silent asks after a short wait", async () => {
   await settle(SHORT_WAIT_MS);
   expect([waiter?.value?.lost.aborted, count("ReadTxn")]).toEqual([false, 1]);
 });
+
+test.each(["", "3.5.0"])('a waiter reads if the storage version is "%s", whose watches can lose a deletion', async (version) => {
+  cluster.storageVersion = version;
+  const [holder, waiter] = await queueUp(2);
+  await holder?.value?.release();
+  await moment();
+  expect([waiter?.value?.lost.aborted, count("ReadTxn")]).toEqual([false, 2]);
+});
+
+test("a waiter reads if the response to its entry was late, because the cluster may have been restored meanwhile", async () => {
+  await queueUp(1);
+  cluster.beforeResponse = (method) => method === "Txn" && new Promise((resolve) => setTimeout(resolve, SHORT_WAIT_MS));
+  await queueUp(1);
+  await settle(SHORT_WAIT_MS);
+  expect(count("ReadTxn")).toBe(1);
+});
+
+test("a lock that is named like the keys of a semaphore does not get its permits", async () => {
+  const permits = await queueUp(3, permit);
+  const locks = await queueUp(2, () => acquireLock(cluster.context, "_quorate/semaphores/semaphore/2", {}));
+  for (const each of permits) {
+    await each.value?.release();
+    await moment();
+  }
+  expect(holding(locks)).toEqual([true, false]);
+});

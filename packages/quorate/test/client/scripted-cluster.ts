@@ -5,6 +5,7 @@ import { expect, vi } from "vitest";
 import { Authority } from "../../src/api/auth/authority.js";
 import { DEFAULT_AUTH_SETTINGS } from "../../src/api/auth/settings.js";
 import type { Backend } from "../../src/api/backend.js";
+import { API_VERSION } from "../../src/api/version.js";
 import { WatchService } from "../../src/api/watch/watch-service.js";
 import type { Log } from "../../src/client/basics/log.js";
 import { Calls } from "../../src/client/calls/calls.js";
@@ -16,6 +17,7 @@ import {
   RefusedCall,
   type StreamListener,
 } from "../../src/client/transport/channel.js";
+import { Maintenance } from "../../src/protocol/gen/maintenance_pb.js";
 import {
   decodeRangeRequest,
   decodeTxnRequest,
@@ -24,6 +26,7 @@ import {
   WireWriter,
   writeHeader,
 } from "../../src/protocol/index.js";
+import { encode } from "../../src/protocol/rpc.js";
 import { decodeResult, encodeCommand, encodeResponseWithHeader } from "../../src/store/index.js";
 import { IN_PROCESS } from "../../src/transport/context.js";
 import { encodeRangeResponse } from "../protocol/encoders.js";
@@ -89,6 +92,7 @@ export class ScriptedCluster implements Channel {
   /** The methods of all requests and streams so far. */
   readonly requests: string[] = [];
   dropsWatchResponses = false;
+  storageVersion = API_VERSION;
   readonly #watchListeners = new Set<StreamListener>();
   readonly #leases = new Set<bigint>();
   #lastLease = 0n;
@@ -176,6 +180,8 @@ export class ScriptedCluster implements Channel {
         if (!result.ok) return expect.unreachable(result.fault.message);
         return encodeRangeResponse(result.response, { ...ORIGIN, revision: result.revision });
       }
+      case "Status":
+        return encode(Maintenance.method.status.output, { storageVersion: this.storageVersion });
       case "LeaseGrant":
         return this.#leaseResponse(this.grant());
       case "LeaseRevoke":

@@ -94,9 +94,23 @@ export const CLIENT_LOCKS: readonly StoreMutant[] = [
     },
     {
       id: "HO05",
-      title: "a waiter relies on a silent watch for as long as it may wait",
-      find: "Math.min(timeoutMs, SHORT_WAIT_MS)",
-      replace: "Math.min(timeoutMs, 60_000)",
+      title: "the watch of an old etcd proves a turn",
+      find: "minor >= 6",
+      replace: "minor >= 5",
+    },
+    {
+      id: "HO07",
+      title: "a lock shares the followed queue of a semaphore",
+      find: "const known = this.#queues.get(id);",
+      replace: "const [known] = this.#queues.values();",
+    },
+  ]),
+  ...bugsIn("client/coordination/queue.ts", "client/hand-offs.test.ts", [
+    {
+      id: "HO08",
+      title: "a short wait starts with the response to the entry",
+      find: "sentAt + SHORT_WAIT_MS",
+      replace: "since + SHORT_WAIT_MS",
     },
   ]),
   ...bugsIn("protocol/recipes/entry.ts", "client/hand-offs.test.ts", [

@@ -47,7 +47,7 @@ export function createLockContext(calls: Calls, replacesByName = false): LockCon
     holderRecords: new HolderRecords(calls),
     entries: new Batcher(calls),
     withdrawals: new Batcher(calls),
-    handOffs: new HandOffs(watches),
+    handOffs: new HandOffs(calls, watches),
     queueViews: new QueueViews(calls, watches),
     callers: new Callers(),
     replacesByName,

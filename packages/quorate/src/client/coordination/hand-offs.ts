@@ -3,22 +3,25 @@
  * every later change in order, so together they show the queue at each revision.
  *
  * This is only a shortcut. It gives up, and leaves the decision to a read, if anything but candidates is stored under the name, if
- * the watch fails, or if the wait is long.
+ * the watch fails or may lose events, or if the wait is long.
  */
+import { Maintenance } from "../../protocol/gen/maintenance_pb.js";
 import { isCandidate, type KeyValue } from "../../protocol/index.js";
+import { StoreError } from "../basics/errors.js";
+import type { Calls } from "../calls/calls.js";
 import type { KeyRange } from "../data/keys.js";
 import type { WatchStart } from "../data/watch/watcher.js";
 import type { Watches } from "../data/watch/watches.js";
 
 /**
- * After this long, a read adds little to the wait. A watch also cannot notice every restore from a backup, which takes longer than
+ * This long after an entry was sent, a read adds little to the wait. A watch also cannot notice every restore from a backup, which takes longer than
  * this, and following a whole queue costs more than following one predecessor.
  */
 export const SHORT_WAIT_MS = 1000;
 
 export interface Waiter {
   readonly queue: KeyRange;
-  /** The name that the keys of candidates extend. It determines `queue` and `permits`. */
+  /** The name that the keys of candidates extend. */
   readonly keyName: Uint8Array;
   readonly permits: number;
   readonly token: number;
@@ -75,47 +78,71 @@ class FollowedQueue {
 }
 
 export class HandOffs {
+  readonly #calls: Calls;
   readonly #watches: Watches;
   readonly #queues = new Map<string, FollowedQueue>();
+  #isGapless: Promise<boolean> | null = null;
 
-  constructor(watches: Watches) {
+  constructor(calls: Calls, watches: Watches) {
+    this.#calls = calls;
     this.#watches = watches;
   }
 
-  /** Resolves with a revision at which it was the waiter's turn, or with null if a read must decide. Never rejects. */
-  async proveTurn(waiter: Waiter, signal: AbortSignal, timeoutMs: number): Promise<WatchStart | null> {
-    if (timeoutMs <= 0 || signal.aborted) return null;
-    const followed = this.#queues.get(idOf(waiter.keyName)) ?? this.#follow(waiter);
+  /**
+   * Resolves with a revision at which it was the waiter's turn, or with null if a read must decide. `deadline` is a time of the
+   * monotonic clock. Never rejects.
+   */
+  async proveTurn(waiter: Waiter, signal: AbortSignal, deadline: number): Promise<WatchStart | null> {
+    const { clock } = this.#calls;
+    const remainingMs = Math.ceil(deadline - clock.monotonicMs());
+    const followed = remainingMs <= 0 || signal.aborted ? null : this.#follow(waiter);
     if (followed === null) return null;
     const id = idOf(waiter.key);
-    const proof = new Promise<WatchStart | null>((settle) => followed.waiters.set(id, { token: waiter.token, settle }));
+    const settled = new Promise<WatchStart | null>((settle) => followed.waiters.set(id, { token: waiter.token, settle }));
     const giveUp = (): void => followed.waiters.get(id)?.settle(null);
-    // The watch keeps the process alive.
-    const cancelTimer = this.#watches.clock.setTimer(Math.ceil(Math.min(timeoutMs, SHORT_WAIT_MS)), giveUp, {
-      isBackground: true,
-    });
+    const cancelTimer = clock.setTimer(remainingMs, giveUp);
     signal.addEventListener("abort", giveUp);
     followed.settleDue();
-    await proof;
+    const proof = await settled;
     cancelTimer();
     signal.removeEventListener("abort", giveUp);
     followed.waiters.delete(id);
     if (followed.waiters.size === 0) followed.stop.abort();
-    return proof;
+    // After a pause of the process, an event can overtake the timer.
+    return clock.monotonicMs() < deadline ? proof : null;
   }
 
   #follow(waiter: Waiter): FollowedQueue | null {
-    const { keyName, others } = waiter;
+    const { queue, keyName, permits, others } = waiter;
+    const id = `${permits} ${queue.key.length} ${idOf(keyName)}`;
+    const known = this.#queues.get(id);
+    if (known !== undefined) return known;
     if (others === null || !others.every((each) => isCandidate(keyName, each))) return null;
     const followed = new FollowedQueue(waiter, others);
-    this.#queues.set(idOf(keyName), followed);
+    this.#queues.set(id, followed);
     followed.stop.signal.addEventListener("abort", () => {
-      this.#queues.delete(idOf(keyName));
+      this.#queues.delete(id);
       for (const { settle } of followed.waiters.values()) settle(null);
     });
     const stop = (): void => followed.stop.abort();
-    void followed.follow(this.#watches).then(stop, stop);
+    this.#isGapless ??= this.#askIfGapless();
+    this.#isGapless.then((isGapless) => (isGapless ? followed.follow(this.#watches) : undefined)).then(stop, stop);
     return followed;
+  }
+
+  /**
+   * Before 3.6, etcd could lose a deletion at the revision of a compaction (etcd #18089, #19179), so a waiter might miss that of its
+   * own key. The storage version reaches 3.6 once all members have.
+   */
+  async #askIfGapless(): Promise<boolean> {
+    try {
+      const { storageVersion } = await this.#calls.rpc(Maintenance.method.status, {}, "read", { timeoutMs: SHORT_WAIT_MS });
+      const [major = 0, minor = 0] = storageVersion.split(".").map(Number);
+      return major > 3 || (major === 3 && minor >= 6);
+    } catch (error) {
+      if (error instanceof StoreError && error.retry === "now") this.#isGapless = null;
+      return false;
+    }
   }
 }
 

@@ -17,6 +17,7 @@ import type { WatchStart } from "../data/watch/watcher.js";
 import type { PartResult } from "./batcher.js";
 import { Claim } from "./claim.js";
 import type { LockContext } from "./context.js";
+import { SHORT_WAIT_MS } from "./hand-offs.js";
 import { RECORD_BYTES } from "./holder-records.js";
 import { Lock, type LockOptions } from "./lock.js";
 import { Work } from "./work.js";
@@ -107,7 +108,7 @@ export abstract class Queue {
     const enteredAt = calls.clock.monotonicMs();
     try {
       const place = await this.enter(claim);
-      const proof = place.isAcquired ? place.header : await this.#wait(claim, place);
+      const proof = place.isAcquired ? place.header : await this.#wait(claim, place, enteredAt);
       claim.check();
       calls.drain.check();
       if (proof !== null) {
@@ -133,7 +134,7 @@ export abstract class Queue {
     return null;
   }
 
-  async #wait(claim: Claim, { header, others }: Place): Promise<WatchStart | null> {
+  async #wait(claim: Claim, { header, others }: Place, sentAt: number): Promise<WatchStart | null> {
     using either = link(claim.ended, this.#options.signal, this.context.calls.drain.signal);
     const { clock } = this.context.calls;
     const since = clock.monotonicMs();
@@ -142,7 +143,11 @@ export abstract class Queue {
     const { nameBytes, permits } = this;
     const waiter = { queue: candidatesOf(nameBytes), keyName: this.keyName(), permits, key, token, enteredAt: header, others };
     try {
-      const proof = await this.context.handOffs.proveTurn(waiter, either.signal, this.remainingMs());
+      const proof = await this.context.handOffs.proveTurn(
+        waiter,
+        either.signal,
+        Math.min(this.#deadline, sentAt + SHORT_WAIT_MS),
+      );
       return proof ?? (await this.waitForTurn(claim, either.signal));
     } finally {
       cancelTimer();
