@@ -1,4 +1,4 @@
-/** Programs that the benchmarks build with Go. The scripts cache them. */
+/** Programs that the benchmarks build: the packages as users install them, and Go programs, which the scripts cache. */
 import { execFileSync } from "node:child_process";
 import { fileURLToPath } from "node:url";
 
@@ -10,4 +10,11 @@ export function buildProgram(script: "etcd.mjs" | "go-load.mjs", argument: strin
   } catch {
     return null;
   }
+}
+
+/** Bundles the packages as `npm install` would, and returns the URL of the `dist` folder of `quorate`. */
+export function buildPackages(): URL {
+  const script = fileURLToPath(new URL("../../scripts/prepare.mjs", import.meta.url));
+  execFileSync(process.execPath, [script, "--assemble"], { stdio: ["ignore", "ignore", "inherit"] });
+  return new URL("../../dist/node_modules/quorate/dist/", import.meta.url);
 }

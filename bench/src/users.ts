@@ -2,7 +2,7 @@
 import { spawnSync } from "node:child_process";
 import { mkdirSync, mkdtempSync, rmSync } from "node:fs";
 import { join, resolve } from "node:path";
-import { buildProgram } from "./built-programs.js";
+import { buildPackages, buildProgram } from "./built-programs.js";
 import { BenchFailure } from "./failure.js";
 import { checkDirectory } from "./file-system.js";
 import { describeRun, machineFacts } from "./machine-facts.js";
@@ -24,8 +24,8 @@ const ETCD = "3.7.5";
 
 const HELP = `Usage: npm run bench -- users [options]
 
-Measures Quorate, etcd, Redlock and PostgreSQL on default settings. All rows take about ten minutes.
-A peer that is missing is skipped.
+Measures the bundled packages of Quorate, etcd, Redlock and PostgreSQL on default settings.
+All rows take about ten minutes. A peer that is missing is skipped.
 
   --rows <list>            rows to measure, separated by commas (default: all)
   --peers <list>           any of ${PEERS.join(", ")}, or none (default: all)
@@ -100,6 +100,7 @@ async function bench(given: Given): Promise<void> {
     etcd: etcd ?? "",
     postgres: postgres ?? "",
     goPuts,
+    installed: buildPackages(),
     record(id, system, sample) {
       const row = results.find((each) => each.id === id);
       if (row === undefined) return;

@@ -3,13 +3,18 @@ import { Redlock } from "@sesamecare-oss/redlock";
 import { Etcd3 } from "etcd3";
 import { Redis } from "ioredis";
 import { Pool } from "pg";
-import { connect } from "quorate";
+import type * as Quorate from "quorate";
 
 export interface ClientOrder {
   readonly library: "quorate" | "etcd3" | "redlock" | "pg";
+  /** The URL of Quorate's main module. */
+  readonly module: string;
+  /** If set, the process embeds this member of a cluster, whose peer ports are `ports`. */
+  readonly member: { readonly place: number; readonly directory: string } | undefined;
   readonly ports: readonly number[];
   readonly password: string | undefined;
-  readonly operation: "lock" | "put";
+  /** Callers of `sharedLock` use one name, and those of `lock` a name each. */
+  readonly operation: "lock" | "sharedLock" | "put";
   readonly callers: number;
   readonly forMs: number;
 }
@@ -20,7 +25,7 @@ export interface ClientReport {
   readonly failure?: string;
 }
 
-type Client = Readonly<Record<ClientOrder["operation"], (name: string) => PromiseLike<unknown>>>;
+type Client = Readonly<Record<"lock" | "put", (name: string) => PromiseLike<unknown>>>;
 
 const VALUE = "v".repeat(256);
 /** Redlock has no default. This is the one of Quorate. */
@@ -37,10 +42,15 @@ async function advisoryLock(pool: Pool, name: string): Promise<void> {
   }
 }
 
-function open({ library, ports, password, callers }: ClientOrder): Client {
+async function open({ library, module, member, ports, password, callers }: ClientOrder): Promise<Client> {
   const endpoints = ports.map((port) => `127.0.0.1:${port}`);
   if (library === "quorate") {
-    const store = connect({ endpoints });
+    const { connect, openStore } = (await import(module)) as typeof Quorate;
+    const cluster = endpoints.map((address, place) => ({ name: `m${place}`, address }));
+    const store =
+      member === undefined
+        ? connect({ endpoints })
+        : await openStore({ name: `m${member.place}`, directory: member.directory, cluster });
     return { lock: async (name) => (await store.lock(name)).release(), put: (key) => store.put(key, VALUE) };
   }
   if (library === "etcd3") {
@@ -55,7 +65,10 @@ function open({ library, ports, password, callers }: ClientOrder): Client {
       put: () => Promise.reject(new Error("only PostgreSQL's locks are measured")),
     };
   }
-  const redlock = new Redlock(ports.map((port) => new Redis(port, "127.0.0.1")));
+  const redlock = new Redlock(
+    ports.map((port) => new Redis(port, "127.0.0.1")),
+    { retryCount: -1 },
+  );
   return {
     lock: async (name) => (await redlock.acquire([name], LOCK_TTL_MS)).release(),
     put: () => Promise.reject(new Error("Redlock stores no values")),
@@ -66,13 +79,18 @@ let client: Client | null = null;
 let keys = 0;
 
 async function run(order: ClientOrder): Promise<ClientReport> {
-  client ??= open(order);
-  const operate = client[order.operation];
+  client ??= await open(order);
+  const { lock, put } = client;
+  const operate = {
+    lock: (caller: number) => lock(`lock-${process.pid}-${caller}`),
+    sharedLock: () => lock("lock"),
+    put: () => put(`key-${keys++}`),
+  }[order.operation];
   const begun = performance.now();
   let operations = 0;
   const call = async (_: unknown, caller: number): Promise<void> => {
     while (performance.now() - begun < order.forMs) {
-      await operate(order.operation === "lock" ? `lock-${caller}` : `key-${keys++}`);
+      await operate(caller);
       operations += 1;
     }
   };

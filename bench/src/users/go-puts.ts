@@ -3,7 +3,7 @@ import { execFile } from "node:child_process";
 import { promisify } from "node:util";
 import { BenchFailure } from "../failure.js";
 import type { ServerCluster } from "../grpc/servers.js";
-import { openCluster, SERVERS, type Setup, startCpuClock, type Workload } from "./workload.js";
+import { megabytesOf, openCluster, type Row, SERVERS, type Setup, startCpuClock, type Workload } from "./workload.js";
 
 export interface Puts {
   readonly connections: number;
@@ -38,6 +38,7 @@ const FRESH: readonly (Puts & { readonly id: string; readonly title: string })[]
   { id: "put-1", title: "Puts from Go, 1 client, freshly started cluster", connections: 1, callers: 1, requests: 3000 },
   { id: "put-16", title: "Puts from Go, 16 clients", connections: 16, callers: 16, requests: 20_000 },
   { id: "put-1000", title: "Puts from Go, 1,000 clients", connections: 100, callers: 1000, requests: 100_000 },
+  { id: "put-1-warm", title: "Puts from Go, 1 client, after those loads", connections: 1, callers: 1, requests: 3000 },
   {
     id: "put-256k",
     title: "Puts from Go, 8 clients, 256 KiB values",
@@ -49,11 +50,14 @@ const FRESH: readonly (Puts & { readonly id: string; readonly title: string })[]
 ];
 
 export const FRESH_PUTS: Workload = {
-  rows: FRESH.map(({ id, title }) => ({ id, title, unit: "/s" })),
+  rows: [
+    ...FRESH.map(({ id, title }): Row => ({ id, title, unit: "/s" })),
+    { id: "put-memory", title: "Peak memory of the largest server under those puts", unit: "MB" },
+  ],
   systems: SERVERS,
   async run(systems, setup) {
     // A row's predecessors warm up the cluster, so they run even if they were not selected.
-    const steps = FRESH.slice(0, FRESH.findLastIndex(({ id }) => setup.rows.has(id)) + 1);
+    const steps = FRESH.slice(0, FRESH.findLastIndex(({ id }) => setup.rows.has(id) || setup.rows.has("put-memory")) + 1);
     for (let round = 0; round < setup.rounds; round += 1) {
       for (const system of systems) {
         const cluster = await openCluster(system, setup);
@@ -64,6 +68,7 @@ export const FRESH_PUTS: Workload = {
             const { requests, seconds } = await runPuts(cluster, setup, step);
             setup.record(step.id, system, { value: requests / seconds, serverMicros: cpu() / requests });
           }
+          setup.record("put-memory", system, { value: Math.max(...pids.map((pid) => megabytesOf(pid, "VmHWM"))) });
         } finally {
           await cluster.close();
         }

@@ -1,5 +1,5 @@
 /** What a cluster costs apart from requests: restarting, idling, and adding a member. */
-import { mkdtempSync, readFileSync, rmSync } from "node:fs";
+import { mkdtempSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
 import { Processes } from "@quorate/test-support";
@@ -9,7 +9,7 @@ import { hasLeader, revisionAt } from "../grpc/client.js";
 import type { ServerCluster } from "../grpc/servers.js";
 import { untilQuiet } from "../quiet.js";
 import { type Puts, runPuts } from "./go-puts.js";
-import { openCluster, SERVERS, startCpuClock, type Workload, withEach } from "./workload.js";
+import { megabytesOf, openCluster, SERVERS, startCpuClock, type Workload, withEach } from "./workload.js";
 
 const SERVES_WITHIN_MS = 120_000;
 const POLL_MS = 20;
@@ -62,10 +62,6 @@ export const RESTARTS: Workload = {
 const SETTLE_MS = 3000;
 const IDLE_MS = 5000;
 
-function residentMegabytes(pid: number): number {
-  return (Number(/VmRSS:\s+(\d+)/.exec(readFileSync(`/proc/${pid}/status`, "utf8"))?.[1]) * 1024) / 1e6;
-}
-
 export const IDLE: Workload = {
   rows: [
     { id: "idle", title: "Idle CPU of three servers", unit: "% of a core" },
@@ -88,8 +84,8 @@ export const IDLE: Workload = {
             await pause(IDLE_MS);
             for (const { kind, cpu } of clocks) setup.record("idle", kind, { value: cpu() / 10 / (performance.now() - begun) });
             for (const { kind, pids } of all)
-              setup.record("idle-memory", kind, { value: Math.max(...pids.map(residentMegabytes)) });
-            setup.record("idle-memory", "node", { value: residentMegabytes(bare.pid) });
+              setup.record("idle-memory", kind, { value: Math.max(...pids.map((pid) => megabytesOf(pid))) });
+            setup.record("idle-memory", "node", { value: megabytesOf(bare.pid) });
           }
         } finally {
           await processes.endAll();

@@ -1,6 +1,7 @@
 /** What the workloads of `npm run bench -- users` have in common. */
-import { mkdtempSync, rmSync } from "node:fs";
+import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
+import { fileURLToPath } from "node:url";
 import { openServers, type ServerCluster, type ServerKind } from "../grpc/servers.js";
 import { threadSecondsOf } from "../process-cpu.js";
 
@@ -32,6 +33,8 @@ export interface Setup {
   readonly postgres: string;
   /** The path of the Go load generator. */
   readonly goPuts: string;
+  /** The `dist` folder of the package that users install. */
+  readonly installed: URL;
   record(row: string, system: System, sample: Sample): void;
 }
 
@@ -55,8 +58,8 @@ export async function openCluster(system: System, setup: Setup, members = 3): Pr
   const kind = SERVERS.find((each) => each === system);
   if (kind === undefined) throw new Error(`${system} is not an etcd-compatible server`);
   const directory = mkdtempSync(join(setup.directory, `${kind}-`));
-  const program = kind === "etcd" ? { program: setup.etcd } : {};
-  const cluster = await openServers(kind, directory, { execArgv: setup.execArgv, members, ...program });
+  const program = kind === "etcd" ? setup.etcd : fileURLToPath(new URL("cli/main.js", setup.installed));
+  const cluster = await openServers(kind, directory, { execArgv: setup.execArgv, members, program });
   return {
     ...cluster,
     async close() {
@@ -87,4 +90,9 @@ export function startCpuClock(pids: readonly number[]): () => number {
   const read = (): number => 1e6 * pids.reduce((sum, pid) => sum + threadSecondsOf(pid), 0);
   const before = read();
   return () => read() - before;
+}
+
+/** The resident memory of a process: now, or at its peak. */
+export function megabytesOf(pid: number, field: "VmRSS" | "VmHWM" = "VmRSS"): number {
+  return (Number(new RegExp(`${field}:\\s+(\\d+)`).exec(readFileSync(`/proc/${pid}/status`, "utf8"))?.[1]) * 1024) / 1e6;
 }
