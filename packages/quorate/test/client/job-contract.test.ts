@@ -1,6 +1,7 @@
-/** Retries, manual runs, the history, metrics and removal, by every way to reach a store. */
+/** Retries, manual runs, pauses, backfills, the history, metrics, removal and the expiry of `once`, by every way to reach a store. */
 import { once } from "node:events";
 import { readFileSync } from "node:fs";
+import { setTimeout as sleep } from "node:timers/promises";
 import { freePorts, Processes, present } from "@quorate/test-support";
 import { openStore } from "quorate";
 import { afterAll, beforeAll, describe, test, vi } from "vitest";
@@ -8,6 +9,7 @@ import { type Reached, WAYS } from "./ways.js";
 
 /** No test is running at this time. */
 const NEVER = "0 0 0 1 1 * 2999";
+const PATIENT = { timeout: 60_000 };
 
 // The failures are deliberate.
 vi.spyOn(process, "emitWarning").mockImplementation(() => undefined);
@@ -38,7 +40,7 @@ describe.concurrent.each(WAYS)("%s", (_, reach) => {
       },
       options,
     );
-    await expect.poll(() => other.jobs({ prefix: "flaky" }), { timeout: 60_000 }).toMatchObject([{ lastRun: null }]);
+    await expect.poll(() => other.jobs({ prefix: "flaky" }), PATIENT).toMatchObject([{ lastRun: null }]);
     expect(await other.runJob("flaky", { tick, wait: true })).toMatchObject({ tick, attempt: 4, state: "succeeded" });
     expect(seen).toEqual([1, 2, 3, 4].map((attempt) => [tick, attempt]));
     expect((await other.jobRuns("flaky")).map(({ state }) => state)).toEqual([
@@ -53,6 +55,46 @@ describe.concurrent.each(WAYS)("%s", (_, reach) => {
     await job.stop();
     await expect(other.runJob("flaky")).rejects.toMatchObject({ code: "refused", outcome: "not-executed" });
     expect([await other.removeJob("flaky"), await other.jobs({ prefix: "flaky" })]).toEqual([true, []]);
+  });
+
+  test("a paused job runs only on request, until it is resumed", async ({ expect }) => {
+    const { store, other } = reached;
+    const ticks: Date[] = [];
+    await (await store.schedule("mail", NEVER, () => undefined)).stop();
+    await expect.poll(() => other.jobs({ prefix: "mail" }), PATIENT).toHaveLength(1);
+    expect([await other.pauseJob("mail"), await other.pauseJob("mail")]).toEqual([true, false]);
+    const job = await store.schedule("mail", "* * * * * *", ({ tick }) => void ticks.push(tick));
+    // Two ticks pass.
+    await sleep(2100);
+    const tick = new Date("2020-01-01T00:00:00Z");
+    await store.runJob("mail", { tick, wait: true });
+    expect(ticks).toEqual([tick]);
+    expect(await other.jobs({ prefix: "mail" })).toMatchObject([{ pausedAt: expect.any(Date) as unknown }]);
+    expect([await other.resumeJob("mail"), await other.resumeJob("mail")]).toEqual([true, false]);
+    await expect.poll(() => ticks.length, PATIENT).toBeGreaterThan(1);
+    await job.stop();
+  });
+
+  test("a backfill runs the ticks of a period in order, and stops at a failure", async ({ expect }) => {
+    const { store, other } = reached;
+    const day = (number: number): Date => new Date(Date.UTC(2020, 0, number));
+    const job = await store.schedule("bill", "0 0 0 * 1 * 2020,2999", ({ tick }) => {
+      if (tick >= day(3)) throw new Error("no paper");
+    });
+    await expect.poll(() => other.jobs({ prefix: "bill" }), PATIENT).toMatchObject([{ processes: [expect.any(String)] }]);
+    expect(await other.backfillJob("bill", { from: day(1), to: day(5) })).toMatchObject(
+      ["succeeded", "succeeded", "failed"].map((state, place) => ({ tick: day(place + 1), isManual: true, state })),
+    );
+    await job.stop();
+  });
+
+  test("the record of once expires only with keepMs", async ({ expect }) => {
+    const { store, other } = reached;
+    const work = (): void => undefined;
+    const keeps = { forever: undefined, long: 3_600_000, short: 2000 };
+    for (const [name, keepMs] of Object.entries(keeps)) expect(await store.once(name, work, { keepMs })).toBe(true);
+    await expect.poll(() => other.once("short", work), PATIENT).toBe(true);
+    expect([await other.once("forever", work), await other.once("long", work)]).toEqual([false, false]);
   });
 });
 
