@@ -216,3 +216,27 @@ test.skipIf(OLD_PROGRAM === undefined).for([
   expect(endedAttempts().filter(({ pid, attempt }) => pid === other.pid && attempt === 1)).not.toEqual([]);
   for (const child of [closed, killed, own, other]) expect(child.errors).not.toMatch(/cannot start|does not run/);
 });
+
+test.skipIf(OLD_PROGRAM === undefined)(
+  "a process of a release without pauses runs a backfill, and prevents a pause until it stops",
+  async ({ skip }) => {
+    await using store = await openStore({ ...SMALL, directory: processes.folder(), listenClient: "127.0.0.1:0" });
+    const old = await start(oldEntry(), { endpoints: store.clientAddress, options: {}, workMs: 0 });
+    skip((await call(old, "hasRunJob")) === false, "the older release has no runJob");
+    skip((await call(old, "hasPauseJob")) === true, "the older release has pauseJob");
+    await expect.poll(() => store.jobs(), { timeout: 60_000 }).toMatchObject([{ processes: [expect.any(String)] }]);
+
+    const ticks = [0, 1, 2].map((second) => new Date(Date.UTC(2020, 0, 1, 0, 0, second)));
+    const runs = await store.backfillJob("report", { from: present(ticks[0], "tick"), to: ticks.at(-1) });
+    expect(runs.map(({ tick, state, runner }) => [tick, state, pidOf(runner)])).toEqual(
+      ticks.map((tick) => [tick, "succeeded", old.pid]),
+    );
+
+    const message = expect.stringContaining(` ${old.pid} runs a release that ignores pauses`) as unknown;
+    await expect(store.pauseJob("report")).rejects.toMatchObject({ code: "refused", message });
+    await tell(old, "stop");
+    expect(await store.pauseJob("report")).toBe(true);
+    const backfilled = endedAttempts().map(({ tick }) => new Date(tick));
+    expect(backfilled.filter((tick) => tick.getUTCFullYear() === 2020)).toEqual(ticks);
+  },
+);
