@@ -74,3 +74,16 @@ test("a backup fails if its reader has gone", async () => {
   expect([child.exitCode, errors]).toEqual([1, expect.stringContaining("did not accept the whole backup")]);
   expect(readdirSync(running.env.TMPDIR)).toEqual([]);
 });
+
+test("a backup that is interrupted while it writes says that its output is incomplete", async () => {
+  await using running = await application();
+  // This is more than a pipe holds, so the command waits for its reader.
+  for (const key of ["a", "b", "c", "d"]) await running.store.put(key, "x".repeat(500_000));
+  const child = spawn(process.execPath, [MAIN, "backup", "-"], { env: running.env });
+  await once(child.stdout, "readable");
+  child.kill("SIGTERM");
+  const errors = text(child.stderr.once("readable", () => void buffer(child.stdout)));
+  await once(child, "close");
+  expect([child.exitCode, await errors]).toEqual([143, expect.stringContaining("standard output is incomplete")]);
+  expect(readdirSync(running.env.TMPDIR)).toEqual([]);
+});

@@ -14,6 +14,8 @@ export interface Update extends Omit<OfflineProgress, "activity"> {
 }
 
 export class Progress {
+  /** What an interruption leaves behind. */
+  aftermath = "nothing was written";
   readonly #host: OfflineHost;
   readonly #now: () => number;
   #shownAt: number;
@@ -27,7 +29,7 @@ export class Progress {
     this.#shownAt = now();
     void host.catchSignals().then((signal) => {
       const exitCode = 128 + constants.signals[signal as NodeJS.Signals];
-      this.#interruption = new CommandFailure(`interrupted by ${signal}: nothing was written`, exitCode);
+      this.#interruption = new CommandFailure(`interrupted by ${signal}: ${this.aftermath}`, exitCode);
       this.#abandon?.(this.#interruption);
     });
   }

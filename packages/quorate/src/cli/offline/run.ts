@@ -154,6 +154,7 @@ async function backUpToOutput(command: Command<"backup">, host: OfflineHost): Pr
     const lines: string[] = [];
     await backUp({ ...command, file }, { ...host, print: (line) => lines.push(line.replace(file, "standard output")) });
     await withProgress(host, async (progress) => {
+      progress.aftermath = "the backup on standard output is incomplete, so discard it";
       for await (const chunk of createReadStream(file))
         if (!(await progress.unlessInterrupted(write(chunk as Buffer))))
           throw new CommandFailure("standard output did not accept the whole backup: discard what it has received");
