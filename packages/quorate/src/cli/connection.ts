@@ -26,6 +26,8 @@ export interface Connection {
   readonly auth?: ConnectAuthOptions;
 }
 
+export const DEFAULT_ENDPOINT = "127.0.0.1:2379";
+
 const ENDPOINTS =
   "the client addresses of the nodes: host:port,host:port,…; use https://host:port for TLS; or set QUORATE_ENDPOINTS";
 
@@ -35,7 +37,7 @@ const DATA_HELP = "attach to the embedded store that is running in this data dir
 const PORT_OPTIONS = ["endpoints", "cacert", "cert", "key", "user", "passwordFile"];
 
 export function addConnection(command: Command): Command {
-  addDataOption(command.option("--endpoints <list>", ENDPOINTS, "127.0.0.1:2379"));
+  addDataOption(command.option("--endpoints <list>", ENDPOINTS, DEFAULT_ENDPOINT));
   return addLoginOptions(addTlsOptions(command), () => command.getOptionValue("data") === undefined);
 }
 

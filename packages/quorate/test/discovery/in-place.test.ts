@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { freePorts, Processes, present } from "@quorate/test-support";
 import { type EmbeddedStore, openStore } from "quorate";
 import { afterAll, expect, type TestContext, test, vi } from "vitest";
-import { quorate } from "../embedded/commands.js";
+import { MAIN, quorate } from "../embedded/commands.js";
 
 vi.setConfig({ testTimeout: 120_000 });
 const processes = new Processes();
@@ -87,12 +87,33 @@ test.for([
   const { survivor, cwd, warnings, open } = await withoutQuorum(context);
   const { clusterId } = survivor.node.status();
   await survivor.close();
-  expect(await quorate(`${RECOVER} --yes`, { cwd })).toMatch(/^0 /);
+  expect(await quorate(`${RECOVER} --yes`, { cwd })).toMatch(/^0 .*could not check .*no member is running/s);
   spoil(cwd);
 
   const [restarted] = await Promise.all([open(0), open(1), open(2)]);
   expect([restarted.node.status().clusterId, await restarted.get("key")]).toEqual([clusterId, "value"]);
   expect(warnings).toContainEqual(expect.stringContaining("recovery was discarded"));
+});
+
+test("a server is asked for its leader on its client port, and the command warns if it cannot ask", async () => {
+  const [a, b, c, own = "", other = "", third = "", closed = ""] = (await freePorts(7)).map((port) => `127.0.0.1:${port}`);
+  const cwd = processes.folder();
+  const flags = ["serve", `--discover=${a},${b},${c}`, "--insecure", "--min-voters=3"];
+  const serve = (data: string, peer: string | undefined, client: string) =>
+    processes.node("server", MAIN, [...flags, `--data=${data}`, `--peer-address=${peer}`, `--client-listen=${client}`]);
+  serve(cwd, a, own);
+  const others = [serve(processes.folder(), b, other), serve(processes.folder(), c, third)];
+  const recover = (QUORATE_ENDPOINTS: string, more = "") => quorate(RECOVER + more, { cwd, env: { QUORATE_ENDPOINTS } });
+  const patient = { timeout: 60_000, interval: 500 };
+  await expect.poll(() => quorate(`put key value --endpoints ${own}`), patient).toMatch(/^0 /);
+
+  expect(await recover(`${closed},${own}`, " --yes")).toMatch(/^1 .*has a leader, so a recovery would split it/s);
+  expect(await recover(closed)).toMatch(new RegExp(`^2 .*could not check .*${closed}.*pass --yes`, "s"));
+  expect(await recover(own, ` --endpoints ${other}`)).toMatch(/^2 .*could not check .*is another member.*pass --yes/s);
+  expect(existsSync(join(cwd, "new-cluster"))).toBe(false);
+
+  for (const server of others) server.kill("SIGKILL");
+  await expect.poll(() => recover(own, " --yes"), patient).toMatch(/^0 (?!.*could not check).*restart this replica/s);
 });
 
 const SWAP = [

@@ -41,10 +41,10 @@ const MAX_AGE_MS = 15 * 60_000;
 export async function planRecoveryInPlace(
   directory: string,
   requestFor: (found: ScannedDirectory) => RecoveryRequest,
-): Promise<{ readonly request: RecoveryRequest; readonly plan: RecoveryPlan }> {
+): Promise<{ readonly request: RecoveryRequest; readonly plan: RecoveryPlan; readonly member: ScannedDirectory["owner"] }> {
   const found = await scan(directory);
   const request = requestFor(found);
-  return { request, plan: planRecovery(found, request) };
+  return { request, plan: planRecovery(found, request), member: found.owner };
 }
 
 /** @internal Writes the new member for `finishRecovery`. The old files are only read, so a replica may be running on them. */

@@ -1,5 +1,7 @@
 /** Defines the offline commands, which work on backups and on the data directories of stopped nodes. */
 import { type Command, Option } from "commander";
+import { addLoginOptions } from "../auth/login-options.js";
+import { addTlsOptions, type Connection, type ConnectionArgs, connectionOf, DEFAULT_ENDPOINT } from "../connection.js";
 import { usage } from "../failure.js";
 import { notes } from "../help-notes.js";
 import { checkPeerAddress, parseCluster, parseWhole, shown } from "../values.js";
@@ -59,6 +61,8 @@ export type OfflineCommand = { readonly json?: boolean } & (
   | {
       readonly kind: "recoverInPlace";
       readonly directory: string;
+      /** Where to ask the directory's member for its leader, if it has no local socket. */
+      readonly connection: Connection;
       readonly dropAfter: number | null;
       readonly yes: boolean;
       readonly bumpRevision?: number;
@@ -195,7 +199,7 @@ function restoredMember(name: string | undefined, cluster: string | undefined): 
   return { name, address: checkPeerAddress("--cluster", only.address) };
 }
 
-interface RecoverArgs extends JsonArgs, BumpArgs {
+interface RecoverArgs extends JsonArgs, BumpArgs, ConnectionArgs {
   readonly inPlace?: true;
   readonly name?: string;
   readonly peerAddress?: string;
@@ -210,7 +214,7 @@ function addRecover(program: Command, take: Take): void {
     "--in-place",
     "with discovery: prepare the recovery while the replica runs; its next start finishes it",
   );
-  program
+  const recover = program
     .command("recover")
     .description(
       "Recover from a permanent loss of quorum: create a new single-member cluster from a surviving member's data directory.",
@@ -224,12 +228,18 @@ function addRecover(program: Command, take: Take): void {
     .option("--bump-revision <amount>", BUMP_OPTION)
     .option("--mark-compacted", MARK_OPTION)
     .option("--drop-after <index>", "discard all entries after this index, if the log is damaged beyond it")
+    .option(
+      "--endpoints <list>",
+      "with --in-place: the running server's client address, to check that it has no leader; or set QUORATE_ENDPOINTS",
+      DEFAULT_ENDPOINT,
+    );
+  addLoginOptions(addTlsOptions(recover), () => recover.getOptionValue("inPlace") === true)
     .option("--yes", "do not ask for confirmation")
     .option("--json", `${JSON_OPTION}; requires --yes`)
-    .action((directory: string, args: RecoverArgs, recover: Command) => {
+    .action((directory: string, args: RecoverArgs) => {
       const dropAfter = args.dropAfter === undefined ? null : parseWhole("--drop-after", args.dropAfter);
       const common = { directory, dropAfter, yes: args.yes === true, ...bumpOf(args), ...asJson(args) };
-      if (args.inPlace === true) return take({ kind: "recoverInPlace", ...common });
+      if (args.inPlace === true) return take({ kind: "recoverInPlace", connection: connectionOf(args), ...common });
       const required = (flags: string): never =>
         recover.error(`error: required option '${flags}' not specified, unless you pass --in-place`);
       const name = args.name ?? required("--name <name>");

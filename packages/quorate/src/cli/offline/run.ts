@@ -19,8 +19,6 @@ import {
 import { checkName, hexadecimal, incarnationText, planRecoveryInPlace, prepareRecovery } from "@quorate/raft/internal";
 import { hasLiveSocket } from "../../embedded/attach.js";
 import { FIRST_NAME, NO_ADDRESS } from "../../embedded/single-member.js";
-import { Maintenance } from "../../protocol/gen/maintenance_pb.js";
-import { openMember } from "../channels.js";
 import { CommandFailure, type ExitCode, isExpected, messageOf, usage } from "../failure.js";
 import { deleteOlder, nextInSeries, readHead } from "./backup-series.js";
 import { type NewClusterArgs, type OfflineCommand, STANDARD_OUTPUT } from "./commands.js";
@@ -28,6 +26,7 @@ import { blobsOf, download } from "./download.js";
 import { backupFacts, clusterFacts, type MadeCluster, verifyFacts } from "./facts.js";
 import { refuseUnlessBackup } from "./file-kind.js";
 import { type OfflineHost, tell } from "./host.js";
+import { refuseIfLed } from "./leader-check.js";
 import { exitCodeOf, inspectJson, inspectLines, verifyLines } from "./log-view.js";
 import { holdsCustomMachine, notTheStore } from "./machine-kind.js";
 import { intoNewDirectory, recordToken } from "./new-directory.js";
@@ -35,8 +34,6 @@ import { type NewCluster, nextSteps } from "./next-steps.js";
 import { withProgress } from "./progress.js";
 import { NO_BUMP_WARNING, RevisionBump } from "./revision-bump.js";
 import { isServer, type Source } from "./shared-options.js";
-
-const STATUS_TIMEOUT_MS = 5000;
 
 type Command<Kind extends OfflineCommand["kind"]> = Extract<OfflineCommand, { readonly kind: Kind }>;
 
@@ -264,23 +261,29 @@ async function recover(command: Command<"recover">, host: OfflineHost): Promise<
 }
 
 async function recoverInPlace(command: Command<"recoverInPlace">, host: OfflineHost): Promise<ExitCode> {
-  const { directory, dropAfter, json = false } = command;
+  const { directory, connection, dropAfter, json = false } = command;
   // Other members take their cluster from their options, which would no longer match after the swap.
   if (!existsSync(join(directory, "replica")))
     throw new Refusal(
       `${directory} is not the data directory of a replica that uses discovery: check the path, or stop the member and omit --in-place`,
     );
-  const { request, plan } = await planRecoveryInPlace(directory, ({ owner }) => ({
+  const { request, plan, member } = await planRecoveryInPlace(directory, ({ owner }) => ({
     ...clusterOf({ name: owner?.name ?? FIRST_NAME, address: NO_ADDRESS, token: null }),
     dropAfter,
   }));
   if (!json) for (const line of planLines(plan, directory)) host.print(line);
   const bump = bumpOf(command, await holdsCustomMachine(directory), host);
+  const doubt = await refuseIfLed(directory, member, connection);
+  if (doubt !== null)
+    host.warn(
+      `could not check whether the cluster has a leader, because ${doubt}. Make sure that the quorum is lost: a recovery splits a working cluster`,
+    );
   if (!command.yes && !(await agreed(json ? null : host.ask))) {
     host.print("nothing was done");
     return 1;
   }
-  await refuseIfLed(directory);
+  // The quorum may have returned during the prompt.
+  if (!command.yes) await refuseIfLed(directory, member, connection);
   const made = await prepareRecovery(directory, request, bump);
   const lines = [
     ...(bump?.lines ?? []),
@@ -294,16 +297,6 @@ async function recoverInPlace(command: Command<"recoverInPlace">, host: OfflineH
     revisionBump: bump?.revisions ?? null,
   });
   return 0;
-}
-
-/** Only an embedded store has a local socket on which to ask. */
-async function refuseIfLed(directory: string): Promise<void> {
-  if (!(await hasLiveSocket(directory))) return;
-  using member = await openMember({ directory }, directory, STATUS_TIMEOUT_MS).catch(() => null);
-  // A member that cannot start is no reason to refuse.
-  const status = await member?.rpc(Maintenance.method.status, {}).catch(() => null);
-  if ((status?.leader ?? 0n) !== 0n)
-    throw new Refusal(`the cluster of ${directory} has a leader, so a recovery would split it: check it with quorate status`);
 }
 
 async function agreed(ask: OfflineHost["ask"]): Promise<boolean> {
