@@ -206,8 +206,10 @@ test.skipIf(OLD_PROGRAM === undefined).for([
   await tell(other, "stop");
   for (const name of ["jobs", "jobRuns"]) {
     const [one, two] = (await Promise.all([own, other].map((child) => call(child, name)))) as object[][];
-    // The next tick depends on the time of the call.
-    expect(one?.map((each) => ({ ...each, nextTick: null }))).toEqual(two?.map((each) => ({ ...each, nextTick: null })));
+    const [newer, older] = first === "this build" ? [one, two] : [two, one];
+    // This build may report more fields, and the next tick depends on the time of the call.
+    const timeless = (rows: object[] = []): object[] => rows.map((each) => ({ ...each, nextTick: null }));
+    expect(timeless(newer)).toMatchObject(timeless(older));
     expect(one).not.toEqual([]);
   }
   expect(await call(own, "removeJob")).toBe(true);
