@@ -103,6 +103,11 @@ const CLUSTER = "a=127.0.0.1:2380,b=127.0.0.1:22380,c=127.0.0.1:32380";
 const SERVE = ["serve", "--name", "a", "--cluster", CLUSTER, "--data", "./a"];
 
 describe("the commands", () => {
+  it("recover --in-place asks a server at the default endpoint", async () => {
+    const { offline } = await say(["recover", "data", "--in-place"]);
+    expect(offline).toMatchObject([{ kind: "recoverInPlace", connection: { endpoints: ["127.0.0.1:2379"] } }]);
+  });
+
   it("recover defaults to a sibling directory, a confirmation prompt and a generated token", async () => {
     const said = await say(["recover", "data/c/", "--name", "c", "--peer-address", "h:1"]);
     const cluster = { name: "c", address: "h:1", token: null };
