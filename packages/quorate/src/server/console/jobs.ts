@@ -56,13 +56,14 @@ export async function listJobs(
   readable: Readable,
   filter: string,
   maxRows = MAX_ROWS,
+  loadAfter = loadTickAfter,
 ): Promise<Listing<JobRow>> {
   const request = { ...prefixRange(Buffer.from(JOBS_PREFIX)), limit: MAX_JOB_KEYS, keysOnly: true };
   const { kvs } = await readableRange(call, readable, request);
   const keys = kvs.filter((each) => !isNamedAfterItsLease(each)).map(({ key }) => text(key));
   const names = jobNamesIn(keys).filter((name) => name.includes(filter));
   if (names.length === 0) return { rows: [], total: 0 };
-  const after = await loadTickAfter();
+  const after = await loadAfter();
   const rows: JobRow[] = [];
   for (const [place, name] of names.slice(0, maxRows).entries()) {
     // A local read resolves without I/O, so many jobs would otherwise block the event loop.
@@ -73,9 +74,15 @@ export async function listJobs(
   return { rows, total: names.length > maxRows ? names.length : rows.length };
 }
 
+/** Evaluating a pattern is slow, and a future tick cannot make a job late, so any future time can stand in for it. */
+async function loadPastTickAfter(): Promise<TickAfter> {
+  const after = await loadTickAfter();
+  return (pattern, time) => (time > Date.now() ? time + 1 : after(pattern, time));
+}
+
 /** Each job is listed under at most one problem. */
 export async function findJobProblems(call: InnerCall, readable: Readable): Promise<JobProblems> {
-  const { rows } = await listJobs(call, readable, "", Number.POSITIVE_INFINITY);
+  const { rows } = await listJobs(call, readable, "", Number.POSITIVE_INFINITY, loadPastTickAfter);
   const problemOf = ({ pausedAt, lastRun, dueAt }: JobRow): keyof JobProblems | null => {
     if (pausedAt !== null) return "paused";
     const isRunning = lastRun?.state === "running";
