@@ -70,7 +70,7 @@ const STORE_AREAS = [
   ["CW", "client watches: resuming, fragments, progress and restores"],
   ["CL", "client locks, leadership and the `outcome` of calls"],
   ["CX", "reused leases, shared transactions, semaphores, `once`, scheduled jobs and counters"],
-  ["CJ", "retries, manual runs and the removal of jobs"],
+  ["CJ", "retries, manual runs, the removal of jobs, and when a job is due"],
   ["CD", "closing a store, and the failure of an embedded member"],
   ["CS", "exactly-once writes"],
   ["CM", "the client, against [its simulation](../guides/simulator.md#simulating-the-client) alone"],

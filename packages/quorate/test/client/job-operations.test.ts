@@ -143,7 +143,7 @@ const fail = (): Promise<never> => Promise.reject(new Error("down"));
 test.each([
   ["the new pattern's first run hangs", MONTHLY, succeed, HOURLY, hang, day(1, "13:00")],
   ["the new pattern's first run fails", MONTHLY, succeed, HOURLY, fail, day(1, "13:00")],
-  ["the old pattern's tick has failed", NIGHTLY, fail, MONTHLY, succeed, day(1)],
+  ["the old pattern's tick has failed", NIGHTLY, fail, "0 3 15 * *", succeed, day(1)],
   ["the old pattern's next tick is gone", NIGHTLY, succeed, MONTHLY, succeed, new Date("2030-02-01T03:00:00Z")],
 ])("after an edit, the job is due as expected if %s", async (_, before, workBefore, after, workAfter, expected) => {
   const store = await open();

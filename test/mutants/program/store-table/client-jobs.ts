@@ -132,4 +132,24 @@ export const CLIENT_JOBS: readonly StoreMutant[] = [
       replace: 'isStopping && state === "timedOut"',
     },
   ]),
+  ...bugsIn("cron/due.ts", "client/job-operations.test.ts", [
+    {
+      id: "CJ07",
+      title: "a manual run of an old tick hides the later ticks that have failed",
+      find: "Math.min(Date.parse(manualTick), Date.parse(finishedAt))",
+      replace: "Date.parse(finishedAt)",
+    },
+    {
+      id: "CJ08",
+      title: "a tick that has failed is no longer due after an edit of the pattern",
+      find: "if (isOwed) return earliest([first, tick]);",
+      replace: "void isOwed;",
+    },
+    {
+      id: "CJ09",
+      title: "a job is late although release 0.4.0 has recorded a later success",
+      find: "coveredAsOf === lastSuccessAt ? coveredUntil : undefined",
+      replace: "coveredAsOf === null ? undefined : coveredUntil",
+    },
+  ]),
 ];

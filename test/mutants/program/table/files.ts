@@ -268,4 +268,14 @@ export const FILES: readonly Mutant[] = [
     kind: "safety",
     fromRuleAlone: false,
   },
+  {
+    id: "FI28",
+    title: "a sync succeeds after an abandoned one has failed",
+    file: "platform/disk.ts",
+    find: "this.#syncFailure ??= error;",
+    replace: "this.#syncFailure = error;",
+    difficulty: "hard",
+    kind: "safety",
+    fromRuleAlone: false,
+  },
 ];
