@@ -19,8 +19,7 @@ const BENCHMARKS = {
   watch: { about: "events per second to 100 watchers of one key, compared with etcd", program: "bench/dist/watch.js" },
   embedding: { about: "the cost of pause checks, shared and thread, and takeover time", program: "bench/dist/embedding.js" },
   "idle-jobs": { about: "the CPU time of 2,000 idle jobs", program: "bench/dist/idle-jobs.js" },
-  auth: { about: "put throughput with authentication, and a burst of logins", program: "bench/dist/auth.js" },
-  console: { about: "put throughput with the web console open, and its cost on a large store", program: "bench/dist/console.js" },
+  console: { about: "the web console's requests on a large store", program: "bench/dist/console.js" },
   machines: { about: "commands, snapshots and scans of a large defineMachine state", program: "bench/dist/machines.js" },
   groups: { about: "the cost of 1,000 idle Raft groups", program: "bench/dist/groups.js" },
 };

@@ -4,7 +4,7 @@
 // machine's network, and the system removes everything when the first process in there ends, whatever ended it.
 import { spawn, spawnSync } from "node:child_process";
 import { existsSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
-import { loadavg, tmpdir } from "node:os";
+import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { parseArgs } from "node:util";
 
@@ -86,7 +86,6 @@ const vitest = [process.execPath, "node_modules/vitest/vitest.mjs", "run", "pack
 // Everything that is written goes in here, the data of the servers too.
 const folder = mkdtempSync(join(tmpdir(), "quorate-cuts-"));
 const results = join(folder, "results");
-const [load = 0] = loadavg();
 try {
   const child = spawn("unshare", [...AS_ROOT, ...OWN_SPACES, "sh", "-c", `${PREPARE} && exec "$@"`, "cuts", ...vitest], {
     stdio: "inherit",
@@ -102,7 +101,7 @@ try {
   if (status !== null && existsSync(results)) {
     const { reportCuts } = await import("../bench/dist/cuts-report.js");
     // Not on standard output, whose last line is the count of the tests.
-    process.stderr.write(`\n${reportCuts(readFileSync(results, "utf8").trim().split("\n"), load, updatesDocs)}`);
+    process.stderr.write(`\n${reportCuts(readFileSync(results, "utf8").trim().split("\n"), updatesDocs)}`);
   }
 } finally {
   rmSync(folder, { recursive: true, force: true, maxRetries: 10 });

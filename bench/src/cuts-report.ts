@@ -17,7 +17,7 @@ const KINDS = [
 ] as const;
 
 /** One line of JSON for each cut. Returns the tables, and puts them into the document if that is wanted. */
-export function reportCuts(lines: readonly string[], loadBefore: number, updatesDocument: boolean): string {
+export function reportCuts(lines: readonly string[], updatesDocument: boolean): string {
   const cuts = lines.map((line) => JSON.parse(line) as Cut);
   const machine = `${cpus().length} × ${cpus()[0]?.model.trim()}, Node.js ${process.version}`;
   const report = [
@@ -25,7 +25,7 @@ export function reportCuts(lines: readonly string[], loadBefore: number, updates
     "",
     ...table(cuts, "Longest interval without an acknowledged write, in seconds", ({ pauseMs }) => pauseMs),
     "",
-    `${new Date().toISOString().slice(0, 10)}; ${machine}; load average before the run: ${loadBefore.toFixed(2)}`,
+    `${new Date().toISOString().slice(0, 10)}; ${machine}`,
     "",
   ].join("\n");
   if (updatesDocument) updateDocument(report, "cuts");

@@ -36,8 +36,8 @@ export function machineFacts(fileSystem: string, otherEtcd: string | null = null
 }
 
 /** The line below a table. */
-export function describeRun({ startedAt, cores, cpu, fileSystem, node, loadBefore }: MachineFacts): string {
-  return `${startedAt.slice(0, 10)}; ${cores} × ${cpu}, ${fileSystem}, Node.js ${node}; load average before the run: ${loadBefore}`;
+export function describeRun({ startedAt, cores, cpu, fileSystem, node }: MachineFacts): string {
+  return `${startedAt.slice(0, 10)}; ${cores} × ${cpu}, ${fileSystem}, Node.js ${node}`;
 }
 
 function versionOf(program: string): string | null {

@@ -86,7 +86,9 @@ function machine({ command, facts, rounds, payloadBytes }: Results): string {
     `- ${facts.startedAt}; ${rounds.length} ${rounds.length === 1 ? "round" : "rounds"} of ${rounds[0]?.turns.length ?? 0} measurements, medians shown; values of ${payloadBytes} bytes`,
     `- ${facts.cores} × ${facts.cpu}, ${facts.memoryGiB} GiB, ${facts.kernel}; data on ${facts.fileSystem}`,
     `- Node.js ${facts.node}; ${facts.etcd ?? "etcd not installed"}${facts.otherEtcd === null ? "" : `; ${facts.otherEtcd}`}; ${facts.h2load ?? "h2load not installed"}`,
-    `- load average before the run: ${facts.loadBefore}${facts.loadBefore > QUIET_LOAD ? " (the machine was busy, which favors multithreaded programs, so even the ratios are unreliable)" : ""}`,
+    ...(facts.loadBefore > QUIET_LOAD
+      ? ["- The machine was busy, which favors multithreaded programs, so the ratios are unreliable"]
+      : []),
   ].join("\n");
 }
 

@@ -16,18 +16,13 @@ export async function hasLeader(port: number): Promise<boolean> {
   return numberField(fieldsOf(await call(port, "/etcdserverpb.Maintenance/Status", new Uint8Array(0))), 4) !== 0n;
 }
 
-/** The term of the member at this port: it rises with each election. */
-export async function termAt(port: number, token?: string): Promise<number> {
-  return Number(numberField(fieldsOf(await call(port, "/etcdserverpb.Maintenance/Status", new Uint8Array(0), token)), 6));
-}
-
 /** The revision of the store: it rises by one with each put. */
-export async function revisionAt(port: number, token?: string): Promise<number> {
-  const range = fieldsOf(await call(port, "/etcdserverpb.KV/Range", rangeRequest("bench"), token));
+export async function revisionAt(port: number): Promise<number> {
+  const range = fieldsOf(await call(port, "/etcdserverpb.KV/Range", rangeRequest("bench")));
   return Number(numberField(messageField(range, 1), 3));
 }
 
-function call(port: number, path: string, request: Uint8Array, token?: string): Promise<Uint8Array> {
+function call(port: number, path: string, request: Uint8Array): Promise<Uint8Array> {
   return new Promise((resolve, reject) => {
     const session = connect(`http://127.0.0.1:${port}`);
     const fail = (error: Error): void => {
@@ -40,7 +35,6 @@ function call(port: number, path: string, request: Uint8Array, token?: string): 
       ":path": path,
       "content-type": "application/grpc",
       te: "trailers",
-      ...(token !== undefined && { token }),
     });
     stream.setTimeout(ANSWER_WITHIN_MS, () => fail(new Error(`${path} at port ${port} gives no answer`)));
     const chunks: Buffer[] = [];

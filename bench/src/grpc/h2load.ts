@@ -19,17 +19,15 @@ export interface H2Load {
   readonly forMs?: number;
   readonly requests?: number;
   readonly logFile?: string;
-  readonly token?: string | undefined;
 }
 
 /** Returns how many bytes of answers came, headers not counted. */
 export async function h2load(load: H2Load): Promise<number> {
-  const { port, method, streams, connections, body, forMs, requests, logFile, token } = load;
+  const { port, method, streams, connections, body, forMs, requests, logFile } = load;
   const words = [
     ...(requests === undefined ? ["--duration", `${forMs ?? 1000}ms`] : ["--requests", String(requests)]),
     ...["--clients", String(connections), "--max-concurrent-streams", String(Math.ceil(streams / connections))],
     ...["--data", body, "--header", "content-type: application/grpc", "--header", "te: trailers"],
-    ...(token === undefined ? [] : ["--header", `token: ${token}`]),
     ...(logFile === undefined ? [] : [`--log-file=${logFile}`]),
     `http://127.0.0.1:${port}/etcdserverpb.${method}`,
   ];

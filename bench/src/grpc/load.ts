@@ -20,8 +20,6 @@ export interface GrpcSettings {
   readonly connections: number;
   /** For the canned request and h2load's log. */
   readonly directory: string;
-  /** For a cluster with authentication. */
-  readonly token?: string | undefined;
 }
 
 export interface GrpcResult {
@@ -42,14 +40,13 @@ export async function runPuts(cluster: ServerCluster, streams: number, settings:
   const logFile = join(settings.directory, "h2load.tsv");
   writeFileSync(body, frame(putRequest("bench", settings.payloadBytes)));
   const connections = Math.min(settings.connections, streams);
-  const { token } = settings;
-  const load = { port, method: "KV/Put", streams, connections, body, token };
+  const load = { port, method: "KV/Put", streams, connections, body };
   await h2load({ ...load, forMs: settings.warmUpMs });
-  const revisionBefore = await revisionAt(port, token);
+  const revisionBefore = await revisionAt(port);
   const cpuBefore = pids.map(cpuSecondsOf);
   await h2load({ ...load, forMs: settings.measureMs, logFile });
   const cpu = pids.map((pid, place) => cpuSecondsOf(pid) - (cpuBefore[place] ?? 0));
-  const made = (await revisionAt(port, token)) - revisionBefore;
+  const made = (await revisionAt(port)) - revisionBefore;
   const log = await readLog(logFile);
   rmSync(logFile, { force: true });
   const puts = log.latencies.count;
