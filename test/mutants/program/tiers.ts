@@ -27,7 +27,7 @@ export interface Tier {
   readonly seeds?: number;
   /** What was wrong, in one line, and after how many seeds. */
   readonly verdict: (finished: Finished, sandbox: Sandbox) => Verdict;
-  /** A hang, not a wish: far above what the correct build takes on a busy machine. */
+  /** Detects a hang, so it is far above what the correct build takes on a busy machine. */
   readonly deadlineMs: number;
 }
 

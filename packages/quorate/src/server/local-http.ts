@@ -8,12 +8,12 @@ import { type HttpRoute, jsonResponse } from "../transport/http/route.js";
 import { httpRouter } from "../transport/http/router.js";
 import { READINESS_PATH } from "./http/local-protocol.js";
 
-export function createLocalHttp(routes: readonly HttpRoute[], obstacle: () => string | null): Server {
+export function createLocalHttp(routes: readonly HttpRoute[], notReadyReason: () => string | null): Server {
   const readiness: HttpRoute = {
     kind: "http",
     method: "GET",
     path: READINESS_PATH,
-    handle: () => jsonResponse(200, { reason: obstacle() }),
+    handle: () => jsonResponse(200, { reason: notReadyReason() }),
   };
   return createServer(httpRouter([readiness, ...routes], () => null, IN_PROCESS));
 }

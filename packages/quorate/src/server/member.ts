@@ -13,7 +13,7 @@ export interface ServerMember {
   /** Resolves with the reason if discovery fails. Failures of a started node are also reported by its events. */
   readonly failed: Promise<string>;
   /** Why the member is not ready, or null if it is. */
-  obstacle(): string | null;
+  notReadyReason(): string | null;
   readonly alarms: () => readonly Alarm[];
   /** The discovered peer address. Empty for a static member. */
   peerAddress(): string;
@@ -33,7 +33,7 @@ export async function openStaticMember(options: RaftNodeOptions<KvMachine>, extr
     started: Promise.resolve(node),
     ready: untilReady(node),
     failed: forever(),
-    obstacle: () => node.readiness().reason,
+    notReadyReason: () => node.readiness().reason,
     alarms: () => [],
     peerAddress: () => "",
     close: () => node.close(),
@@ -56,7 +56,7 @@ export async function openDiscoveredMember(options: ReplicaOptions<KvMachine>, e
     started,
     ready: Promise.all([replica.ready, started]).then(() => undefined, forever),
     failed: replica.failed.then(({ message }) => message),
-    obstacle: () => replica.status().reason ?? (isServing ? null : "the store is being initialized"),
+    notReadyReason: () => replica.status().reason ?? (isServing ? null : "the store is being initialized"),
     alarms: () => replica.status().alarms,
     peerAddress: () => replica.status().address ?? "",
     close(leave) {

@@ -140,15 +140,15 @@ export async function openServer(given: ServerOptions, extras: ServerExtras = {}
   const alarms = (): readonly Alarm[] => member?.alarms() ?? [];
   const metered = { backend: () => backend, alarms, leaders, methods: grpc.methods, watches, connections };
   const metrics = extras.metrics === false ? null : new ServerMetrics(metered);
-  const obstacle = (): string | null => (member === null ? "the member is starting" : member.obstacle());
+  const notReadyReason = (): string | null => (member === null ? "the member is starting" : member.notReadyReason());
   const { discover } = options;
   pipeline.register(
-    httpRoutes(backendNow, metrics, discover === undefined ? null : { isSearching: () => backend === null, obstacle }),
+    httpRoutes(backendNow, metrics, discover === undefined ? null : { isSearching: () => backend === null, notReadyReason }),
   );
   const consoles = await Consoles.open(options, pipeline, {
     backend: () => backend,
     backendNow,
-    obstacle,
+    notReadyReason,
     alarms,
     memoryLimitBytes,
     methods: routes,
@@ -248,12 +248,12 @@ export async function openServer(given: ServerOptions, extras: ServerExtras = {}
   };
   return {
     get node() {
-      if (backend === null) throw new Error(`the node has not started (${obstacle()}): await server.started first`);
+      if (backend === null) throw new Error(`the node has not started (${notReadyReason()}): await server.started first`);
       return backend.node;
     },
     clientAddress,
     routes,
-    localHttp: async () => (await import("./local-http.js")).createLocalHttp(await consoles.localRoutes(), obstacle),
+    localHttp: async () => (await import("./local-http.js")).createLocalHttp(await consoles.localRoutes(), notReadyReason),
     endpoints: pipeline.endpoints,
     metrics,
     started,
@@ -261,7 +261,7 @@ export async function openServer(given: ServerOptions, extras: ServerExtras = {}
     ready: started.then(() => opened.ready).then(() => backendNow().leases.deadlines.barrier() ?? undefined),
     failed: Promise.race([opened.failed, started.then(() => nodeFailed)]),
     readiness() {
-      const reason = obstacle();
+      const reason = notReadyReason();
       return { ready: reason === null, reason };
     },
     alarms: opened.alarms,

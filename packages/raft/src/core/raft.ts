@@ -58,8 +58,13 @@ export class Raft {
   }
 
   /** Reports that this process was paused or delayed for `micros`. Call it before `advance`. */
-  stoodStill(now: Micros, micros: Micros): void {
+  reportPause(now: Micros, micros: Micros): void {
     this.#enter(now, (state) => excuseSilence(state, micros));
+  }
+
+  /** @deprecated Use `reportPause`. */
+  stoodStill(now: Micros, micros: Micros): void {
+    this.reportPause(now, micros);
   }
 
   /** Handles a message from a peer. Never throws, whatever the message contains. */

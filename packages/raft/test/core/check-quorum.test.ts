@@ -48,7 +48,7 @@ it("a pause of the leader's process does not count toward the quorum check, but 
   becomeLeader(raft, ["a", "b", "c"]);
   const pause = 3 * TIMEOUT;
   let now = ELECTED_AT + INTERVAL + pause;
-  raft.stoodStill(now, pause);
+  raft.reportPause(now, pause);
   let end: number | null = null;
   for (; end === null && now < 20 * TIMEOUT; now += INTERVAL) {
     raft.advance(now);
@@ -79,6 +79,6 @@ it("a pause of the leader does not make a long-silent follower eligible for a le
     raft.receive(now, "b", { type: "HeartbeatResponse", term, readRound: 0, grantsLease: false });
     settle(raft);
   }
-  raft.stoodStill(now, INTERVAL);
+  raft.reportPause(now, INTERVAL);
   expect(raft.transferLeadership(now, null)).toEqual({ target: "b" });
 });

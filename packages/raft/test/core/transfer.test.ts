@@ -110,11 +110,11 @@ test("a transfer request takes effect once, however often it is delivered", () =
   const raft = startCore();
   becomeLeader(raft);
   for (const from of ["b", "c"]) acknowledges(raft, from);
-  const wish = { type: "TransferRequest", term: 1, requestId: 1, target: "b" } as const;
-  expect(messagesTo("b", hears(raft, "c", wish)).map(({ type }) => type)).toContain("TimeoutNow");
+  const request = { type: "TransferRequest", term: 1, requestId: 1, target: "b" } as const;
+  expect(messagesTo("b", hears(raft, "c", request)).map(({ type }) => type)).toContain("TimeoutNow");
   raft.peerUnreachable(0, "b");
   expect(raft.transferring).toBe(false);
-  hears(raft, "c", wish);
+  hears(raft, "c", request);
   expect(raft.transferring).toBe(false);
 });
 

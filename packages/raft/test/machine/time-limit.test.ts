@@ -2,7 +2,7 @@
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { afterEach, describe, expect, test, vi } from "vitest";
 import { CommandError, defineMachine } from "../../src/index.js";
-import { Agenda } from "../../src/machine/versioned/agenda.js";
+import { StagedBacklog } from "../../src/machine/versioned/staged-backlog.js";
 import { createClock } from "../../src/platform/clock.js";
 import type { UserCodeSlices } from "../../src/runtime/api/executor.js";
 import { TimeSlices } from "../../src/runtime/group/time-slices.js";
@@ -105,7 +105,7 @@ describe("the time limit", () => {
   test("a slice that is stopped while a command's effects are being recorded breaks the batch", () => {
     const leader = new LocalLeader(v1, v1(), { slices: realSlices() }).settle();
     const batch = leader.leader.begin();
-    const record = vi.spyOn(Agenda.prototype, "record").mockImplementation(() => block());
+    const record = vi.spyOn(StagedBacklog.prototype, "record").mockImplementation(() => block());
     batch.slice(() => batch.execute(add.command) === null);
     record.mockRestore();
     expect(batch.isBroken()).toBe(true);

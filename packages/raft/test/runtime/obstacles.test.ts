@@ -98,12 +98,12 @@ test.each([[["a"]], [THREE]])(
     nodes.run(500);
     expect(host.readiness.isReady).toBe(true);
     nodes.run(8000);
-    const reason = host.readiness.obstacle;
+    const reason = host.readiness.blocker;
     expect([host.readiness.isReady, reason]).toEqual([false, expect.stringMatching(/^the log is stalled.*the disk is slow/)]);
     expect(host.status().obstacles).toContain(reason);
     expect(events.filter((event) => event.type === "warning" && event.message === reason)).toHaveLength(1);
     virtualDisk.faults.extraSyncMicros = 0;
     nodes.until("it is ready again", () => host.readiness.isReady);
-    expect(host.obstacle).toBeNull();
+    expect(host.blocker).toBeNull();
   },
 );

@@ -69,16 +69,16 @@ describe("leadership", () => {
     const leader = nodes.lead();
     const [one, two] = others(nodes, leader);
     nodes.node(one).clock.pause();
-    const wish: { settled: Outcome | null } = { settled: null };
+    const attempt: { settled: Outcome | null } = { settled: null };
     submitTransfer(nodes.node(two).host, one, 5000, (error, to) => {
-      wish.settled = { error, leader: to };
+      attempt.settled = { error, leader: to };
     });
     nodes.run(50);
     const held = [nodes.propose(leader), nodes.propose(two)];
     nodes.run(500);
     expect(held.map(({ settled }) => settled)).toEqual([null, null]);
-    nodes.until("the end of the attempt", () => wish.settled !== null, 1100);
-    expect(wish.settled?.error).toMatchObject({ code: "transferFailed", outcome: "unknown" });
+    nodes.until("the end of the attempt", () => attempt.settled !== null, 1100);
+    expect(attempt.settled?.error).toMatchObject({ code: "transferFailed", outcome: "unknown" });
     nodes.run(300);
     expect(held.map(({ settled }) => settled?.error)).toEqual([null, null]);
     nodes.node(one).clock.resume();

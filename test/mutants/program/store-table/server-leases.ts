@@ -35,7 +35,7 @@ export const SERVER_LEASES: readonly StoreMutant[] = [
     {
       id: "SX05",
       title: "time in which the process was paused counts against leases",
-      find: "if (gap > LONGEST_GAP_MS) this.stoodStillMs += gap;",
+      find: "if (gap > LONGEST_GAP_MS) this.pausedMs += gap;",
       replace: "",
     },
     {

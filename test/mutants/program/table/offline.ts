@@ -125,7 +125,7 @@ export const OFFLINE: readonly Mutant[] = [
   {
     id: "OF14",
     title: "a recovery drops what follows a snapshot where the entry at which it ends is lost, and says nothing",
-    file: "runtime/offline/brought.ts",
+    file: "runtime/offline/source-state.ts",
     find: "return hardState.commitIndex > base.index ? true : null;",
     replace: "return false;",
     difficulty: "hard",
@@ -155,7 +155,7 @@ export const OFFLINE: readonly Mutant[] = [
   {
     id: "OF17",
     title: "a member that was restored again gets its old identity back",
-    file: "runtime/offline/brought.ts",
+    file: "runtime/offline/source-state.ts",
     find: "(BigInt(random.nextUint32()) << 32n) | BigInt(random.nextUint32())",
     replace: "BigInt(random.nextUint32() * 0 + 1)",
     difficulty: "medium",

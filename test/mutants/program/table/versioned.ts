@@ -31,9 +31,9 @@ const BUGS: readonly Omit<Mutant, "kind" | "fromRuleAlone">[] = [
     id: "VM03",
     title: "a command's changes reach the leader's state before they are committed",
     file: BATCH,
-    find: "    this.#agenda.record(steps, this.#link.stamp);\n",
+    find: "    this.#staged.record(steps, this.#link.stamp);\n",
     replace:
-      "    this.#agenda.record(steps, this.#link.stamp);\n    for (const change of logged) this.#applied.tree.apply(change);\n",
+      "    this.#staged.record(steps, this.#link.stamp);\n    for (const change of logged) this.#applied.tree.apply(change);\n",
     difficulty: "easy",
   },
   {
@@ -101,7 +101,7 @@ const BUGS: readonly Omit<Mutant, "kind" | "fromRuleAlone">[] = [
     id: "VM11",
     title: "a timer stays pending after it has fired",
     file: BATCH,
-    find: 'this.#run(message, [{ kind: "remove", ledger: "timers", id }])',
+    find: 'this.#run(message, [{ kind: "remove", backlog: "timers", id }])',
     replace: "this.#run(message, [])",
     difficulty: "easy",
   },

@@ -81,7 +81,7 @@ export function openConsole(options: ServerOptions, host: ConsoleHost): WebConso
       nowMs: Date.now(),
       actions: allowsActions(context, enabled),
       usesDiscovery: options.discover !== undefined,
-      notReady: host.obstacle(),
+      notReady: host.notReadyReason(),
       discoveryAlarms: host.alarms(),
       processes: processes?.list() ?? null,
     };

@@ -12,7 +12,7 @@ import type { DiscoveryAlarm, MemberReport } from "./wire.js";
 export interface ObservedServer {
   /** Returns null until the node has started. */
   readonly backend: () => Backend | null;
-  readonly obstacle: () => string | null;
+  readonly notReadyReason: () => string | null;
   readonly alarms: () => readonly DiscoveryAlarm[];
   readonly memoryLimitBytes: number;
   /** A time of `performance.now()`. The recorder may be created much later. */
@@ -83,7 +83,7 @@ export class Recorder {
         uptimeMs: Math.round(performance.now() - this.#server.startedAt),
         term: node.currentTerm,
         leader: node.leader?.name ?? null,
-        notReady: this.#server.obstacle(),
+        notReady: this.#server.notReadyReason(),
         alarms: this.#server.alarms(),
         syncMs: this.#lastSyncMs,
         memoryBytes: process.memoryUsage.rss(),

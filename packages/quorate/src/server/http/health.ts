@@ -18,7 +18,7 @@ export interface DiscoveryHealth {
   /** True while the member is looking for its cluster, which is no reason to restart it. */
   isSearching(): boolean;
   /** Why a rollout must not continue past this member, or null. */
-  obstacle(): string | null;
+  notReadyReason(): string | null;
 }
 
 const serializableRead: Check = async (backendNow) => {
@@ -42,8 +42,8 @@ const nonLearner: Check = async (backendNow) => {
 function checksOf(discovery: DiscoveryHealth | null): ReadonlyMap<string, ReadonlyMap<string, Check>> {
   const live: Check = (backendNow) => (discovery?.isSearching() === true ? Promise.resolve() : serializableRead(backendNow));
   const admitted: Check = async () => {
-    const obstacle = discovery?.obstacle() ?? null;
-    if (obstacle !== null) throw new Error(obstacle);
+    const notReadyReason = discovery?.notReadyReason() ?? null;
+    if (notReadyReason !== null) throw new Error(notReadyReason);
   };
   const ready = new Map([
     ["data_corruption", dataCorruption],

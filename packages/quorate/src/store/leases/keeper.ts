@@ -65,7 +65,7 @@ export class LeaseKeeper {
   private term = 0;
   /** Milliseconds since the first check, without the time during which the process was paused. */
   private elapsed = 0;
-  private stoodStillMs = 0;
+  private pausedMs = 0;
   private lookedAt: number | null = null;
   /** When the last interruption ended. */
   private since = 0;
@@ -87,11 +87,11 @@ export class LeaseKeeper {
    * member should expire.
    */
   look(nowMs: number, table: LeaseTable, term: number, { checkpoint, leader } = SOLE_LEADER): readonly LeaseExpiry[] {
-    if (this.lookedAt === null) this.stoodStillMs = nowMs;
+    if (this.lookedAt === null) this.pausedMs = nowMs;
     const gap = nowMs - (this.lookedAt ?? nowMs);
     this.lookedAt = nowMs;
-    if (gap > LONGEST_GAP_MS) this.stoodStillMs += gap;
-    this.elapsed = Math.floor(nowMs - this.stoodStillMs);
+    if (gap > LONGEST_GAP_MS) this.pausedMs += gap;
+    this.elapsed = Math.floor(nowMs - this.pausedMs);
     const isInterrupted = term !== this.term || term === 0;
     this.term = term;
     if (isInterrupted) {

@@ -37,9 +37,9 @@ export function checkQuorum(state: RaftState): void {
  * Discounts a pause of this process, during which it sent nothing and so could expect no responses. Otherwise a leader on a busy
  * machine would step down needlessly.
  */
-export function excuseSilence(state: RaftState, stoodStill: Micros): void {
+export function excuseSilence(state: RaftState, pause: Micros): void {
   const { leadership } = state;
   if (leadership === null || leadership.quiescent) return;
-  leadership.excusedUntil = Math.min(state.now, quorumRespondedUntil(state, leadership) + stoodStill);
+  leadership.excusedUntil = Math.min(state.now, quorumRespondedUntil(state, leadership) + pause);
   leadership.quorumCheckAt = leadership.excusedUntil + state.options.electionTimeoutMicros;
 }

@@ -92,7 +92,7 @@ export function settleMembership(state: RaftState): void {
     confirmReads(state);
   }
   dropDeparted(state);
-  if (leadership.leaving) return giveWay(state);
+  if (leadership.leaving) return leaveAsLeader(state);
   // Append nothing during a transfer, so that the target can catch up. The next leader continues the change.
   if (isTransferring(state)) return;
   const { index, configuration } = latestConfiguration(state);
@@ -101,7 +101,7 @@ export function settleMembership(state: RaftState): void {
   if (isJoint(configuration)) {
     appendConfiguration(state, leftJoint(configuration));
   } else if (!isVoter(configuration, state.id)) {
-    giveWay(state);
+    leaveAsLeader(state);
   } else if (configuration.staged !== null && haveCaughtUp(state, configuration.staged)) {
     const next = joint(configuration, configuration.staged);
     if (isReady(state, next)) appendConfiguration(state, next);
@@ -133,7 +133,7 @@ function isClose({ commitIndex }: RaftState, { state, matchIndex, nextIndex, cat
  * Handles a leader whose removal has been committed (dissertation section 4.2.2). It keeps leading until a voter has its whole
  * log, and then transfers leadership, so that the cluster need not wait for an election timeout. It makes one attempt.
  */
-function giveWay(state: RaftState): void {
+function leaveAsLeader(state: RaftState): void {
   const { leadership } = state;
   if (leadership === null) return;
   if (!leadership.leaving) {

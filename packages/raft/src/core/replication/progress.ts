@@ -51,7 +51,7 @@ export interface CatchUp {
 }
 
 /** Tracks a removed member, which still receives the log up to its removal so that it learns of it. */
-export interface Farewell {
+export interface RemovalNotice {
   readonly index: Index;
   readonly since: Micros;
   /** When the member was first sent the commit of its removal. */
@@ -99,7 +99,7 @@ export class Progress {
    */
   knowsForgotten = true;
   /** Set if the member has been removed. */
-  removalNotice: Farewell | null = null;
+  removalNotice: RemovalNotice | null = null;
 
   constructor(id: MemberId, lastIndex: Index, now: Micros) {
     this.id = id;

@@ -6,9 +6,9 @@ import type { MachineCodec } from "../codec.js";
 import type { Handler } from "../defined-machine.js";
 import { decodeResult } from "../messages.js";
 import type { WatchedNode } from "../watch.js";
+import type { Item } from "./backlog.js";
 import { encodeRepair } from "./definition.js";
-import type { LedgerName } from "./entries.js";
-import type { Item } from "./ledger.js";
+import type { BacklogName } from "./entries.js";
 import type { Applied } from "./machine.js";
 import { checkWhole } from "./options.js";
 import { pendingEvent, pendingTimer } from "./pending.js";
@@ -22,11 +22,11 @@ export function createAdmin(node: WatchedNode, codec: MachineCodec, options: Mac
   const read = <Result>(query: (applied: Applied) => Result): Promise<Result> =>
     node.read((machine) => query(machine as unknown as Applied), options);
 
-  async function list(ledger: LedgerName, page: PageOptions = {}): Promise<Item[]> {
-    checkOptionNames(ledger, page, ["after", "limit"], "an object");
+  async function list(backlog: BacklogName, page: PageOptions = {}): Promise<Item[]> {
+    checkOptionNames(backlog, page, ["after", "limit"], "an object");
     const after = checkWhole("after", page.after ?? 0, 0, Number.MAX_SAFE_INTEGER);
     const limit = checkWhole("limit", page.limit ?? 100, 1, MAX_PAGE_ITEMS);
-    return await read((applied) => pageOf(applied[ledger].items.values(), after, limit));
+    return await read((applied) => pageOf(applied[backlog].items.values(), after, limit));
   }
 
   /** A function cannot be sent to another process, so the proposal carries only a token, and must not leave this node. */

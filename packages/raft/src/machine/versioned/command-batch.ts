@@ -15,12 +15,12 @@ import { addToOverlays, type Overlays } from "../overlay.js";
 import { Placement } from "../placement.js";
 import { decode } from "../round-trip.js";
 import { InvalidValue, isPromise } from "../values.js";
-import { Agenda, BacklogFull, type Scope } from "./agenda.js";
+import type { Item } from "./backlog.js";
 import { decodeRepair } from "./definition.js";
 import { decodeAcknowledgement, encodeChanges, encodeEffects, encodePart, type Link, type Part, type Step } from "./entries.js";
-import type { Item } from "./ledger.js";
 import { describeFailure } from "./location.js";
 import type { Applied } from "./machine.js";
+import { BacklogFull, type Scope, StagedBacklog } from "./staged-backlog.js";
 
 const EMPTY = new Uint8Array(0);
 /** Names the entry of a repair, for tools that display the log. */
@@ -52,7 +52,7 @@ export class CommandBatch {
   readonly #context: LeaderContext;
   readonly #listener: BatchListener;
   readonly #overlays: Overlays = new Map();
-  readonly #agenda: Agenda;
+  readonly #staged: StagedBacklog;
   #link: Link;
   /** The command in progress, for as long as it has changed nothing in this batch. Only then can it be stopped safely. */
   #running: Uint8Array | null = null;
@@ -65,7 +65,7 @@ export class CommandBatch {
     this.#applied = applied;
     this.#context = context;
     this.#listener = listener;
-    this.#agenda = new Agenda(applied);
+    this.#staged = new StagedBacklog(applied);
     this.mayMove = applied.header.hasMoves === true || context.members().every(({ code }) => acceptsMoves(code));
     // 52 random bits leave space to count up within the safe integers.
     const stamp = 1 + (context.nextUint32() >>> 12) * 2 ** 32 + context.nextUint32();
@@ -109,7 +109,7 @@ export class CommandBatch {
 
   /** Runs a timer's command, in the entry that removes the timer. Returns null, or the failure, if the timer did not fire. */
   fire({ id, message }: Item): Uint8Array | Failure | null {
-    return this.#agenda.has("timers", id) ? this.#run(message, [{ kind: "remove", ledger: "timers", id }]) : null;
+    return this.#staged.has("timers", id) ? this.#run(message, [{ kind: "remove", backlog: "timers", id }]) : null;
   }
 
   /** Returns null if the changes do not fit in an entry. */
@@ -125,7 +125,7 @@ export class CommandBatch {
   }
 
   #acknowledge(ids: readonly number[]): Uint8Array | Failure {
-    const steps = ids.map((id): Step => ({ kind: "remove", ledger: "events", id }));
+    const steps = ids.map((id): Step => ({ kind: "remove", backlog: "events", id }));
     return this.#entry(EMPTY, EMPTY, [], steps);
   }
 
@@ -173,7 +173,7 @@ export class CommandBatch {
     };
     let scope!: Scope;
     const outcome = callWithDrafts(tree.draftBase, { ...options, hidesConstructor }, (state) => {
-      scope = this.#agenda.scope(before);
+      scope = this.#staged.scope(before);
       return definition.within(scope, () => work.handler(state, ...work.args()));
     });
     const named = (entry: Uint8Array | Failure): Uint8Array | Failure =>
@@ -221,7 +221,7 @@ export class CommandBatch {
       };
     this.#running = null;
     for (const change of changes) addToOverlays(this.#overlays, change.container, change);
-    this.#agenda.record(steps, this.#link.stamp);
+    this.#staged.record(steps, this.#link.stamp);
     this.#advance();
     return entry;
   }

@@ -3,8 +3,8 @@ import { shown } from "../../runtime/api/given-options.js";
 import type { MachineCodec } from "../codec.js";
 import type { Handler } from "../defined-machine.js";
 import { encodeCommand, MAX_NAME_BYTES } from "../messages.js";
-import type { LedgerName } from "./entries.js";
-import type { Item } from "./ledger.js";
+import type { Item } from "./backlog.js";
+import type { BacklogName } from "./entries.js";
 import type { Versioning } from "./options.js";
 import { pendingEvent, pendingTimer } from "./pending.js";
 import type { RepairContext } from "./types.js";
@@ -13,9 +13,9 @@ import type { RepairContext } from "./types.js";
 export interface CommandScope {
   version(): number;
   /** Returns the new item's ID. */
-  add(ledger: LedgerName, delayMs: number, message: Uint8Array): number;
-  remove(ledger: LedgerName, id: number): boolean;
-  pending(ledger: LedgerName): Iterable<Item>;
+  add(backlog: BacklogName, delayMs: number, message: Uint8Array): number;
+  remove(backlog: BacklogName, id: number): boolean;
+  pending(backlog: BacklogName): Iterable<Item>;
 }
 
 /** Starts a request to run a repair. The leader replaces the request with the repair's effects, so it is never stored. */

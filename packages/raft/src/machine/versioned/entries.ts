@@ -16,12 +16,12 @@ export interface Link {
   readonly stamp: number;
 }
 
-export type LedgerName = "timers" | "events";
+export type BacklogName = "timers" | "events";
 
 /** An effect other than a change to the user's state. */
 export type Step =
-  | { readonly kind: "add"; readonly ledger: LedgerName; readonly at: number; readonly message: Uint8Array }
-  | { readonly kind: "remove"; readonly ledger: LedgerName; readonly id: number }
+  | { readonly kind: "add"; readonly backlog: BacklogName; readonly at: number; readonly message: Uint8Array }
+  | { readonly kind: "remove"; readonly backlog: BacklogName; readonly id: number }
   | { readonly kind: "version"; readonly version: number }
   /** Allows moves in this entry and all later ones. It also stops an earlier release, which would overlook them. */
   | { readonly kind: "moves" };
@@ -47,7 +47,7 @@ export interface Part {
 
 const EFFECTS = 0xc2;
 const ACKNOWLEDGEMENT = 0xc3;
-const LEDGERS = ["timers", "events"] as const;
+const BACKLOGS = ["timers", "events"] as const;
 const PURPOSES = ["initial state", "conversion", "migration"] as const;
 const ADD = 0;
 const REMOVE = 2;
@@ -82,7 +82,7 @@ export function encodeEffects({ base, stamp }: Link, { name, result, changes, st
       writer.u32(step.version);
       continue;
     }
-    writer.u8((step.kind === "add" ? ADD : REMOVE) + LEDGERS.indexOf(step.ledger));
+    writer.u8((step.kind === "add" ? ADD : REMOVE) + BACKLOGS.indexOf(step.backlog));
     writer.u64(step.kind === "add" ? step.at : step.id);
     if (step.kind === "add") writer.blob(step.message);
   }
@@ -103,11 +103,11 @@ export function decodeEffects(data: Uint8Array): (Effects & Link) | null {
     const code = reader.u8();
     if (code > MOVES)
       throw new DecodeError(`the entry has an effect of the unknown kind ${code}: upgrade Quorate on this member`);
-    const ledger = LEDGERS[code % 2] as LedgerName;
+    const backlog = BACKLOGS[code % 2] as BacklogName;
     if (code === MOVES) steps.push({ kind: "moves" });
     else if (code === VERSION) steps.push({ kind: "version", version: reader.u32() });
-    else if (code >= REMOVE) steps.push({ kind: "remove", ledger, id: reader.u64() });
-    else steps.push({ kind: "add", ledger, at: reader.u64(), message: reader.blob() });
+    else if (code >= REMOVE) steps.push({ kind: "remove", backlog, id: reader.u64() });
+    else steps.push({ kind: "add", backlog, at: reader.u64(), message: reader.blob() });
   }
   return { base, stamp, name, result, changes, steps };
 }
@@ -205,8 +205,8 @@ function describeEffects({ result, changes, steps }: Effects): string {
   const described = steps.map((step) => {
     if (step.kind === "moves") return "allows moves";
     if (step.kind === "version") return `migrates to version ${step.version}`;
-    if (step.kind === "add") return step.ledger === "timers" ? "sets a timer" : "emits an event";
-    return step.ledger === "timers" ? "removes a timer" : "acknowledges an event";
+    if (step.kind === "add") return step.backlog === "timers" ? "sets a timer" : "emits an event";
+    return step.backlog === "timers" ? "removes a timer" : "acknowledges an event";
   });
   const edits = describeChanges(() => decodeChanges(defaultCodec, changes));
   const changed = changes.length === 0 ? [] : [edits ?? `${changes.length} bytes of changes`];

@@ -12,9 +12,9 @@ import { checkOptionNames, invalid, shown } from "../../runtime/api/given-option
 import type { MachineCodec } from "../codec.js";
 import { describeThrown } from "../errors.js";
 import { ChangeFeed, type WatchedNode } from "../watch.js";
+import type { Backlog, Item } from "./backlog.js";
 import { encodeAcknowledgement } from "./entries.js";
 import { type Delivery, EventQueue } from "./event-queue.js";
-import type { Item, Ledger } from "./ledger.js";
 import { describeFailure } from "./location.js";
 import type { Applied } from "./machine.js";
 import { checkWhole, DAY_MS } from "./options.js";
@@ -49,7 +49,7 @@ export class EventDelivery implements EventHandling {
   readonly #options: Required<HandleOptions>;
   readonly #running = new Set<Promise<void>>();
   #term: Term | null = null;
-  #events: Ledger | null = null;
+  #events: Backlog | null = null;
   #isDispatching = false;
   /** While closing, no handler starts, but those that are running still learn of a lost leadership. */
   #state: "open" | "closing" | "closed" = "open";
@@ -145,7 +145,7 @@ export class EventDelivery implements EventHandling {
 
   /** Queues some of the new events. Returns true if more remain. */
   #enqueue(term: Term): boolean {
-    const events = this.#events as Ledger;
+    const events = this.#events as Backlog;
     if (term.unqueued.length === 0) [term.unqueued, term.nextId] = [events.from(term.nextId).reverse(), events.nextId];
     for (const event of term.unqueued.splice(-QUEUED_PER_TURN).reverse()) {
       const name = nameOf(event);

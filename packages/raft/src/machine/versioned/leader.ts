@@ -4,15 +4,15 @@ import { cut } from "../classic-snapshot.js";
 import { splitCommand } from "../messages.js";
 import type { StateTree } from "../state-tree.js";
 import { InvalidValue } from "../values.js";
-import { Agenda } from "./agenda.js";
+import type { Item } from "./backlog.js";
 import { CommandBatch } from "./command-batch.js";
 import { PART_HEADER_BYTES, type Part, type Step } from "./entries.js";
-import type { Item } from "./ledger.js";
 import { describeFailure } from "./location.js";
 import type { Applied } from "./machine.js";
 import { migrateCopy, migrateDraft, stateChunks } from "./migration.js";
 import type { Migration } from "./options.js";
 import { stepRecords } from "./snapshot.js";
+import { StagedBacklog } from "./staged-backlog.js";
 import { TimerQueue } from "./timer-queue.js";
 import { WarningLimit } from "./warning-limit.js";
 
@@ -133,7 +133,7 @@ export class Leader implements MachineLeader {
     let steps: readonly Step[] = [];
     const migrate: Migration = (state) => {
       if (migration === undefined) return undefined;
-      const scope = new Agenda(this.#applied).scope([]);
+      const scope = new StagedBacklog(this.#applied).scope([]);
       steps = scope.steps;
       let result: unknown;
       const hasFinished = batch.limited(() => {

@@ -11,6 +11,7 @@ import { encodeRefusal, splitCommand } from "../messages.js";
 import { walk } from "../placement.js";
 import type { StateTree } from "../state-tree.js";
 import { checkShape, InvalidValue, isPromise } from "../values.js";
+import { Backlog } from "./backlog.js";
 import type { CommandScope, VersionedDefinition } from "./definition.js";
 import {
   decodeChanges,
@@ -23,7 +24,6 @@ import {
   type Step,
 } from "./entries.js";
 import { Leader } from "./leader.js";
-import { Ledger } from "./ledger.js";
 import { runQuery } from "./query.js";
 import { type Header, IncomingState, isVersionedSnapshot, RecordReader, stateRecords, writeSnapshot } from "./snapshot.js";
 
@@ -32,8 +32,8 @@ export interface Applied {
   readonly definition: VersionedDefinition;
   readonly header: Readonly<Header>;
   readonly tree: StateTree;
-  readonly timers: Ledger;
-  readonly events: Ledger;
+  readonly timers: Backlog;
+  readonly events: Backlog;
   /** True until the state has been logged, or an unversioned command has run. */
   readonly isPristine: boolean;
   readonly refusal: string | null;
@@ -46,8 +46,8 @@ const OVERDUE_EVENT_MS = 60_000;
 export class VersionedMachine<State extends object> extends Machine<State> implements Applied, Executor, Rewritable {
   readonly definition: VersionedDefinition;
   header: Header = { version: 0, stamp: 0, convertedAt: 0 };
-  timers = new Ledger();
-  events = new Ledger();
+  timers = new Backlog();
+  events = new Backlog();
   isPristine = true;
   #incoming: IncomingState | null = null;
   /** Null before the first chunk of a snapshot. */
@@ -97,9 +97,9 @@ export class VersionedMachine<State extends object> extends Machine<State> imple
   #applySteps(steps: readonly Step[], stamp: number): void {
     for (const step of steps) {
       if (step.kind === "version") this.header.version = step.version;
-      else if (step.kind === "remove") this[step.ledger].remove(step.id);
+      else if (step.kind === "remove") this[step.backlog].remove(step.id);
       else if (step.kind === "moves") this.header.hasMoves = true;
-      else this[step.ledger].add({ id: this[step.ledger].nextId, at: step.at, stamp, message: step.message.slice() });
+      else this[step.backlog].add({ id: this[step.backlog].nextId, at: step.at, stamp, message: step.message.slice() });
     }
   }
 

@@ -1,8 +1,8 @@
-/** Describes the items of a ledger to the program. */
+/** Describes the items of a backlog to the program. */
 import type { MachineCodec } from "../codec.js";
 import { splitCommand } from "../messages.js";
 import { decode } from "../round-trip.js";
-import type { Item } from "./ledger.js";
+import type { Item } from "./backlog.js";
 import type { PendingEvent, PendingTimer } from "./types.js";
 
 export function pendingTimer(codec: MachineCodec, { id, at, message }: Item): PendingTimer {

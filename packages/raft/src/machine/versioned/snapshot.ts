@@ -10,8 +10,8 @@ import type { MachineCodec } from "../codec.js";
 import { checkedMembers, decode, roundTrip } from "../round-trip.js";
 import { StateTree } from "../state-tree.js";
 import { type Kind, kindOf, pathTo } from "../values.js";
+import { Backlog, type Item } from "./backlog.js";
 import { decodeChanges, decodeEffects, encodeChanges, encodeEffects, type Step } from "./entries.js";
-import { type Item, Ledger } from "./ledger.js";
 
 /** The replicated fields of a versioned machine, besides its state, timers and events. */
 export interface Header {
@@ -29,8 +29,8 @@ export interface SnapshotContents {
   readonly header: Header;
   /** Null while the state is still the definition's `initial`, which is not replicated. */
   readonly state: Capture | null;
-  readonly timers: Ledger;
-  readonly events: Ledger;
+  readonly timers: Backlog;
+  readonly events: Backlog;
   /** The parts of a new state that have been applied so far. */
   readonly parts: readonly Uint8Array[];
 }
@@ -125,8 +125,8 @@ export function* stateRecords(codec: MachineCodec, capture: Capture, isChecked: 
 /** Reads a snapshot or a state, from chunks of any size. */
 export class RecordReader {
   readonly header: Header = { version: 0, stamp: 0, convertedAt: 0 };
-  readonly timers = new Ledger();
-  readonly events = new Ledger();
+  readonly timers = new Backlog();
+  readonly events = new Backlog();
   readonly steps: Step[] = [];
   tree: StateTree | null = null;
   /** The new state that was being logged when the snapshot was taken. */
@@ -172,9 +172,9 @@ export class RecordReader {
     } else if (kind === RECORD.slice && tree !== null) {
       for (const change of decodeChanges(this.#codec, bytes)) tree.apply(change, true);
     } else if (kind === RECORD.timers || kind === RECORD.events) {
-      const ledger = kind === RECORD.timers ? this.timers : this.events;
+      const backlog = kind === RECORD.timers ? this.timers : this.events;
       while (reader.remaining > 0)
-        ledger.add({ id: reader.u64(), at: reader.u64(), stamp: reader.u64(), message: reader.blob().slice() });
+        backlog.add({ id: reader.u64(), at: reader.u64(), stamp: reader.u64(), message: reader.blob().slice() });
     } else if (kind === RECORD.steps) {
       this.steps.push(...(decodeEffects(bytes.slice())?.steps ?? []));
     } else if (kind === RECORD.part) {

@@ -1,5 +1,5 @@
-/** The leader's timers in the order of their deadlines. Only the ledger is replicated, and each leader rebuilds this queue from it. */
-import type { Item, Ledger } from "./ledger.js";
+/** The leader's timers in the order of their deadlines. Only the backlog is replicated, and each leader rebuilds this queue from it. */
+import type { Backlog, Item } from "./backlog.js";
 
 interface Queued {
   /** The deadline, or the time of the next attempt after a failure. */
@@ -15,23 +15,23 @@ const SLACK = 1024;
 const LOADED_PER_REFRESH = 16_384;
 
 export class TimerQueue {
-  readonly #ledger: Ledger;
+  readonly #backlog: Backlog;
   /** A binary min-heap. Canceled timers stay in it until they reach the top. */
   #heap: Queued[] = [];
-  /** The timers that have yet to be queued while the queue is being built. The iterator also sees later changes to the ledger. */
+  /** The timers that have yet to be queued while the queue is being built. The iterator also sees later changes to the backlog. */
   #loading: Iterator<Item, undefined> | null;
   #nextId = 1;
-  /** The timers that the last batch took. Those that are still in the ledger afterwards have failed. */
+  /** The timers that the last batch took. Those that are still in the backlog afterwards have failed. */
   #taken: Item[] = [];
 
-  constructor(ledger: Ledger) {
-    this.#ledger = ledger;
-    this.#loading = ledger.items.values();
+  constructor(backlog: Backlog) {
+    this.#backlog = backlog;
+    this.#loading = backlog.items.values();
   }
 
-  /** Updates the queue from the ledger, and returns when it next has work. Call it only between batches. */
+  /** Updates the queue from the backlog, and returns when it next has work. Call it only between batches. */
   refresh(now: number): number {
-    const { items, nextId } = this.#ledger;
+    const { items, nextId } = this.#backlog;
     // Waiting for as long as the timer is overdue doubles the delay with each attempt.
     for (const timer of this.#taken.splice(0))
       if (items.has(timer.id)) this.#push({ at: now + Math.min(Math.max(now - timer.at, MIN_RETRY_MS), MAX_RETRY_MS), timer });
@@ -45,7 +45,7 @@ export class TimerQueue {
       if (timer !== undefined) this.#push({ at: timer.at, timer });
       else [this.#loading, this.#nextId] = [null, nextId];
     }
-    for (const timer of this.#ledger.from(this.#nextId)) this.#push({ at: timer.at, timer });
+    for (const timer of this.#backlog.from(this.#nextId)) this.#push({ at: timer.at, timer });
     this.#nextId = nextId;
     while (this.#heap[0] !== undefined && !items.has(this.#heap[0].timer.id)) this.#pop();
     return this.#heap[0]?.at ?? Number.POSITIVE_INFINITY;

@@ -102,10 +102,10 @@ export class Applicant {
   }
 
   #considerBootstrap(): string {
-    const obstacle = this.#bootstrapObstacle();
-    if (obstacle !== null) {
+    const blocker = this.#bootstrapBlocker();
+    if (blocker !== null) {
       this.#proposeAt = null;
-      return obstacle;
+      return blocker;
     }
     const { neighbors, clock, state, decide } = this.#parts;
     this.#proposeAt ??= clock.now() + (this.#discoveredReplicas[0]?.name === state.name ? 0 : this.#backoff(DEFERENCE_TIMEOUTS));
@@ -123,7 +123,7 @@ export class Applicant {
     return "waiting for the discovered replicas to agree on a new cluster; none of them may have bootstrap disabled";
   }
 
-  #bootstrapObstacle(): string | null {
+  #bootstrapBlocker(): string | null {
     const { settings, neighbors, state } = this.#parts;
     const { discovered, lookupFailure, silent } = neighbors;
     if (lookupFailure !== null) return `discovery failed: ${lookupFailure}`;

@@ -10,13 +10,13 @@ import type { StateMachine } from "../api/state-machine.js";
 import type { Group } from "../group/group.js";
 import type { Readiness } from "../group/readiness.js";
 import type { StartedGroup } from "../group/start-group.js";
+import type { DiscoveryAddressCheck } from "./address-check.js";
 import { listOf, RECOVERY_ADVICE, SCALE_ADVICE } from "./applicant.js";
 import { Autopilot } from "./autopilot.js";
 import type { Neighbors } from "./neighbors.js";
 import type { MembershipPolicy } from "./policy.js";
 import { areNamesakes, type ClusterSeed, idOf, type Report, type Verdict } from "./probe.js";
 import { isTwin } from "./relocation.js";
-import type { DiscoveredWhereabouts } from "./whereabouts.js";
 
 /** The following durations are in election timeouts. A leader that has been silent for this long counts as gone. */
 const LEADER_TIMEOUTS = 2;
@@ -35,7 +35,7 @@ export interface MemberParts {
   readonly cluster: ClusterSeed;
   readonly policy: MembershipPolicy;
   readonly neighbors: Neighbors;
-  readonly whereabouts: DiscoveredWhereabouts;
+  readonly addressCheck: DiscoveryAddressCheck;
   readonly ownReport: () => Report;
   readonly info: (message: string) => void;
 }
@@ -192,15 +192,15 @@ export class Member {
 
   /** Peers accept whatever address the log records, so the leader must apply the rules of a move before it records one. */
   #mayBeCopy({ id, address }: MemberRecord): boolean {
-    const { group, running, whereabouts, neighbors } = this.#parts;
+    const { group, running, addressCheck, neighbors } = this.#parts;
     if (id === running.raft.id) return address !== group.options.address;
     const recorded = running.raft.configuration.members.find((member) => member.id === id)?.address;
     if (address === recorded) return false;
     // A new replica need not be listed yet. One that has a leader of its own belongs to a copy of the whole cluster.
-    if (recorded === undefined) return !whereabouts.lists(address) && neighbors.reports.get(address)?.leader !== null;
+    if (recorded === undefined) return !addressCheck.lists(address) && neighbors.reports.get(address)?.leader !== null;
     const reachedAt = group.hostProcess.peers.reachedAt(id);
     if (reachedAt !== null) return reachedAt !== address;
-    return whereabouts.objectionToMove(id, recorded, address) !== null;
+    return addressCheck.objectionToMove(id, recorded, address) !== null;
   }
 
   // ---- Leaving ----
@@ -229,21 +229,21 @@ export class Member {
     if (this.isLeaving) return "the replica is shutting down";
     if (this.#isAdmitted && this.#readiness.isReady) return null;
     if (this.leader !== null)
-      return this.#readiness.isReady ? "waiting to be promoted, or confirmed as a standby" : this.#readiness.obstacle;
+      return this.#readiness.isReady ? "waiting to be promoted, or confirmed as a standby" : this.#readiness.blocker;
     const leader = this.#rumoredLeader;
     if (leader !== null) {
-      const refusal = group.obstacle === null ? "" : ` (${group.obstacle})`;
+      const refusal = group.blocker === null ? "" : ` (${group.blocker})`;
       return `waiting to be contacted by the leader at ${leader}, which must be able to reach ${group.options.address} and admits at most ${MAX_MEMBERS} members${refusal}`;
     }
     const missing = this.#missingVoters.map(({ name, address }) => `${name} at ${address}`);
-    if (missing.length === 0) return group.obstacle ?? "no leader is known";
+    if (missing.length === 0) return group.blocker ?? "no leader is known";
     return `no leader: waiting for the voters ${missing.join(", ")}. ${this.#adviceOnMissingVoters}`;
   }
 
   get #adviceOnMissingVoters(): string {
     if (this.needsRecovery) return RECOVERY_ADVICE;
     if (this.#discoveryLacksQuorum) return `Discovery lists too few voters for a quorum. ${SCALE_ADVICE}`;
-    return this.#parts.group.obstacle ?? "Check that they are running with their data, and can be reached";
+    return this.#parts.group.blocker ?? "Check that they are running with their data, and can be reached";
   }
 
   get #missingVoters(): readonly MemberRecord[] {

@@ -1,7 +1,7 @@
 /**
  * A replica that starts at another address than last time has either moved, or runs on a copy of a data directory. It takes no
  * part in its cluster until it has looked for its original, at the previous address and at every discovered one. The other members
- * check it too (whereabouts.ts), but only this check keeps a set of copies from electing a leader among themselves.
+ * check it too (address-check.ts), but only this check keeps a set of copies from electing a leader among themselves.
  */
 import { listOf } from "./applicant.js";
 import { Neighbors, type NeighborsParts } from "./neighbors.js";
@@ -36,11 +36,11 @@ export class Relocation {
     // Any other twin may be a copy that the cluster refuses, and then this replica is the original.
     const original = twins.find((twin) => twin.leader !== null || twin === neighbors.reports.get(this.#previous));
     if (original !== undefined) return { kind: "copy", evidence: `${original.name} is already running at ${original.address}` };
-    const reason = twins.length > 0 ? undecidable(twins) : this.#obstacle(own);
+    const reason = twins.length > 0 ? undecidable(twins) : this.#blocker(own);
     return reason === null ? { kind: "moved" } : { kind: "waiting", reason };
   }
 
-  #obstacle(own: Report): string | null {
+  #blocker(own: Report): string | null {
     const neighbors = this.#neighbors;
     const previous = this.#previous;
     const { discovered, lookupFailure } = neighbors;

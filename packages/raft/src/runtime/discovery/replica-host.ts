@@ -18,6 +18,7 @@ import { NodeHost } from "../process/host.js";
 import type { HostProcess } from "../process/host-process.js";
 import { bootstrapConfiguration } from "../process/static-bootstrap.js";
 import { asError, OneByOne, perform, runTask, type Task } from "../task.js";
+import { DiscoveryAddressCheck } from "./address-check.js";
 import { Applicant } from "./applicant.js";
 import { afterStep, UNPROMISED } from "./bootstrap.js";
 import { type Alarm, Member } from "./member.js";
@@ -28,7 +29,6 @@ import { PeerPort } from "./peer-port.js";
 import { type ClusterSeed, idOf, type ProbeResponse, type Report, requestCodec, responseCodec } from "./probe.js";
 import { Relocation } from "./relocation.js";
 import { openReplicaFile, type ReplicaState, writeReplicaFile } from "./replica-file.js";
-import { DiscoveredWhereabouts } from "./whereabouts.js";
 
 /**
  * The I/O of a replica. Its transport is created later than the other ports, because its address may have to be discovered.
@@ -379,8 +379,8 @@ export class ReplicaHost<Machine extends StateMachine> {
       { clock, random, transport, disk: lent(disk) },
     );
     this.node = node;
-    const whereabouts = new DiscoveredWhereabouts(this.#neighbors, clock, options.electionTimeoutMs * 1000);
-    (node.hostProcess as HostProcess).vetting.whereabouts = whereabouts;
+    const addressCheck = new DiscoveryAddressCheck(this.#neighbors, clock, options.electionTimeoutMs * 1000);
+    (node.hostProcess as HostProcess).vetting.addressCheck = addressCheck;
     node.onFailure = (reason) => this.#fail(new RaftError("failed", reason, { outcome: "not-executed", retry: "never" }));
     this.#listener.created?.(node);
     this.#isOpeningNode = true;
@@ -397,7 +397,7 @@ export class ReplicaHost<Machine extends StateMachine> {
         cluster,
         policy,
         neighbors: this.#neighbors,
-        whereabouts,
+        addressCheck,
         ownReport: () => this.#report,
         info,
       });

@@ -49,7 +49,7 @@ export function createNodeApi<Machine extends StateMachine>(node: Group<Machine>
 
   function readiness(): NodeReadiness {
     const check = node.readiness;
-    return check.isReady ? { ready: true, reason: null } : { ready: false, reason: check.obstacle };
+    return check.isReady ? { ready: true, reason: null } : { ready: false, reason: check.blocker };
   }
 
   function propose(

@@ -55,7 +55,7 @@ export interface DriverParts<Machine extends StateMachine> {
   /** Greater than every request ID that this node can have used before it restarted. */
   readonly firstRequestId: number;
   /** A known reason why requests may not complete, to include in their errors. */
-  readonly obstacle?: () => string | null;
+  readonly blocker?: () => string | null;
   readonly heartbeatMicros: Micros;
   readonly electionMicros: Micros;
 }
@@ -193,8 +193,8 @@ export class Driver<Machine extends StateMachine> implements GroupLogHandler {
   }
 
   /** Requests a leadership transfer, from the local core or from the leader. */
-  transfer(wish: PendingTransfer): void {
-    this.#parts.transfers.ask(this.#raft, this.#clock.now(), wish, () => this.newRequestId());
+  transfer(transfer: PendingTransfer): void {
+    this.#parts.transfers.ask(this.#raft, this.#clock.now(), transfer, () => this.newRequestId());
     this.schedule();
   }
 
@@ -490,7 +490,7 @@ export class Driver<Machine extends StateMachine> implements GroupLogHandler {
     if (wasPaused) {
       this.#excusedUntil = now;
       this.#parts.publish({ type: "loopLate", byMs: Math.round(late / 1000) });
-      this.#raft.stoodStill(now, late);
+      this.#raft.reportPause(now, late);
     }
     if (this.#raft.role !== "leader") this.#pollThenPassTime(MAX_POLL_PHASES);
     else if (wasPaused) this.#pollThenPassTime(1);
@@ -501,7 +501,7 @@ export class Driver<Machine extends StateMachine> implements GroupLogHandler {
    * Steps down in favor of a member that may be faster. A sole voter keeps leading, because no other member can, and stepping
    * down would only stall the cluster.
    */
-  #giveWay(reason: string): void {
+  #stepDownIfReplaceable(reason: string): void {
     this.tell((raft, now) => {
       const { voters, votersOutgoing } = raft.configuration;
       if (raft.role === "leader" && voters.length + votersOutgoing.length > 1) raft.stepDown(now, reason, true);
@@ -522,13 +522,13 @@ export class Driver<Machine extends StateMachine> implements GroupLogHandler {
     const { proposals, reads } = this.#parts;
     this.#dispatcher.unblock();
     proposals.expire(now);
-    reads.expire(now, () => readTimedOut(this.#parts.obstacle?.() ?? null));
+    reads.expire(now, () => readTimedOut(this.#parts.blocker?.() ?? null));
     this.#parts.transfers.expire(now);
     for (const id of reads.retry(now, this.#parts.electionMicros / 2)) this.#raft.forgetRead(now, id);
     const stalledSince = this.#log?.oldestUnfinishedSince ?? null;
     if (stalledSince !== null && now - stalledSince >= this.#parts.electionMicros) {
       // A disk this slow must not lead, although its network is alive (etcd #15247).
-      this.#giveWay(STEP_DOWN.diskStalled);
+      this.#stepDownIfReplaceable(STEP_DOWN.diskStalled);
     }
     this.#raft.advance(now);
     this.#turn();

@@ -84,7 +84,7 @@ export class Group<Machine extends StateMachine = StateMachine> {
    * kept for as long as the ID, and nobody is there to empty the directory of a member that was removed while it was down.
    */
   readonly mayReturn: boolean;
-  readonly proposals = new Proposals(() => this.obstacle);
+  readonly proposals = new Proposals(() => this.blocker);
   readonly reads = new Reads(
     () => this.hostProcess.slices,
     () => this.#started?.driver.schedule(),
@@ -295,7 +295,7 @@ export class Group<Machine extends StateMachine = StateMachine> {
   }
 
   /** Why requests cannot be served, and what to do about it. Null if no known problem needs an operator's attention. */
-  get obstacle(): string | null {
+  get blocker(): string | null {
     const started = this.#started;
     const recovering = started === null ? null : recoveringIn(started.raft);
     return started?.driver.outOfSpace ?? this.stall ?? this.executor?.refusal ?? this.#obstacles.at(-1) ?? recovering;

@@ -55,15 +55,15 @@ export class Readiness {
   }
 
   /** Why a node that is not ready cannot serve. */
-  get obstacle(): string {
-    const { state, failure, obstacle, obstacles, running, hostProcess, stall } = this.#group;
+  get blocker(): string {
+    const { state, failure, blocker, obstacles, running, hostProcess, stall } = this.#group;
     if (state === "closed" || failure !== null) return failure ?? "the member is closed";
     if (stall !== null) return stall;
     const leader = this.#group.leader();
     if (leader !== null && running !== null) {
       const { role, leaderId } = running.raft;
       if (role === "leader" || hostProcess.peers.reaches(leaderId ?? ""))
-        return obstacle ?? "the member is catching up with the leader";
+        return blocker ?? "the member is catching up with the leader";
       return `no connection to the leader, ${leader.name} at ${leader.address}`;
     }
     if (obstacles.length > 0) return obstacles.join("; ");

@@ -243,13 +243,13 @@ export function submitTransfer(
   if (to !== null && target === null) return settleNow(settle, transferRefused("unknownTarget"));
   if (to !== null && target === running.raft.leaderId) return settleNow(settle, null, to);
   if (transfers.count >= MAX_TRANSFERS) return settleNow(settle, transferRefused("transferInProgress"));
-  const wish: PendingTransfer = {
+  const request: PendingTransfer = {
     to: target,
     expiresAt: deadline(node, timeoutMs),
     settle: (error, leader) => settle(error, leader === null ? null : memberName(leader)),
   };
-  running.driver.transfer(wish);
-  return () => transfers.abandon(wish);
+  running.driver.transfer(request);
+  return () => transfers.abandon(request);
 }
 
 export interface SubmitChangeOptions {
@@ -277,8 +277,8 @@ export function submitChange(
   return membership.submit(wanted, expectedIndex, timeoutMs ?? DEFAULT_CHANGE_TIMEOUT_MS, onProgress, settle, untilCommitted);
 }
 
-function notBootstrapped({ obstacle }: Group): RaftError {
-  return notExecuted("notLeader", `the cluster is not bootstrapped yet: ${obstacle ?? "start all initial members"}`);
+function notBootstrapped({ blocker }: Group): RaftError {
+  return notExecuted("notLeader", `the cluster is not bootstrapped yet: ${blocker ?? "start all initial members"}`);
 }
 
 /** Validates the names, addresses and incarnations in a change. */
@@ -310,7 +310,7 @@ function expireUndriven(node: Group, at: Micros): void {
     whenStopped.delete(stop);
     const now = clock.now();
     proposals.expire(now);
-    reads.expire(now, () => readTimedOut(node.obstacle));
+    reads.expire(now, () => readTimedOut(node.blocker));
   });
   // A pending timer would keep the process alive after the node has closed.
   const stop = (): void => clock.clearTimer(timer);
@@ -318,8 +318,8 @@ function expireUndriven(node: Group, at: Micros): void {
 }
 
 /** The error for a read that was not confirmed before its deadline. */
-export function readTimedOut(obstacle: string | null): RaftError {
-  return notExecuted("timeout", `timeoutMs elapsed before the read could be served. ${obstacle ?? WHO_IS_UP}`);
+export function readTimedOut(blocker: string | null): RaftError {
+  return notExecuted("timeout", `timeoutMs elapsed before the read could be served. ${blocker ?? WHO_IS_UP}`);
 }
 
 /** Why this node cannot accept requests, or null if it can. */

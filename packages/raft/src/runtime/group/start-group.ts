@@ -114,7 +114,7 @@ export function startGroup<Machine extends StateMachine>(
     flush: () => sender.flush(),
     takeReadActivity: hostProcess.watchReads(),
     onApplying: (entries) => notes.applying(entries),
-    obstacle: () => group.obstacle,
+    blocker: () => group.blocker,
     changeResponded: (response) => membership.answered(response),
     changeNotSent: (requestId) => membership.notSent(requestId),
     firstRequestId,

@@ -60,18 +60,18 @@ export class Transfers {
   }
 
   /** Submits the request to the local core, which forwards it if another node leads. */
-  ask(raft: Raft, now: Micros, wish: PendingTransfer, newRequestId: () => number): void {
+  ask(raft: Raft, now: Micros, request: PendingTransfer, newRequestId: () => number): void {
     const { leaderId: from, currentTerm: term } = raft;
-    if (from === null) return wish.settle(transferRefused("notLeader"), null);
+    if (from === null) return request.settle(transferRefused("notLeader"), null);
     if (raft.role === "leader") {
-      const outcome = raft.transferLeadership(now, wish.to);
-      if (!("refusal" in outcome)) this.#pending.push({ ...wish, from, term, requestId: null });
-      else if (outcome.refusal === "self") wish.settle(null, from);
-      else wish.settle(transferRefused(outcome.refusal), null);
+      const outcome = raft.transferLeadership(now, request.to);
+      if (!("refusal" in outcome)) this.#pending.push({ ...request, from, term, requestId: null });
+      else if (outcome.refusal === "self") request.settle(null, from);
+      else request.settle(transferRefused(outcome.refusal), null);
     } else {
       const requestId = newRequestId();
-      this.#pending.push({ ...wish, from, term, requestId });
-      if (!raft.forwardTransfer(now, requestId, wish.to)) this.dropped(requestId);
+      this.#pending.push({ ...request, from, term, requestId });
+      if (!raft.forwardTransfer(now, requestId, request.to)) this.dropped(requestId);
     }
   }
 
@@ -111,8 +111,8 @@ export class Transfers {
   }
 
   /** The caller gave up. */
-  abandon(wish: PendingTransfer): void {
-    this.#giveUp((pending) => pending.settle === wish.settle, "aborted", "the signal was aborted");
+  abandon(request: PendingTransfer): void {
+    this.#giveUp((pending) => pending.settle === request.settle, "aborted", "the signal was aborted");
   }
 
   #giveUp(which: (pending: Pending) => boolean, code: "timeout" | "aborted", why: string): void {

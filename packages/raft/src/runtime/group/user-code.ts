@@ -37,7 +37,7 @@ export function guardApply<T>(what: string, entries: readonly Entry[], commands:
     return guard(what, body);
   } catch (error) {
     const message = error instanceof Error ? error.message : String(error);
-    throw new StateMachineFailure(`${message}. ${whereabouts(entries, commands)}`, causeOf(error));
+    throw new StateMachineFailure(`${message}. ${describeBatch(entries, commands)}`, causeOf(error));
   }
 }
 
@@ -45,7 +45,7 @@ export function guardApply<T>(what: string, entries: readonly Entry[], commands:
 export function checkResults(results: unknown, entries: readonly Entry[], commands: readonly CommittedEntry[]): Results {
   const wrong = wrongResults(results, commands.length);
   if (wrong === null) return results as Results;
-  throw new StateMachineFailure(`apply returned ${wrong}. ${whereabouts(entries, commands)}`);
+  throw new StateMachineFailure(`apply returned ${wrong}. ${describeBatch(entries, commands)}`);
 }
 
 function wrongResults(results: unknown, count: number): string | null {
@@ -80,7 +80,7 @@ const NO_PROMISES =
   "the node does not await promises, because all members must apply the same commands in the same order. Do asynchronous " +
   "work before you propose, or after you receive the result";
 
-function whereabouts(entries: readonly Entry[], commands: readonly CommittedEntry[]): string {
+function describeBatch(entries: readonly Entry[], commands: readonly CommittedEntry[]): string {
   const [first] = commands;
   const last = commands.at(-1);
   const type = entries.find(({ index }) => index === first?.index)?.type === "session" ? "a session's command" : "a command";

@@ -8,6 +8,10 @@ import { ifThere, readExactly, sizeOf, withFile } from "../log/read.js";
 import { giveName, writeSynced } from "../log/replace-file.js";
 import type { Disk, Ports } from "../ports.js";
 import { perform, type Task } from "../task.js";
+import { lockedFresh, makeFresh, type SourceState } from "./fresh-directory.js";
+import { Refusal, refusalOf } from "./refusal.js";
+import { rewritten, type StateRewrite } from "./rewrite.js";
+import { lookingAt, newestWhole, type ScannedDirectory, scanDirectory } from "./scan-directory.js";
 import {
   checkSource,
   endOf,
@@ -17,11 +21,7 @@ import {
   newOwner,
   stateOf,
   unsureOf,
-} from "./brought.js";
-import { type BroughtState, lockedFresh, makeFresh } from "./fresh-directory.js";
-import { Refusal, refusalOf } from "./refusal.js";
-import { rewritten, type StateRewrite } from "./rewrite.js";
-import { lookingAt, newestWhole, type ScannedDirectory, scanDirectory } from "./scan-directory.js";
+} from "./source-state.js";
 
 const READ_BYTES = 1024 * 1024;
 
@@ -58,7 +58,7 @@ export function* backUpDirectory(disk: Disk, target: Disk, path: string, options
 export function* stateInDirectory(
   disk: Disk,
   options: Pick<BackupOptions, "uncommitted">,
-): Task<Pick<DirectoryBackup, "leftOut"> & { readonly owner: Owner; readonly state: BroughtState }> {
+): Task<Pick<DirectoryBackup, "leftOut"> & { readonly owner: Owner; readonly state: SourceState }> {
   const found = yield* scanDirectory(disk, () => true);
   const committed = Math.max(found.hardState.commitIndex, newestWhole(found.snapshots)?.lastIncludedIndex ?? 0);
   checkWhole(found, committed, options);
@@ -158,7 +158,7 @@ export function* restoreBackup(
 export function* stateInBackup(
   source: Disk,
   path: string,
-): Task<{ readonly backup: BackupSummary; readonly state: BroughtState }> {
+): Task<{ readonly backup: BackupSummary; readonly state: SourceState }> {
   const entries: Entry[] = [];
   const backup = yield* readBackup(source, path, { entry: (entry) => entries.push(entry) });
   const { head, last } = backup;

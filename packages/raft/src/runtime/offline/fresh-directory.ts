@@ -25,11 +25,11 @@ import type { Clock, Disk } from "../ports.js";
 import { BLOCK_PATH, blockUnfinished, readBlock, removeBlock } from "../process/block.js";
 import { writeIdentity } from "../process/identity.js";
 import { call, perform, type Task } from "../task.js";
-import type { NewCluster } from "./brought.js";
 import { Refusal } from "./refusal.js";
+import type { NewCluster } from "./source-state.js";
 
 /** The state to write to the new directory. */
-export interface BroughtState {
+export interface SourceState {
   /** The snapshot, whose `body` streams its portable encoding in chunks. If it is null, the entries start at index 1. */
   readonly snapshot: {
     readonly position: LogPosition;
@@ -45,7 +45,7 @@ export interface BroughtState {
   readonly replacement?: Iterator<SnapshotChunk>;
 }
 
-type BroughtSnapshot = NonNullable<BroughtState["snapshot"]>;
+type SourceSnapshot = NonNullable<SourceState["snapshot"]>;
 
 /** A log that exceeds this size is split into several segments. */
 const SEGMENT_BYTES = 16 * 1024 * 1024;
@@ -85,7 +85,7 @@ export function* makeFresh(
   disk: Disk,
   clock: Clock,
   member: FirstMember,
-  state: BroughtState,
+  state: SourceState,
   beforeItCounts: (() => Task<void>) | null = null,
 ): Task<LogPosition> {
   let end: LogPosition;
@@ -109,7 +109,7 @@ function* writeState(
   disk: Disk,
   clock: Clock,
   { address, founders, ...owner }: FirstMember,
-  state: BroughtState,
+  state: SourceState,
 ): Task<LogPosition> {
   const members = founders?.map((each) => ({ id: placeholderId(each.name), name: each.name, address: each.address })) ?? [
     { id: memberId(owner.name, owner.incarnation), name: owner.name, address },
@@ -140,11 +140,7 @@ function* discard(disk: Disk): Task<void> {
 }
 
 /** A snapshot that includes the configuration entry at `index`, so that no entry of the old cluster is left to replay. */
-function snapshotOf(
-  chunks: Iterator<SnapshotChunk>,
-  { index, term }: LogPosition,
-  configuration: Configuration,
-): BroughtSnapshot {
+function snapshotOf(chunks: Iterator<SnapshotChunk>, { index, term }: LogPosition, configuration: Configuration): SourceSnapshot {
   return {
     position: { index, term },
     *body(each) {
@@ -169,7 +165,7 @@ function* removeLeftovers(disk: Disk): Task<void> {
   yield* perform((done) => disk.syncDirectory("", done));
 }
 
-function* writeSnapshot(disk: Disk, owner: Owner, { position, body }: BroughtSnapshot): Task<void> {
+function* writeSnapshot(disk: Disk, owner: Owner, { position, body }: SourceSnapshot): Task<void> {
   const { store } = yield* openSnapshots(disk, owner);
   const file = store.receive(position);
   let offset = 0;

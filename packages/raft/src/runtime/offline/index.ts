@@ -4,7 +4,6 @@ export { type BackupHead, BackupReader, type BackupSummary, BackupWriter } from 
 export { type Degree, type Finding, worstOf } from "../log/finding.js";
 export { BLOCK_PATH, readBlock } from "../process/block.js";
 export { type BackupOptions, backUpDirectory, type DirectoryBackup, readBackup, restoreBackup, writeBackup } from "./backup.js";
-export type { NewCluster, NewClusterMade } from "./brought.js";
 export type { FoundEntry } from "./found-log.js";
 export { type InitialMember, importState, loadBackup, loadDirectory } from "./migrate.js";
 export { type OfflineProgress, withProgress } from "./progress.js";
@@ -26,3 +25,4 @@ export {
   scanDirectory,
 } from "./scan-directory.js";
 export type { FoundSegment } from "./scan-log.js";
+export type { NewCluster, NewClusterMade } from "./source-state.js";

@@ -14,12 +14,12 @@ import type { Clock, Disk, Ports } from "../ports.js";
 import { importedIncarnation } from "../process/imported.js";
 import { perform, type Task } from "../task.js";
 import { type BackupOptions, type DirectoryBackup, stateInBackup, stateInDirectory } from "./backup.js";
-import type { NewClusterMade } from "./brought.js";
 import { lockedFresh, makeFresh } from "./fresh-directory.js";
 import type { OfflineProgress } from "./progress.js";
 import { Refusal, refusalOf } from "./refusal.js";
 import { replayed } from "./rewrite.js";
 import { lookingAt } from "./scan-directory.js";
+import type { NewClusterMade } from "./source-state.js";
 
 /** One member of a cluster that starts from imported state. */
 export interface InitialMember {

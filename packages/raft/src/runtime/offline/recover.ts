@@ -16,6 +16,10 @@ import { memberId } from "../member-id.js";
 import type { Disk, Ports } from "../ports.js";
 import { writeBlock } from "../process/block.js";
 import type { Task } from "../task.js";
+import { lockedFresh, makeFresh } from "./fresh-directory.js";
+import { entriesText, Refusal, refusalOf } from "./refusal.js";
+import { rewritten, type StateRewrite } from "./rewrite.js";
+import { lookingAt, newestWhole, type ScannedDirectory, scanDirectory } from "./scan-directory.js";
 import {
   checkSource,
   endOf,
@@ -25,11 +29,7 @@ import {
   newOwner,
   stateOf,
   unsureOf,
-} from "./brought.js";
-import { lockedFresh, makeFresh } from "./fresh-directory.js";
-import { entriesText, Refusal, refusalOf } from "./refusal.js";
-import { rewritten, type StateRewrite } from "./rewrite.js";
-import { lookingAt, newestWhole, type ScannedDirectory, scanDirectory } from "./scan-directory.js";
+} from "./source-state.js";
 
 /** Options for `planRecovery` and `recoverDirectory`. */
 export interface RecoveryRequest extends NewCluster {

@@ -11,7 +11,7 @@ import { SessionRestore } from "../group/sessions/table-codec.js";
 import { BodyReader } from "../group/snapshots/snapshot-body.js";
 import { guard, StateMachineFailure } from "../group/user-code.js";
 import type { Task } from "../task.js";
-import type { BroughtState } from "./fresh-directory.js";
+import type { SourceState } from "./fresh-directory.js";
 import { Refusal } from "./refusal.js";
 
 /** A change that `restoreDirectory` or `recoverDirectory` makes to the state before the new cluster starts from it. */
@@ -32,7 +32,7 @@ export interface Rewritable {
 const ENTRIES_PER_BATCH = 1024;
 
 /** Replays `state` and applies the change. Writes nothing. */
-export function* rewritten(state: BroughtState, rewrite: StateRewrite | undefined): Task<BroughtState> {
+export function* rewritten(state: SourceState, rewrite: StateRewrite | undefined): Task<SourceState> {
   if (rewrite === undefined) return state;
   const { machine, host } = yield* replayed(state, rewrite.stateMachine);
   const executor = executorOf(machine) as Partial<Rewritable> | null | undefined;
@@ -43,7 +43,7 @@ export function* rewritten(state: BroughtState, rewrite: StateRewrite | undefine
 
 /** Replays `state` into a new in-memory state machine. */
 export function* replayed<Machine extends StateMachine>(
-  state: BroughtState,
+  state: SourceState,
   stateMachine: () => Machine,
 ): Task<{ readonly machine: Machine; readonly host: MachineHost<StateMachine> }> {
   checkFactory(stateMachine);
@@ -58,7 +58,7 @@ export function* replayed<Machine extends StateMachine>(
   }
 }
 
-function* replay({ snapshot, entries }: BroughtState, machine: StateMachine): Task<MachineHost<StateMachine>> {
+function* replay({ snapshot, entries }: SourceState, machine: StateMachine): Task<MachineHost<StateMachine>> {
   const sessions = new SessionRestore();
   if (snapshot !== null) {
     const reader = new BodyReader();

@@ -25,7 +25,7 @@ const PATIENCE_TIMEOUTS = 5;
 const MAX_INQUIRIES = 256;
 
 /** What discovery says about a caller. Each method returns null if the caller is plausible, and otherwise the reason. */
-export interface Whereabouts {
+export interface AddressCheck {
   objectionToMove(id: MemberId, from: string, to: string): string | null;
   /** For a caller that is missing from this node's configuration, which may be out of date. */
   objectionToStranger(address: string): string | null;
@@ -46,7 +46,7 @@ export class Vetting {
   /** By process ID. */
   readonly #inquiries = new Map<bigint, Inquiry>();
   /** Null in a cluster with a static list of members. */
-  whereabouts: Whereabouts | null = null;
+  addressCheck: AddressCheck | null = null;
 
   constructor(host: HostProcess, transport: Transport) {
     this.#host = host;
@@ -72,7 +72,7 @@ export class Vetting {
     const inquiry = this.#inquiryInto(processId);
     const home = peers.reachedAt(id) ?? recorded;
     if (!isKnownCopy) {
-      if (home === null) return this.#doubt(inquiry, this.whereabouts?.objectionToStranger(address) ?? null);
+      if (home === null) return this.#doubt(inquiry, this.addressCheck?.objectionToStranger(address) ?? null);
       this.#ask(inquiry, home, hello);
     }
     if (inquiry.finding === "caller") return null;
@@ -129,7 +129,7 @@ export class Vetting {
       return `the member is still connected at ${home}`;
     }
     if (address === home) return null;
-    if (this.whereabouts !== null) return this.whereabouts.objectionToMove(id, home, address);
+    if (this.addressCheck !== null) return this.addressCheck.objectionToMove(id, home, address);
 
     if (finding === "vacant" || options.cluster.some((initialMember) => initialMember.address === address)) return null;
     // When all members move, the old addresses are all silent.

@@ -1,10 +1,10 @@
-/** Damage in the part of a log that a snapshot covers: what follows the snapshot is brought all the same, or it is refused. */
+/** Damage in the part of a log that a snapshot covers: what follows the snapshot is recovered all the same, or it is refused. */
 import { describe, expect, test } from "vitest";
 import { openSnapshots } from "../../../src/runtime/group/snapshots/snapshot-store.js";
 import { segmentPath } from "../../../src/runtime/log/segment.js";
-import { stateOf } from "../../../src/runtime/offline/brought.js";
 import { planRecovery, type RecoveryRequest } from "../../../src/runtime/offline/recover.js";
 import { scanDirectory } from "../../../src/runtime/offline/scan-directory.js";
+import { stateOf } from "../../../src/runtime/offline/source-state.js";
 import { runSync } from "../../../src/sim/crash-points/run-sync.js";
 import { configurationOf } from "../../core/golden-cluster.js";
 import { BytesDisk } from "../log/bytes-disk.js";

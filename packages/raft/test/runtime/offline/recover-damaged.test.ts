@@ -1,9 +1,9 @@
 /** Logs of every history, and damage: a recovery brings exactly what the log held, or refuses and says what would be lost. By seeds. */
 import { expect, test } from "vitest";
-import { stateOf } from "../../../src/runtime/offline/brought.js";
 import { planRecovery, type RecoveryRequest } from "../../../src/runtime/offline/recover.js";
 import { Refusal } from "../../../src/runtime/offline/refusal.js";
 import { scanDirectory } from "../../../src/runtime/offline/scan-directory.js";
+import { stateOf } from "../../../src/runtime/offline/source-state.js";
 import { runSync } from "../../../src/sim/crash-points/run-sync.js";
 import { SeededRandom } from "../../../src/sim/random.js";
 import { damage, live } from "./damaged-histories.js";
@@ -17,7 +17,7 @@ test.each([
 ])(
   "recovery either returns what the log held or fails: %s",
   (_how, snapshots) => {
-    const seen = { brought: 0, refused: 0, mayBeReplaced: 0 };
+    const seen = { recovered: 0, refused: 0, mayBeReplaced: 0 };
     for (let seed = 1; seed <= SEEDS; seed += 1) {
       const chance = new SeededRandom(seed, 5);
       const history = live(chance, snapshots);
@@ -27,7 +27,7 @@ test.each([
       try {
         const { last } = planRecovery(found, NEW);
         expect([...stateOf(disk, found, last.index).entries], `seed ${seed}`).toEqual(entries);
-        seen.brought += 1;
+        seen.recovered += 1;
       } catch (error) {
         if (!(error instanceof Refusal)) throw error;
         if (error.message.includes("may have been overwritten")) seen.mayBeReplaced += 1;

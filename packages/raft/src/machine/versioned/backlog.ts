@@ -11,7 +11,7 @@ export interface Item {
   readonly message: Uint8Array;
 }
 
-export class Ledger {
+export class Backlog {
   /** In the order of their IDs. */
   readonly items = new Map<number, Item>();
   nextId = 1;

@@ -5,7 +5,7 @@
  */
 import type { MemberId, Micros } from "../../core/types.js";
 import type { Clock } from "../ports.js";
-import type { Whereabouts } from "../process/vetting.js";
+import type { AddressCheck } from "../process/vetting.js";
 import type { Neighbors } from "./neighbors.js";
 
 /**
@@ -15,7 +15,7 @@ import type { Neighbors } from "./neighbors.js";
 const FRESH_TIMEOUTS = 5;
 const MIN_FRESH_MICROS = 3_000_000;
 
-export class DiscoveredWhereabouts implements Whereabouts {
+export class DiscoveryAddressCheck implements AddressCheck {
   readonly #neighbors: Neighbors;
   readonly #clock: Clock;
   readonly #electionMicros: Micros;

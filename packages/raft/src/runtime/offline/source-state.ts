@@ -4,7 +4,7 @@ import { clusterIdOf } from "../cluster-id.js";
 import { eachChunk, positionOf } from "../group/snapshots/snapshot-file.js";
 import type { Owner } from "../log/owner-block.js";
 import type { Disk, Random } from "../ports.js";
-import type { BroughtState } from "./fresh-directory.js";
+import type { SourceState } from "./fresh-directory.js";
 import { Refusal } from "./refusal.js";
 import { newestWhole, type ScannedDirectory } from "./scan-directory.js";
 
@@ -101,7 +101,7 @@ function logFollows({ start, entries, last, unsure, hardState }: ScannedDirector
  * Collects the state up to index `upTo`, and throws a Refusal if part of it is unreadable. `found` must include the data of all
  * entries.
  */
-export function stateOf(disk: Disk, found: ScannedDirectory, upTo: Index): BroughtState {
+export function stateOf(disk: Disk, found: ScannedDirectory, upTo: Index): SourceState {
   const base = baseOf(found);
   const snapshot = newestWhole(found.snapshots);
   const entries: Entry[] = [];
