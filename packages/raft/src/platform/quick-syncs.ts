@@ -7,24 +7,22 @@
 const MAX_BYTES = 16 * 1024;
 const QUICK_MS = 2;
 /**
- * After a slow sync, all syncs use the thread pool for this multiple of its duration, up to a limit, so that slow syncs block for about 1% of the
- * time. Slow syncs also occur on a fast disk: on a busy machine, a thread that has used up its CPU share is descheduled after
- * each sync, whereas the mostly idle pool threads resume immediately.
+ * After a slow sync, all syncs use the thread pool for this long. On a busy machine, a thread that has used up its CPU share is
+ * descheduled after each sync, whereas the mostly idle pool threads resume immediately.
  */
-const REST_FACTOR = 100;
-const MAX_REST_MS = 10_000;
+const REST_MS = 10_000;
 
 export class QuickSyncs {
-  #wasQuick = false;
-  #restsUntil = 0;
+  /** The time from which syncs may block. It is infinite until a fast sync has been observed. */
+  #from = Number.POSITIVE_INFINITY;
 
   allows(bytes: number, now: number): boolean {
-    return bytes <= MAX_BYTES && this.#wasQuick && now >= this.#restsUntil;
+    return bytes <= MAX_BYTES && now >= this.#from;
   }
 
   /** Records the duration of a sync on any thread. */
   took(milliseconds: number, now: number): void {
-    this.#wasQuick = milliseconds < QUICK_MS;
-    if (!this.#wasQuick) this.#restsUntil = Math.max(this.#restsUntil, now + Math.min(REST_FACTOR * milliseconds, MAX_REST_MS));
+    if (milliseconds >= QUICK_MS) this.#from = now + REST_MS;
+    else if (this.#from === Number.POSITIVE_INFINITY) this.#from = now;
   }
 }

@@ -16,24 +16,12 @@ test("large batches go through the thread pool", () => {
   expect(syncs.allows(16 * 1024 + 1, 1001)).toBe(false);
 });
 
-test.each([
-  [2, 200],
-  [30, 3000],
-  [5000, 10_000],
-])("a sync of %d ms on any thread disables blocking syncs for %d ms", (ms, restMs) => {
+test("a slow sync on any thread disables blocking syncs for ten seconds", () => {
   const syncs = new QuickSyncs();
   syncs.took(0.2, 1000);
-  syncs.took(ms, 2000);
-  // Faster syncs in the thread pool do not shorten that.
   syncs.took(2, 2000);
+  // Quick syncs in the thread pool do not shorten that.
   syncs.took(0.2, 2001);
-  expect(syncs.allows(100, 1999 + restMs)).toBe(false);
-  expect(syncs.allows(100, 2000 + restMs)).toBe(true);
-});
-
-test("a slow disk is never synced on the main thread, however rarely it is written", () => {
-  const syncs = new QuickSyncs();
-  syncs.took(0.2, 1000);
-  syncs.took(5, 2000);
-  expect(syncs.allows(100, 1_000_000)).toBe(false);
+  expect(syncs.allows(100, 11_999)).toBe(false);
+  expect(syncs.allows(100, 12_000)).toBe(true);
 });

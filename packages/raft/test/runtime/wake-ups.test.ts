@@ -306,36 +306,33 @@ test("a follower whose election timer fires on time reads pending messages befor
   bench.close();
 });
 
-test("a follower may block on a sync", () => {
+test("a follower may block on a sync, but a leader never does", () => {
   const bench = new NodeBench(new BytesDisk(), FOUNDERS);
   bench.found();
   const entry = { index: 1, term: 1, type: "noop", data: new Uint8Array(0) } as const;
   const append = { prevLogIndex: 0, prevLogTerm: 0, leaderCommit: 0, leases: false, entries: [entry] } as const;
   bench.hears("b", { type: "AppendEntries", term: 1, ...append });
   expect(bench.syncs.mayBlock).toBe(true);
-  bench.close();
-});
-
-test("a leader may block on a sync only while no earlier command is pending", () => {
-  const bench = leadingBench();
-  const mayBlock = [1, 2].map((command) => {
-    bench.clock.run();
-    bench.propose(command);
-    bench.clock.run();
-    return bench.syncs.mayBlock;
-  });
-  expect(mayBlock).toEqual([true, false]);
-  bench.close();
-});
-
-test("a leader that no other member could replace never blocks on a sync", () => {
-  const bench = new NodeBench(new BytesDisk(), ["a", "b"]);
-  bench.found();
   bench.lead();
-  acknowledge(bench, 1);
-  bench.clock.run();
+  expect(bench.syncs.mayBlock).toBe(false);
   bench.propose(1);
   bench.clock.run();
-  expect([bench.host.status().role, bench.syncs.mayBlock]).toEqual(["leader", false]);
+  expect(bench.syncs.mayBlock).toBe(false);
+  bench.close();
+});
+
+test("a leader's own sync causes no turn while its entry waits for the followers", () => {
+  const bench = leadingBench();
+  bench.clock.run();
+  bench.syncs.holds = true;
+  bench.propose(1);
+  bench.clock.run();
+  bench.events.length = 0;
+  bench.syncs.release();
+  bench.clock.run();
+  expect(bench.events).toEqual([]);
+  acknowledge(bench, bench.host.status().lastLogIndex);
+  bench.clock.run();
+  expect(bench.events.map(({ type }) => type)).toEqual(["entriesDurable", "commitAdvanced"]);
   bench.close();
 });

@@ -9,7 +9,7 @@
 
 import { STEP_DOWN } from "../../core/event.js";
 import type { ChangeResponse, Message, ProposeRequest } from "../../core/message.js";
-import type { Envelope, Output, PersistBatch } from "../../core/output.js";
+import type { Envelope, Output } from "../../core/output.js";
 import type { Raft } from "../../core/raft.js";
 import type { Entry, Index, MemberId, Micros } from "../../core/types.js";
 import type { NodeEvent } from "../api/node.js";
@@ -344,7 +344,11 @@ export class Driver<Machine extends StateMachine> implements GroupLogHandler {
     const now = output.messages.length === 0 ? 0 : this.#clock.now();
     for (const envelope of output.messages) if (!this.#notices.holds(envelope, this.#raft, now)) this.#sendOut(envelope);
     if (output.messages.length > 0 && (output.persist !== null || output.snapshotWrites.length > 0)) this.#parts.flush();
-    if (output.persist !== null) this.#log?.append(output.persist, this.#mayBlockOn(output.persist));
+    if (output.persist !== null) {
+      // A follower may block on the sync, because it has nothing else to do. A leader must not, so that it can detect a stalled
+      // disk.
+      this.#log?.append(output.persist, this.#raft.role === "follower");
+    }
     for (const response of output.changeResponses) this.#parts.changeResponded(response);
     for (const { from, request } of output.proposeRequests) this.#execute(from, request);
     for (const response of output.proposeResponses) this.#dispatcher.answered(response);
@@ -354,16 +358,6 @@ export class Driver<Machine extends StateMachine> implements GroupLogHandler {
     if (!this.#parts.host.isBusy) this.#parts.reads.applied(this.#raft.lastApplied);
     for (const request of output.snapshotReads) this.#snapshots?.readChunk(request);
     for (const request of output.snapshotWrites) this.#snapshots?.writeChunk(request);
-  }
-
-  /**
-   * A node may block on a sync if it has nothing else to do, which for a leader means that all earlier entries are applied. If the
-   * disk then hangs, the leader falls silent and is replaced. That takes three voters. With fewer, it stays able to report the stall.
-   */
-  #mayBlockOn({ entries }: PersistBatch): boolean {
-    const { role, lastApplied, configuration } = this.#raft;
-    if (role !== "leader") return role === "follower";
-    return entries[0]?.index === lastApplied + 1 && configuration.voters.length > 2;
   }
 
   #sendNotices(): void {
