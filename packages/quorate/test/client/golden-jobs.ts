@@ -9,6 +9,7 @@
  *   stop a, retire a                        stops the job there, or replaces it as a reload does
  *   lose-response a                         its next claim succeeds without its knowledge, and it is cut off
  *   reconnect a
+ *   stall a                                 it reads the keys, and decides on them only after `reconnect`
  *   request                                 asks for a run now
  *   pause, resume                           pauses or resumes the job
  */
@@ -16,7 +17,14 @@ import type { Moment } from "../../src/client/basics/clock.js";
 import { endedRecord, startedRecord } from "../../src/client/jobs/attempts.js";
 import type { Ticks } from "../../src/client/jobs/cron.js";
 import { type Policy, runnerName } from "../../src/client/jobs/job.js";
-import { type Action, decide, initialState, type LastRun, type SchedulerState } from "../../src/client/jobs/scheduler.js";
+import {
+  type Action,
+  decide,
+  initialState,
+  type LastRun,
+  type Observation,
+  type SchedulerState,
+} from "../../src/client/jobs/scheduler.js";
 import {
   type JobPause,
   type JobRecord,
@@ -38,6 +46,7 @@ interface Process {
   unstarted: JobRecord | null;
   link: "up" | "losesResponse" | "down";
   retiredAt: number | null;
+  stale: Observation | null;
 }
 
 const clockTime = (time: number | string): string => new Date(time).toISOString().slice(11, 19);
@@ -67,6 +76,7 @@ export class GoldenJobs {
     else if (command === "retire") process().retiredAt = this.#now.wallMs;
     else if (command === "lose-response") process().link = "losesResponse";
     else if (command === "reconnect") process().link = "up";
+    else if (command === "stall") Object.assign(process(), { stale: this.#observe(process()), link: "down" });
     else if (command === "request") this.#request = { id: `at ${clockTime(this.#now.wallMs)}` };
     else if (command === "pause" || command === "resume")
       this.#pause = pauseAfter(this.#pause, command === "pause", new Date(this.#now.wallMs).toISOString());
@@ -84,7 +94,17 @@ export class GoldenJobs {
     const limits = { retries, retryDelayMs: delay * 1000, maxRetryDelayMs: 3_600_000, ttlMs: 10_000 };
     const job = { ...limits, ticks, catchUp: words.includes("catchUp") };
     const state = initialState(job, this.#now.wallMs);
-    this.#processes.set(name, { name, job, state, wakeAt: 0, own: null, unstarted: null, link: "up", retiredAt: null });
+    this.#processes.set(name, {
+      name,
+      job,
+      state,
+      wakeAt: 0,
+      own: null,
+      unstarted: null,
+      link: "up",
+      retiredAt: null,
+      stale: null,
+    });
   }
 
   #wait(ms: number): void {
@@ -120,13 +140,14 @@ export class GoldenJobs {
     }
   }
 
-  #step(process: Process): void {
+  #observe(process: Process): Observation {
     const all = [...this.#processes.values()];
     const siblings = all
       .filter((each) => each !== process && each.name[0] === process.name[0] && each.retiredAt === null)
       .map((each) => ({ ...each.job.ticks, isNewer: all.indexOf(each) > all.indexOf(process), since: each.state.start }));
     const last = this.#record && { is: this.#fateOf(this.#record, process), record: this.#record };
-    const seen = {
+    return {
+      readAt: this.#now.wallMs,
       last,
       request: this.#request,
       schedule: this.#schedule,
@@ -134,7 +155,11 @@ export class GoldenJobs {
       siblings,
       retiredAt: process.retiredAt,
     };
-    const { state, action, reports } = decide(process.job, process.state, seen, this.#now);
+  }
+
+  #step(process: Process): void {
+    const { state, action, reports } = decide(process.job, process.state, process.stale ?? this.#observe(process), this.#now);
+    process.stale = null;
     process.state = state;
     for (const report of reports)
       this.#say(process, `reports ${report.type}: ${clockTime("tick" in report ? report.tick : report.record.tick)}`);
@@ -150,6 +175,7 @@ export class GoldenJobs {
 
   #perform(process: Process, action: Action): void {
     if (action.type === "sleep") process.wakeAt = this.#now.monotonicMs + action.ms;
+    else if (action.type === "observe") this.#say(process, "reads the keys again");
     else if (action.type === "exit") {
       this.#processes.delete(process.name);
       this.#say(process, "exits");

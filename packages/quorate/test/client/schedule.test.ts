@@ -94,7 +94,12 @@ async function attempt(second: number, work?: Work, context: LockContext = clust
   const due = { ...initialState(job, 0), next: null, pending: { tick, waitsFor: "nothing" } } as const;
   for (;;) {
     const keys = await claims.read();
-    const { action, reports: published } = decide(job, due, { ...keys, siblings: [], retiredAt: null }, now(context.calls.clock));
+    const { action, reports: published } = decide(
+      job,
+      due,
+      { ...keys, readAt: Date.now(), siblings: [], retiredAt: null },
+      now(context.calls.clock),
+    );
     for (const report of published) reports.publish(report);
     if (action.type !== "claim") return false;
     const claimed = await claims.claim(keys, action.run, false);

@@ -69,10 +69,11 @@ export class JobLoop {
   async #step(active: AbortSignal): Promise<Action["type"]> {
     const { name, signal } = this.job;
     this.#changedAt = 0;
+    const readAt = this.#context.calls.clock.wallMs();
     const keys = await this.#claims.read();
     // Only a resume must wake the loop, so most jobs never need this watch.
     if (isInForce(keys.pause)) this.#watch(JobKey.pause, active);
-    const action = this.#decide(keys);
+    const action = this.#decide({ ...keys, readAt });
     if (action.type === "sleep") await this.#sleep(action.ms, () => this.#changedAt > keys.revision);
     else if (action.type === "register") {
       const success = [putOp({ key: jobKey(name, JobKey.schedule), value: jsonBytes(action.schedule) })];
@@ -88,7 +89,8 @@ export class JobLoop {
   async #execute(claimed: Claimed): Promise<void> {
     const { calls } = this.#context;
     const { signal } = this.job;
-    const own = { last: { is: "own", record: claimed.record }, request: null, schedule: null, pause: null } as const;
+    const last = { is: "own", record: claimed.record } as const;
+    const own = { last, request: null, schedule: null, pause: null, readAt: Number.POSITIVE_INFINITY };
     const { ended, recorded } = startRun(this.#context, this.job, claimed);
     let hasEnded = false;
     void ended.then(() => {
@@ -106,7 +108,7 @@ export class JobLoop {
     if (signal.aborted) await calls.waitFor(recorded, FINISH_MS);
   }
 
-  #decide(keys: Pick<Observation, "last" | "request" | "schedule" | "pause">): Action {
+  #decide(keys: Omit<Observation, "siblings" | "retiredAt">): Action {
     const { job } = this;
     const loops = this.#context.jobLoops.get(job.name) ?? [];
     const siblings = loops

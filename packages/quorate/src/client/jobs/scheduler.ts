@@ -9,7 +9,8 @@
  * 5. A retry precedes every later tick. The latest such tick waits for it.
  * 6. A request starts the pending retry, or a run of its own if no tick is waiting.
  *
- * Clocks only decide when a process tries. A claim is a compare-and-swap, so no skew can make an attempt run twice.
+ * A tick is skipped only if keys that were read after it say so. Clocks only decide when a process tries. A claim is a
+ * compare-and-swap, so no skew can make an attempt run twice.
  */
 
 import assert from "node:assert";
@@ -52,6 +53,8 @@ export interface Sibling extends Pattern {
 }
 
 export interface Observation {
+  /** When the read of the keys began, by the wall clock. */
+  readonly readAt: number;
   readonly last: LastRun | null;
   readonly request: JobRequest | null;
   readonly schedule: JobSchedule | null;
@@ -84,6 +87,7 @@ export type Action =
   | { readonly type: "register"; readonly schedule: JobSchedule }
   /** Ends early if a key or a sibling changes, or if the wall clock is set. */
   | { readonly type: "sleep"; readonly ms: number }
+  | { readonly type: "observe" }
   | { readonly type: "exit" };
 
 export type Report =
@@ -112,6 +116,7 @@ export function initialState({ ticks, catchUp }: Policy, start: number): Schedul
 /** An action may fail at any point. The state does not assume its success, so the next observation shows what is left to do. */
 export function decide(job: Policy, before: SchedulerState, observation: Observation, now: Moment): Decision {
   const step: Step = { ...observation, job, now, state: { ...before }, reports: [] };
+  if (isOutdated(step)) return { state: before, action: { type: "observe" }, reports: [] };
   followLastRun(step);
   catchUp(step);
   const isNew = admitTick(step);
@@ -119,6 +124,12 @@ export function decide(job: Policy, before: SchedulerState, observation: Observa
   const action = claimOf(step) ?? idleActionOf(step);
   checkInvariants(step, action);
   return { state: step.state, action, reports: step.reports };
+}
+
+/** A run or a pause may have ended between the read and a later tick, for example while this process was paused. */
+function isOutdated({ job, state: { next }, last, pause, readAt, now: { wallMs } }: Step): boolean {
+  const couldSkip = next !== null && next <= wallMs && (last?.is === "alive" || isInForce(pause));
+  return couldSkip && latestTick(job.ticks, next, wallMs) > readAt;
 }
 
 function followLastRun({ state, last, now, reports }: Step): void {
