@@ -1,5 +1,5 @@
 /** What wakes a node up, and what it does then: how often a leader speaks for one command, who waits for a disk, what is read before a timer counts. */
-import { expect, test, vi } from "vitest";
+import { expect, test } from "vitest";
 import type { AppendEntries } from "../../src/core/index.js";
 import { WITHOUT_COMMITS } from "../../src/runtime/api/event-stream.js";
 import { BLOCK_ENTRIES } from "../../src/runtime/group/applied-checksums.js";
@@ -115,15 +115,6 @@ test("a follower with a waiting caller learns of the commit before the leader ap
   acknowledge(bench, bench.host.status().lastLogIndex);
   bench.clock.run();
   expect(toldBeforeApplying).toEqual([[0, bench.host.status().commitIndex]]);
-  bench.close();
-});
-
-test("the response to a routine heartbeat causes no turn", () => {
-  const bench = leadingBench();
-  bench.clock.run();
-  const take = vi.spyOn(bench.host.running?.raft ?? expect.unreachable(), "take");
-  bench.hears("b", { type: "HeartbeatResponse", term: bench.host.status().currentTerm, readRound: 0, grantsLease: true });
-  expect(take).not.toHaveBeenCalled();
   bench.close();
 });
 
@@ -318,21 +309,5 @@ test("a follower may block on a sync, but a leader never does", () => {
   bench.propose(1);
   bench.clock.run();
   expect(bench.syncs.mayBlock).toBe(false);
-  bench.close();
-});
-
-test("a leader's own sync causes no turn while its entry waits for the followers", () => {
-  const bench = leadingBench();
-  bench.clock.run();
-  bench.syncs.holds = true;
-  bench.propose(1);
-  bench.clock.run();
-  bench.events.length = 0;
-  bench.syncs.release();
-  bench.clock.run();
-  expect(bench.events).toEqual([]);
-  acknowledge(bench, bench.host.status().lastLogIndex);
-  bench.clock.run();
-  expect(bench.events.map(({ type }) => type)).toEqual(["entriesDurable", "commitAdvanced"]);
   bench.close();
 });

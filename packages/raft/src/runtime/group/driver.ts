@@ -146,15 +146,7 @@ export class Driver<Machine extends StateMachine> implements GroupLogHandler {
 
   received(from: MemberId, message: Message): void {
     this.#raft.receive(this.#clock.now(), from, message);
-    // The last acknowledgement of a command, and the response to a routine heartbeat, usually produce no output and need no turn.
-    const isRoutine = message.type === "AppendEntriesResponse" || (message.type === "HeartbeatResponse" && this.#isSteady(from));
-    if (!isRoutine || this.#raft.hasOutput || this.afterTurn !== null) this.schedule();
-  }
-
-  /** Otherwise, hearing from the follower may advance a snapshot transfer or a membership change, which takes a turn. */
-  #isSteady(follower: MemberId): boolean {
-    const progress = this.#raft.progress.get(follower);
-    return progress?.state === "replicate" && progress.removalNotice === null && this.#raft.configuration.staged === null;
+    this.schedule();
   }
 
   /**
@@ -241,10 +233,7 @@ export class Driver<Machine extends StateMachine> implements GroupLogHandler {
   onDurable(ticket: number): void {
     this.#outOfSpace = null;
     this.#raft.persisted(this.#clock.now(), ticket);
-    // A leader's own sync usually completes before any acknowledgement arrives. The turn that commits the entry reports it too.
-    const { role, failed, hasWork, commitIndex, durableIndex } = this.#raft;
-    const awaitsFollowers = role === "leader" && !failed && !hasWork && commitIndex < durableIndex && this.afterTurn === null;
-    if (!this.#draining && !awaitsFollowers) this.schedule();
+    if (!this.#draining) this.schedule();
   }
 
   onError(error: DiskError, fatal: boolean): void {
