@@ -103,6 +103,14 @@ export const CLIENT_JOBS: readonly StoreMutant[] = [
       replace: "",
     },
   ]),
+  ...bugsIn("client/jobs/scheduler.ts", "client/scheduler.test.ts", [
+    {
+      id: "CJ10",
+      title: "a tick is skipped because of a run or a pause that was read before it",
+      find: "latestTick(job.ticks, next, wallMs) > readAt",
+      replace: "latestTick(job.ticks, next, wallMs) > readAt + wallMs",
+    },
+  ]),
   ...bugsIn("client/jobs/scheduler.ts", "client/job-retries.test.ts", [
     {
       id: "CJ01",
