@@ -8,8 +8,10 @@ import type { NamedTest } from "./mutant.js";
 import { STORE_PACKAGE } from "./paths.js";
 import { firstLine } from "./tiers.js";
 
-/** Longer than the timeout of a test, so only an endless loop reaches it. */
-const DEADLINE_MS = 300_000;
+/** Longer than any test, so only an endless loop reaches it. */
+const DEADLINE_MS = 1_200_000;
+/** Any change to the client changes what each seed does, and the rarest bugs show in about one seed of a hundred. */
+const CLIENT_SEEDS = "500";
 
 export interface TestRun {
   /** `inconclusive`: the run says nothing about the bug, for example because the file did not load. */
@@ -28,7 +30,7 @@ export class TestRunner {
 
   static async start(root: string): Promise<TestRunner> {
     // The configuration reads these. Bugs are planted in the sources, and any test file may be named.
-    Object.assign(process.env, { TEST_TARGET: "source", TESTS: "all", TESTS_EXCEPT: "" });
+    Object.assign(process.env, { TEST_TARGET: "source", TESTS: "all", TESTS_EXCEPT: "", CLIENT_SEEDS });
     const options = { root, watch: false, pool: "threads", isolate: true, bail: 1, reporters: [{}] };
     const vitest = await createVitest("test", options);
     await vitest.standalone();

@@ -1,4 +1,4 @@
-/** The simulation of the real client must catch each of these by itself, within its default seeds. */
+/** The simulation of the real client must catch each of these by itself. */
 import type { StoreMutant } from "../mutant.js";
 import { bugsIn } from "./bugs-in.js";
 

@@ -28,13 +28,13 @@ export interface Report {
 
 export async function simulateClients(seed: number): Promise<Report> {
   const world = new World(seed);
-  const onRejection = (error: unknown): void => world.require(false, `unhandled rejection: ${(error as Error).stack}`);
-  process.on("unhandledRejection", onRejection);
+  const onError = (error: unknown): void => world.require(false, `unhandled error: ${(error as Error).stack}`);
+  process.on("unhandledRejection", onError).on("uncaughtException", onError);
   try {
     using _globals = virtualizeGlobals(world);
     await new Run(world).play();
   } finally {
-    process.off("unhandledRejection", onRejection);
+    process.off("unhandledRejection", onError).off("uncaughtException", onError);
   }
   const { complaint, trace, reached, scheduler } = world;
   const hash = createHash("sha256")
