@@ -16,6 +16,8 @@ const CALM_MS = 3000;
 const SHUTDOWN_MS = 40_000;
 const AUDIT_EVERY_MS = 200;
 const SCRIPTS = 6;
+/** Some checks need a lock that is held for seconds without any fault, which random faults seldom allow. */
+const CALM_EVERY_SEEDS = 25;
 
 type Workload = (app: App) => unknown;
 
@@ -28,11 +30,15 @@ export interface Report {
 
 export async function simulateClients(seed: number): Promise<Report> {
   const world = new World(seed);
-  const onError = (error: unknown): void => world.require(false, `unhandled error: ${(error as Error).stack}`);
+  const onError = (error: unknown): void => {
+    world.require(false, `unhandled error: ${(error as Error).stack}`);
+    // The rest of Node's error handling needs the real timers.
+    world.current = null;
+  };
   process.on("unhandledRejection", onError).on("uncaughtException", onError);
   try {
     using _globals = virtualizeGlobals(world);
-    await new Run(world).play();
+    await new Run(world, seed % CALM_EVERY_SEEDS === 0).play();
   } finally {
     process.off("unhandledRejection", onError).off("uncaughtException", onError);
   }
@@ -53,16 +59,19 @@ class Run {
   /** The latest process of each host. */
   readonly #apps = new Map<AppHost, App>();
   readonly #habits: Habits;
+  readonly #isCalm: boolean;
   #isEnding = false;
 
-  constructor(world: World) {
+  constructor(world: World, isCalm: boolean) {
+    this.#isCalm = isCalm;
     this.#world = world;
     this.#cluster = new Cluster(world);
     this.#holders = new Holders(this.#cluster);
     this.#data = new Data(this.#cluster);
     this.#job = new Job(this.#cluster, "billing");
     this.#workloads = this.#drawWorkloads();
-    this.#habits = { blocksPerMille: world.pick([0, 60, 250]), nestsPerMille: world.pick([100, 600]), ambushes: [] };
+    const blocksPerMille = isCalm ? 0 : world.pick([0, 60, 250]);
+    this.#habits = { blocksPerMille, nestsPerMille: world.pick([100, 600]), ambushes: [] };
   }
 
   async play(): Promise<void> {
@@ -71,8 +80,8 @@ class Run {
     disturb(this.#cluster, -RECOVERY_MS / 2);
     const hosts = Array.from({ length: world.random.between(1, 3) }, (_, place) => this.#createHost(`app-${place + 1}`));
     for (const host of hosts) this.#startApp(host);
-    this.#planFaults();
-    if (world.random.chance(200)) this.#planRestore();
+    if (!this.#isCalm) this.#planFaults();
+    if (!this.#isCalm && world.random.chance(200)) this.#planRestore();
     this.#audit();
     await world.runFor(STORM_MS);
     this.#habits.blocksPerMille = 0;
@@ -115,8 +124,9 @@ class Run {
       app.repeat("delete", 8000, () => data.delete(app));
       app.repeat("watch", 1000, data.watcher(app));
     };
-    const others = [hold("lock"), hold("once"), hold("lead"), holdPermits, writeAndWatch];
-    return [...new Set([world.random.chance(650) ? runJob : world.pick(others), world.pick(others)])];
+    const lock = hold("lock");
+    const others = [lock, hold("once"), hold("lead"), holdPermits, writeAndWatch];
+    return [...new Set([world.random.chance(650) ? runJob : world.pick(others), this.#isCalm ? lock : world.pick(others)])];
   }
 
   /** Each run has only some kinds of faults, so that those meet each other, and other runs have long healthy periods. */
