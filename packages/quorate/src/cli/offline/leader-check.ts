@@ -16,7 +16,9 @@ type Member = ScannedDirectory["owner"];
  */
 export async function refuseIfLed(directory: string, member: Member, server: Connection): Promise<string | null> {
   const isEmbedded = await hasLiveSocket(directory);
-  if (!isEmbedded && !(await isDirectoryLocked(directory).catch(() => true))) return `no member is running in ${directory}`;
+  // On Windows, the lock cannot be examined without taking it.
+  const mayRun = isEmbedded || process.platform === "win32" || (await isDirectoryLocked(directory).catch(() => true));
+  if (!mayRun) return `no member is running in ${directory}`;
   const connection = isEmbedded ? { endpoints: [directory], directory } : server;
   const answers = await Promise.all(connection.endpoints.map((endpoint) => hasLeader(connection, endpoint, member)));
   if (answers.includes(true))
