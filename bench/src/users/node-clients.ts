@@ -97,9 +97,10 @@ export const NODE_CLIENTS: readonly Workload[] = [
   ]),
   workload(SERVERS, false, [{ id: "connect-64", title: "Puts from Node.js, 64 callers", operation: "put", callers: 64 }]),
   workload(["quorate", "redis"], true, [
-    { id: "embedded-put", title: "Embedded: puts, 1 caller", operation: "put", callers: 1 },
     { id: "embedded-lock", title: "Embedded: lock and release, 1 caller", operation: "lock", callers: 1 },
     { id: "embedded-crowd", title: "Embedded: one lock, 16 callers in one process", operation: "sharedLock", callers: 16 },
     { id: "embedded-shared", title: "Embedded: one lock, 3 processes", operation: "sharedLock", callers: 1, isEverywhere: true },
+    // The locks are judged against this row, so it comes last, when V8 is warmest.
+    { id: "embedded-put", title: "Embedded: puts, 1 caller", operation: "put", callers: 1 },
   ]),
 ];
