@@ -60,9 +60,10 @@ describe.concurrent.each(WAYS)("%s", (_, reach) => {
   test("a paused job runs only on request, until it is resumed", async ({ expect }) => {
     const { store, other } = reached;
     const ticks: Date[] = [];
-    await (await store.schedule("mail", NEVER, () => undefined)).stop();
+    const idle = await store.schedule("mail", NEVER, () => undefined);
     await expect.poll(() => other.jobs({ prefix: "mail" }), PATIENT).toHaveLength(1);
     expect([await other.pauseJob("mail"), await other.pauseJob("mail")]).toEqual([true, false]);
+    await idle.stop();
     const job = await store.schedule("mail", "* * * * * *", ({ tick }) => void ticks.push(tick));
     // Two ticks pass.
     await sleep(2100);
