@@ -133,7 +133,8 @@ function collectGarbage() {
 const KINDS = {
   job: {
     results: { close: ["succeeded", "interrupted"], timeout: ["succeeded", "timedOut"], loss: ["succeeded", "interrupted"] },
-    start: (store, name, work, options) => store.schedule(name, NEVER, work, options).then(() => store.runJob(name)),
+    start: (store, name, work, options) =>
+      store.schedule(name, NEVER, work, options).then(() => store.runJob(name, { timeoutMs: PATIENCE_MS })),
   },
   once: {
     results: { close: ["true", "closed"], loss: ["true", "lost"] },

@@ -72,7 +72,7 @@ export async function runJob(context: JobContext, name: string, given: RunJobOpt
 
 /** Stores the request, and waits for a process to take it. If none does, withdraws it. */
 async function offer(
-  { calls, leases, watches }: JobContext,
+  { calls, leases, watches, jobLoops }: JobContext,
   name: string,
   request: JobRequest,
   options: RequestOptions & { readonly timeoutMs: number },
@@ -81,7 +81,9 @@ async function offer(
   const { job } = await readJob(calls, name, false, options);
   const busy = busyError(job, request);
   if (busy !== null) throw busy;
-  const deadline = calls.clock.monotonicMs() + ((job?.processes.length ?? 0) > 0 ? timeoutMs : Math.min(timeoutMs, GRACE_MS));
+  // On a busy machine, this store's own announcement may not have arrived yet.
+  const isScheduled = (job?.processes.length ?? 0) > 0 || jobLoops.has(name);
+  const deadline = calls.clock.monotonicMs() + (isScheduled ? timeoutMs : Math.min(timeoutMs, GRACE_MS));
   const key = jobKey(name, JobKey.request);
   const lease = await leases.grant(options);
   // During an outage, waiting for the release would outlast the caller's timeout and signal.
