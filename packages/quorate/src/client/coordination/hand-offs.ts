@@ -14,8 +14,8 @@ import type { WatchStart } from "../data/watch/watcher.js";
 import type { Watches } from "../data/watch/watches.js";
 
 /**
- * This long after an entry was sent, a read adds little to the wait. A watch also cannot notice every restore from a backup, which takes longer than
- * this, and following a whole queue costs more than following one predecessor.
+ * How long after its entry was sent a waiter relies on the watch. After that, a read adds little to the wait, and detects a restore
+ * from a backup, which a watch can miss. Following a whole queue also costs more than following one predecessor.
  */
 export const SHORT_WAIT_MS = 1000;
 

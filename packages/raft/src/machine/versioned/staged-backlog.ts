@@ -65,11 +65,11 @@ export class StagedBacklog {
     const ended = perBacklog(() => new Set<number>());
     // A command may always replace the items that it ends. Otherwise, recurring timers that reach a limit could never fire again.
     const freed = perBacklog(nothing);
-    const end = (backlog: BacklogName, id: number): void => {
+    const markRemoved = (backlog: BacklogName, id: number): void => {
       ended[backlog].add(id);
       count(freed[backlog], this.#applied[backlog].items.get(id)?.message.length ?? 0);
     };
-    for (const step of before) if (step.kind === "remove") end(step.backlog, step.id);
+    for (const step of before) if (step.kind === "remove") markRemoved(step.backlog, step.id);
     const scope = {
       steps,
       hasReadVersion: false,
@@ -91,7 +91,7 @@ export class StagedBacklog {
       },
       remove: (backlog: BacklogName, id: number): boolean => {
         if (!this.has(backlog, id, own[backlog].count) || ended[backlog].has(id)) return false;
-        end(backlog, id);
+        markRemoved(backlog, id);
         steps.push({ kind: "remove", backlog, id });
         return true;
       },
