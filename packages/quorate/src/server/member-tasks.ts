@@ -26,6 +26,11 @@ export async function untilReplayed(node: RaftNode<KvMachine>): Promise<void> {
   }
 }
 
+/** Whether this member has applied its own record, and so has caught up with the cluster at least once. */
+export function hasCaughtUpOnce({ node, memberId }: Pick<Backend, "node" | "memberId">): Promise<boolean> {
+  return node.read((machine) => machine.members.get(memberId) !== undefined, { consistency: "stale" }).catch(() => false);
+}
+
 /** Keeps the term and the leader up to date. Resolves when the node fails or is removed. */
 export function follow(backend: Backend, leaders: LeaderWatch): Promise<string> {
   const events = backend.node.events(WITHOUT_COMMITS);

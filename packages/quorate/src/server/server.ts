@@ -30,7 +30,7 @@ import { httpRoutes } from "./http/routes.js";
 import { LeaderWatch } from "./leader-watch.js";
 import { listen, listenOnAll } from "./listen.js";
 import { openDiscoveredMember, openStaticMember, type ServerMember } from "./member.js";
-import { follow, publish, untilReplayed } from "./member-tasks.js";
+import { follow, hasCaughtUpOnce, publish, untilReplayed } from "./member-tasks.js";
 import { checkFits } from "./memory/check.js";
 import { collectEarly, collectLate } from "./memory/garbage.js";
 import { availableMemory, type MemoryPlan, planMemory } from "./memory/plan.js";
@@ -95,6 +95,8 @@ export interface ServerExtras extends OpenExtras {
   readonly clientPort?: boolean;
   /** Whether `localHttp` may be called. */
   readonly hasLocalSocket?: boolean;
+  /** If true, a new member holds back gRPC clients until it has caught up, as in etcd. They would otherwise see an empty store. */
+  readonly holdsUntilCaughtUp?: boolean;
   /** Receives operator warnings other than the node's events. Defaults to `process.emitWarning`. */
   readonly warn?: (message: string) => void;
   /** Receives the decisions, waits and alarms of discovery. By default, the problems among them go to `warn`. */
@@ -215,7 +217,10 @@ export async function openServer(given: ServerOptions, extras: ServerExtras = {}
     backend.features.start();
     backend.leases.start();
     leaders.begin(node.status());
-    void untilReplayed(node).then(setReady);
+    void untilReplayed(node).then(async () => {
+      if (extras.holdsUntilCaughtUp === true && !(await hasCaughtUpOnce(backendNow()))) await opened.ready;
+      setReady();
+    });
     nodeFailed = follow(backend, leaders);
     const clientUrls = hasClientPort ? clientUrlsOf(options, clientAddress, opened.peerAddress()) : [];
     consoles.start(clientUrls);

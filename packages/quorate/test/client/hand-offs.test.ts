@@ -1,5 +1,5 @@
 /** A short wait ends on the evidence of a watch, without a read. These tests run on a fake clock. */
-import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
+import { afterEach, beforeEach, describe, expect, onTestFinished, test, vi } from "vitest";
 import { SHORT_WAIT_MS } from "../../src/client/coordination/hand-offs.js";
 import type { Lock } from "../../src/client/coordination/lock.js";
 import { acquireLock } from "../../src/client/coordination/lock-queue.js";
@@ -152,6 +152,17 @@ test("a waiter reads if the response to its entry was late, because the cluster 
   await queueUp(1);
   await settle(SHORT_WAIT_MS);
   expect(count("ReadTxn")).toBe(1);
+});
+
+test("a waiter reads if its process was paused, and the event overtakes its timer", async () => {
+  const [holder, waiter] = await queueUp(2);
+  const { clock } = cluster.calls;
+  const now = clock.monotonicMs.bind(clock);
+  const paused = vi.spyOn(clock, "monotonicMs").mockImplementation(() => now() + SHORT_WAIT_MS);
+  onTestFinished(() => paused.mockRestore());
+  await holder?.value?.release();
+  await moment();
+  expect([waiter?.value?.lost.aborted, count("ReadTxn") > 0]).toEqual([false, true]);
 });
 
 test("a lock that is named like the keys of a semaphore does not get its permits", async () => {

@@ -104,6 +104,12 @@ export const CLIENT_LOCKS: readonly StoreMutant[] = [
       find: "const known = this.#queues.get(id);",
       replace: "const [known] = this.#queues.values();",
     },
+    {
+      id: "HO09",
+      title: "a proof that arrives after a pause is trusted",
+      find: "clock.monotonicMs() < deadline ? proof : null",
+      replace: "proof",
+    },
   ]),
   ...bugsIn("client/coordination/queue.ts", "client/hand-offs.test.ts", [
     {

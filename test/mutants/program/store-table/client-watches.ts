@@ -203,8 +203,8 @@ export const CLIENT_WATCHES: readonly StoreMutant[] = [
     {
       id: "CW32",
       title: "a lock key that became data is still treated as a lock key",
-      find: "this.#lockKeys.delete(idOf(keyValue))",
-      replace: "this.#lockKeys.has(idOf(keyValue))",
+      find: "this.#lockKeys.delete(keyId(keyValue.key))",
+      replace: "this.#lockKeys.has(keyId(keyValue.key))",
     },
     {
       id: "CW33",

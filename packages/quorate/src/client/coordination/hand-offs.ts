@@ -9,7 +9,7 @@ import { Maintenance } from "../../protocol/gen/maintenance_pb.js";
 import { isCandidate, type KeyValue } from "../../protocol/index.js";
 import { StoreError } from "../basics/errors.js";
 import type { Calls } from "../calls/calls.js";
-import type { KeyRange } from "../data/keys.js";
+import { type KeyRange, keyId } from "../data/keys.js";
 import type { WatchStart } from "../data/watch/watcher.js";
 import type { Watches } from "../data/watch/watches.js";
 
@@ -47,7 +47,7 @@ class FollowedQueue {
   constructor(first: Waiter, others: readonly KeyValue[]) {
     const keys = [...others, { key: first.key, createRevision: first.token }].sort((a, b) => a.createRevision - b.createRevision);
     this.#first = first;
-    this.#tokens = new Map(keys.map(({ key, createRevision }) => [idOf(key), createRevision]));
+    this.#tokens = new Map(keys.map(({ key, createRevision }) => [keyId(key), createRevision]));
     this.#revision = first.enteredAt.revision;
   }
 
@@ -55,8 +55,8 @@ class FollowedQueue {
     const { queue, keyName, enteredAt } = this.#first;
     for await (const events of watches.follow(queue, enteredAt, this.stop.signal)) {
       for (const { isDelete, keyValue } of events) {
-        if (isDelete) this.#tokens.delete(idOf(keyValue.key));
-        else if (isCandidate(keyName, keyValue)) this.#tokens.set(idOf(keyValue.key), keyValue.createRevision);
+        if (isDelete) this.#tokens.delete(keyId(keyValue.key));
+        else if (isCandidate(keyName, keyValue)) this.#tokens.set(keyId(keyValue.key), keyValue.createRevision);
         else return this.stop.abort();
         this.#revision = keyValue.modRevision;
       }
@@ -97,7 +97,7 @@ export class HandOffs {
     const remainingMs = Math.ceil(deadline - clock.monotonicMs());
     const followed = remainingMs <= 0 || signal.aborted ? null : this.#follow(waiter);
     if (followed === null) return null;
-    const id = idOf(waiter.key);
+    const id = keyId(waiter.key);
     const settled = new Promise<WatchStart | null>((settle) => followed.waiters.set(id, { token: waiter.token, settle }));
     const giveUp = (): void => followed.waiters.get(id)?.settle(null);
     const cancelTimer = clock.setTimer(remainingMs, giveUp);
@@ -114,7 +114,7 @@ export class HandOffs {
 
   #follow(waiter: Waiter): FollowedQueue | null {
     const { queue, keyName, permits, others } = waiter;
-    const id = `${permits} ${queue.key.length} ${idOf(keyName)}`;
+    const id = `${permits} ${queue.key.length} ${keyId(keyName)}`;
     const known = this.#queues.get(id);
     if (known !== undefined) return known;
     if (others === null || !others.every((each) => isCandidate(keyName, each))) return null;
@@ -144,9 +144,4 @@ export class HandOffs {
       return false;
     }
   }
-}
-
-/** Latin-1 preserves every byte. */
-function idOf(key: Uint8Array): string {
-  return Buffer.from(key.buffer, key.byteOffset, key.length).toString("latin1");
 }

@@ -27,6 +27,11 @@ export function keyText(key: Uint8Array): string {
   return decoder.decode(key);
 }
 
+/** A string that identifies a key in a Map or Set. Latin-1 preserves every byte. */
+export function keyId(key: Uint8Array): string {
+  return Buffer.from(key.buffer, key.byteOffset, key.length).toString("latin1");
+}
+
 export function rangeOf(keys: Keys): KeyRange {
   if (typeof keys === "string" && keys !== "" && !keys.endsWith("/")) return { key: keyBytes(keys), rangeEnd: NOTHING };
   const prefix = typeof keys === "string" ? keys : keys.prefix;

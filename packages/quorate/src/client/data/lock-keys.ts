@@ -17,7 +17,7 @@ import { hasCode, isRefusal } from "../basics/errors.js";
 import type { Log } from "../basics/log.js";
 import type { Calls } from "../calls/calls.js";
 import { HttpError } from "../transport/channel.js";
-import { type KeyRange, keyText } from "./keys.js";
+import { type KeyRange, keyId, keyText } from "./keys.js";
 import { txn } from "./kv.js";
 
 /**
@@ -54,7 +54,7 @@ export class LockKeyFilter {
   readonly #signal: AbortSignal | undefined;
   /** False if the watch started without a listing, in which case lock keys may exist that the filter has not seen. */
   readonly #hasListing: boolean;
-  /** The lock keys that currently exist, as Latin-1 text, which preserves every byte. */
+  /** The lock keys that currently exist, by `keyId`. */
   readonly #lockKeys = new Set<string>();
 
   constructor(calls: Calls, hasListing: boolean, signal: AbortSignal | undefined) {
@@ -66,7 +66,7 @@ export class LockKeyFilter {
   /** Whether a key is visible to the caller. Records the key if it is a lock key. */
   admits(keyValue: KeyValue): boolean {
     if (!isNamedAfterItsLease(keyValue)) return true;
-    this.#lockKeys.add(idOf(keyValue));
+    this.#lockKeys.add(keyId(keyValue.key));
     return false;
   }
 
@@ -75,7 +75,7 @@ export class LockKeyFilter {
     return events.flatMap((event) => {
       const { isDelete, keyValue } = event;
       if (leaseInName(keyValue.key) === null) return event;
-      const wasLockKey = this.#lockKeys.delete(idOf(keyValue));
+      const wasLockKey = this.#lockKeys.delete(keyId(keyValue.key));
       if (isDelete) return wasLockKey ? [] : event;
       if (this.admits(keyValue)) return event;
       // A visible key that turns into a lock key disappears from `list`.
@@ -89,7 +89,7 @@ export class LockKeyFilter {
     const unseen: KeyValue[] = [];
     for (const { isDelete, keyValue } of events) {
       if (leaseInName(keyValue.key) === null) continue;
-      const id = idOf(keyValue);
+      const id = keyId(keyValue.key);
       const dependsOnPast = isDelete || (keyValue.version > 1 && isNamedAfterItsLease(keyValue));
       if (dependsOnPast && !seen.has(id) && !this.#lockKeys.has(id)) unseen.push(keyValue);
       seen.add(id);
@@ -112,8 +112,4 @@ export class LockKeyFilter {
       }
     }
   }
-}
-
-function idOf({ key }: KeyValue): string {
-  return Buffer.from(key.buffer, key.byteOffset, key.length).toString("latin1");
 }

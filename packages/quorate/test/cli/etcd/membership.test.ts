@@ -4,9 +4,10 @@ import { freePorts, Processes } from "@quorate/test-support";
 import { afterEach, beforeEach, expect, onTestFinished, test } from "vitest";
 import { forceNewCluster } from "../../../src/cli/etcd/force-new-cluster.js";
 import { findMembership, recordMembership } from "../../../src/cli/etcd/membership.js";
+import { Maintenance } from "../../../src/protocol/gen/maintenance_pb.js";
 import { openServer, type ServerOptions } from "../../../src/server/index.js";
 import { KvMachine } from "../../../src/store/index.js";
-import { flags } from "./members.js";
+import { call, flags } from "./members.js";
 import { settingsOf } from "./settings-of.js";
 
 let processes: Processes;
@@ -82,6 +83,20 @@ test("an imported member starts as an initial member, which reports peers that w
   ];
   await importDirectory(directory, { name: "a", cluster, token: "t" }, async () => new KvMachine());
   expect((await membershipOf({ name: "a", "data-dir": directory })).membership).toMatchObject({ cluster, join: false });
+});
+
+test("a new member answers no client from its empty store", async () => {
+  const cluster = [{ name: "a", address: a }];
+  const first = await open({ name: "a", cluster });
+  const options = { name: "b", cluster, peerAddress: b, join: true, listenClient: c, directory: processes.folder() };
+  const joining = await openServer(options, { holdsUntilCaughtUp: true });
+  onTestFinished(() => joining.close());
+  const port = Number(c.split(":")[1]);
+  const status = call({ port }, Maintenance.method.status, {});
+  expect((await fetch(`http://${c}/livez`)).status).toBe(200);
+  await first.node.membership.add({ address: b }, { learner: true, waitFor: "committed" });
+  const added = first.node.status().commitIndex;
+  expect((await status).raftAppliedIndex).toBeGreaterThanOrEqual(added);
 });
 
 test("a member does not join if its peers belong to different clusters", async () => {
