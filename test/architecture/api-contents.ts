@@ -73,3 +73,119 @@ export const EVERYDAY: Readonly<Record<string, readonly string[]>> = {
   "@quorate/raft/sim": ["simulate"],
   "@quorate/raft/check": ["checkHistory"],
 };
+
+/**
+ * What most users need, by task, for the first page of the reference. Each name is an entry of the page of `from`, or a member
+ * of one.
+ */
+export const ESSENTIALS: readonly { task: string; from: string; entries: Readonly<Record<string, string>> }[] = [
+  {
+    task: "Open a store",
+    from: "quorate",
+    entries: {
+      openStore: "Runs a cluster member inside your process",
+      StoreOptions: "Its directory, peers and other options",
+      connect: "Connects to a Quorate or etcd cluster",
+      json: "Stores JSON values, optionally checked by a schema",
+      StoreError: "Says why a call failed, and whether it took effect",
+      "Store.close": "Waits for running work, and closes the store",
+    },
+  },
+  {
+    task: "Schedule jobs",
+    from: "quorate",
+    entries: {
+      "Store.schedule": "Runs a function on a cron schedule, in one process",
+      ScheduleOptions: "Retries, time zone and catch-up",
+      JobRun: "What a job's function receives",
+      "Store.jobs": "Lists the jobs with their latest attempts",
+      "Store.runJob": "Runs a job now",
+    },
+  },
+  {
+    task: "Take locks and elect leaders",
+    from: "quorate",
+    entries: {
+      "Store.lock": "Waits for a lock",
+      "Store.tryLock": "Takes a lock only if it is free",
+      Lock: "A held lock, with its fencing token and abort signal",
+      "Store.semaphore": "Limits the number of concurrent holders",
+      "Store.once": "Runs a task until it has completed once",
+      "Store.lead": "Runs a function while this process is the leader",
+      "Store.observeLeader": "Follows changes of the leader",
+    },
+  },
+  {
+    task: "Read, write and watch keys",
+    from: "quorate",
+    entries: {
+      "Store.get": "Reads a value",
+      "Store.list": "Reads the keys under a prefix",
+      "Store.put": "Writes a value, optionally with a TTL",
+      "Store.delete": "Deletes a key",
+      "Store.compareAndSwap": "Writes only if the key has not changed",
+      "Store.increment": "Adds to a counter atomically",
+      "Store.transact": "Reads and writes several keys atomically",
+      "Store.watch": "Yields the current values, and then every change",
+      "Store.mirror": "Keeps an up-to-date local copy",
+      "Store.lease": "Ties keys to the life of this process",
+    },
+  },
+  {
+    task: "Test code that uses a store",
+    from: "quorate/testing",
+    entries: {
+      openMemoryStore: "An in-memory store for unit tests",
+      startCluster: "A real cluster for tests of failures",
+    },
+  },
+  {
+    task: "Run a server",
+    from: "quorate",
+    entries: {
+      openServer: "Serves etcd's API from your process",
+      ServerOptions: "Its addresses, TLS, authentication and limits",
+    },
+  },
+  {
+    task: "Replicate your own state",
+    from: "@quorate/raft",
+    entries: {
+      defineMachine: "Defines a state and its commands",
+      MachineDefinition: "Creates clients that call those commands",
+      CommandContext: "Sets timers and emits events from a command",
+      Rejection: "Rejects a command without changing the state",
+      openRaftNode: "Starts a member of a static cluster",
+      RaftNodeOptions: "Its directory, peers, timeouts and limits",
+      openReplica: "Starts a member that discovers its cluster",
+      "RaftNode.read": "Runs a linearizable query",
+      RaftError: "Says why a request failed, and whether to retry",
+    },
+  },
+  {
+    task: "Operate a Raft node",
+    from: "@quorate/raft",
+    entries: {
+      "RaftNode.status": "Reports the role, the leader and replication progress",
+      "RaftNode.metrics": "Returns Prometheus metrics",
+      Membership: "Adds and removes members",
+      writeBackupFile: "Saves a backup",
+      restoreDirectory: "Creates a data directory from a backup",
+    },
+  },
+  {
+    task: "Unit-test a state machine",
+    from: "@quorate/raft/testing",
+    entries: {
+      createTestMachine: "Runs a versioned machine in memory",
+    },
+  },
+  {
+    task: "Test a state machine under faults",
+    from: "@quorate/raft/sim",
+    entries: {
+      simulate: "Runs whole clusters with crashes and partitions",
+      Workload: "The state machine and the operations to simulate",
+    },
+  },
+];

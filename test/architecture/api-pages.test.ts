@@ -2,7 +2,7 @@
 import { readdirSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import { expect, test } from "vitest";
-import { apiPages, unclassified, undocumented, withoutExample } from "./api-pages.js";
+import { apiPages, linkTo, unclassified, undocumented, withoutExample } from "./api-pages.js";
 import { ROOT } from "./layout.js";
 
 const FOLDER = new URL("docs/api/", ROOT);
@@ -14,6 +14,12 @@ test.each([...pages.keys()])("docs/api/%s is up to date; if not, run `npm run do
 
 test("there are no other pages", () => {
   expect(readdirSync(FOLDER).sort()).toEqual([...pages.keys()].sort());
+});
+
+test("the first page links only to entries and members that exist", () => {
+  expect(linkTo("quorate", "Store.get")).toBe("[`Store.get`](quorate.md#store)");
+  for (const path of ["openNothing", "Store.nothing", "Store.try", "openRaftNode"])
+    expect(() => linkTo("quorate", path)).toThrow(`lists ${path},`);
 });
 
 test("every export is documented", () => {

@@ -1,7 +1,7 @@
 /** Generates the API reference from the declarations that the compiler writes into `dist`. api-contents.ts says what it contains. */
 import { posix } from "node:path";
 import { parseAst } from "rolldown/parseAst";
-import { CONTENTS, EVERYDAY } from "./api-contents.js";
+import { CONTENTS, ESSENTIALS, EVERYDAY } from "./api-contents.js";
 import { readJson, readText } from "./layout.js";
 
 type Statement = ReturnType<typeof parseAst>["body"][number];
@@ -368,6 +368,16 @@ function linked(comment: string): string {
   return comment.replaceAll(/(?<!\]\()\bdocs\/([\w/-]+\.md)/g, "[$1](../$1)");
 }
 
+/** Links to an entry such as `connect`, or to the entry that declares a member such as `Store.get`. Throws if there is none. */
+export function linkTo(specifier: string, path: string): string {
+  const [name = "", member] = path.split(".");
+  const [declaration, place] = [...PLACES].find(([each, { entry }]) => each.name === name && entry.specifier === specifier) ?? [];
+  const hasMember = member === undefined || new RegExp(`^ {2}(readonly )?${member}[(<:?]`, "m").test(declaration?.code ?? "");
+  if (place === undefined || !hasMember)
+    throw new Error(`api-contents.ts lists ${path}, which is not on the page of ${specifier}`);
+  return `[\`${path}\`](${place.entry.page}#${name.toLowerCase()})`;
+}
+
 /** Each page by its path, and the list of them. */
 export function apiPages(): ReadonlyMap<string, string> {
   const rows = PUBLIC.map((entry) => {
@@ -376,6 +386,15 @@ export function apiPages(): ReadonlyMap<string, string> {
   });
   const list = [
     "# API reference",
+    "These are the entries that most programs need. The pages under [All modules](#all-modules) have the rest.",
+    ...ESSENTIALS.flatMap(({ task, from, entries }) => [
+      `## ${task}`,
+      `From \`${from}\`:`,
+      Object.entries(entries)
+        .map(([path, summary]) => `- ${linkTo(from, path)}: ${summary}`)
+        .join("\n"),
+    ]),
+    "## All modules",
     ["| Import from | Contents |", "|---|---|", ...rows].join("\n"),
     "The packages export further names, which new code should not use. [Stability](../reference/stability.md) says what a release may change.",
   ];
