@@ -55,6 +55,7 @@ async function restartOnce(cluster: ServerCluster, signal: NodeJS.Signals, progr
 await runBench({
   name: "follower-restart",
   about: "How many puts of etcd's client for Go fail while a follower is restarted, with etcd and with Quorate. Needs Go.",
+  printsOnly: true,
   numbers: {
     restarts: { meaning: "restarts for each server and signal", standard: 5, low: 1, high: 100 },
     callers: { meaning: "puts that are under way at once", standard: 16, low: 1, high: 1000 },

@@ -11,6 +11,7 @@ const SETTLE_MS = 15_000;
 await runBench({
   name: "idle-jobs",
   about: "The CPU time of a single-member store in which jobs are scheduled, but none is due.",
+  printsOnly: true,
   numbers: {
     jobs: { meaning: "scheduled jobs", standard: 2000, low: 0, high: 4000 },
     seconds: { meaning: "length of the measurement", standard: 30, low: 1, high: 3600 },

@@ -150,6 +150,7 @@ await runBench({
   name: "leases",
   about:
     "What leases cost that are kept alive, in clusters of three of etcd and of Quorate: CPU time of all servers, in parts of one core.",
+  printsOnly: true,
   numbers: {
     leases: { meaning: "leases", standard: 10_000, low: 1, high: 1_000_000 },
     ttl: { meaning: "their time to live, in seconds", standard: 60, low: 5, high: 3600 },

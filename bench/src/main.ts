@@ -14,7 +14,7 @@ import { type GrpcRead, type GrpcReadResult, prepareRanges, runRange } from "./g
 import { openServers, type ServerCluster, type ServerKind, type ServerSettings } from "./grpc/servers.js";
 import { type MachineFacts, machineFacts } from "./machine-facts.js";
 import { type BenchOptions, HELP, parseOptions } from "./options.js";
-import { updateDocument, writeResults } from "./output.js";
+import { writeResults } from "./output.js";
 import { untilLoadSettles, untilQuiet } from "./quiet.js";
 import { type Results, type Round, report, type Turn } from "./report.js";
 import type { EmbeddedRead, ReadRound } from "./report-reads.js";
@@ -46,7 +46,7 @@ const RANGES: readonly GrpcRead[] = [
 async function bench(options: BenchOptions): Promise<void> {
   const fileSystem = checkDirectory(options.directory);
   const otherProgram = otherEtcd(options);
-  if (options.updateDocs) await untilLoadSettles();
+  await untilLoadSettles();
   const facts = machineFacts(fileSystem, otherProgram);
   const { kinds, leftOut } = servers(options, facts);
   const rounds: Round[] = [];
@@ -73,7 +73,6 @@ async function bench(options: BenchOptions): Promise<void> {
   const text = report(results);
   process.stdout.write(`\n${text}\n`);
   for (const file of writeResults(options.out, results, text)) process.stdout.write(`written: ${file}\n`);
-  if (options.updateDocs) updateDocument(text);
 }
 
 /** The servers that can be measured here, in the order of measuring, and what can't be. */

@@ -23,7 +23,6 @@ export interface BenchOptions {
   readonly otherEtcd: string | null;
   readonly directory: string;
   readonly out: string;
-  readonly updateDocs: boolean;
   /** Where CPU profiles of our processes are written; null: none are taken. */
   readonly profileDirectory: string | null;
   /** What was given that others can repeat, to be kept beside the numbers. */
@@ -56,7 +55,6 @@ is installed. With the defaults it takes about forty minutes.
   --other-etcd <version>   another etcd to measure too, such as 3.7.4; built with Go, once
   --dir <directory>        where the data of the nodes goes while it runs; on a disk (default bench-data)
   --out <directory>        where the results go (default bench-results)
-  --update-docs            put the results into docs/reference/benchmarks.md
   --cpu-prof <directory>   write CPU profiles of the nodes there; slows them down a little
   --help                   this text
 `;
@@ -79,6 +77,7 @@ export function parseOptions(words: readonly string[]): BenchOptions | null {
     "cpu-prof",
   ]);
   if (given["help"] === true) return null;
+  if (given["update-docs"] === true) throw new BenchFailure("this benchmark has no table in the docs: omit --update-docs");
   return {
     parts: new Set(parts(given["only"])),
     measureMs: number(given, "seconds", 3, 0.2, 600) * 1000,
@@ -94,7 +93,6 @@ export function parseOptions(words: readonly string[]): BenchOptions | null {
     otherEtcd: text(given, "other-etcd"),
     directory: text(given, "dir") ?? "bench-data",
     out: text(given, "out") ?? "bench-results",
-    updateDocs: given["update-docs"] === true,
     profileDirectory: text(given, "cpu-prof"),
     words: words.filter((word, place) => !isPlace(word.split("=")[0]) && !isPlace(words[place - 1])),
   };

@@ -17,7 +17,7 @@ export function writeResults(directory: string, results: Results, text: string):
 }
 
 /** Puts text between two marks of docs/reference/benchmarks.md. */
-export function updateDocument(text: string, part = "last run"): void {
+export function updateDocument(text: string, part: string): void {
   const [first, last] = [`<!-- ${part}: begin -->`, `<!-- ${part}: end -->`];
   const old = readFileSync(DOCUMENT, "utf8");
   const begin = old.indexOf(first);

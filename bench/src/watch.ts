@@ -17,6 +17,7 @@ await runBench({
   name: "watch",
   about: "Events a second that reach the watchers of one key, from the leader of three; etcd's and Quorate's in turns.",
   hasProfiles: true,
+  printsOnly: true,
   numbers: {
     watchers: { meaning: "watchers of the key", standard: 100, low: 1, high: 1000 },
     puts: { meaning: "puts of each measurement", standard: 20_000, low: 100, high: 100_000 },
