@@ -16,6 +16,13 @@ function cell(text = ""): string {
   return text.replaceAll(/--[a-z-]+|\{.*\}/g, "`$&`");
 }
 
+/** An option's range, unless its description gives it. The library has the ranges of the discovery options. */
+function range({ values, target, placeholder, help }: (typeof FLAGS)[number]["row"]): string {
+  const short = values.replace(/^a whole number (from|of) /, "").replace(", and each item", ", each");
+  if (!/\d|host:port/.test(short) || help?.includes(short) === true || target === "discovery") return "";
+  return ` (${short}${placeholder === "duration" ? " ms; as a flag, a duration such as 5s" : ""})`;
+}
+
 function page(): string {
   const serve = new Command();
   addServeFlags(serve);
@@ -24,11 +31,7 @@ function page(): string {
     `\`${option}\``,
     `\`--${name}\`${alias === null ? "" : ` or \`--${alias}\``}`,
     cell(row.default?.toString()),
-    // The library has the ranges of the discovery options.
-    row.values === "a string" || row.target === "discovery"
-      ? ""
-      : `${row.values}${row.placeholder === "duration" ? "; as a flag, a duration such as 5s" : ""}`,
-    `${row.default === true ? "if false, " : ""}${cell(row.help)}`,
+    `${row.default === true ? "if false, " : ""}${cell(row.help)}${range(row)}`,
   ]);
   const withoutFlag = Object.entries(ROWS)
     .filter(([, { help, fields }]) => help === undefined && fields === undefined)
@@ -40,11 +43,11 @@ function page(): string {
 
 \`openServer\`, \`openStore\` and \`quorate serve\` take the same options. Every flag can also be
 [an environment variable or a key in a config file](command-line.md#configuring-a-server). The [API reference](../api/quorate.md#serveroptions)
-describes the options as a program passes them.
+gives their types. Numbers are integers, with their range in parentheses.
 
 \`npm run docs:api\` generates this page from [the option table](../../packages/quorate/src/server/options/table.ts).
 
-${table(["Option", "Flag", "Default", "Values", "Meaning"], options)}
+${table(["Option", "Flag", "Default", "Meaning"], options)}
 
 ## Options without a flag of their own
 
@@ -54,25 +57,14 @@ ${table(["Option", "Values"], withoutFlag)}
 
 ${table(["Flag", "Meaning"], otherFlags)}
 
-## The same names in @quorate/raft
+## Other entry points
 
-\`openRaftNode\` and \`openRaftHost\` take \`name\`, \`peerAddress\`, \`listenPeer\`, \`peerTls\` and a \`cluster\` string too, and \`openReplica\` takes those that
-apply to it. There, \`id\`, \`address\`, \`listenAddress\` and \`tls\` are aliases. If an option and its alias have different values, the alias wins, with a warning.
+\`openRaftNode\`, \`openRaftHost\` and \`openReplica\` accept [the same names](../api/raft.md#memberoptions) for the member and its peer port. If an option and its alias
+have different values, the alias wins, with a warning.
 
 ## Errors
 
-An error about an option has the properties \`reason\`, \`option\` and \`value\`. Use them instead of the message, which may be reworded.
-
-\`\`\`ts
-try {
-  await openStore({ directory: "data" });
-} catch (error) {
-  if (!(error instanceof StoreError) || error.reason !== "directoryLocked") throw error;
-  console.log("another instance is already running");
-}
-\`\`\`
-
-\`ErrorReason\` in the [API reference](../api/raft.md) lists the reasons. \`error.messageWith(name)\` words the message with your own names for the options.
+An error about an option has the properties [\`reason\`, \`option\` and \`value\`](../api/raft.md#structurederror). Use them instead of the message, which may be reworded.
 `;
 }
 
