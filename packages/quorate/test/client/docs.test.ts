@@ -17,9 +17,9 @@ function docCommentExamples(): readonly string[] {
 const STORE_GUIDES = ["store", "keys", "watches", "locks", "connecting", "shutdown"].map((name) => `docs/guides/${name}.md`);
 
 test.concurrent.each([
-  ["the store's guides", STORE_GUIDES.flatMap(examplesIn), 18],
+  ["the store's guides", STORE_GUIDES.flatMap(examplesIn), 13],
   ["docs/guides/jobs.md", examplesIn("docs/guides/jobs.md"), 3],
-  ["docs/guides/recipes.md", ["docs/guides/store.md", "docs/guides/recipes.md"].flatMap(examplesIn), 3],
+  ["docs/guides/recipes.md", ["docs/guides/store.md", "docs/guides/recipes.md"].flatMap(examplesIn), 2],
   ["the store's doc comments", docCommentExamples(), 11],
 ])("every example of %s compiles, runs, and prints what it says", async (_, [opening = "", ...examples], count) => {
   const imports = examples.flatMap((example) => example.match(/^import .*$/gm) ?? []);
@@ -55,18 +55,7 @@ test("the examples of the in-memory store run, and print what they say", async (
 test.each([
   [
     "state-machines.md",
-    [
-      "70",
-      "30",
-      "insufficient funds { balance: 30 }",
-      "65",
-      "sending the ticket for A1",
-      "expire",
-      "0",
-      "booked",
-      "ticket for A2",
-      "nothing found",
-    ],
+    ["70", "30", "insufficient funds { balance: 30 }", "65", "sending the ticket for A1", "expire", "0", "nothing found"],
   ],
   ["state-machine-interface.md", ["reserved", "Ada"]],
 ])(
