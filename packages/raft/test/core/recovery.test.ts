@@ -66,6 +66,15 @@ describe("a node that has lost entries", () => {
   });
 });
 
+test("a lost entry is replaced only by a copy with the same term", () => {
+  const raft = damaged();
+  asks(raft);
+  hears(raft, "a", says("have", 3, { entry: command(3, 1) }));
+  expect([raft.recovering === null, raft.lastLogIndex]).toEqual([false, 2]);
+  hears(raft, "b", says("have", 3, { entry: command(3, 2) }));
+  expect([raft.recovering, raft.termAt(3)]).toEqual([null, 2]);
+});
+
 describe("a lost entry is discarded", () => {
   test("when no majority can have it, assuming that this node had it", () => {
     const raft = damaged();
@@ -115,6 +124,16 @@ describe("recovery under a leader", () => {
     const { persist } = raft.take();
     expect([raft.lastLogIndex, raft.recovering === null]).toEqual([3, false]);
     raft.persisted(0, persist?.ticket ?? 0);
+    expect(raft.recovering).toBeNull();
+  });
+
+  test("continues while this node has only a part of the leader's log", () => {
+    const raft = damaged();
+    hears(raft, "a", heartbeat);
+    hears(raft, "a", says("dontHave", 3, { leading: true, lastLogIndex: 4 }));
+    hears(raft, "a", append([noop(3, 3)]));
+    expect([raft.lastLogIndex, raft.recovering === null]).toEqual([3, false]);
+    hears(raft, "a", append([noop(3, 3), command(4, 3)]));
     expect(raft.recovering).toBeNull();
   });
 

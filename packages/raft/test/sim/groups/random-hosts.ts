@@ -9,7 +9,6 @@ import type { NodeHost } from "../../../src/runtime/index.js";
 import { SeededRandom } from "../../../src/sim/random.js";
 import type { VirtualClock } from "../../../src/sim/virtual-clock.js";
 import { FAIR_WEATHER } from "../../../src/sim/virtual-network.js";
-import { randomOf } from "../../core/random-cluster.js";
 import { commandOf, type Ledger, VirtualHosts } from "../../runtime/process/virtual-hosts.js";
 
 const NAMES = ["a", "b", "c", "d", "e"];
@@ -55,7 +54,7 @@ export class RandomHosts {
     leaders: 0,
     rests: 0,
   };
-  readonly #random: () => number;
+  readonly #random: SeededRandom;
   readonly #chance: SeededRandom;
   readonly #names: readonly string[];
   readonly world: VirtualHosts;
@@ -70,7 +69,7 @@ export class RandomHosts {
   #heals: (() => void)[] = [];
 
   constructor(seed: number) {
-    this.#random = randomOf(seed);
+    this.#random = new SeededRandom(seed);
     this.#chance = new SeededRandom(seed, 9);
     this.#names = NAMES.slice(0, this.#below(2) === 0 ? 3 : 5);
     this.world = new VirtualHosts(this.#names, {
@@ -105,7 +104,7 @@ export class RandomHosts {
   }
 
   #below(limit: number): number {
-    return this.#random() % limit;
+    return this.#random.below(limit);
   }
 
   #pick<T>(from: readonly T[]): T {

@@ -94,7 +94,8 @@ export const DISKS: readonly Corruption[] = [
     "a restart loads an entry after a wrong previous entry",
     ["logMatching", "snapshotCommitted"],
     (record, { node }) =>
-      record.entries.length > 0 && node.starts > 0
+      // The model may have forgotten entries that the node had compacted, but that are still on its disk.
+      record.entries.length > 0 && node.starts > 0 && record.logStart.index >= node.logStart
         ? [{ ...record, logStart: { ...record.logStart, term: record.logStart.term + 1 } }]
         : null,
   ),

@@ -22,9 +22,11 @@ export const ELECTIONS: readonly Corruption[] = [
       ? [record, { ...record, role: "leader", previous: "candidate" }]
       : null,
   ),
-  at("roleChanged", "a second candidate becomes leader in the same term", ["electionSafety"], (record, { view }) => {
-    const leader = view.leaders.get(record.term);
-    return record.previous === "candidate" && record.role !== "leader" && leader !== undefined && leader.id !== record.node
+  at("roleChanged", "a second candidate becomes leader in the same term", ["electionSafety"], (record, place) => {
+    const leader = place.view.leaders.get(record.term);
+    const campaign = lastOf(place, record.node, ({ type }) => type === "roleChanged");
+    const ranInThisTerm = campaign?.type === "roleChanged" && campaign.role === "candidate" && campaign.term === record.term;
+    return ranInThisTerm && record.role !== "leader" && leader !== undefined && leader.id !== record.node
       ? [{ ...record, role: "leader" }]
       : null;
   }),
@@ -102,8 +104,9 @@ export const ELECTIONS: readonly Corruption[] = [
     const other = view.other(record.to, record.node);
     return message.voteGranted && other !== null ? [{ ...record, to: other }] : null;
   }),
-  atMessage("send", "RequestVoteResponse", "a refused vote is sent as granted", ["oneVote"], (message, record) =>
-    message.voteGranted ? null : [{ ...record, message: { ...message, voteGranted: true } }],
+  atMessage("send", "RequestVoteResponse", "a refused vote is sent as granted", ["oneVote"], (message, record, { node }) =>
+    // A node may refuse an old request from the candidate that has its vote in the current term.
+    message.voteGranted || node.votedFor === record.to ? null : [{ ...record, message: { ...message, voteGranted: true } }],
   ),
   atMessage(
     "send",
@@ -163,8 +166,10 @@ export const ELECTIONS: readonly Corruption[] = [
     "RequestVoteResponse",
     "a refused vote arrives as granted",
     ["networkInvents"],
-    (message, record, { node }) =>
-      message.voteGranted || message.term < node.term ? null : [{ ...record, message: { ...message, voteGranted: true } }],
+    (message, record, { node, view }) =>
+      message.voteGranted || message.term < node.term || view.node(record.from).votedFor === record.node
+        ? null
+        : [{ ...record, message: { ...message, voteGranted: true } }],
   ),
   atMessage(
     "receive",

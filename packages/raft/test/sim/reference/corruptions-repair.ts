@@ -44,13 +44,15 @@ export const REPAIR: readonly Corruption[] = [
   ),
   atMessage(
     "send",
-    "EntryStatusResponse",
+    "EntryStatusRequest",
     "a node that has lost entries reports that it never had one",
     ["entryStatus"],
-    (message, record, place) =>
-      isRecovering(place, record.node) && message.status === "haveFaulty"
-        ? [{ ...record, message: { ...message, status: "dontHave" } }]
-        : null,
+    ({ term, requestId, index, entryTerm }, record, place) => {
+      // Two nodes seldom recover at once, so the response is added: it denies the entry that the node itself asks for.
+      const about = { term, requestId, index, entryTerm, lastLogIndex: place.node.last };
+      const denial = { type: "EntryStatusResponse", ...about, status: "dontHave", leading: false, entry: null } as const;
+      return isRecovering(place, record.node) && index > 0 ? [record, { ...record, message: denial }] : null;
+    },
   ),
   atMessage(
     "send",

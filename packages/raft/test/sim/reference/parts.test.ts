@@ -1,10 +1,10 @@
 /** Compares the small parts of the reference model with the simplest implementations. */
 import { describe, expect, it } from "vitest";
+import { SeededRandom } from "../../../src/sim/random.js";
 import { KnownEntries } from "../../../src/sim/reference/known-entries.js";
 import { isQuorum, mayFollow } from "../../../src/sim/reference/quorum.js";
 import { addRange, covers, createRanges } from "../../../src/sim/reference/ranges.js";
 import { TermLog } from "../../../src/sim/reference/term-log.js";
-import { randomOf } from "../../core/random-cluster.js";
 
 const IDS = ["a", "b", "c", "d", "e"];
 
@@ -47,17 +47,17 @@ describe("a quorum", () => {
 
 describe("ranges", () => {
   it("contain exactly the values that were added", () => {
-    const random = randomOf(7);
+    const random = new SeededRandom(7);
     for (let round = 0; round < 300; round += 1) {
       const ranges = createRanges();
       const there = new Set<number>();
       for (let add = 0; add < 12; add += 1) {
-        const first = 1 + (random() % 40);
-        const last = first - 1 + (random() % 8);
+        const first = 1 + random.below(40);
+        const last = first - 1 + random.below(8);
         addRange(ranges, first, last);
         for (let index = first; index <= last; index += 1) there.add(index);
-        const from = 1 + (random() % 40);
-        const to = from + (random() % 8);
+        const from = 1 + random.below(40);
+        const to = from + random.below(8);
         const all = Array.from({ length: to - from + 1 }, (_, place) => from + place).every((index) => there.has(index));
         expect(covers(ranges, from, to)).toBe(all);
       }
@@ -68,25 +68,25 @@ describe("ranges", () => {
 
 describe("a log of terms", () => {
   it("behaves like a plain list of terms", () => {
-    const random = randomOf(11);
+    const random = new SeededRandom(11);
     for (let round = 0; round < 200; round += 1) {
       const log = new TermLog({ index: 0, term: 0 });
       let terms: number[] = [0];
       let start = 0;
       for (let step = 0; step < 40; step += 1) {
         const last = terms.length - 1;
-        const roll = random() % 10;
+        const roll = random.below(10);
         if (roll < 6) {
-          const count = 1 + (random() % 4);
-          const term = (terms.at(-1) ?? 0) + (random() % 3);
+          const count = 1 + random.below(4);
+          const term = (terms.at(-1) ?? 0) + random.below(3);
           log.append(last + count, term);
           for (let more = 0; more < count; more += 1) terms.push(term);
         } else if (roll < 8 && last > start) {
-          const from = start + 1 + (random() % (last - start));
+          const from = start + 1 + random.below(last - start);
           log.truncate(from);
           terms = terms.slice(0, from);
         } else if (last > start) {
-          start += random() % (last - start + 1);
+          start += random.below(last - start + 1);
           log.compact(start);
         }
         expect(log.last).toEqual({ index: terms.length - 1, term: terms.at(-1) });

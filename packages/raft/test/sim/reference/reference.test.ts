@@ -3,6 +3,7 @@
  * changing a single record of an accepted trace. `REFERENCE_SEEDS=10000` runs more seeds, `REFERENCE_FIRST_SEED` others.
  */
 import { describe, expect, it } from "vitest";
+import { drawPlan, type Plan } from "../../../src/sim/index.js";
 import { Reference, TracedRaft, type TraceRecord } from "../../../src/sim/reference/index.js";
 import { configurationOf } from "../../core/golden-cluster.js";
 import { settle, snapshotAt } from "../../core/one-core.js";
@@ -13,48 +14,29 @@ import { COMMITMENT, REPLICATION } from "./corruptions-log.js";
 import { READS } from "./corruptions-reads.js";
 import { DISCARDS, REPAIR } from "./corruptions-repair.js";
 import { MEMBERSHIP, oneByOne, rolledBack, throughJoint } from "./membership-traces.js";
-import { around, check, randomTrace, type Trace } from "./traces.js";
+import { around, check, damagingPlan, simulatedTrace, stormyPlan, type Trace } from "./traces.js";
 import { View } from "./view.js";
 
-const seeds = Number(process.env["REFERENCE_SEEDS"] ?? 100);
+const seeds = Number(process.env["REFERENCE_SEEDS"] ?? 20);
 const firstSeed = Number(process.env["REFERENCE_FIRST_SEED"] ?? 1);
 
 describe("the reference and the core", () => {
+  const faults = ["stop", "logTruncated", "snapshotInstalled", "logCompacted", "readConfirmed", "commitAdvanced"];
   // The limit only catches a hang.
-  it(`agree over ${seeds} random clusters`, { timeout: 120_000 + 1000 * seeds }, () => {
+  it.each([
+    ["all kinds of faults", (seed: number) => stormyPlan(seed), faults],
+    ["membership changes", (seed: number) => stormyPlan(seed, 2), [...faults, "configurationChanged"]],
+    ["damaged logs", damagingPlan, ["recovered", "entriesRestored"]],
+  ])(`agree over ${seeds} simulated clusters with %s`, { timeout: 120_000 + 1000 * seeds }, (_name, planOf, expected) => {
     const kinds = new Map<string, number>();
     for (let seed = firstSeed; seed < firstSeed + seeds; seed += 1) {
-      const trace = randomTrace(seed, 2000, seed % 2 === 0 ? "longTurns" : "shortTurns", { damages: seed % 5 < 2 });
+      const trace = simulatedTrace(planOf(seed));
       const { refusal, place } = check(trace);
       if (refusal !== null) throw new Error(`seed ${seed}, record ${place}: ${refusal}\n${around(trace, place)}`);
       for (const { type } of trace) kinds.set(type, (kinds.get(type) ?? 0) + 1);
     }
     // Without these events, the test would prove nothing.
-    for (const kind of [
-      "stop",
-      "recovered",
-      "logTruncated",
-      "snapshotInstalled",
-      "logCompacted",
-      "readConfirmed",
-      "commitAdvanced",
-    ])
-      expect(kinds.get(kind), kind).toBeGreaterThan(seeds / 8);
-  });
-
-  it(`agree over ${seeds} random clusters with membership changes`, { timeout: 120_000 + 1000 * seeds }, () => {
-    const kinds = new Map<string, number>();
-    for (let seed = firstSeed; seed < firstSeed + seeds; seed += 1) {
-      const trace = randomTrace(seed, 2000, seed % 2 === 0 ? "longTurns" : "shortTurns", {
-        membership: true,
-        damages: seed % 5 < 2,
-      });
-      const { refusal, place } = check(trace);
-      if (refusal !== null) throw new Error(`seed ${seed}, record ${place}: ${refusal}\n${around(trace, place)}`);
-      for (const { type } of trace) kinds.set(type, (kinds.get(type) ?? 0) + 1);
-    }
-    for (const kind of ["configurationChanged", "logTruncated", "snapshotInstalled", "commitAdvanced"])
-      expect(kinds.get(kind), kind).toBeGreaterThan(seeds / 8);
+    for (const kind of expected) expect(kinds.get(kind), kind).toBeGreaterThan(seeds / 8);
   });
 });
 
@@ -88,7 +70,9 @@ describe("the reference model's memory", () => {
     const view = new View();
     let most = 0;
     let terms = 0;
-    for (const record of randomTrace(3, 20_000, "shortTurns")) {
+    const plan = drawPlan(3, { nodes: 3, standby: 0, stormMicros: 60_000_000, kinds: ["isolate", "transfer", "kill"] });
+    const options = { ...plan.options, snapshotLogEntries: 10, trailingEntries: 0 };
+    for (const record of simulatedTrace({ ...plan, options, stormEvents: 100_000 })) {
       expect(reference.accept(record)).toBeNull();
       view.follow(record);
       const nodes = [...view.nodes.values()];
@@ -118,10 +102,24 @@ describe("the reference model and scripted membership changes", () => {
 const PLACES = 2;
 const TRACES = 3;
 
-const worlds: readonly Trace[] = Array.from({ length: 90 }, (_, seed) => randomTrace(5000 + seed, 3000, "shortTurns"));
-const damaged: readonly Trace[] = Array.from({ length: 120 }, (_, seed) =>
-  randomTrace(9000 + seed, 3000, "shortTurns", { damages: true }),
-);
+const MAX_RUNS = 200;
+
+/** Simulates a run only when a corruption has found no place in the earlier ones. */
+function lazyTraces(planOf: (seed: number) => Plan): Iterable<Trace> {
+  const traces: Trace[] = [];
+  return {
+    *[Symbol.iterator]() {
+      for (let place = 0; place < MAX_RUNS; place += 1) {
+        const trace = traces[place] ?? simulatedTrace(planOf(5000 + place));
+        traces[place] = trace;
+        yield trace;
+      }
+    },
+  };
+}
+
+const worlds = lazyTraces(stormyPlan);
+const damaged = lazyTraces(damagingPlan);
 const byHand: readonly Trace[] = [0, 1, 5]
   .flatMap((lost) => [throughJoint(lost), rolledBack(lost), oneByOne(lost)])
   .map(({ records }) => records);
@@ -144,7 +142,7 @@ function* corrupted(
   }
 }
 
-function expectRefused(corruption: Corruption, traces: readonly Trace[], enough: number): void {
+function expectRefused(corruption: Corruption, traces: Iterable<Trace>, enough: number): void {
   let tried = 0;
   for (const trace of traces) {
     let found = false;

@@ -2,11 +2,11 @@
 import { describe, expect, it } from "vitest";
 import { parseTrace, printTrace, TRACE_HEADER, TraceError } from "../../../src/sim/reference/index.js";
 import { throughJoint } from "./membership-traces.js";
-import { check, randomTrace } from "./traces.js";
+import { check, simulatedTrace, stormyPlan } from "./traces.js";
 
 describe("a trace as JSON lines", () => {
   it.each([3, 6, 7])("round-trips (seed %d)", (seed) => {
-    const trace = randomTrace(seed, 1500, "longTurns");
+    const trace = simulatedTrace(stormyPlan(seed));
     const read = parseTrace(printTrace(trace));
     expect(read).toEqual(trace);
     expect(check(read).refusal).toBeNull();

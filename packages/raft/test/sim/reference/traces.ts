@@ -1,26 +1,39 @@
-/** Traces of runs with random faults (random-cluster.ts), and their check by the reference model. */
+/** Traces of simulated clusters, and their check by the reference model. */
+import { drawPlan, type Incident, type Plan, registers, SeededRandom, World } from "../../../src/sim/index.js";
 import { Reference, type TraceRecord } from "../../../src/sim/reference/index.js";
-import { RandomCluster } from "../../core/random-cluster.js";
 
 export type Trace = readonly TraceRecord[];
 
-/** The trace of a random run. `membership`: the members change. `damages`: disks lose entries. */
-export function randomTrace(
-  seed: number,
-  steps: number,
-  kind: "shortTurns" | "longTurns",
-  { membership = false, damages = false }: { readonly membership?: boolean; readonly damages?: boolean } = {},
-): TraceRecord[] {
+const SECOND = 1_000_000;
+
+/** A run with all kinds of faults and few requests, so that its trace is short. Members change only if there are `standby` nodes. */
+export function stormyPlan(seed: number, standby = 0): Plan {
+  return withFewRequests(drawPlan(seed, { stormMicros: 10 * SECOND, standby }));
+}
+
+/** A run in which disks keep losing entries. The simulator's own plans need dozens of runs for one repair of each kind. */
+export function damagingPlan(seed: number): Plan {
+  const stormMicros = 20 * SECOND;
+  const plan = drawPlan(seed, { nodes: 3, stormMicros, standby: 0 });
+  const random = new SeededRandom(seed);
+  const incidents: Incident[] = [];
+  for (let at = 2 * SECOND; at < stormMicros; at += 2 * SECOND) {
+    const down = random.between(1000, SECOND);
+    if (random.chance(400)) incidents.push({ kind: "strand", at, node: 0, alone: 300_000, down, lasts: 2 * SECOND });
+    else incidents.push({ kind: "damage", at, node: 0, how: "flip", where: "log", place: random.nextUint32(), down });
+    if (random.chance(500)) incidents.push({ kind: "kill", at: at + down, node: random.between(1, 2), moment: "now", down });
+  }
+  return withFewRequests({ ...plan, incidents });
+}
+
+function withFewRequests(plan: Plan): Plan {
+  return { ...plan, clients: { ...plan.clients, count: 3, pauseLow: 20_000, pauseHigh: 300_000 } };
+}
+
+/** The simulator's own reference model is off, so that the caller decides what to check. */
+export function simulatedTrace(plan: Plan): Trace {
   const records: TraceRecord[] = [];
-  const options = {
-    longTurns: kind === "longTurns",
-    forwards: true,
-    partitions: seed % 3 !== 0,
-    mostlyUp: seed % 4 !== 0,
-    membership,
-    damages,
-  };
-  new RandomCluster(seed, { ...options, record: (record) => records.push(record) }).run(steps);
+  new World({ plan, workload: registers, withReference: false, trace: (record) => records.push(record) }).run();
   return records;
 }
 
