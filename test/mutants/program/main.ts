@@ -1,182 +1,98 @@
-/**
- * Mutation testing of the library: `npm run test:mutants`. Plants one seeded bug after the other (table/) in a copy of the
- * package and runs the tiers (tiers.ts) until one notices. The closing line counts the mutants that were killed, and those
- * that fail the run: an easy or medium one of a safety rule that survives, one that does not compile, and a tier that the
- * correct build does not pass. With `--store`, it plants the bugs of packages/quorate instead (store-run.ts).
- */
-import { writeFileSync } from "node:fs";
+/** `npm run suite -- mutants`: plants one seeded bug after another, and runs the test that must catch it. */
 import { join } from "node:path";
-import { endCommands } from "./command.js";
-import { judge, type Result, runTier, type TierRun, tierRun } from "./judge.js";
-import { hashOfEverything, type Kept, loadKept } from "./kept.js";
-import type { Mutant } from "./mutant.js";
-import { type Options, readOptions, readStoreOptions, USAGE } from "./options.js";
-import { ROOT } from "./paths.js";
-import { documentation, mustDie } from "./report.js";
-import { readResults, writeResults } from "./results.js";
-import { type Sandbox, Sandboxes } from "./sandbox.js";
-import { runStoreMutants } from "./store-run.js";
-import { STORE_MUTANTS } from "./store-table/index.js";
+import { fileURLToPath } from "node:url";
+import { groupBy, type Mutant, testPathOf, testStemOf } from "./mutant.js";
+import { type Options, readOptions, USAGE } from "./options.js";
+import { Sandbox } from "./sandbox.js";
 import { MUTANTS } from "./table/index.js";
-import { TIERS } from "./tiers.js";
+import { type TestRun, TestRunner } from "./test-runner.js";
 
-const PAGE = join(ROOT, "docs/internals/mutants.md");
+/** This file runs from test/mutants/program/dist. */
+const ROOT = fileURLToPath(new URL("../../../../", import.meta.url));
 
-const say = (line: string): void => console.log(line);
+/** Only an endless loop reaches this deadline. */
+const DEADLINE_MS = 300_000;
+const DEADLINE_MS_PER_SEED = 10_000;
 
-function optionsOrExit<T>(read: (arguments_: readonly string[]) => T): T {
-  if (process.argv.includes("--help")) {
-    say(USAGE);
+/**
+ * These simulations run more seeds than usual, because any change to the code changes what each seed does, and the rarest bugs of
+ * the client show in about one seed of a hundred. Each test runs its seeds in order, and stops at the first that fails.
+ */
+const SIMULATIONS: Readonly<Record<string, { readonly variable: string; readonly seeds: number }>> = {
+  "packages/quorate/test/sim/client": { variable: "CLIENT_SEEDS", seeds: 500 },
+  "packages/quorate/test/sim/leases": { variable: "LEASE_SEEDS", seeds: 40 },
+};
+
+/** Runs the test that the bug names, with or without the bug. `seeds` shortens a simulation. */
+function runTest(mutant: Mutant, source: "edited" | "unmodified", seeds?: number): Promise<TestRun> {
+  const simulation = SIMULATIONS[testStemOf(mutant)];
+  const count = simulation === undefined ? 0 : Math.min(seeds ?? simulation.seeds, simulation.seeds);
+  const env = simulation === undefined ? {} : { [simulation.variable]: String(count) };
+  const request = { path: testPathOf(mutant, sandbox.folder), title: mutant.caughtBy.test ?? "", env };
+  const deadlineMs = DEADLINE_MS + count * DEADLINE_MS_PER_SEED;
+  if (source === "unmodified") return runner.run(request, deadlineMs);
+  return sandbox.withBug(mutant, () => runner.run({ ...request, edited: join(sandbox.folder, mutant.file) }, deadlineMs));
+}
+
+/** Judges bugs that all name the same test, and returns how many are caught. */
+async function judge(name: string, mutants: readonly Mutant[]): Promise<number> {
+  const caught: Mutant[] = [];
+  let lastSeed = 0;
+  for (const mutant of mutants) {
+    const { result, detail } = await runTest(mutant, "edited");
+    if (result === "passed") console.log(`${mutant.id} SURVIVES ${name}: ${mutant.title}`);
+    else if (result === "inconclusive") console.log(`${mutant.id} IS INCONCLUSIVE in ${name}: ${detail}`);
+    else {
+      console.log(`${mutant.id} is caught by ${detail}`);
+      caught.push(mutant);
+      lastSeed = Math.max(lastSeed, Number(/Error: seed (\d+):/.exec(detail)?.[1] ?? Number.POSITIVE_INFINITY));
+    }
+  }
+  if (caught[0] === undefined) return 0;
+  // The unmodified source comes last, so that a simulation only needs to repeat the seeds that the bugs have reached.
+  const { result, detail } = await runTest(caught[0], "unmodified", lastSeed);
+  if (result === "passed") return caught.length;
+  console.log(`${caught.map(({ id }) => id).join(",")} DO NOT COUNT: the unmodified source fails ${name}: ${detail}`);
+  return 0;
+}
+
+function nameOfTest(mutant: Mutant): string {
+  const { test } = mutant.caughtBy;
+  return test === undefined ? testStemOf(mutant) : `${testStemOf(mutant)} ("${test}")`;
+}
+
+async function compiles(mutant: Mutant): Promise<boolean> {
+  const errors = await sandbox.withBug(mutant, () => sandbox.compile(mutant.file));
+  if (errors !== null) console.log(`${mutant.id} DOES NOT COMPILE: ${errors.trim()}`);
+  return errors === null;
+}
+
+function optionsOrExit(args: readonly string[]): Options {
+  if (args.includes("--help")) {
+    console.log(USAGE);
     process.exit(0);
   }
   try {
-    return read(process.argv.slice(2));
+    return readOptions(args, MUTANTS);
   } catch (error) {
     console.error(`${error instanceof Error ? error.message : String(error)}\n\n${USAGE}`);
     process.exit(2);
   }
 }
 
-/**
- * The correct build passes: otherwise a kill would say nothing. Known from an earlier run of the very same sources, or run
- * now, a tier in each copy at a time.
- */
-async function checkCorrectBuild(runs: readonly TierRun[], sandboxes: readonly Sandbox[], kept: Kept): Promise<boolean> {
-  const nameOf = ({ tier, seeds }: TierRun): string => `${tier.name} ${seeds}`;
-  const waiting = runs.filter((run) => !kept.passed.has(nameOf(run)));
-  const complaints: string[] = [];
-  const work = async (sandbox: Sandbox): Promise<void> => {
-    if (waiting.length === 0) return;
-    const compiled = await sandbox.compile();
-    if (compiled.code !== 0) complaints.push(`the correct build does not compile:\n${compiled.output}`);
-    while (complaints.length === 0) {
-      const run = waiting.shift();
-      if (run === undefined) return;
-      const started = process.hrtime.bigint();
-      const finished = await runTier(run, sandbox);
-      if (finished.code === 0) {
-        say(`the correct build passes ${run.tier.name} in ${seconds(Number(process.hrtime.bigint() - started) / 1e9)}`);
-        kept.passed.add(nameOf(run));
-      } else {
-        const reason = finished.late ? "it hung" : run.tier.verdict(finished, sandbox).reason;
-        complaints.push(`the correct build does not pass the tier ${run.tier.name}: ${reason}`);
-      }
-    }
-  };
-  await Promise.all(sandboxes.map(work));
-  kept.save();
-  for (const complaint of complaints) say(complaint);
-  return complaints.length === 0;
-}
+const { mutants, compile } = optionsOrExit(process.argv.slice(2));
+const sandbox = new Sandbox();
+const runner = new TestRunner(sandbox.folder);
+process.on("exit", () => {
+  runner.stop();
+  sandbox.remove();
+});
+for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"]) process.on(signal, () => process.exit(130));
+sandbox.copyFrom(ROOT);
 
-function seconds(value: number): string {
-  return `${value.toFixed(1)} s`;
-}
-
-function lineOf(mutant: Mutant, { fate, seconds: took }: Result): string {
-  const what = `${mutant.id} ${mutant.difficulty} ${mutant.kind}`;
-  if (fate.kind === "broken") return `${what}: DOES NOT COMPILE: ${fate.reason}`;
-  if (fate.kind === "survived")
-    return `${what}: ${mustDie(mutant) ? "SURVIVES" : "survives"} (${seconds(took)}): ${mutant.title}`;
-  const after = fate.seeds === null ? "" : `, seed ${fate.seeds}`;
-  return `${what}: killed by ${fate.tier}${after} (${seconds(took)}): ${fate.reason}`;
-}
-
-async function main(): Promise<boolean> {
-  if (process.argv.includes("--store")) {
-    const options = optionsOrExit((given) => readStoreOptions(given, STORE_MUTANTS));
-    return withSandboxes("", (sandboxes) => runStoreMutants(options, sandboxes, say));
-  }
-  const options = optionsOrExit((given) => readOptions(given, MUTANTS));
-  if (options.summarise) {
-    writeFileSync(PAGE, documentation(MUTANTS, readResults(), TIERS));
-    say("docs/internals/mutants.md is written from the last results");
-    return true;
-  }
-  const kept = loadKept(hashOfEverything());
-  return withSandboxes("; --resume goes on from here", (sandboxes) => run(options, kept, sandboxes));
-}
-
-/** Removes the copies and ends their processes afterward, also on a signal. `hint` is printed in that case. */
-async function withSandboxes(hint: string, work: (sandboxes: Sandboxes) => Promise<boolean>): Promise<boolean> {
-  const sandboxes = new Sandboxes();
-  const clean = (): void => {
-    endCommands();
-    sandboxes.remove();
-  };
-  for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"] as const) {
-    process.once(signal, () => {
-      clean();
-      say(`ended by ${signal}${hint}`);
-      process.exit(130);
-    });
-  }
-  try {
-    return await work(sandboxes);
-  } finally {
-    clean();
-  }
-}
-
-async function run(options: Options, kept: Kept, sandboxes: Sandboxes): Promise<boolean> {
-  const { mutants, tiers, seeds, withoutGolden } = options;
-  const wholeTiers = tiers.length === TIERS.length && seeds === null && !withoutGolden;
-  if (mutants.length < MUTANTS.length) say(`${mutants.length} of ${MUTANTS.length}: ${mutants.map(({ id }) => id).join(", ")}`);
-  // All copies now: what is edited in the working place meanwhile is not in them.
-  const copies = Array.from({ length: Math.min(options.workers, mutants.length) }, () => sandboxes.make());
-  const runs = tiers.map((tier) => tierRun(tier, seeds));
-  if (!options.checked && !(await checkCorrectBuild(runs, copies, kept))) {
-    say("0 passed, 1 failed");
-    return false;
-  }
-  const results = new Map<string, Result>();
-  for (const { id } of mutants) {
-    const known = options.resume && wholeTiers ? kept.results.get(id) : undefined;
-    if (known !== undefined) results.set(id, known);
-  }
-  if (results.size > 0) say(`${results.size} are known from an earlier run`);
-  const waiting = mutants.filter(({ id }) => !results.has(id));
-  const before = readResults();
-  const work = async (sandbox: Sandbox): Promise<void> => {
-    for (let mutant = waiting.shift(); mutant !== undefined; mutant = waiting.shift()) {
-      const result = await judge(mutant, runs, sandbox, before.get(mutant.id)?.fate);
-      results.set(mutant.id, result);
-      if (tiers.length > 0 || result.fate.kind === "broken")
-        say(`[${String(results.size).padStart(3)}/${mutants.length}] ${lineOf(mutant, result)}`);
-      if (wholeTiers) {
-        kept.results.set(mutant.id, result);
-        kept.save();
-      }
-    }
-  };
-  await Promise.all(copies.map(work));
-  return conclude(options, results, wholeTiers);
-}
-
-/** Survivors once more, the closing line, and the page if it is wanted. True: nothing failed. */
-function conclude({ mutants, tiers, updateDocs }: Options, results: ReadonlyMap<string, Result>, wholeTiers: boolean): boolean {
-  const those = (kind: Result["fate"]["kind"]): readonly Mutant[] =>
-    mutants.filter(({ id }) => results.get(id)?.fate.kind === kind);
-  const killed = those("killed");
-  const survivors = those("survived");
-  // Where tiers or seeds were left out, a survivor says nothing about the tests.
-  const failed = [...those("broken"), ...(wholeTiers ? survivors.filter(mustDie) : [])];
-  for (const { id, difficulty, kind, title, survives } of tiers.length === 0 ? [] : survivors)
-    say(`survives: ${id} (${difficulty}, ${kind}): ${title}${survives === undefined ? "" : ` (${survives})`}`);
-  if (tiers.length === 0) {
-    say(`${mutants.length - failed.length} passed, ${failed.length} failed`);
-    return failed.length === 0;
-  }
-  const total = [...results.values()].reduce((sum, result) => sum + result.seconds, 0);
-  say(`${killed.length} of ${mutants.length} are killed, ${seconds(total / Math.max(1, results.size))} each`);
-  if (updateDocs) {
-    const all = new Map([...readResults(), ...results]);
-    writeResults(all, MUTANTS);
-    writeFileSync(PAGE, documentation(MUTANTS, all, tiers));
-    say("docs/internals/mutants.md is written");
-  }
-  say(`${killed.length} passed, ${failed.length} failed`);
-  return failed.length === 0;
-}
-
-process.exitCode = (await main()) ? 0 : 1;
+let passed = 0;
+if (compile) for (const mutant of mutants) passed += Number(await compiles(mutant));
+else for (const [name, group] of groupBy(mutants, nameOfTest)) passed += await judge(name, group);
+runner.stop();
+console.log(`${passed} passed, ${mutants.length - passed} failed`);
+process.exitCode = passed === mutants.length ? 0 : 1;

@@ -1,47 +1,64 @@
-/**
- * A seeded bug: one small edit of the real source that breaks one written rule. Whatever guards that rule, a golden
- * script, a test or the simulator, must notice it; a mutant that nothing notices shows a rule that nothing guards.
- *
- * The table has bugs that break a promise, and those that only the simulator finds.
- */
-
-export type Difficulty = "easy" | "medium" | "hard";
+/** A seeded bug is one small edit of the source that breaks one guarantee. It names the test that must catch it. */
+import { existsSync } from "node:fs";
+import { join } from "node:path";
 
 export interface Mutant {
-  /** Two letters for the part, and a number. Never given to another mutant. */
+  /** Two letters for the area, and a number. An ID is never reused. */
   readonly id: string;
-  /** What the changed code does wrong, in one line: the rule that it breaks. */
+  /** What the edited code does wrong. */
   readonly title: string;
-  /** The file it edits, below packages/raft/src. */
+  /** The source file, relative to the repository's root. */
   readonly file: string;
-  /** Must stand in the file exactly once. Text, not lines, so that it survives what moves around it. */
+  /** Must occur in the file exactly once. */
   readonly find: string;
   readonly replace: string;
-  /**
-   * easy: wrong in an ordinary run, or with one message. medium: it takes one fault, or one order of messages.
-   * hard: it takes several that seldom meet.
-   */
-  readonly difficulty: Difficulty;
-  /** What is lost: a promise; progress; a bound on memory, disk or work. */
-  readonly kind: "safety" | "liveness" | "resource";
-  /** Written from the rule and the source, before any test was looked at: it can't be cut to what the tests happen to see. */
-  readonly fromRuleAlone: boolean;
-  /** Why nothing kills it, for one that is known to survive; printed beside it. Not an excuse: easy and medium safety mutants must die. */
-  readonly survives?: string;
+  /** The only tests that run for this bug. One of them must fail. */
+  readonly caughtBy: NamedTest;
 }
 
-/** A test file below packages/quorate/test. `test` selects the tests whose title contains it, for files that are slow. */
 export interface NamedTest {
+  /** The stem of a file in the test folder of the edited package, such as "client/lock". */
   readonly file: string;
+  /** Selects the tests whose title contains this text. Default: all tests of the file. */
   readonly test?: string;
 }
 
-/** A seeded bug in the watch, lease or lock code. Its `file` is below packages/quorate/src. */
-export interface StoreMutant extends Edit {
-  /** The only tests that run for this bug. One of them must fail. */
-  readonly caughtBy: NamedTest;
-  /** Its test can take minutes, so `--rotate` never draws it. */
-  readonly isSlow?: boolean;
+type Row = Omit<Mutant, "file" | "caughtBy"> & { readonly caughtBy?: NamedTest };
+
+const TEST_SUFFIXES = [".test.ts", ".slow.test.ts", ".release.test.ts"];
+
+/** The bugs of one source file. `test`, which may be just a stem, must catch those that do not name a test of their own. */
+export function bugsIn(file: string, test: string | NamedTest, rows: readonly Row[]): readonly Mutant[] {
+  const caughtBy = typeof test === "string" ? { file: test } : test;
+  return rows.map((row) => ({ file, caughtBy, ...row }));
 }
 
-export type Edit = Pick<Mutant, "id" | "title" | "file" | "find" | "replace">;
+/** Returns the source with the bug in it. Throws unless the edit applies exactly once. */
+export function edited({ id, file, find, replace }: Mutant, source: string): string {
+  const at = source.indexOf(find);
+  if (at === -1) throw new Error(`${id}: its fragment is not in ${file}; update its row`);
+  if (source.includes(find, at + 1)) throw new Error(`${id}: its fragment is in ${file} more than once; make it longer`);
+  if (find === replace) throw new Error(`${id}: its edit changes nothing`);
+  return source.slice(0, at) + replace + source.slice(at + find.length);
+}
+
+/** The path of the bug's test file without its suffix, relative to the repository's root. */
+export function testStemOf({ file, caughtBy }: Mutant): string {
+  return `${file.slice(0, file.indexOf("/src/"))}/test/${caughtBy.file}`;
+}
+
+/** The path of the bug's test file in the repository at `root`. Throws unless exactly one file has the stem. */
+export function testPathOf(mutant: Mutant, root: string): string {
+  const stem = testStemOf(mutant);
+  const [path, ...others] = TEST_SUFFIXES.map((suffix) => join(root, stem + suffix)).filter((each) => existsSync(each));
+  if (path === undefined) throw new Error(`${mutant.id}: no test file has the stem ${stem}; update its row`);
+  if (others.length > 0) throw new Error(`${mutant.id}: several test files have the stem ${stem}; rename one of them`);
+  return path;
+}
+
+/** Groups the bugs by a key, in the order in which the keys first occur. */
+export function groupBy(mutants: readonly Mutant[], keyOf: (mutant: Mutant) => string): Map<string, Mutant[]> {
+  const groups = new Map<string, Mutant[]>();
+  for (const mutant of mutants) groups.set(keyOf(mutant), [...(groups.get(keyOf(mutant)) ?? []), mutant]);
+  return groups;
+}

@@ -1,7 +1,5 @@
-/**
- * A copy of the package in a temporary folder, in which one mutant after the other is planted. Installed packages are
- * linked, all but this repository's own: those must be the copy, or the tests would run what was not edited.
- */
+/** A temporary copy of the packages, in which one bug at a time is planted. */
+import { execFile } from "node:child_process";
 import {
   cpSync,
   mkdirSync,
@@ -15,108 +13,73 @@ import {
 } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { type Finished, runCommand } from "./command.js";
-import { edited } from "./edit.js";
-import type { Edit } from "./mutant.js";
-import { PACKAGE, ROOT, STORE_PACKAGE } from "./paths.js";
+import { edited, type Mutant } from "./mutant.js";
 
-/** What the tests and the compiler need besides the package itself. */
-const ALSO = [
+/** The workspace's packages, by the name under which they are imported. */
+const PACKAGES = {
+  "@quorate/raft": "packages/raft",
+  quorate: "packages/quorate",
+  "@quorate/test-support": "packages/test-support",
+};
+const COPIED = [
   "package.json",
   "tsconfig.base.json",
   "tsconfig.node.json",
   "vitest.config.ts",
   "scripts/count-reporter.ts",
-  "docs/guides/monitoring.md",
+  "packages/test-support",
+  // Passwords are hashed in a worker thread, which cannot load the sources.
+  "packages/quorate/dist/api/auth/password-worker.js",
 ];
-const TEST_SUPPORT = "packages/test-support";
-/** Of this repository, linked into node_modules by npm. */
-const OWN = new Set(["@quorate", "quorate", ".cache", ".vite", ".bin"]);
+/** These are copied without their builds, because a test that ran the build would not see the bug. */
+const COPIED_SOURCES = ["packages/raft", "packages/quorate"].flatMap((folder) =>
+  ["package.json", "tsconfig.json", "src", "test"].map((name) => join(folder, name)),
+);
+/** Installed packages are linked. These entries of node_modules would lead back to the unmodified source, or to its caches. */
+const NOT_LINKED = new Set(["@quorate", "quorate", ".cache", ".vite", ".vite-temp", ".bin"]);
 
-export interface Sandbox {
-  readonly folder: string;
-  /** The source file of a mutant has the bug in it afterwards. */
-  plant(mutant: Edit): void;
-  /** Every file is as it was copied. */
-  restore(): void;
-  /** `project`: a TypeScript project below the package. Default: the whole package. */
-  compile(project?: string): Promise<Finished>;
-  /** Reads and removes a file that a command has written; null if it has not. */
-  take(name: string): string | null;
-}
+export class Sandbox {
+  readonly folder: string = realpathSync(mkdtempSync(join(tmpdir(), "quorate-mutants-")));
 
-export class Sandboxes {
-  readonly #folder = realpathSync(mkdtempSync(join(tmpdir(), "quorate-mutants-")));
-  #made = 0;
+  copyFrom(root: string): void {
+    const { folder } = this;
+    for (const path of COPIED) cpSync(join(root, path), join(folder, path), { recursive: true });
+    for (const path of COPIED_SOURCES)
+      cpSync(join(root, path), join(folder, path), { recursive: true, filter: (each) => !each.endsWith("/dist") });
+    // An edit may leave a variable or an import unused.
+    const options = join(folder, "tsconfig.base.json");
+    writeFileSync(options, readFileSync(options, "utf8").replaceAll(/("noUnused\w+"): true/g, "$1: false"));
+    const modules = join(folder, "node_modules");
+    mkdirSync(join(modules, "@quorate"), { recursive: true });
+    for (const name of readdirSync(join(root, "node_modules")))
+      if (!NOT_LINKED.has(name)) symlinkSync(join(root, "node_modules", name), join(modules, name));
+    for (const [name, path] of Object.entries(PACKAGES)) symlinkSync(join(folder, path), join(modules, name));
+  }
 
-  /** `target`: the package in which mutants are planted. */
-  make(target = PACKAGE): Sandbox {
-    this.#made += 1;
-    const folder = join(this.#folder, `copy-${this.#made}`);
-    copyInto(folder, target);
-    return sandboxIn(folder, target);
+  /** Plants the bug for the duration of `work`. */
+  async withBug<T>(mutant: Mutant, work: () => Promise<T>): Promise<T> {
+    const path = join(this.folder, mutant.file);
+    const source = readFileSync(path, "utf8");
+    writeFileSync(path, edited(mutant, source));
+    try {
+      return await work();
+    } finally {
+      writeFileSync(path, source);
+    }
+  }
+
+  /** Returns the compiler's errors for the project that contains the file, or null. Each folder in src is a project. */
+  compile(file: string): Promise<string | null> {
+    const project = /^.*?\/src\/[^/]+(?=\/)|^.*?(?=\/src\/)/.exec(file)?.[0] ?? ".";
+    const compiler = join(this.folder, "node_modules/typescript/bin/tsc");
+    return new Promise((resolve) => {
+      execFile(process.execPath, [compiler, "-b", project], { cwd: this.folder }, (error, output) =>
+        resolve(error === null ? null : output || error.message),
+      );
+    });
   }
 
   remove(): void {
-    rmSync(this.#folder, { recursive: true, force: true });
+    rmSync(this.folder, { recursive: true, force: true, maxRetries: 3 });
   }
-}
-
-function copyInto(folder: string, target: string): void {
-  mkdirSync(join(folder, "scripts"), { recursive: true });
-  for (const name of ALSO) cpSync(join(ROOT, name), join(folder, name));
-  // What a mutant leaves unused is no mistake of its own.
-  const options = join(folder, "tsconfig.base.json");
-  writeFileSync(options, readFileSync(options, "utf8").replaceAll(/("noUnused\w+"): true/g, "$1: false"));
-  for (const each of new Set([PACKAGE, target])) {
-    for (const name of ["package.json", "tsconfig.json", "src", "test"])
-      cpSync(join(ROOT, each, name), join(folder, each, name), { recursive: true, filter: (path) => !path.endsWith("/dist") });
-  }
-  const modules = join(folder, "node_modules");
-  mkdirSync(join(modules, "@quorate"), { recursive: true });
-  for (const name of readdirSync(join(ROOT, "node_modules")))
-    if (!OWN.has(name)) symlinkSync(join(ROOT, "node_modules", name), join(modules, name));
-  symlinkSync(join(folder, PACKAGE), join(modules, "@quorate/raft"));
-  cpSync(join(ROOT, TEST_SUPPORT), join(folder, TEST_SUPPORT), { recursive: true });
-  symlinkSync(join(folder, TEST_SUPPORT), join(modules, "@quorate/test-support"));
-  if (target !== STORE_PACKAGE) return;
-  symlinkSync(join(folder, target), join(modules, "quorate"));
-  // Passwords are hashed in a worker thread, which cannot load the sources.
-  const worker = join(target, "dist/api/auth/password-worker.js");
-  cpSync(join(ROOT, worker), join(folder, worker));
-}
-
-function sandboxIn(folder: string, target: string): Sandbox {
-  let planted: { readonly path: string; readonly source: string } | null = null;
-  const restore = (): void => {
-    if (planted !== null) writeFileSync(planted.path, planted.source);
-    planted = null;
-  };
-  return {
-    folder,
-    restore,
-    plant(mutant) {
-      restore();
-      const path = join(folder, target, "src", mutant.file);
-      const source = readFileSync(path, "utf8");
-      planted = { path, source };
-      writeFileSync(path, edited(mutant, source));
-    },
-    compile: (project = ".") =>
-      runCommand([process.execPath, join(folder, "node_modules/typescript/bin/tsc"), "-b", join(target, project)], {
-        cwd: folder,
-        env: {},
-        deadlineMs: 180_000,
-      }),
-    take(name) {
-      try {
-        const path = join(folder, name);
-        const text = readFileSync(path, "utf8");
-        rmSync(path);
-        return text;
-      } catch {
-        return null;
-      }
-    },
-  };
 }

@@ -1,17 +1,18 @@
 /**
- * Runs test files in a sandbox. Starting Vitest and transforming the sources costs more than most tests, so one instance serves
- * all runs. Each run still gets a fresh worker thread.
+ * Runs tests in a child process (vitest-process.ts). Starting Vitest and transforming the sources costs more than most tests, so one
+ * process serves all runs. It is only replaced if a bug makes it loop forever or crash.
  */
-import { join } from "node:path";
-import { createVitest, type TestModule, type Vitest } from "vitest/node";
-import type { NamedTest } from "./mutant.js";
-import { STORE_PACKAGE } from "./paths.js";
-import { firstLine } from "./tiers.js";
+import { type ChildProcess, fork } from "node:child_process";
 
-/** Longer than any test, so only an endless loop reaches it. */
-const DEADLINE_MS = 1_200_000;
-/** Any change to the client changes what each seed does, and the rarest bugs show in about one seed of a hundred. */
-const CLIENT_SEEDS = "500";
+export interface TestRequest {
+  /** The absolute path of the test file. */
+  readonly path: string;
+  /** A part of the titles of the tests to run. Empty: all tests. */
+  readonly title: string;
+  /** The absolute path of the source file that has a bug during this run, if any. */
+  readonly edited?: string;
+  readonly env?: Readonly<Record<string, string>>;
+}
 
 export interface TestRun {
   /** `inconclusive`: the run says nothing about the bug, for example because the file did not load. */
@@ -19,62 +20,58 @@ export interface TestRun {
   readonly detail: string;
 }
 
+/** A bug that allocates without bound must exhaust the heap before it exhausts the machine. */
+const MAX_HEAP_MIB = 2048;
+
 export class TestRunner {
-  readonly #vitest: Vitest;
-  readonly #package: string;
+  readonly #root: string;
+  #child: ChildProcess | null = null;
 
-  private constructor(vitest: Vitest) {
-    this.#vitest = vitest;
-    this.#package = join(vitest.config.root, STORE_PACKAGE);
+  /** `root`: the folder that contains Vitest's configuration. */
+  constructor(root: string) {
+    this.#root = root;
   }
 
-  static async start(root: string): Promise<TestRunner> {
-    // The configuration reads these. Bugs are planted in the sources, and any test file may be named.
-    Object.assign(process.env, { TEST_TARGET: "source", TESTS: "all", TESTS_EXCEPT: "", CLIENT_SEEDS });
-    const options = { root, watch: false, pool: "threads", isolate: true, bail: 1, reporters: [{}] };
-    const vitest = await createVitest("test", options);
-    await vitest.standalone();
-    return new TestRunner(vitest);
-  }
-
-  /** Must be called whenever a source file has changed, or the next run uses its cached version. */
-  invalidate(source: string): void {
-    this.#vitest.invalidateFile(join(this.#package, "src", source));
-  }
-
-  async run({ file, test = "" }: NamedTest): Promise<TestRun> {
-    const vitest = this.#vitest;
-    const path = join(this.#package, "test", file);
-    vitest.setGlobalTestNamePattern(new RegExp(test.replaceAll(/[$()*+.?[\\\]^{|}]/g, "\\$&")));
-    const specifications = await vitest.globTestSpecifications([path]);
-    let timer: NodeJS.Timeout | undefined;
-    const hung = new Promise<never>((_, reject) => {
-      timer = setTimeout(() => reject(new Error(`${file} did not finish within ${DEADLINE_MS} ms`)), DEADLINE_MS);
+  run(request: TestRequest, deadlineMs: number): Promise<TestRun> {
+    this.#child ??= this.#start();
+    const child = this.#child;
+    return new Promise((resolve) => {
+      const finish = (run: TestRun): void => {
+        clearTimeout(timer);
+        child.off("message", finish).off("exit", onExit);
+        // A test that timed out may have left processes or work behind.
+        if (run.result === "inconclusive") this.stop();
+        resolve(run);
+      };
+      const giveUp = (detail: string): void => finish({ result: "inconclusive", detail });
+      const onExit = (code: number | null, signal: string | null): void => giveUp(`Vitest exited with ${signal ?? code}`);
+      const timer = setTimeout(() => giveUp(`the test did not finish within ${deadlineMs / 1000} s`), deadlineMs);
+      child.on("message", finish).on("exit", onExit);
+      child.send(request, (error) => {
+        if (error !== null) giveUp(`Vitest is not running: ${error.message}`);
+      });
     });
-    const { testModules } = await Promise.race([vitest.runTestSpecifications(specifications), hung]).finally(() =>
-      clearTimeout(timer),
-    );
-    return resultOf(testModules.find(({ moduleId }) => moduleId === path));
   }
 
-  close(): Promise<void> {
-    return this.#vitest.close();
+  /** Kills Vitest's process group, which includes the processes that tests have started. The next run starts a new one. */
+  stop(): void {
+    const pid = this.#child?.pid;
+    this.#child = null;
+    try {
+      if (pid !== undefined) process.kill(-pid, "SIGKILL");
+    } catch {
+      // The group has already exited.
+    }
   }
-}
 
-function resultOf(module: TestModule | undefined): TestRun {
-  const [failed] = module?.children.allTests("failed") ?? [];
-  if (failed !== undefined) {
-    const [error] = failed.result().errors ?? [];
-    const message = firstLine(`${error?.name}: ${error?.message}`);
-    return { result: provesBug(message) ? "failed" : "inconclusive", detail: `"${failed.name}": ${message}` };
+  #start(): ChildProcess {
+    return fork(new URL("./vitest-process.js", import.meta.url), {
+      cwd: this.#root,
+      detached: true,
+      stdio: ["ignore", "ignore", "inherit", "ipc"],
+      execArgv: [`--max-old-space-size=${MAX_HEAP_MIB}`],
+      // Bugs are planted in the sources, and any test file may be named. With CI set, Vitest does not write missing snapshots.
+      env: { ...process.env, TEST_TARGET: "source", TESTS: "all", TESTS_EXCEPT: "", CI: "1", NO_COLOR: "1" },
+    });
   }
-  const [passed] = module?.children.allTests("passed") ?? [];
-  if (module?.state() === "passed" && passed !== undefined) return { result: "passed", detail: "" };
-  return { result: "inconclusive", detail: firstLine(module?.errors()[0]?.message ?? "no test ran") };
-}
-
-/** A ReferenceError means that the edit is out of date, and the test runner's timeout may be due to a busy machine. */
-export function provesBug(failure: string): boolean {
-  return !/ReferenceError|(Test|Hook) timed out/.test(failure);
 }

@@ -13,10 +13,20 @@ import {
   type SimulatedNode,
   World,
 } from "@quorate/raft/sim";
-import type { KvMachine } from "../../src/store/index.js";
+import {
+  CommandKind,
+  decodeLeaseExpiry,
+  decodeRenewedTtls,
+  decodeResult,
+  encodeCommand,
+  encodeLeaseGrant,
+  encodeLeaseIds,
+  KvMachine,
+  LeaseTimer,
+  LOOK_EVERY_MS,
+} from "../../src/store/index.js";
 import { LeaseRules } from "./lease-rules.js";
 import { type Act, LeaseTruth } from "./lease-truth.js";
-import type { StoreModule } from "./store-module.js";
 
 /** Several clients use each of these leases, so that their grants, renewals and revocations race. */
 const SHARED_LEASES = [1n, 2n, 3n] as const;
@@ -56,7 +66,6 @@ class CheckedStore implements StateMachine {
 
 class LeaseRun {
   readonly truth: LeaseTruth;
-  private readonly store: StoreModule;
   /** The first violation. */
   private complaint: string | null = null;
   /** The faults are so mild that leases must expire while they last, and not only afterwards. */
@@ -66,8 +75,7 @@ class LeaseRun {
   private readonly ownLeases = new Map<number, OwnLease>();
   private lastLease = 1000n;
 
-  constructor(store: StoreModule, plan: Plan, faults: "stormy" | "churning") {
-    this.store = store;
+  constructor(plan: Plan, faults: "stormy" | "churning") {
     this.isChurning = faults === "churning";
     this.rules = new LeaseRules(
       () => this.world.now / 1000,
@@ -80,7 +88,7 @@ class LeaseRun {
       plan,
       workload: {
         name: "leases",
-        stateMachine: (owner) => new CheckedStore(new store.KvMachine(), owner === undefined ? null : this),
+        stateMachine: (owner) => new CheckedStore(new KvMachine(), owner === undefined ? null : this),
         operation: (random, { client }) => this.operation(client < OWNERS ? this.ownAct(random, client) : sharedAct(random)),
         invariant: () => this.complaint,
         program: (node: SimulatedNode<CheckedStore>) => this.countTime(node),
@@ -110,15 +118,15 @@ class LeaseRun {
 
   /** As lease-host.ts does in a server. */
   private countTime({ clock, status, query, propose }: SimulatedNode<CheckedStore>): void {
-    const { store, truth, rules } = this;
-    const timer = new store.LeaseTimer({
+    const { truth, rules } = this;
+    const timer = new LeaseTimer({
       nowMs: () => clock.now() / 1000,
       status,
       read: (look, done) => query("stale", ({ inner }) => look(inner.leases), done),
       propose: (command, term, settled) => {
         rules.observe(status());
-        if (command[0] === store.CommandKind.attributes) return propose(command, settled, term);
-        const expiry = store.decodeLeaseExpiry(command, 1);
+        if (command[0] === CommandKind.attributes) return propose(command, settled, term);
+        const expiry = decodeLeaseExpiry(command, 1);
         const { role, currentTerm } = status();
         if (role === "leader") rules.proposed(expiry, currentTerm);
         propose(truth.command({ act: "expire", lease: expiry.id, renewedAt: expiry.renewedAt }, command), settled, term);
@@ -128,19 +136,19 @@ class LeaseRun {
       rules.observe(status());
       if (this.isChurning) rules.checkOverdue(truth.leases);
       timer.look();
-      clock.setTimer(clock.now() + 1000 * store.LOOK_EVERY_MS, look);
+      clock.setTimer(clock.now() + 1000 * LOOK_EVERY_MS, look);
     };
     look();
   }
 
   /** What a node made of some commands is held against the truth. */
   compare(entries: readonly CommittedEntry[], results: readonly Uint8Array[]): void {
-    const { store, truth } = this;
+    const { truth } = this;
     for (const [place, { index }] of entries.entries()) {
       const isThere = truth.renewals.get(index);
-      const result = store.decodeResult(results[place] ?? new Uint8Array(0));
+      const result = decodeResult(results[place] ?? new Uint8Array(0));
       if (isThere === undefined || !result.ok) continue;
-      if ((store.decodeRenewedTtls(result.body)[0] === 0) === isThere)
+      if ((decodeRenewedTtls(result.body)[0] === 0) === isThere)
         this.complaint ??= `the renewal of a lease at ${index} was answered as if it ${isThere ? "had ended" : "were there"}`;
     }
   }
@@ -162,11 +170,10 @@ class LeaseRun {
 
   private operation(act: Act | null): ClientOperation<CheckedStore> {
     if (act === null) return { f: "nothing", consistency: "stale", query: () => null };
-    const { store } = this;
     const command =
       act.act === "grant"
-        ? store.encodeCommand("leaseGrant", store.encodeLeaseGrant({ id: act.lease, ttl: act.ttl }))
-        : store.encodeCommand(act.act === "renew" ? "leaseRenew" : "leaseRevoke", store.encodeLeaseIds([act.lease]));
+        ? encodeCommand("leaseGrant", encodeLeaseGrant({ id: act.lease, ttl: act.ttl }))
+        : encodeCommand(act.act === "renew" ? "leaseRenew" : "leaseRevoke", encodeLeaseIds([act.lease]));
     return { f: act.act, command: this.truth.command(act, command), answer: (result) => result.join() };
   }
 }
@@ -178,7 +185,7 @@ function sharedAct(random: SeededRandom): Act {
 }
 
 /** A storm of all kinds of faults. Returns the first violation, or null. */
-export function timedRun(store: StoreModule, seed: number): string | null {
+export function timedRun(seed: number): string | null {
   const drawn = drawPlan(seed, { nodes: 3, stormMicros: 20_000_000 });
   const random = new SeededRandom(seed, 6);
   const clients = { ...drawn.clients, count: 10, pauseLow: 2000, pauseHigh: 60_000, sessions: null };
@@ -189,14 +196,14 @@ export function timedRun(store: StoreModule, seed: number): string | null {
   // In some runs one command in so many takes up to a second, as the deletion of very many keys does.
   const { longCommands, ...plan } = drawn;
   const long = longCommands === undefined ? {} : { longCommands: { oneIn: 50, mostSlices: 50, sliceMicros: 20_000 } };
-  return new LeaseRun(store, { ...plan, ...long, clients, incidents, stormEvents: 40_000 }, "stormy").play();
+  return new LeaseRun({ ...plan, ...long, clients, incidents, stormEvents: 40_000 }, "stormy").play();
 }
 
 /**
  * Leadership moves every two to three seconds and members keep restarting, so that neither a term nor a process lasts for the TTL of
  * the longer leases. Now and then all members lose contact, which must not count against any lease.
  */
-export function churningRun(store: StoreModule, seed: number): string | null {
+export function churningRun(seed: number): string | null {
   const SECOND = 1_000_000;
   const stormMicros = 60 * SECOND;
   const { longCommands: _, ...drawn } = drawPlan(seed, { nodes: 3, stormMicros });
@@ -216,5 +223,5 @@ export function churningRun(store: StoreModule, seed: number): string | null {
     }
   }
   const clients = { ...drawn.clients, count: 5, pauseLow: 20_000, pauseHigh: 150_000, sessions: null };
-  return new LeaseRun(store, { ...drawn, clients, incidents, stormMicros, stormEvents: 200_000 }, "churning").play();
+  return new LeaseRun({ ...drawn, clients, incidents, stormMicros, stormEvents: 200_000 }, "churning").play();
 }

@@ -1,43 +1,83 @@
-/** All mutants, in the order of the parts of the house. */
+/** All seeded bugs. The files named raft-*.ts edit packages/raft, and the others edit packages/quorate. */
 import type { Mutant } from "../mutant.js";
-import { DISCOVERY } from "./discovery.js";
-import { DURABLE } from "./durable.js";
-import { ELECTION } from "./election.js";
-import { FILES } from "./files.js";
-import { FLOW } from "./flow.js";
-import { GROUPS } from "./groups.js";
-import { LEADERSHIP } from "./leadership.js";
-import { LOG } from "./log.js";
-import { MACHINE } from "./machine.js";
-import { MEMBERS } from "./members.js";
-import { NODE } from "./node.js";
-import { OFFLINE } from "./offline.js";
-import { READS } from "./reads.js";
-import { REPAIR } from "./repair.js";
-import { REPLICATION } from "./replication.js";
-import { SECRET } from "./secret.js";
-import { SESSIONS } from "./sessions.js";
-import { SNAPSHOT } from "./snapshot.js";
-import { VERSIONED } from "./versioned.js";
+import { CLIENT_DRAIN } from "./client-drain.js";
+import { CLIENT_JOBS } from "./client-jobs.js";
+import { CLIENT_LEASES } from "./client-leases.js";
+import { CLIENT_LOCKS } from "./client-locks.js";
+import { CLIENT_LOGIN } from "./client-login.js";
+import { CLIENT_RECIPES } from "./client-recipes.js";
+import { CLIENT_SESSIONS } from "./client-sessions.js";
+import { CLIENT_SIMULATION } from "./client-simulation.js";
+import { CLIENT_WATCHES } from "./client-watches.js";
+import { CONSOLE } from "./console.js";
+import { EMBEDDED } from "./embedded.js";
+import { ETCD_COMMAND } from "./etcd-command.js";
+import { GATEWAY } from "./gateway.js";
+import { LEASE_SIMULATION } from "./lease-simulation.js";
+import { MIGRATION } from "./migration.js";
+import { ON_CALL } from "./on-call.js";
+import { DISCOVERY } from "./raft-discovery.js";
+import { DURABLE } from "./raft-durable.js";
+import { ELECTION } from "./raft-election.js";
+import { FILES } from "./raft-files.js";
+import { FLOW } from "./raft-flow.js";
+import { GROUPS } from "./raft-groups.js";
+import { LEADERSHIP } from "./raft-leadership.js";
+import { LOG } from "./raft-log.js";
+import { MACHINE } from "./raft-machine.js";
+import { MEMBERS } from "./raft-members.js";
+import { NODE } from "./raft-node.js";
+import { OFFLINE } from "./raft-offline.js";
+import { READS } from "./raft-reads.js";
+import { REPAIR } from "./raft-repair.js";
+import { REPLICATION } from "./raft-replication.js";
+import { SECRET } from "./raft-secret.js";
+import { SESSIONS } from "./raft-sessions.js";
+import { SNAPSHOT } from "./raft-snapshot.js";
+import { VERSIONED } from "./raft-versioned.js";
+import { SERVER_AUTH } from "./server-auth.js";
+import { SERVER_LEASES } from "./server-leases.js";
+import { SERVER_LOCKS } from "./server-locks.js";
+import { SERVER_WATCHES } from "./server-watches.js";
 
 export const MUTANTS: readonly Mutant[] = [
-  ...ELECTION,
-  ...REPLICATION,
-  ...READS,
-  ...LEADERSHIP,
-  ...SNAPSHOT,
-  ...LOG,
-  ...FILES,
-  ...NODE,
-  ...SESSIONS,
-  ...DURABLE,
-  ...FLOW,
-  ...MEMBERS,
-  ...OFFLINE,
-  ...REPAIR,
-  ...GROUPS,
+  ...CLIENT_DRAIN,
+  ...CLIENT_JOBS,
+  ...CLIENT_LEASES,
+  ...CLIENT_LOCKS,
+  ...CLIENT_LOGIN,
+  ...CLIENT_RECIPES,
+  ...CLIENT_SESSIONS,
+  ...CLIENT_SIMULATION,
+  ...CLIENT_WATCHES,
+  ...CONSOLE,
+  ...EMBEDDED,
+  ...ETCD_COMMAND,
+  ...GATEWAY,
+  ...LEASE_SIMULATION,
+  ...MIGRATION,
+  ...ON_CALL,
   ...DISCOVERY,
+  ...DURABLE,
+  ...ELECTION,
+  ...FILES,
+  ...FLOW,
+  ...GROUPS,
+  ...LEADERSHIP,
+  ...LOG,
   ...MACHINE,
-  ...VERSIONED,
+  ...MEMBERS,
+  ...NODE,
+  ...OFFLINE,
+  ...READS,
+  ...REPAIR,
+  ...REPLICATION,
   ...SECRET,
+  ...SESSIONS,
+  ...SNAPSHOT,
+  ...VERSIONED,
+  ...SERVER_AUTH,
+  ...SERVER_LEASES,
+  ...SERVER_LOCKS,
+  ...SERVER_WATCHES,
 ];

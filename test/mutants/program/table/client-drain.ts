@@ -1,0 +1,53 @@
+/** Closing a store keeps running work exclusive, and never takes work that was cut short for complete. */
+import { bugsIn, type Mutant } from "../mutant.js";
+
+export const CLIENT_DRAIN: readonly Mutant[] = [
+  ...bugsIn("packages/quorate/src/client/store.ts", "client/drain", [
+    {
+      id: "CD01",
+      title: "leases are given up before the work has stopped",
+      find: "await calls.drain.finish(",
+      replace: "leases.lose();\n  await calls.drain.finish(",
+    },
+  ]),
+  ...bugsIn("packages/quorate/src/client/coordination/claim.ts", "client/drain", [
+    {
+      id: "CD02",
+      title: "a holder is not told of a loss during the drain",
+      find: "if (!this.#isReleased) this.lease.lose(",
+      replace: "if (!this.#isReleased && !this.#context.calls.drain.signal.aborted) this.lease.lose(",
+    },
+  ]),
+  ...bugsIn("packages/quorate/src/client/coordination/lock.ts", "client/drain", [
+    {
+      id: "CD04",
+      title: "a lock is released before its await using block has ended",
+      find: "    this.#delayClose();\n    return () =>",
+      replace: "    return () =>",
+    },
+  ]),
+  ...bugsIn("packages/quorate/src/client/coordination/once.ts", "client/drain", [
+    {
+      id: "CD05",
+      title: "once records work that returned early at shutdown",
+      find: "  lock.work.resultOf(end);\n",
+      replace: '  if (end.is === "failed") lock.work.resultOf(end);\n',
+    },
+  ]),
+  ...bugsIn("packages/quorate/src/client/data/lease.ts", "client/drain", [
+    {
+      id: "CD06",
+      title: "holders work on after their member has failed",
+      find: "for (const lease of this.open) lease.abandon(reason);",
+      replace: "void reason;",
+    },
+  ]),
+  ...bugsIn("packages/quorate/src/client/coordination/work.ts", "client/drain", [
+    {
+      id: "CD03",
+      title: "a function that was asked to stop counts as complete",
+      find: "(!isTold || isMarkedFinished)",
+      replace: "(!isTold || isMarkedFinished || isTold)",
+    },
+  ]),
+];

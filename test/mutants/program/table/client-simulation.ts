@@ -1,0 +1,431 @@
+/** The simulation of the real client must catch each of these by itself. */
+import { bugsIn, type Mutant, type NamedTest } from "../mutant.js";
+
+/** The file's other tests replay the seeds and count situations, which proves nothing about a bug. */
+const TEST: NamedTest = { file: "sim/client", test: "keeps its promises" };
+
+export const CLIENT_SIMULATION: readonly Mutant[] = [
+  ...bugsIn("packages/quorate/src/client/coordination/work.ts", TEST, [
+    {
+      id: "CM01",
+      title: "a function whose signal was aborted counts as finished",
+      find: 'else signal.addEventListener("abort", () => this.tell(signal.reason));',
+      replace: "",
+    },
+    {
+      id: "CM02",
+      title: "a signal that is taken after its abort does not tell the function",
+      find: "if (signal.aborted) this.tell(signal.reason);",
+      replace: "if (signal.aborted) return signal;",
+    },
+    {
+      id: "CM03",
+      title: "taking `lost` does not count",
+      find: "return this.#take(this.#lostSignal());",
+      replace: "return this.#lostSignal();",
+    },
+    {
+      id: "CM04",
+      title: "a function that has not taken its signal is told to stop",
+      find: '    this.#phase = "running";\n',
+      replace: '    this.#phase = "running";\n    this.takeSignal();\n',
+    },
+    {
+      id: "CM05",
+      title: "a check() that throws does not tell the function",
+      find: "this.tell(reason);\n      throw reason;",
+      replace: "throw reason;",
+    },
+    {
+      id: "CM06",
+      title: "check() throws after job.stop() or the abort of a signal option",
+      find: "this.#stop.throwIfAborted();",
+      replace: "this.#stop.throwIfAborted();\n      this.#request?.throwIfAborted();",
+    },
+    {
+      id: "CM07",
+      title: "check() passes after a loss",
+      find: "      this.claim.check();\n",
+      replace: "",
+    },
+    {
+      id: "CM08",
+      title: "a refused call does not tell its caller",
+      find: "caller.running?.tell(error);",
+      replace: "void caller;",
+    },
+    {
+      id: "CM09",
+      title: "a nested lock without a function does not tell its caller",
+      find: 'if (this.#phase === "held") this.#tellCaller(reason);',
+      replace: "",
+    },
+    {
+      id: "CM10",
+      title: "a nested function that is interrupted does not tell its caller",
+      find: 'if (end.is === "interrupted") this.#tellCaller(end.reason);',
+      replace: "",
+    },
+    {
+      id: "CM11",
+      title: "a once is marked as completed although its enclosing function was told to stop",
+      find: "...(this.#caller?.running?.stopsWithCallers ?? [])",
+      replace: "",
+    },
+    {
+      id: "CM12",
+      title: "an interrupted function's outcome is not `executed`",
+      find: 'withOutcome(end.reason, "executed")',
+      replace: 'withOutcome(end.reason, "unknown")',
+    },
+    {
+      id: "CM13",
+      title: "a function that outlasts the drain counts as finished",
+      find: "if (closing.aborted) this.tell(drain.signal.reason);",
+      replace: "void [closing, drain];",
+    },
+    {
+      id: "CM14",
+      title: "markFinished() has no effect",
+      find: "this.#isMarkedFinished = true;",
+      replace: "",
+    },
+    {
+      id: "CM15",
+      title: "every error after a stop counts as an interruption",
+      find: "isTold && isCausedBy(settled.error, stops)",
+      replace: "isTold || isCausedBy(undefined, stops)",
+    },
+    {
+      id: "CM16",
+      title: "an AbortError counts as an interruption without a stop",
+      find: "!(isTold && isCausedBy(settled.error, stops))",
+      replace: "!isCausedBy(settled.error, stops)",
+    },
+    {
+      id: "CM17",
+      title: "an error that the stop has caused counts as a failure",
+      find: "isCausedBy(cause, stops, depth + 1)",
+      replace: "cause === null",
+    },
+  ]),
+  ...bugsIn("packages/quorate/src/client/store.ts", TEST, [
+    {
+      id: "CM18",
+      title: "a watch that close() ends does not tell its function",
+      find: "callers.current?.tell(calls.drain.signal.reason);",
+      replace: "void [callers, calls];",
+    },
+  ]),
+  ...bugsIn("packages/quorate/src/client/coordination/lead.ts", TEST, [
+    {
+      id: "CM19",
+      title: "a campaign that close() ends does not tell its caller",
+      find: "context.callers.current?.tell(error);",
+      replace: "",
+    },
+    {
+      id: "CM20",
+      title: "lead passes on the result of a lost term",
+      find: "work.claim.isOver || (isClosing",
+      replace: "(isClosing",
+    },
+    {
+      id: "CM21",
+      title: "lead discards a result that was finished during a drain",
+      find: '(isClosing && end.is !== "finished")',
+      replace: "isClosing",
+    },
+    {
+      id: "CM22",
+      title: "lead passes on a result that close() has interrupted",
+      find: ' || (isClosing && end.is !== "finished")',
+      replace: "",
+    },
+    {
+      id: "CM23",
+      title: "lead rejects with the function's error after its signal option was aborted",
+      find: "if (signal?.aborted === true) return null;",
+      replace: "void signal;",
+    },
+  ]),
+  ...bugsIn("packages/quorate/src/client/coordination/lock.ts", TEST, [
+    {
+      id: "CM24",
+      title: "a lock that was lost resolves",
+      find: '"result" in end && work.claim.isOver',
+      replace: '"result" in end && work.claim.token < 0',
+    },
+  ]),
+  ...bugsIn("packages/quorate/src/client/coordination/once.ts", TEST, [
+    {
+      id: "CM25",
+      title: "an interrupted once is marked as completed",
+      find: 'if (end.is !== "finished") await',
+      replace:
+        'if (end.is === "interrupted") await txn(calls, { success: [putOp({ key: marker, value: id })] }, "repeatable");\n  if (end.is !== "finished") await',
+    },
+    {
+      id: "CM26",
+      title: "once is marked as completed after a later attempt has started",
+      find: "compare: withdrawal.compare,",
+      replace: "compare: [],",
+    },
+    {
+      id: "CM27",
+      title: "once is not recorded after its lease has expired",
+      find: "lock.work.resultOf(end);\n",
+      replace: "lock.work.resultOf(end);\n  lock.work.claim.check();\n",
+    },
+    {
+      id: "CM28",
+      title: "once runs again for a caller that has waited",
+      find: "[wasCreatedAt(marker, 0), ",
+      replace: "[",
+    },
+  ]),
+  ...bugsIn("packages/quorate/src/client/coordination/record-result.ts", TEST, [
+    {
+      id: "CM29",
+      title: "a result is given up during an outage",
+      find: "const isLast = (isSuccess ? calls.closing : calls.drain.signal).aborted || calls.hasMemberFailed;",
+      replace: "const isLast = true;",
+    },
+  ]),
+  ...bugsIn("packages/quorate/src/client/coordination/queue.ts", TEST, [
+    {
+      id: "CM30",
+      title: "a function that waits for its own lock gets no warning",
+      find: "suspects.length < this.permits",
+      replace: "suspects.length <= this.permits",
+    },
+    {
+      id: "CM31",
+      title: "a caller that gives up leaves its key in the queue",
+      find: "const released = claim.release();",
+      replace: "const released = Promise.resolve();",
+    },
+  ]),
+  ...bugsIn("packages/quorate/src/client/coordination/semaphore.ts", TEST, [
+    {
+      id: "CM32",
+      title: "a semaphore admits one holder too many",
+      find: "keysBefore < this.permits",
+      replace: "keysBefore <= this.permits",
+    },
+    {
+      id: "CM33",
+      title: "a waiter sleeps although a permit is free",
+      find: "places: this.permits }",
+      replace: "places: this.permits - 1 }",
+    },
+  ]),
+  ...bugsIn("packages/quorate/src/protocol/recipes/candidates.ts", TEST, [
+    {
+      id: "CM34",
+      title: "a waiter takes the lock while an older candidate holds it",
+      find: "if (before === undefined) return",
+      replace: "if (before === undefined || token > 0) return",
+    },
+  ]),
+  ...bugsIn("packages/quorate/src/protocol/recipes/entry.ts", TEST, [
+    {
+      id: "CM35",
+      title: "a candidate takes the lock as it enters, although the queue is not empty",
+      find: "kvs.every(",
+      replace: "kvs.slice(1).every(",
+    },
+    {
+      id: "CM36",
+      title: "a token is not the revision of its key",
+      find: "prevKv?.createRevision ?? revision",
+      replace: "prevKv?.createRevision ?? revision + 1",
+    },
+  ]),
+  ...bugsIn("packages/quorate/src/protocol/recipes/lease-request.ts", TEST, [
+    {
+      id: "CM37",
+      title: "a holder relies on its lease for longer than the TTL",
+      find: "ttlMs * (1 - EARLY)",
+      replace: "ttlMs * (2 - EARLY)",
+    },
+  ]),
+  ...bugsIn("packages/quorate/src/client/jobs/run.ts", TEST, [
+    {
+      id: "CM38",
+      title: "a run that has timed out is recorded as interrupted",
+      find: 'hasCode(end.reason, "timeout")',
+      replace: 'hasCode(end.reason, "conflict")',
+    },
+    {
+      id: "CM39",
+      title: "a run is not recorded after its lease has expired",
+      find: "  const key = jobKey(job.name);\n",
+      replace: "  const key = jobKey(job.name);\n  if (claim.isOver) return;\n",
+    },
+    {
+      id: "CM40",
+      title: "a late result replaces the record of a later attempt",
+      find: "[isAtRevision(key, claim.token), hasValue(key, jsonBytes(record))]",
+      replace: "[isAtRevision(key, claim.token), hasValue(key, jsonBytes(record))].slice(2)",
+    },
+    {
+      id: "CM41",
+      title: "a failed run causes an unhandled rejection",
+      find: "job.reports.failed(ended, reason);",
+      replace: "void Promise.reject(reason);",
+    },
+    {
+      id: "CM42",
+      title: "a shutdown uses up a retry",
+      find: "isStopping: job.signal.aborted",
+      replace: "isStopping: false",
+    },
+  ]),
+  ...bugsIn("packages/quorate/src/client/jobs/claims.ts", TEST, [
+    {
+      id: "CM43",
+      title: "two processes claim the same attempt",
+      find: "compare: [isAtRevision(key, keys.recordRevision), ",
+      replace: "compare: [",
+    },
+    {
+      id: "CM44",
+      title: "a run that holds its lease is taken for dead",
+      find: 'isHeld ? "alive" : "dead"',
+      replace: 'isHeld ? "dead" : "dead"',
+    },
+  ]),
+  ...bugsIn("packages/quorate/src/client/jobs/scheduler.ts", TEST, [
+    {
+      id: "CM45",
+      title: "a retry ignores the time that passes during a suspend",
+      find: "Math.min(Date.parse(seen.record.retryAt) - now.wallMs, seen.retryBy - now.monotonicMs)",
+      replace: "seen.retryBy - now.monotonicMs",
+    },
+    {
+      id: "CM46",
+      title: "a retry starts before its delay has passed",
+      find: " && msToRetry(step) <= 0 ? claim(run)",
+      replace: " ? claim(run)",
+    },
+    {
+      id: "CM47",
+      title: "a tick is skipped without a reason",
+      find: "state.next = ticks.after(tick);",
+      replace: "state.next = ticks.after(ticks.after(tick) ?? tick);",
+    },
+    {
+      id: "CM48",
+      title: "a tick that comes during a run is run afterward",
+      find: 'if (pending.waitsFor === "retries") return pending;',
+      replace: 'if (pending.waitsFor === "retries" || last.is === "own") return { tick, waitsFor: "retries" };',
+    },
+  ]),
+  ...bugsIn("packages/quorate/src/client/jobs/attempts.ts", TEST, [
+    {
+      id: "CM49",
+      title: "the last retry is dropped",
+      find: "failures > retries",
+      replace: "failures >= retries",
+    },
+  ]),
+  ...bugsIn("packages/quorate/src/client/jobs/history.ts", TEST, [
+    {
+      id: "CM50",
+      title: "a result resets the counters of the other results",
+      find: "{ ...totals.counts, [result]:",
+      replace: "{ ...emptyTotals(ended, null).counts, [result]:",
+    },
+  ]),
+  ...bugsIn("packages/quorate/src/client/calls/write-session.ts", TEST, [
+    {
+      id: "CM51",
+      title: "every session starts with the same sequence number",
+      find: "randomInt(1, 2 ** 48)",
+      replace: "randomInt(1, 2)",
+    },
+  ]),
+  ...bugsIn("packages/quorate/src/client/calls/calls.ts", TEST, [
+    {
+      id: "CM52",
+      title: "a retried write is executed twice",
+      find: "ticket.session.send(ticket.sequence,",
+      replace: "ticket.session.send(ticket.session.begin(),",
+    },
+    {
+      id: "CM53",
+      title: "a write that may have been executed is reported as not executed",
+      find: 'isSent && kind !== "read" && verdict.outcome !== "not-executed"',
+      replace: 'isSent && kind !== "read" && verdict.outcome === "executed"',
+    },
+    {
+      id: "CM54",
+      title: "a cleanup call spins while the store closes during an outage",
+      find: "this.closing.aborted ? this.clock.pause(",
+      replace: "this.closing.aborted && pause < 0 ? this.clock.pause(",
+    },
+  ]),
+  ...bugsIn("packages/quorate/src/client/data/watch/watch-stream.ts", TEST, [
+    {
+      id: "CM55",
+      title: "a watch skips a revision when it starts or reconnects",
+      find: "startRevision: watcher.nextRevision,",
+      replace: "startRevision: watcher.nextRevision + 1,",
+    },
+  ]),
+  ...bugsIn("packages/quorate/src/client/data/watch/watcher.ts", TEST, [
+    {
+      id: "CM56",
+      title: "a watch holds back its events until the next one",
+      find: "events.at(-1)?.keyValue.modRevision ?? header.revision)",
+      replace: "(events.at(-1)?.keyValue.modRevision ?? header.revision) - 1)",
+    },
+  ]),
+  ...bugsIn("packages/quorate/src/client/jobs/claims.ts", TEST, [
+    {
+      id: "CM57",
+      title: "a claim that was decided before a pause succeeds during it",
+      find: "isAtRevision(jobKey(name, JobKey.pause), keys.pauseRevision)",
+      replace: "isAtRevision(key, keys.recordRevision)",
+    },
+  ]),
+  ...bugsIn("packages/quorate/src/client/jobs/loop.ts", TEST, [
+    {
+      id: "CM58",
+      title: "a resume does not wake the job, so its retry is late",
+      find: "this.#watch(JobKey.pause, active);",
+      replace: "this.#watch(JobKey.record, active);",
+    },
+  ]),
+  ...bugsIn("packages/quorate/src/client/jobs/scheduler.ts", TEST, [
+    {
+      id: "CM59",
+      title: "a tick of a pause runs after the resume",
+      find: "tick <= resumedAt && resumedAt <= wallMs",
+      replace: "tick <= resumedAt && resumedAt <= wallMs && tick < 0",
+    },
+  ]),
+  ...bugsIn("packages/quorate/src/client/jobs/backfill.ts", TEST, [
+    {
+      id: "CM60",
+      title: "a backfill continues after a failed run",
+      find: 'if (run.state !== "succeeded") break;',
+      replace: "",
+    },
+  ]),
+  ...bugsIn("packages/quorate/src/client/coordination/hand-offs.ts", TEST, [
+    {
+      id: "CM61",
+      title: "the events of a queue admit one waiter too many",
+      find: "++rank > permits",
+      replace: "rank++ > permits",
+    },
+    {
+      id: "CM62",
+      title: "a followed queue is ordered by key instead of by age",
+      find: "a.createRevision - b.createRevision",
+      replace: "Buffer.compare(a.key, b.key)",
+    },
+  ]),
+];

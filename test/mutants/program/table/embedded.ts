@@ -1,0 +1,47 @@
+/** An embedded store must stay safe while it spares its host process, and while processes share its directory. */
+import { bugsIn, type Mutant } from "../mutant.js";
+
+const PAUSE_CHECKS = "embedded/pause-checks";
+
+export const EMBEDDED: readonly Mutant[] = [
+  ...bugsIn("packages/quorate/src/client/data/lease.ts", PAUSE_CHECKS, [
+    {
+      id: "EM01",
+      title: "a lease's signal gets no pause checks",
+      find: "this.#leases.deadlines.holderSignal(this.ended)",
+      replace: "this.ended",
+    },
+  ]),
+  ...bugsIn("packages/quorate/src/embedded/local-socket.ts", "embedded/placements", [
+    {
+      id: "EM04",
+      title: "other users can reach the local sockets",
+      find: "chmodSync(folder, 0o700);",
+      replace: "chmodSync(folder, 0o755);",
+      caughtBy: { file: "embedded/placements", test: "keeps its sockets from other users" },
+    },
+  ]),
+  ...bugsIn("packages/quorate/src/embedded/shared-host.ts", "embedded/discovery", [
+    {
+      id: "EM05",
+      title: "a member gives up its vote although another process takes it over",
+      find: "await host.close(ownership.successors() > 0);",
+      replace: "await host.close(false);",
+      caughtBy: { file: "embedded/discovery", test: "in the main thread" },
+    },
+  ]),
+  ...bugsIn("packages/quorate/src/client/basics/expiry.ts", PAUSE_CHECKS, [
+    {
+      id: "EM02",
+      title: "a holder's signal gets no pause checks",
+      find: "this === SYSTEM_DEADLINES ?",
+      replace: "this !== SYSTEM_DEADLINES ?",
+    },
+    {
+      id: "EM03",
+      title: "a store's deadlines are not among those that the pause checks read",
+      find: "clock === SYSTEM_CLOCK ?",
+      replace: "clock !== SYSTEM_CLOCK ?",
+    },
+  ]),
+];

@@ -1,0 +1,53 @@
+/** A migration must preserve what clients can observe, and must refuse a file that it cannot read completely. */
+import { bugsIn, type Mutant } from "../mutant.js";
+
+const BOLT = "store/etcd-snapshot/bolt";
+const CONVERT = "store/etcd-snapshot/convert";
+
+export const MIGRATION: readonly Mutant[] = [
+  ...bugsIn("packages/quorate/src/store/etcd-snapshot/bolt-reader.ts", BOLT, [
+    {
+      id: "MG01",
+      title: "the older meta page is used",
+      find: "second.transaction > first.transaction",
+      replace: "second.transaction < first.transaction",
+    },
+    {
+      id: "MG02",
+      title: "a branch that lost children is accepted",
+      find: "view.getUint32(PAGE_HEADER_BYTES, true) !== count * ELEMENT_BYTES",
+      replace: "view.getUint32(PAGE_HEADER_BYTES, true) < count * ELEMENT_BYTES",
+    },
+  ]),
+  ...bugsIn("packages/quorate/src/store/etcd-snapshot/bolt-writer.ts", BOLT, [
+    { id: "MG03", title: "a branch gets a single child", find: "place < level.length - 2", replace: "place < level.length - 1" },
+  ]),
+  ...bugsIn("packages/quorate/src/store/etcd-snapshot/import.ts", CONVERT, [
+    {
+      id: "MG04",
+      title: "a scheduled compaction is forgotten",
+      find: " || name === MetaKey.scheduledCompaction",
+      replace: "",
+    },
+    {
+      id: "MG05",
+      title: "the revision goes back to that of the last record",
+      find: "Math.max(1, lastRevision, compactedRevision)",
+      replace: "Math.max(1, lastRevision)",
+    },
+    {
+      id: "MG06",
+      title: "imported data is served without authentication",
+      find: "this.machine.importAuth(auth)",
+      replace: "this.machine.importAuth({ ...auth, enabled: false })",
+    },
+  ]),
+  ...bugsIn("packages/quorate/src/store/etcd-snapshot/export.ts", CONVERT, [
+    {
+      id: "MG07",
+      title: "an export omits what is compacted after its start",
+      find: "keyEntries(view, currentRevision, compactedRevision)",
+      replace: "keyEntries(view, currentRevision, machine.compactedRevision)",
+    },
+  ]),
+];

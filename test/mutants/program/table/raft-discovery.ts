@@ -1,0 +1,261 @@
+/** Self-managing membership: each bug breaks one of the rules in docs/internals/discovery.md. */
+import { bugsIn, type Mutant } from "../mutant.js";
+
+export const DISCOVERY: readonly Mutant[] = [
+  ...bugsIn("packages/raft/src/runtime/discovery/applicant.ts", "runtime/discovery/replicas", [
+    {
+      id: "DS01",
+      title: "a replica forgets a cluster that discovery stops listing",
+      find: "this.#witness ??= members[0] ?? null;",
+      replace: "this.#witness = members[0] ?? null;",
+      caughtBy: { file: "sim/deployment/deployment" },
+    },
+    {
+      id: "DS02",
+      title: "a replica bootstraps from the addresses that respond",
+      find: "if (silent.length > 0) {",
+      replace: `neighbors.discovered = discovered.filter((address) => !silent.includes(address));
+    if (silent.length < 0) {`,
+      caughtBy: { file: "runtime/discovery/copies" },
+    },
+    {
+      id: "DS03",
+      title: "a replica bootstraps although the lookup failed",
+      find: "if (lookupFailure !== null) return `discovery",
+      replace: "if (lookupFailure !== null && discovered.length === 0) return `discovery",
+    },
+    {
+      id: "DS08",
+      title: "a replica with bootstrap disabled accepts a ballot",
+      find: "return this.#parts.settings.mayBootstrap && this.#witness === null;",
+      replace: "return this.#witness === null;",
+    },
+  ]),
+  ...bugsIn("packages/raft/src/runtime/discovery/bootstrap.ts", "runtime/discovery/bootstrap", [
+    {
+      id: "DS04",
+      title: "a ballot succeeds with fewer replicas than expected",
+      find: "quorum.length < expect ||",
+      replace: "quorum.length < expect - 1 ||",
+    },
+    {
+      id: "DS05",
+      title: "a proposer ignores an earlier accepted proposal",
+      find: "latestAccepted(promises)?.cluster ??",
+      replace: "latestAccepted(promises.slice(0, 1))?.cluster ??",
+    },
+    {
+      id: "DS06",
+      title: "an acceptor accepts a ballot below its promise",
+      find: "compare(ballot, state.promised) < 0) return state;",
+      replace: "(accept === null && compare(ballot, state.promised) < 0)) return state;",
+    },
+    {
+      id: "DS07",
+      title: "a replica that replaced another between the phases counts toward the ballot",
+      find: "from.name === promises[place]?.from.name",
+      replace: "from.address === promises[place]?.from.address",
+    },
+  ]),
+  ...bugsIn("packages/raft/src/runtime/discovery/member.ts", "runtime/discovery/replicas", [
+    {
+      id: "DS09",
+      title: "a replica of another cluster is a candidate",
+      find: "&& report.cluster?.id === clusterId &&",
+      replace: '&& report.cluster !== null && clusterId !== "" &&',
+    },
+    {
+      id: "DS16",
+      title: "a departing voter exits before it is relieved of its vote",
+      find: "if (verdict?.mustStay === false && knewOfDeparture &&",
+      replace: "if (knewOfDeparture &&",
+    },
+    {
+      id: "DS23",
+      title: "the leader records a new address without checking the move",
+      find: "return addressCheck.objectionToMove(id, recorded, address) !== null;",
+      replace: "return false;",
+      caughtBy: { file: "runtime/discovery/copies" },
+    },
+    {
+      id: "DS27",
+      title: "a copy's shutdown demotes its original",
+      find: "if (from.isLeaving && isInPlace) {",
+      replace: "if (from.isLeaving) {",
+      caughtBy: { file: "runtime/discovery/copies" },
+    },
+  ]),
+  ...bugsIn("packages/raft/src/runtime/discovery/replica-file.ts", "runtime/discovery/copies", [
+    {
+      id: "DS10",
+      title: "replicas with the same name get the same member name",
+      find: ".slice(0, 8)}`, incarnation };",
+      replace: ".slice(0, 0)}`, incarnation };",
+    },
+    {
+      id: "DS11",
+      title: "a replica that lost its log keeps its identity",
+      find: "if (stored.hasNode && identity === null)",
+      replace: "if (stored.hasNode && identity === null && stored.cluster === null)",
+      caughtBy: { file: "runtime/discovery/replicas" },
+    },
+  ]),
+  ...bugsIn("packages/raft/src/runtime/discovery/policy.ts", "runtime/discovery/policy", [
+    {
+      id: "DS12",
+      title: "a standby is promoted without a stabilization period",
+      find: "healthyMs ?? 0) >= stabilizationMs;",
+      replace: "healthyMs ?? 0) >= 0 * stabilizationMs;",
+    },
+    {
+      id: "DS14",
+      title: "a failed voter is demoted without a substitute",
+      find: "[...failed, ...leaving].slice(0, promote.length);",
+      replace: "[...failed, ...leaving].slice(0, Math.max(failed.length, promote.length));",
+    },
+    {
+      id: "DS15",
+      title: "departures shrink the voter set below minVoters",
+      find: "leaving.slice(0, Math.max(0, voters.length - minVoters))",
+      replace: "leaving",
+    },
+    {
+      id: "DS17",
+      title: "a standby is ready although its vote is needed",
+      find: "return isComplete && isStable(view, policy, id);",
+      replace: "return isComplete || isStable(view, policy, id);",
+    },
+  ]),
+  ...bugsIn("packages/raft/src/runtime/discovery/autopilot.ts", "runtime/discovery/autopilot", [
+    {
+      id: "DS13",
+      title: "a responsive standby counts as caught up",
+      find: 'isSelf || (progress?.state === "replicate" && progress.matchIndex >= requiredIndex);',
+      replace: "isSelf || requiredIndex >= 0;",
+    },
+  ]),
+  ...bugsIn("packages/raft/src/runtime/group/readiness.ts", "runtime/discovery/readiness", [
+    {
+      id: "DS18",
+      title: "a replica is ready before it has caught up",
+      find: "return this.#readAt !== null;",
+      replace: "return true;",
+    },
+    {
+      id: "DS33",
+      title: "a replica stays ready although its reads fail",
+      find: "this.hasServed && !isOverdue",
+      replace: "(this.hasServed || (isOverdue && this.hasServed))",
+      caughtBy: { file: "runtime/discovery/replicas" },
+    },
+  ]),
+  ...bugsIn("packages/raft/src/runtime/group/group.ts", "sim/deployment/deployment", [
+    {
+      id: "DS19",
+      title: "a removed standby cannot return with its data",
+      find: "number !== GROUP || hostProcess.options.discovered !== undefined;",
+      replace: "number !== GROUP;",
+    },
+  ]),
+  ...bugsIn("packages/raft/src/runtime/discovery/address-check.ts", "runtime/discovery/copies", [
+    {
+      id: "DS20",
+      title: "a member is accepted at an address that discovery does not list",
+      find: "if (!this.lists(to)) return this.#unlisted(to);",
+      replace: "if (!this.lists(to)) this.#unlisted(to);",
+    },
+    {
+      id: "DS21",
+      title: "silence at a member's listed address counts as a move",
+      find: "if (unvacated === null) return null;",
+      replace: "if (unvacated === null || !this.#neighbors.reports.has(unvacated)) return null;",
+    },
+    {
+      id: "DS22",
+      title: "an old discovery result vouches for a caller",
+      find: "this.#neighbors.discoveredAt <= maxAge;",
+      replace: "this.#neighbors.discoveredAt <= 1e6 * maxAge;",
+    },
+  ]),
+  ...bugsIn("packages/raft/src/runtime/discovery/relocation.ts", "runtime/discovery/copies", [
+    {
+      id: "DS24",
+      title: "a copy starts although its original responds",
+      find: "const twins = [...neighbors.reports.values()].filter((report) => isTwin(report, own));",
+      replace: "const twins = [...neighbors.reports.values()].filter((report) => isTwin(report, own) && report.isLeaving);",
+    },
+    {
+      id: "DS25",
+      title: "a copy starts while its original is partitioned",
+      find: "if (unvacated === null) return null;",
+      replace: "if (unvacated === null || neighbors.silent.includes(unvacated)) return null;",
+    },
+  ]),
+  ...bugsIn("packages/raft/src/runtime/process/block.ts", "runtime/discovery/copies", [
+    {
+      id: "DS26",
+      title: "a known copy can restart",
+      find: "() => writeBlock(disk, `copy: ${reason}`),",
+      replace: "() => readBlock(disk),",
+    },
+  ]),
+  ...bugsIn("packages/raft/src/runtime/process/vetting.ts", "runtime/copies", [
+    {
+      id: "DS28",
+      title: "a second process is accepted at a member's address while the first is connected",
+      find: "if (isInPlace && !peers.reaches(id) && !isKnownCopy)",
+      replace: "if (isInPlace && !isKnownCopy)",
+    },
+    {
+      id: "DS29",
+      title: "a static member without a quorum takes a silent member for moved",
+      find: "if (!mayBeCutOff && this.#isOverdue(inquiry))",
+      replace: "if (!mayBeCutOff || this.#isOverdue(inquiry))",
+    },
+    {
+      id: "DS36",
+      title: "a follower with an old log stops a member that has moved",
+      find: 'kind: isCertain ? "copy" : "refuse"',
+      replace: 'kind: isCertain || raft.leaderId === null ? "copy" : "refuse"',
+    },
+  ]),
+  ...bugsIn("packages/raft/src/runtime/log/write-ahead-log.ts", "sim/deployment/deployment", [
+    {
+      id: "DS30",
+      title: "a write to a deleted directory is acknowledged",
+      find: "if (lost !== null) return this.#fail(lost);",
+      replace: "if (lost !== null && syncError !== null) return this.#fail(lost);",
+    },
+  ]),
+  ...bugsIn("packages/raft/src/runtime/process/lock-watch.ts", "sim/deployment/deployment", [
+    {
+      id: "DS31",
+      title: "an idle node keeps running without its directory",
+      find: "else lost(error);",
+      replace: 'else if (error.code === "EIO") lost(error);',
+    },
+  ]),
+  ...bugsIn("packages/raft/src/runtime/discovery/neighbors.ts", "runtime/discovery/replicas", [
+    {
+      id: "DS32",
+      title: "a replica with other lease settings is taken for another cluster",
+      find: "if (details.token === own.details?.token)",
+      replace: 'if (details.token === "")',
+    },
+    {
+      id: "DS35",
+      title: "one refused connection counts as a vacated address",
+      find: "return at - refusedSince >= RESTART_TIMEOUTS *",
+      replace: "return at - refusedSince >= 0 * RESTART_TIMEOUTS *",
+      caughtBy: { file: "runtime/discovery/copies" },
+    },
+  ]),
+  ...bugsIn("packages/raft/src/runtime/discovery/replica-host.ts", "runtime/discovery/copies", [
+    {
+      id: "DS34",
+      title: "the peers of a self-managing cluster accept any caller",
+      find: "vetting.addressCheck = addressCheck;",
+      replace: "vetting.addressCheck = { objectionToMove: () => null, objectionToStranger: () => null };",
+    },
+  ]),
+];

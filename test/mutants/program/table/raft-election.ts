@@ -1,0 +1,175 @@
+/** Elections, terms and votes (Raft section 5.2 and 5.4.1, dissertation 4.2.3 and 9.6). */
+import { bugsIn, type Mutant } from "../mutant.js";
+
+export const ELECTION: readonly Mutant[] = [
+  ...bugsIn("packages/raft/src/core/outbox.ts", "core/durability", [
+    {
+      id: "EL01",
+      title: "votes and their requests leave before term and vote are durable",
+      find: "const needed = Math.max(ticket, state.persistence.hardStateTicket);",
+      replace: "const needed = ticket;",
+    },
+    {
+      id: "EL41",
+      title: "answers that were held for the disk leave after their term is over",
+      find: "    if (message.term < state.currentTerm) continue;\n",
+      replace: "",
+    },
+    {
+      id: "EL42",
+      title: "answers that were held for the disk leave under the newer term",
+      find: `    if (message.term < state.currentTerm) continue;
+    if (ticket <= persistence.completedTicket) output.messages.push({ to, message });`,
+      replace:
+        "    if (ticket <= persistence.completedTicket) output.messages.push({ to, message: { ...message, term: state.currentTerm } });",
+    },
+  ]),
+  ...bugsIn("packages/raft/src/core/election/campaign.ts", "core/votes", [
+    {
+      id: "EL02",
+      title: "a candidate counts its own vote before it is durable",
+      find: "  state.votes = new Map();",
+      replace: "  state.votes = new Map([[state.id, true]]);",
+      caughtBy: { file: "core/changes" },
+    },
+    {
+      id: "EL27",
+      title: "granted pre-votes are taken over as votes",
+      find: '  else if (outcome === "won") startElection(state, "a quorum granted its pre-vote", false);',
+      replace: `  else if (outcome === "won") {
+    const { votes } = state;
+    startElection(state, "a quorum granted its pre-vote", false);
+    for (const [id, granted] of votes) if (id !== state.id) state.votes.set(id, granted);
+  }`,
+      caughtBy: { file: "core/pre-votes" },
+    },
+    {
+      id: "EL28",
+      title: "a refused vote is counted as granted",
+      find: "if (state.votes?.get(from) !== true) state.votes?.set(from, voteGranted);",
+      replace: "state.votes?.set(from, true);",
+    },
+    {
+      id: "EL36",
+      title: "a learner campaigns",
+      find: "some(({ configuration }) => isVoter(configuration, state.id));",
+      replace: "some(({ configuration }) => configuration.members.some((member) => member.id === state.id));",
+    },
+  ]),
+  ...bugsIn("packages/raft/src/sim/reference/traced-raft.ts", "sim/reference/trace-lines", [
+    {
+      id: "EL03",
+      title: "a restart forgets the vote",
+      find: "    votedFor: hardState.votedFor,",
+      replace: "    votedFor: null,",
+    },
+  ]),
+  ...bugsIn("packages/raft/src/core/election/vote.ts", "core/votes", [
+    {
+      id: "EL04",
+      title: "a vote within the present term is not written",
+      find: "    state.votedFor = candidate;\n    markHardStateDirty(state);",
+      replace: "    state.votedFor = candidate;\n    if (state.currentTerm === 0) markHardStateDirty(state);",
+    },
+    {
+      id: "EL07",
+      title: "a follower votes for everybody who asks",
+      find: 'if (kind === "vote" && state.votedFor !== null && state.votedFor !== candidate) return "votedForOther";',
+      replace:
+        'if (kind === "vote" && state.votedFor !== null && state.votedFor !== candidate && state.role !== "follower") return "votedForOther";',
+    },
+    {
+      id: "EL24",
+      title: "a vote is granted without a look at the log",
+      find: "  return state.log.isUpToDate(lastLogIndex, lastLogTerm) ? null :",
+      replace: '  return kind === "vote" || state.log.isUpToDate(lastLogIndex, lastLogTerm) ? null :',
+    },
+  ]),
+  ...bugsIn("packages/raft/src/core/turn.ts", "core/votes", [
+    {
+      id: "EL05",
+      title: "the term is written without the vote",
+      find: "const hardState: HardState = { currentTerm, votedFor, commitIndex };",
+      replace: "const hardState: HardState = { currentTerm, votedFor: votedFor === null ? votedFor : null, commitIndex };",
+    },
+  ]),
+  ...bugsIn("packages/raft/src/core/election/role.ts", "core/votes", [
+    {
+      id: "EL06",
+      title: "the vote waits for the batch before its own",
+      find: "state.persistence.hardStateTicket = state.persistence.nextTicket;",
+      replace: "state.persistence.hardStateTicket = state.persistence.nextTicket - 1;",
+    },
+    {
+      id: "EL15",
+      title: "stepping down in the same term frees the vote",
+      find: 'const wasFollower = state.role === "follower";',
+      replace: `const wasFollower = state.role === "follower";
+  if (!wasFollower && term === state.currentTerm) state.votedFor = null;`,
+    },
+    {
+      id: "EL16",
+      title: "hearing a leader sets the vote to it",
+      find: "  noteLeaderOfTerm(state, leader);\n  if (state.role",
+      replace: "  noteLeaderOfTerm(state, leader);\n  state.votedFor = leader;\n  if (state.role",
+    },
+    {
+      id: "EL40",
+      title: "a second leader of one term goes unnoticed",
+      find: "    known === null || known === leader,\n",
+      replace: "    known === null || known.length > 0,\n",
+    },
+  ]),
+  ...bugsIn("packages/raft/src/core/handlers.ts", "core/votes", [
+    {
+      id: "EL09",
+      title: "vote responses of an earlier term are counted",
+      find: '  "RequestVote",\n  "EntryStatusRequest",',
+      replace: '  "RequestVote",\n  "RequestVoteResponse",\n  "EntryStatusRequest",',
+    },
+  ]),
+  ...bugsIn("packages/raft/src/core/replication/log.ts", "core/votes", [
+    {
+      id: "EL11",
+      title: "up-to-date looks at the length of the log before its last term",
+      find: "return lastLogTerm > this.lastTerm || (lastLogTerm === this.lastTerm && lastLogIndex >= this.lastIndex);",
+      replace: "return lastLogTerm > this.lastTerm || lastLogIndex >= this.lastIndex;",
+    },
+    {
+      id: "EL12",
+      title: "up-to-date looks at the last term only",
+      find: "return lastLogTerm > this.lastTerm || (lastLogTerm === this.lastTerm && lastLogIndex >= this.lastIndex);",
+      replace: "return lastLogTerm >= this.lastTerm || lastLogIndex > Number.MAX_SAFE_INTEGER;",
+      caughtBy: { file: "core/pre-votes" },
+    },
+    {
+      id: "EL14",
+      title: "a log that is empty behind a snapshot has last term 0",
+      find: "return this.termAt(this.lastIndex) ?? this.#start.term;",
+      replace: "return this.#entries.at(-1)?.term ?? 0;",
+    },
+  ]),
+  ...bugsIn("packages/raft/src/core/membership/quorum.ts", "core/votes", [
+    {
+      id: "EL43",
+      title: "a majority of an even number of voters is half of them",
+      find: "return Math.floor(size / 2) + 1;",
+      replace: "return Math.ceil(size / 2);",
+      caughtBy: { file: "core/changes" },
+    },
+    {
+      id: "EL44",
+      title: "the votes of learners are counted",
+      find: '  if (quorumValue(configuration, (id) => (answers.get(id) === true ? 1 : 0)) === 1) return "won";',
+      replace: `  const counted = { ...configuration, voters: [...configuration.voters, ...configuration.learners] };
+  if (quorumValue(counted, (id) => (answers.get(id) === true ? 1 : 0)) === 1) return "won";`,
+    },
+    {
+      id: "EL45",
+      title: "an election in a joint configuration is won with one of the two majorities",
+      find: '  if (quorumValue(configuration, (id) => (answers.get(id) === true ? 1 : 0)) === 1) return "won";',
+      replace: `  const sets = [configuration.voters, configuration.votersOutgoing].map((voters) => ({ ...configuration, voters, votersOutgoing: [] }));
+  if (sets.some((set) => quorumValue(set, (id) => (answers.get(id) === true ? 1 : 0)) === 1)) return "won";`,
+    },
+  ]),
+];

@@ -1,0 +1,13 @@
+/** Flow: what may wait, for whom, and how much is kept (docs/reference/limits.md). */
+import { bugsIn, type Mutant } from "../mutant.js";
+
+export const FLOW: readonly Mutant[] = [
+  ...bugsIn("packages/raft/src/runtime/group/requests.ts", "runtime/requests", [
+    {
+      id: "FL15",
+      title: "a command in the log changes when its caller uses the buffer again",
+      find: "node.proposals.copy(command)",
+      replace: "command",
+    },
+  ]),
+];

@@ -1,0 +1,113 @@
+/** Machines from `defineMachine`: commands are atomic, and every member ends up with the same state. */
+import { bugsIn, type Mutant } from "../mutant.js";
+
+export const MACHINE: readonly Mutant[] = [
+  ...bugsIn("packages/raft/src/machine/defined-machine.ts", "machine/define-machine", [
+    {
+      id: "TM01",
+      title: "a command whose result cannot be encoded keeps its changes",
+      find: "const bytes = encodeResult(this.codec, result);",
+      replace: `for (const change of changes.splice(0)) this.tree.apply(change);
+    const bytes = encodeResult(this.codec, result);`,
+    },
+    {
+      id: "TM02",
+      title: "a stack overflow becomes the command's result on this member only",
+      find: "      if (isStackOverflow(error)) throw error;\n",
+      replace: "      void isStackOverflow;\n",
+    },
+  ]),
+  ...bugsIn("packages/raft/src/machine/round-trip.ts", "machine/define-machine", [
+    {
+      id: "TM03",
+      title: "a value that the codec would corrupt is accepted",
+      find: "if (found !== null) throw new InvalidValue(found(path));",
+      replace: "void found;",
+    },
+  ]),
+  ...bugsIn("packages/raft/src/machine/draft.ts", "machine/define-machine", [
+    {
+      id: "TM04",
+      title: "a rejected command changes a Date in the state",
+      find: "this.#writable().set(key, copy);\n    return copy;",
+      replace: "this.#writable().set(key, copy);\n    return value;",
+    },
+  ]),
+  ...bugsIn("packages/raft/src/machine/inherited.ts", "machine/define-machine", [
+    {
+      id: "TM05",
+      title: "a key from a caller leads to a built-in method",
+      find: "return readOnlyMethods.get(value);",
+      replace: "return value;",
+    },
+  ]),
+  ...bugsIn("packages/raft/src/machine/draft-views.ts", "machine/differential", [
+    {
+      id: "PD01",
+      title: "a proxy of a Set is compared as if it were empty",
+      find: "if (key === Symbol.toStringTag && !isReplayed) draft.scope.needsCopy(draft);",
+      replace: "",
+    },
+  ]),
+  ...bugsIn("packages/raft/src/machine/draft-scope.ts", "machine/differential", [
+    {
+      id: "PD02",
+      title: "changes to a real copy are lost",
+      find: "for (const draft of this.#copies?.values() ?? []) writeBack(draft);",
+      replace: "void writeBack;",
+    },
+    {
+      id: "PD08",
+      title: "a caller's key modifies a built-in through a real copy",
+      find: "this.exposeBuiltIns();\n    const copy",
+      replace: "const copy",
+      caughtBy: { file: "machine/plain-data" },
+    },
+  ]),
+  ...bugsIn("packages/raft/src/machine/array-draft.ts", "machine/plain-data", [
+    {
+      id: "PD03",
+      title: "an element that appears twice is moved twice, so that two places share it",
+      find: " || (kept[from] === 1 && isObject(original[from]))",
+      replace: "",
+    },
+  ]),
+  ...bugsIn("packages/raft/src/machine/state-tree.ts", "machine/differential", [
+    {
+      id: "PD04",
+      title: "a move reads an element that an earlier move has overwritten",
+      find: "moves.length === 0 ? array : array.slice();",
+      replace: "array;",
+    },
+  ]),
+  ...bugsIn("packages/raft/src/machine/overlay.ts", "machine/differential", [
+    {
+      id: "PD05",
+      title: "a command does not see the moves of an earlier command in its batch",
+      find: "overlays.set(container, new Overlay(array));",
+      replace: "",
+    },
+  ]),
+  ...bugsIn("packages/raft/src/machine/versioned/command-batch.ts", "machine/plain-data", [
+    {
+      id: "PD06",
+      title: "moves are logged while a member runs an earlier release",
+      find: "(code.entryFormat ?? 1) >= 2 && code.allowed",
+      replace: "code.allowed",
+    },
+    {
+      id: "PD09",
+      title: "a part of the state accepts writes after its command",
+      find: "outcome.drafts.close(AFTER_ITS_CALL);",
+      replace: "void AFTER_ITS_CALL;",
+    },
+  ]),
+  ...bugsIn("packages/raft/src/machine/versioned/migration.ts", "machine/differential", [
+    {
+      id: "PD07",
+      title: "a large migration drops the properties of a Map",
+      find: "placementOf(migrated, checkShape);",
+      replace: "placementOf(migrated);",
+    },
+  ]),
+];

@@ -1,0 +1,155 @@
+/** The node around the core: what callers are told, the driver's time, who the members are, and the wire. */
+import { bugsIn, type Mutant } from "../mutant.js";
+
+export const NODE: readonly Mutant[] = [
+  ...bugsIn("packages/raft/src/runtime/group/proposals.ts", "runtime/proposals", [
+    {
+      id: "ND01",
+      title: "a command that the lost leader had is reported as not executed",
+      find: 'unknownOutcome("leadershipLost", "the leader was lost while this command was in flight; it may still be executed"),',
+      replace: 'notExecuted("notLeader", "the leader was lost while this command was in flight"),',
+    },
+    {
+      id: "ND02",
+      title: "a command is settled by whatever is applied at its index",
+      find: "if (proposal.term === term) this.#settle",
+      replace: "if (proposal.term >= 0) this.#settle",
+    },
+    {
+      id: "ND03",
+      title: "a command that timed out in the log is reported as not executed",
+      find: '      proposal.state === "waiting"\n        ? notExecuted(code, `${why}',
+      replace: '      proposal.state !== "settled"\n        ? notExecuted(code, `${why}',
+    },
+    {
+      id: "ND04",
+      title: "a command that came inside a snapshot is reported as not executed",
+      find: '{ outcome: "unknown", retry: "now" },',
+      replace: '{ outcome: "not-executed", retry: "now" },',
+    },
+    {
+      id: "ND05",
+      title: "a command whose outcome is unknown is proposed again",
+      find: "  leaderLost(leadership: string, until: Micros): void {\n",
+      replace: `  leaderLost(leadership: string, until: Micros): void {
+    for (const { proposals } of this.#forwarded.values()) this.putBack(proposals.filter((each) => each.state !== "settled"));
+    this.#forwarded.clear();
+`,
+    },
+  ]),
+  ...bugsIn("packages/raft/src/runtime/group/proposal-dispatcher.ts", "runtime/group/sessions/client-session", [
+    {
+      id: "ND06",
+      title: "a command is reported as done when the leader has appended it",
+      find: "      proposals.placed(batch, outcome.firstIndex, outcome.term);\n",
+      replace: `      proposals.placed(batch, outcome.firstIndex, outcome.term);
+      for (let place = 0; place < batch.length; place += 1)
+        proposals.applied(outcome.firstIndex + place, outcome.term, undefined);
+`,
+    },
+  ]),
+  ...bugsIn("packages/raft/src/runtime/member-id.ts", "runtime/members", [
+    {
+      id: "ND11",
+      title: "a node that lost its disk is the same member as before",
+      find: 'return incarnation.toString(16).padStart(16, "0");',
+      replace: 'return (incarnation * 0n).toString(16).padStart(16, "0");',
+    },
+  ]),
+  ...bugsIn("packages/raft/src/runtime/process/static-bootstrap.ts", "runtime/members", [
+    {
+      id: "ND12",
+      title: "a founder that comes with another data directory is recorded anew",
+      find: 'if (known === undefined && hasSameState) return "record";',
+      replace: 'if (known !== incarnation) return "record";',
+    },
+    {
+      id: "ND13",
+      title: "a founder takes part before the others have said the same records",
+      find: "return isAgreed && this.#records.size === this.#others.length + 1;",
+      replace: "return this.#records.size === this.#others.length + 1 && ours.length > 0;",
+    },
+  ]),
+  ...bugsIn("packages/raft/src/runtime/process/peers.ts", "runtime/members", [
+    {
+      id: "ND14",
+      title: "a message goes to whoever bears the member's name",
+      find: "const link = this.#linkTo.get(to);",
+      replace: "const link = this.#linkTo.get(to) ?? this.#links.get(memberName(to));",
+    },
+  ]),
+  ...bugsIn("packages/raft/src/runtime/wire/frame.ts", "runtime/wire/append-checksums", [
+    {
+      id: "ND15",
+      title: "the checksum of a frame is not compared",
+      find: "if (checksum === expected) {",
+      replace: "if (checksum >= 0) {",
+    },
+  ]),
+  ...bugsIn("packages/raft/src/platform/tcp-link.ts", "platform/tcp-transport", [
+    {
+      id: "ND28",
+      title: "a payload is freed while a socket is still writing it",
+      find: "this.hasQueued || (this.#socket?.writableLength ?? 0) > 0;",
+      replace: "this.hasQueued;",
+    },
+  ]),
+  ...bugsIn("packages/raft/src/core/bytes.ts", "core/bytes", [
+    {
+      id: "ND17",
+      title: "an index above 2^32 loses its upper half when it is written",
+      find: "put32(this.#bytes, at + 4, value < HIGH ? 0 : Math.floor(value / HIGH));",
+      replace: "put32(this.#bytes, at + 4, 0);",
+    },
+  ]),
+  ...bugsIn("packages/raft/src/runtime/group/driver.ts", "runtime/closing", [
+    {
+      id: "ND19",
+      title: "what the state machine throws stops neither it nor the node",
+      find: "      this.#parts.fail(error instanceof Error ? error.message : String(error), causeOf(error));\n",
+      replace: `      this.#parts.publish({ type: "warning", message: error instanceof Error ? error.message : String(error) });
+`,
+    },
+    {
+      id: "ND27",
+      title: "what was committed before a snapshot came is applied after it",
+      find: `      if (output.committed.length > 0)
+        this.#backlog = this.#backlog.length === 0 ? output.committed : this.#backlog.concat(output.committed);
+      this.#draining = true;
+      this.#handle(output);
+      this.#draining = false;
+`,
+      replace: `      this.#draining = true;
+      this.#handle(output);
+      this.#draining = false;
+      if (output.committed.length > 0)
+        this.#backlog = this.#backlog.length === 0 ? output.committed : this.#backlog.concat(output.committed);
+`,
+      caughtBy: { file: "runtime/node" },
+    },
+  ]),
+  ...bugsIn("packages/raft/src/core/raft.ts", "core/limits", [
+    {
+      id: "ND20",
+      title: "a broken invariant is reported, and the core goes on",
+      find: "      state.failed = true;\n",
+      replace: "",
+    },
+  ]),
+  ...bugsIn("packages/raft/src/core/handlers.ts", "sim/seeds", [
+    {
+      id: "ND22",
+      title: "a command that the network delivers twice is carried out twice",
+      find: "if (isFirstArrival(state.arrivals, from, message.requestId)) handle(state, from, message);",
+      replace: "if (isFirstArrival(state.arrivals, from, message.requestId) || message.term >= 0) handle(state, from, message);",
+    },
+  ]),
+  ...bugsIn("packages/raft/src/runtime/group/group.ts", "runtime/closing", [
+    {
+      id: "ND26",
+      title: "a node that hands over before it closes goes on with a machine that failed",
+      find: '    if (this.#state === "closed" && this.#endHandOver !== null) {',
+      replace: '    if (this.#state === "closed" && this.#endHandOver !== null && reason === "") {',
+    },
+  ]),
+];

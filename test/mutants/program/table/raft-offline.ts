@@ -1,0 +1,148 @@
+/** Tools for directories that no node uses: what they say, and what they make. */
+import { bugsIn, type Mutant } from "../mutant.js";
+
+export const OFFLINE: readonly Mutant[] = [
+  ...bugsIn("packages/raft/src/runtime/offline/scan-log.ts", "runtime/offline/scan-log", [
+    {
+      id: "OF01",
+      title: "entries that a lost batch may have replaced are called sure",
+      find: `        // The lost records may precede or follow the salvaged part of the batch, so mark a gap on both sides.
+        if (!isComplete) gap();
+`,
+      replace: "",
+    },
+    {
+      id: "OF10",
+      title: "a recovery does not see which entries its member had lost before",
+      find: "else logOf(number).append(",
+      replace: 'else if (item.type !== "lost") logOf(number).append(',
+      caughtBy: { file: "runtime/log/log-joint" },
+    },
+  ]),
+  ...bugsIn("packages/raft/src/runtime/offline/recover.ts", "runtime/offline/recover", [
+    {
+      id: "OF02",
+      title: "a recovery drops entries that are not known to be committed",
+      find: "const upTo = request.dropAfter ?? logEnd;",
+      replace: "const upTo = request.dropAfter ?? Math.max(snapshotIndex, Math.min(found.hardState.commitIndex, logEnd));",
+      caughtBy: { file: "runtime/offline/recover-covered" },
+    },
+    {
+      id: "OF04",
+      title: "the member of the new cluster has the incarnation of the old one",
+      find: "const owner = newOwner(request, random);",
+      replace: "const owner = { ...newOwner(request, random), incarnation: found.owner?.incarnation ?? 0n };",
+    },
+    {
+      id: "OF05",
+      title: "the new cluster may have the id of the old one",
+      find: "if (newClusterId === oldClusterId)",
+      replace: 'if (newClusterId === "")',
+    },
+    {
+      id: "OF09",
+      title: "the directory that was recovered can be started as well",
+      find: "makeFresh(target, clock, member, state, mark)",
+      replace: "makeFresh(target, clock, member, state, mark.length > 9 ? mark : null)",
+    },
+  ]),
+  ...bugsIn("packages/raft/src/runtime/group/snapshots/backup-file.ts", "runtime/offline/recover", [
+    {
+      id: "OF06",
+      title: "a backup that is cut off counts as whole",
+      find: "    this.#cutter.finish();\n    if (this.#head",
+      replace: "    if (this.#head",
+    },
+  ]),
+  ...bugsIn("packages/raft/src/runtime/offline/fresh-directory.ts", "runtime/offline/recover", [
+    {
+      id: "OF07",
+      title: "a directory that is in use is made anew",
+      find: "if (names.length === 0) return;",
+      replace: "if (names.length >= 0) return;",
+    },
+  ]),
+  ...bugsIn("packages/raft/src/runtime/process/data-directory.ts", "runtime/offline/recover", [
+    {
+      id: "OF08",
+      title: "a node starts in a directory that is not complete, or whose cluster goes on elsewhere",
+      find: "    yield* checkNotBlocked(disk);\n",
+      replace: "    void checkNotBlocked;\n",
+    },
+  ]),
+  ...bugsIn("packages/raft/src/runtime/offline/scan-directory.ts", "runtime/offline/recover", [
+    {
+      id: "OF11",
+      title: "the log of a member that has lost entries without their names counts as whole",
+      find: "endIsLost: scanned.endIsLost || (isRecovering && lost.length === 0),",
+      replace: "endIsLost: scanned.endIsLost,",
+    },
+  ]),
+  ...bugsIn("packages/raft/src/runtime/offline/backup.ts", "runtime/offline/recover", [
+    {
+      id: "OF12",
+      title: "a backup is made of a directory whose beginning is lost",
+      find: "  checkWhole(found, committed, options);\n",
+      replace: "",
+    },
+  ]),
+  ...bugsIn("packages/raft/src/runtime/offline/found-log.ts", "runtime/offline/scan-log", [
+    {
+      id: "OF13",
+      title: "entries that a lost write may have replaced are taken as they stand",
+      find: "if (index > this.#sureUpTo) this.#unsure.add(index);",
+      replace: "if (index < 0) this.#unsure.add(index);",
+    },
+  ]),
+  ...bugsIn("packages/raft/src/runtime/offline/source-state.ts", "runtime/offline/recover-covered", [
+    {
+      id: "OF14",
+      title: "a recovery drops what follows a snapshot where the entry at which it ends is lost, and says nothing",
+      find: "return hardState.commitIndex > base.index ? true : null;",
+      replace: "return false;",
+    },
+    {
+      id: "OF17",
+      title: "a member that was restored again gets its old identity back",
+      find: "(BigInt(random.nextUint32()) << 32n) | BigInt(random.nextUint32())",
+      replace: "BigInt(random.nextUint32() * 0 + 1)",
+      caughtBy: { file: "runtime/offline/repeated" },
+    },
+  ]),
+  ...bugsIn("packages/raft/src/runtime/process/imported.ts", "runtime/offline/repeated", [
+    {
+      id: "OF15",
+      title: "a member that is imported again gets its old identity back",
+      find: "BigInt(random.nextUint32())",
+      replace: "BigInt(random.nextUint32() * 0)",
+    },
+    {
+      id: "OF16",
+      title: "members that were imported from different data form a cluster",
+      find: "incarnation >> 32n === other >> 32n",
+      replace: "incarnation >> 64n === other >> 64n",
+    },
+  ]),
+  ...bugsIn("packages/raft/src/runtime/group/removal-detection.ts", "runtime/offline/repeated", [
+    {
+      id: "OF18",
+      title: "a member of an earlier cluster with the same ID stops the members of this one",
+      find: "if (hasPeers && !this.#group.mayReturn) return false;",
+      replace: "if (hasPeers && this.#group.mayReturn) return false;",
+    },
+  ]),
+  ...bugsIn("packages/raft/src/platform/in-place.ts", "platform/in-place", [
+    {
+      id: "OF19",
+      title: "a prepared recovery is swapped in although the log has changed",
+      find: ' || readFileSync(path, "utf8") !== endText(await scan(directory))',
+      replace: ' || readFileSync(path, "utf8") === ""',
+    },
+    {
+      id: "OF20",
+      title: "a prepared recovery is swapped in however old it is",
+      find: "statSync(path).mtimeMs < MAX_AGE_MS",
+      replace: "statSync(path).mtimeMs < MAX_AGE_MS * Infinity",
+    },
+  ]),
+];

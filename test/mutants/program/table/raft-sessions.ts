@@ -1,0 +1,183 @@
+/** Sessions (dissertation section 6.3): the table at every node, the stamps in the log, and what a client makes of them. */
+import { bugsIn, type Mutant } from "../mutant.js";
+
+export const SESSIONS: readonly Mutant[] = [
+  ...bugsIn("packages/raft/src/runtime/group/sessions/table.ts", "runtime/group/sessions/table-golden", [
+    {
+      id: "SE01",
+      title: "a command that is repeated is executed again",
+      find: "const before = executed.get(sequence);\n    if (before",
+      replace: "const before = sequence === 0 ? executed.get(sequence) : undefined;\n    if (before",
+      caughtBy: { file: "runtime/group/sessions/out-of-order" },
+    },
+    {
+      id: "SE02",
+      title: "only repetitions of the same leader are found",
+      find: "    if (before !== undefined) {",
+      replace: "    if (before !== undefined && before.term === term) {",
+    },
+    {
+      id: "SE04",
+      title: "cluster time goes back where a stamp is lower",
+      find: "this.time = Math.max(this.time, Math.min(this.termBegan + ledFor, Number.MAX_SAFE_INTEGER));",
+      replace: "this.time = Math.min(this.termBegan + ledFor, Number.MAX_SAFE_INTEGER);",
+      caughtBy: { file: "runtime/group/sessions/out-of-order" },
+    },
+    {
+      id: "SE08",
+      title: "a session that is not known is opened again",
+      find: 'if (session === undefined) return answered({ type: "expired" });',
+      replace: `if (session === undefined)
+      return this.#open(request.session, { expireAfter: 60_000_000, maxSessions: 1000, maxRequests: 64, maxResultBytes: 65_536 });`,
+    },
+    {
+      id: "SE09",
+      title: "an answer is kept under the number from which the client waits",
+      find: "    executed.set(sequence, now);",
+      replace: "    executed.set(lowestWaiting, now);",
+      caughtBy: { file: "runtime/group/sessions/out-of-order" },
+    },
+    {
+      id: "SE10",
+      title: "an answer that is still waited for is let go",
+      find: "  session.lowestWaiting = lowestWaiting;",
+      replace: "  drop(lowestWaiting);\n  session.lowestWaiting = lowestWaiting;",
+      caughtBy: { file: "runtime/group/sessions/out-of-order" },
+    },
+    {
+      id: "SE11",
+      title: "a copy that comes after its answer was let go is executed again",
+      find: "    if (sequence < session.lowestWaiting) {",
+      replace: "    if (sequence < session.lowestWaiting - 64) {",
+    },
+    {
+      id: "SE14",
+      title: "what is let go is still counted",
+      find: "session.keptBytes -= result?.length ?? 0;",
+      replace: "session.keptBytes -= Math.min(result?.length ?? 0, 1);",
+    },
+    {
+      id: "SE21",
+      title: "what is kept depends on where a batch ends",
+      find: "    const freed = forget(session, lowestWaiting);",
+      replace: "    const freed = forget(session, lowestWaiting);\n    release(session, freed.splice(0));",
+    },
+    {
+      id: "SE23",
+      title: "sessions expire when the last of them does",
+      find: "this.#nothingExpiresBefore = Math.min(this.#nothingExpiresBefore, time);",
+      replace: "this.#nothingExpiresBefore = Math.max(time, this.#nothingExpiresBefore % Number.MAX_SAFE_INTEGER);",
+    },
+    {
+      id: "SE28",
+      title: "a session lives on for a moment after its time",
+      find: "if (this.time <= expiryOf(session)) continue;",
+      replace: "if (this.time <= expiryOf(session) + 1) continue;",
+      caughtBy: { file: "runtime/group/sessions/table-random" },
+    },
+    {
+      id: "SE30",
+      title: "a session keeps the very bytes that it gave to the caller, who may change them",
+      find: "now.result = new Uint8Array(result);",
+      replace: "now.result = result;",
+      caughtBy: { file: "runtime/group/sessions/client-session" },
+    },
+    {
+      id: "SE31",
+      title: "a command that arrives after a later one of its session is taken for done",
+      find: "    const now: Executed = { index, term, result: null };",
+      replace: `    if ([...executed.keys()].some((later) => later > sequence)) return answered({ type: "resultNotKept", index });
+    const now: Executed = { index, term, result: null };`,
+      caughtBy: { file: "runtime/group/sessions/out-of-order" },
+    },
+  ]),
+  ...bugsIn("packages/raft/src/runtime/group/machine-host.ts", "runtime/group/sessions/out-of-order", [
+    {
+      id: "SE05",
+      title: "a snapshot leaves out the session table",
+      find: "const sessions = freezeSessions(this.#sessions);",
+      replace: "const sessions = freezeSessions(new SessionTable());",
+    },
+    {
+      id: "SE07",
+      title: "a snapshot that is installed brings its state and not its sessions",
+      find: "    this.#sessions = sessions;\n    this.resetCounters();",
+      replace: "    this.resetCounters();",
+    },
+  ]),
+  ...bugsIn("packages/raft/src/runtime/group/sessions/table-codec.ts", "runtime/group/sessions/table-golden", [
+    {
+      id: "SE06",
+      title: "a snapshot leaves out the time",
+      find: "clusterTime.write(head, table);",
+      replace: "clusterTime.write(head, { ...table, time: 0 });",
+    },
+    {
+      id: "SE24",
+      title: "sessions from a snapshot never expire",
+      find: "    this.table.lookForNextExpiry();\n",
+      replace: "",
+    },
+  ]),
+  ...bugsIn("packages/raft/src/core/cluster-time.ts", "core/cluster-time", [
+    {
+      id: "SE16",
+      title: "the leader stamps with the time of its clock, not with how long it has led",
+      find: "writer.u64(state.now - leadership.since);",
+      replace: "writer.u64(state.now + 0 * leadership.since);",
+    },
+  ]),
+  ...bugsIn("packages/raft/src/core/replication/log-append.ts", "core/cluster-time", [
+    {
+      id: "SE17",
+      title: "what a follower hands on is not stamped",
+      find: "proposeCommands(state, request.commands, request.entryType)",
+      replace: "proposeCommands(state, request.commands)",
+    },
+  ]),
+  ...bugsIn("packages/raft/src/runtime/group/sessions/retry-until-known.ts", "runtime/group/sessions/client-session", [
+    {
+      id: "SE18",
+      title: "a client takes an attempt that it never heard of for not executed",
+      find: 'if (error.outcome !== "not-executed") inDoubt = true;',
+      replace: 'if (error.outcome === "executed") inDoubt = true;',
+    },
+    {
+      id: "SE20",
+      title: "a repetition gets another number",
+      find: "    timer = clock.setTimer(again, attempt);",
+      replace: `    if (request[0] === 2) request[9] = ((request[9] ?? 0) + 1) & 255;
+    timer = clock.setTimer(again, attempt);`,
+    },
+  ]),
+  ...bugsIn("packages/raft/src/runtime/group/sessions/client-session.ts", "runtime/group/sessions/client-session", [
+    {
+      id: "SE19",
+      title: "a command whose session expired between two attempts is reported as not executed",
+      find: "errorOf(reply, this.id, inDoubt)",
+      replace: "errorOf(reply, this.id, inDoubt && !inDoubt)",
+    },
+    {
+      id: "SE29",
+      title: "what the client of before may have got done is reported as not executed to the one that goes on",
+      find: "this.#inDoubtBelow = resumedAt === null ? 0 : resumedAt + maxRequests;",
+      replace: "this.#inDoubtBelow = resumedAt === null ? 0 : 0;",
+    },
+  ]),
+  ...bugsIn("packages/raft/src/runtime/group/snapshots/snapshot-body.ts", "runtime/log/snapshot-store", [
+    {
+      id: "SE22",
+      title: "a flipped bit makes a chunk of the machine's one of the sessions'",
+      find: '  return part === "sessions" ? ~checksum >>> 0 : checksum;',
+      replace: '  return part === "sessions" ? checksum : checksum;',
+    },
+  ]),
+  ...bugsIn("packages/raft/src/runtime/group/lanes.ts", "runtime/proposals", [
+    {
+      id: "SE26",
+      title: "commands and sessions' requests are proposed together, as the first of them",
+      find: " || proposal.entryType !== entryType) continue;",
+      replace: " || (taken.length < 0 && proposal.entryType !== entryType)) continue;",
+    },
+  ]),
+];

@@ -1,0 +1,173 @@
+/** Versioned machines: the leader runs each command once, and the log carries its changes. */
+import { bugsIn, type Mutant } from "../mutant.js";
+
+export const VERSIONED: readonly Mutant[] = [
+  ...bugsIn("packages/raft/src/runtime/group/execution.ts", "sim/versioned/seeds", [
+    {
+      id: "VM01",
+      title: "a leader runs commands before it has applied its whole log",
+      find: "if (!this.#isCaughtUp) return NEVER;",
+      replace:
+        "if (!this.#isCaughtUp && !(hasLocal && this.#executor.status().stateVersion === this.#executor.code.version)) return NEVER;",
+    },
+    {
+      id: "VM05",
+      title: "a leader runs a session's retried command again",
+      find: "const isNew = willExecute(request);",
+      replace: "const isNew = willExecute(request) || true;",
+    },
+  ]),
+  ...bugsIn("packages/raft/src/machine/versioned/machine.ts", "sim/versioned/seeds", [
+    {
+      id: "VM02",
+      title: "an entry is applied although its base is another state",
+      find: "if (base !== this.header.stamp) return false;",
+      replace: "void base;",
+      caughtBy: { file: "machine/versioned" },
+    },
+    {
+      id: "VM09",
+      title: "code that is older than the state runs commands and serves reads",
+      find: "if (this.header.version <= version) return null;",
+      replace: "if (this.header.version <= version + 1) return null;",
+    },
+    {
+      id: "VM10",
+      title: "a member keeps its own initial state instead of the logged one",
+      find: "    this.tree = tree;\n",
+      replace: '    if (purpose !== "initial state") this.tree = tree;\n',
+    },
+    {
+      id: "VM12",
+      title: "restoring a snapshot loses the timers",
+      find: "    this.timers = reader.timers;\n",
+      replace: "",
+    },
+    {
+      id: "VM13",
+      title: "restoring a snapshot loses the undelivered events",
+      find: "    this.events = reader.events;\n",
+      replace: "",
+    },
+    {
+      id: "VL11",
+      title: "a large migration loses its changes to timers and events",
+      find: "this.#applySteps(this.#incoming?.steps ?? [], this.header.stamp);",
+      replace: "",
+      caughtBy: { file: "machine/repair" },
+    },
+  ]),
+  ...bugsIn("packages/raft/src/machine/versioned/command-batch.ts", "sim/versioned/seeds", [
+    {
+      id: "VM03",
+      title: "a command's changes reach the leader's state before they are committed",
+      find: "    this.#staged.record(steps, this.#link.stamp);\n",
+      replace: `    this.#staged.record(steps, this.#link.stamp);
+    for (const change of logged) this.#applied.tree.apply(change);
+`,
+    },
+    {
+      id: "VM04",
+      title: "a rejected command's changes are logged",
+      find: "encodeRejection(definition.codec, error), [], before)",
+      replace: "encodeRejection(definition.codec, error), outcome.drafts.changes(), before)",
+    },
+    {
+      id: "VM06",
+      title: "a command does not see the changes of the earlier commands in its batch",
+      find: "for (const change of changes) addToOverlays(this.#overlays, change.container, change);",
+      replace: "void addToOverlays;",
+    },
+    {
+      id: "VM11",
+      title: "a timer stays pending after it has fired",
+      find: 'this.#run(message, [{ kind: "remove", backlog: "timers", id }])',
+      replace: "this.#run(message, [])",
+    },
+    {
+      id: "VL01",
+      title: "commands and timers have no time limit",
+      find: "slices.run(this.timeLimitMs, step)",
+      replace: "slices.run(Number.POSITIVE_INFINITY, step)",
+      caughtBy: { file: "machine/time-limit" },
+    },
+    {
+      id: "VL02",
+      title: "a batch continues although it was stopped while recording a command's effects",
+      find: "    this.#running = null;\n    for (",
+      replace: "    for (",
+      caughtBy: { file: "machine/time-limit" },
+    },
+    {
+      id: "VL03",
+      title: "a command that was stopped can still use `this`",
+      find: "this.#applied.definition.within(null, () => slices.run(this.timeLimitMs, step))",
+      replace: "slices.run(this.timeLimitMs, step)",
+      caughtBy: { file: "machine/time-limit" },
+    },
+    {
+      id: "VL10",
+      title: "a check of this.version discards a timer during a rollout",
+      find: "before.length > 0 && scope.hasReadVersion",
+      replace: "before.length < 0 && scope.hasReadVersion",
+      caughtBy: { file: "machine/repair" },
+    },
+  ]),
+  ...bugsIn("packages/raft/src/machine/versioned/leader.ts", "sim/versioned/seeds", [
+    {
+      id: "VM07",
+      title: "a migration starts before every member has announced its version",
+      find: " && this.waitingFor().length === 0",
+      replace: " && (header.version > 0 || this.waitingFor().length === 0)",
+    },
+    {
+      id: "VM08",
+      title: "a leader migrates although another member holds the migration back",
+      find: "isReady(code?.allowed)",
+      replace: "isReady(code?.version)",
+      caughtBy: { file: "machine/versioned" },
+    },
+  ]),
+  ...bugsIn("packages/raft/src/runtime/group/time-slices.ts", "machine/time-limit", [
+    {
+      id: "VL04",
+      title: "slow work runs back to back, without a pause for heartbeats",
+      find: "this.#used += time;",
+      replace: "void time;",
+    },
+  ]),
+  ...bugsIn("packages/raft/src/machine/versioned/event-queue.ts", "machine/events", [
+    {
+      id: "VL05",
+      title: "one event name takes every handler slot",
+      find: "handlerCount > 1",
+      replace: "handlerCount < 0",
+    },
+    {
+      id: "VL06",
+      title: "an event name that keeps failing stays ahead of the others",
+      find: "if (hasFailed) lane.failedAt = this.#tickets++;",
+      replace: "void hasFailed;",
+    },
+  ]),
+  ...bugsIn("packages/raft/src/machine/versioned/event-delivery.ts", "machine/events", [
+    {
+      id: "VL07",
+      title: "a backlog of failing events is tried in one turn",
+      find: "      await nextTurn();\n      const term",
+      replace: "      await Promise.resolve();\n      const term",
+    },
+    {
+      id: "VL08",
+      title: "an event's key changes on a retry",
+      find: "const key = keyOf(event);",
+      replace: "const key = keyOf({ ...event, stamp: event.stamp + attempt - 1 });",
+    },
+    {
+      id: "VL09",
+      title: "close aborts the handlers that are running",
+      find: 'this.#leave("closing");',
+      replace: "this.#stop();",
+    },
+  ]),
+];
