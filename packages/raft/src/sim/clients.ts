@@ -13,7 +13,7 @@ import type { Operation } from "../check/index.js";
 import type { Index, Micros, Term } from "../core/types.js";
 import { EXECUTOR } from "../runtime/api/executor.js";
 import { crc32c } from "../runtime/crc32c.js";
-import type { SettleProposal } from "../runtime/group/proposal.js";
+import type { SettleProposal } from "../runtime/group/proposals/proposal.js";
 import { submitProposal, submitQuery, submitRead } from "../runtime/group/requests.js";
 import type { NodeHost, ProposeResult, RaftError, StateMachine } from "../runtime/index.js";
 import type { ApplyOrderChecker, CheckedMachine } from "./apply-order-checker.js";

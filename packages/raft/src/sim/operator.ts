@@ -7,7 +7,7 @@ import type { Configuration } from "../core/membership/configuration.js";
 import type { Index } from "../core/types.js";
 import type { NewMember } from "../runtime/api/node.js";
 import type { StateMachine } from "../runtime/api/state-machine.js";
-import type { WantedChange } from "../runtime/group/membership.js";
+import type { WantedChange } from "../runtime/group/membership/membership.js";
 import { type Cluster, firstAddress } from "./cluster.js";
 import type { Coverage } from "./coverage.js";
 import type { Member } from "./member.js";

@@ -5,7 +5,7 @@ import { CommandError, defineMachine } from "../../src/index.js";
 import { StagedBacklog } from "../../src/machine/versioned/staged-backlog.js";
 import { createClock } from "../../src/platform/clock.js";
 import type { UserCodeSlices } from "../../src/runtime/api/executor.js";
-import { TimeSlices } from "../../src/runtime/group/time-slices.js";
+import { TimeSlices } from "../../src/runtime/group/machine/time-slices.js";
 import { LocalLeader, replayed } from "./local.js";
 
 afterEach(() => void vi.useRealTimers());

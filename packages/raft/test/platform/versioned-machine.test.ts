@@ -14,7 +14,7 @@ import {
   type RaftNodeOptions,
   Rejection,
 } from "../../src/index.js";
-import { TimeSlices } from "../../src/runtime/group/time-slices.js";
+import { TimeSlices } from "../../src/runtime/group/machine/time-slices.js";
 import type { Ports } from "../../src/runtime/index.js";
 
 const PATIENT = { timeoutMs: GENEROUS_MS };

@@ -1,7 +1,7 @@
 /** What was applied is compared block by block, and where two logs first differ is said. */
 import { describe, expect, test } from "vitest";
 import type { Entry } from "../../src/core/index.js";
-import { AppliedChecksums, BLOCK_ENTRIES } from "../../src/runtime/group/applied-checksums.js";
+import { AppliedChecksums, BLOCK_ENTRIES } from "../../src/runtime/group/divergence/applied-checksums.js";
 import type { HostProcess } from "../../src/runtime/process/host-process.js";
 import { decodePayload, encodeNote } from "../../src/runtime/wire/payload.js";
 import { BytesDisk } from "./log/bytes-disk.js";

@@ -4,7 +4,7 @@ import type { AppendEntries, Entry } from "../../src/core/index.js";
 import type { Raft } from "../../src/core/raft.js";
 import { checkNodeOptions } from "../../src/runtime/api/options.js";
 import { submitProposal, submitRead } from "../../src/runtime/group/requests.js";
-import { compactionPoint, patientCompactionPoint } from "../../src/runtime/group/trailing.js";
+import { compactionPoint, patientCompactionPoint } from "../../src/runtime/group/snapshots/trailing.js";
 import { NodeHost, type RaftError } from "../../src/runtime/index.js";
 import { Registers, Scheduler, SeededRandom, VirtualClock, VirtualDisk, VirtualNetwork } from "../../src/sim/index.js";
 import { BytesDisk } from "./log/bytes-disk.js";

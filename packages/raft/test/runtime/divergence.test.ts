@@ -1,10 +1,10 @@
 /** Members compare their results, report where they diverged, and stop reporting once they are repaired. */
 import { serialize } from "node:v8";
 import { afterEach, assert, describe, expect, test, vi } from "vitest";
-import { BLOCK_ENTRIES, REMEMBERED_BLOCKS } from "../../src/runtime/group/applied-checksums.js";
-import type { WantedChange } from "../../src/runtime/group/membership.js";
+import { BLOCK_ENTRIES, REMEMBERED_BLOCKS } from "../../src/runtime/group/divergence/applied-checksums.js";
+import { ResultChecksums, UNKNOWN } from "../../src/runtime/group/divergence/result-checksums.js";
+import type { WantedChange } from "../../src/runtime/group/membership/membership.js";
 import { submitChange, submitTransfer } from "../../src/runtime/group/requests.js";
-import { ResultChecksums, UNKNOWN } from "../../src/runtime/group/result-checksums.js";
 import {
   type CommittedEntry,
   type Divergence,

@@ -1,7 +1,7 @@
 /** Whom a leader takes in under a name that was added before anybody had heard it. */
 import { expect, test } from "vitest";
 import { type Configuration, encodeConfiguration, type MembershipChange, type Raft } from "../../src/core/index.js";
-import { MembershipWork, placeholderId } from "../../src/runtime/group/membership.js";
+import { MembershipWork, placeholderId } from "../../src/runtime/group/membership/membership.js";
 import { becomeLeader, settle, startCore } from "../core/one-core.js";
 import { StillClock } from "./log/log-bench.js";
 

@@ -1,6 +1,6 @@
 /** A member that no configuration can hold is refused where it is asked for, before it comes near a log or a connection. */
 import { expect, test } from "vitest";
-import type { WantedChange } from "../../src/runtime/group/membership.js";
+import type { WantedChange } from "../../src/runtime/group/membership/membership.js";
 import { submitChange } from "../../src/runtime/group/requests.js";
 import type { RaftError } from "../../src/runtime/index.js";
 import { VirtualNodes } from "./virtual-nodes.js";

@@ -1,8 +1,8 @@
 /** Commands that wait for their turn: whoever floods a node delays itself, and nobody is left out. */
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
-import { Lanes } from "../../src/runtime/group/lanes.js";
-import { createProposal, type Proposal } from "../../src/runtime/group/proposal.js";
+import { Lanes } from "../../src/runtime/group/proposals/lanes.js";
+import { createProposal, type Proposal } from "../../src/runtime/group/proposals/proposal.js";
 import { submitProposal } from "../../src/runtime/group/requests.js";
 import type { RaftError } from "../../src/runtime/index.js";
 import { BytesDisk } from "./log/bytes-disk.js";

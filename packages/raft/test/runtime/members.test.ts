@@ -4,7 +4,7 @@
  */
 import { describe, expect, test } from "vitest";
 import type { Heartbeat } from "../../src/core/index.js";
-import { MessageSender } from "../../src/runtime/group/message-sender.js";
+import { MessageSender } from "../../src/runtime/group/peers/message-sender.js";
 import { checkNodeOptions } from "../../src/runtime/index.js";
 import { memberId, memberName } from "../../src/runtime/member-id.js";
 import type { PeerHello, Transport } from "../../src/runtime/ports.js";

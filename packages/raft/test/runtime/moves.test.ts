@@ -1,6 +1,6 @@
 /** Members that come back at other addresses than the log lists, all at once or some: whole nodes. */
 import { describe, expect, test } from "vitest";
-import type { WantedChange } from "../../src/runtime/group/membership.js";
+import type { WantedChange } from "../../src/runtime/group/membership/membership.js";
 import { submitChange } from "../../src/runtime/group/requests.js";
 import type { Founder } from "../../src/runtime/index.js";
 import { VirtualNodes } from "./virtual-nodes.js";

@@ -1,7 +1,7 @@
 /** What callers are told of their commands: never more than is known. */
 import { expect, test } from "vitest";
-import { createProposal, type Proposal } from "../../src/runtime/group/proposal.js";
-import { Proposals } from "../../src/runtime/group/proposals.js";
+import { createProposal, type Proposal } from "../../src/runtime/group/proposals/proposal.js";
+import { Proposals } from "../../src/runtime/group/proposals/proposals.js";
 
 /** A command, and what its caller was told. */
 function proposal(timeout = 1000): { readonly proposal: Proposal; readonly told: string[] } {

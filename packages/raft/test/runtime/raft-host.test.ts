@@ -1,6 +1,6 @@
 /** Many groups in one process: what they share, and what each has for itself. */
 import { describe, expect, it } from "vitest";
-import type { WantedChange } from "../../src/runtime/group/membership.js";
+import type { WantedChange } from "../../src/runtime/group/membership/membership.js";
 import { submitChange } from "../../src/runtime/group/requests.js";
 import type { RaftError } from "../../src/runtime/index.js";
 import { SeededRandom } from "../../src/sim/random.js";

@@ -1,9 +1,9 @@
 /** Reads that wait: each question has a number of its own, and nobody looks before the index is applied (dissertation 6.4). */
 import { expect, test } from "vitest";
 import { createClock } from "../../src/platform/clock.js";
-import { notExecuted } from "../../src/runtime/group/proposals.js";
+import { TimeSlices } from "../../src/runtime/group/machine/time-slices.js";
+import { notExecuted } from "../../src/runtime/group/proposals/proposals.js";
 import { type Read, Reads } from "../../src/runtime/group/reads.js";
-import { TimeSlices } from "../../src/runtime/group/time-slices.js";
 
 function newReads(): Reads {
   const slices = new TimeSlices(createClock(), 100);

@@ -1,6 +1,6 @@
 /** Restarts: a sole voter leads at once, and no member serves local reads while it replays its log. */
 import { expect, it } from "vitest";
-import type { WantedChange } from "../../src/runtime/group/membership.js";
+import type { WantedChange } from "../../src/runtime/group/membership/membership.js";
 import { submitChange, submitQuery } from "../../src/runtime/group/requests.js";
 import type { Consistency } from "../../src/runtime/index.js";
 import { VirtualNodes } from "./virtual-nodes.js";

@@ -2,8 +2,8 @@
 import { expect, test } from "vitest";
 import type { AppendEntries } from "../../src/core/index.js";
 import { WITHOUT_COMMITS } from "../../src/runtime/api/event-stream.js";
-import { BLOCK_ENTRIES } from "../../src/runtime/group/applied-checksums.js";
-import { DelayedNotices, RepeatedAcks } from "../../src/runtime/group/steady-writes.js";
+import { BLOCK_ENTRIES } from "../../src/runtime/group/divergence/applied-checksums.js";
+import { DelayedNotices, RepeatedAcks } from "../../src/runtime/group/peers/steady-writes.js";
 import { BytesDisk } from "./log/bytes-disk.js";
 import { NodeBench } from "./node-bench.js";
 

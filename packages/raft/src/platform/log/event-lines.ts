@@ -1,5 +1,5 @@
 /** Formats a node's events as log lines. Most events are meant for programs and are not logged. */
-import { describeDivergence } from "../../runtime/group/divergence.js";
+import { describeDivergence } from "../../runtime/group/divergence/divergence.js";
 import { memberName, type NodeEvent } from "../../runtime/index.js";
 
 /** A log line, without the time and the member's name. */

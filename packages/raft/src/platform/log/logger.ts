@@ -1,6 +1,6 @@
 /** Connects a node to the application's logger. */
 import { shown } from "../../runtime/api/given-options.js";
-import { describeDivergence } from "../../runtime/group/divergence.js";
+import { describeDivergence } from "../../runtime/group/divergence/divergence.js";
 import type { Group, GroupHost, NodeEvent, NodeLogger, StateMachine } from "../../runtime/index.js";
 import { EventLog, type WriteLog } from "./event-log.js";
 

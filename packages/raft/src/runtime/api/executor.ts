@@ -1,6 +1,6 @@
 /**
  * The interface between a node and a versioned state machine (machine/versioned). Such a machine runs each command once, on the
- * leader, and the log carries the resulting changes instead of the command. group/execution.ts drives it.
+ * leader, and the log carries the resulting changes instead of the command. group/machine/execution.ts drives it.
  */
 import type { StateMachine } from "./state-machine.js";
 
@@ -66,7 +66,7 @@ export interface LeaderContext {
   warn(message: string): void;
 }
 
-/** Runs user code so that heartbeats continue (group/time-slices.ts). */
+/** Runs user code so that heartbeats continue (group/machine/time-slices.ts). */
 export interface UserCodeSlices {
   defaultLimitMs(): number;
   /** Calls `step` until it returns false or the slice is over. Returns false if a step was stopped at the limit. */

@@ -8,8 +8,8 @@ import { isJoint, isVoter, majority, quorumValue } from "../../core/membership/q
 import type { Micros } from "../../core/types.js";
 import type { StateMachine } from "../api/state-machine.js";
 import type { Group } from "../group/group.js";
-import type { Readiness } from "../group/readiness.js";
 import type { StartedGroup } from "../group/start-group.js";
+import type { Readiness } from "../group/status/readiness.js";
 import type { DiscoveryAddressCheck } from "./address-check.js";
 import { listOf, RECOVERY_ADVICE, SCALE_ADVICE } from "./applicant.js";
 import { Autopilot } from "./autopilot.js";

@@ -22,10 +22,9 @@ import type {
 } from "../api/node.js";
 import type { StateMachine } from "../api/state-machine.js";
 import type { Group } from "../group/group.js";
-import type { WantedChange } from "../group/membership.js";
-import { metricsOf } from "../group/metrics.js";
-import type { SettleProposal } from "../group/proposal.js";
-import { notExecuted, unknownOutcome } from "../group/proposals.js";
+import type { WantedChange } from "../group/membership/membership.js";
+import type { SettleProposal } from "../group/proposals/proposal.js";
+import { notExecuted, unknownOutcome } from "../group/proposals/proposals.js";
 import {
   acceptProposal,
   type GiveUp,
@@ -40,6 +39,7 @@ import {
 import { type ClientSession, openClientSession } from "../group/sessions/client-session.js";
 import { relayCommand } from "../group/sessions/relay.js";
 import type { BackupSource } from "../group/snapshots/online-backup.js";
+import { metricsOf } from "../group/status/metrics.js";
 
 const NO_OPTIONS: ProposeOptions = {};
 

@@ -8,7 +8,7 @@ import type { RaftNodeOptions } from "../api/node-options.js";
 import { checkNodeOptions, NEEDED, OPTION_NAMES } from "../api/options.js";
 import type { StateMachine } from "../api/state-machine.js";
 import type { Group } from "../group/group.js";
-import { metricsOf } from "../group/metrics.js";
+import { metricsOf } from "../group/status/metrics.js";
 import type { Ports } from "../ports.js";
 import { GroupHost, type HostedGroup } from "../process/group-host.js";
 import { createNodeApi, promised } from "./node-api.js";

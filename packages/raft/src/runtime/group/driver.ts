@@ -16,17 +16,17 @@ import type { NodeEvent } from "../api/node.js";
 import type { StateMachine } from "../api/state-machine.js";
 import type { GroupLog, GroupLogHandler } from "../log/group-log.js";
 import type { Clock, DiskError, TimerHandle } from "../ports.js";
-import { CommitNotices } from "./commit-notices.js";
-import type { Execution } from "./execution.js";
-import type { AppliedCallback, MachineHost } from "./machine-host.js";
-import type { Moment, Proposal } from "./proposal.js";
-import { ProposalDispatcher } from "./proposal-dispatcher.js";
-import type { Proposals } from "./proposals.js";
+import type { PendingTransfer, Transfers } from "./leadership/transfers.js";
+import type { Execution } from "./machine/execution.js";
+import type { AppliedCallback, MachineHost } from "./machine/machine-host.js";
+import { causeOf } from "./machine/user-code.js";
+import { CommitNotices } from "./peers/commit-notices.js";
+import type { Moment, Proposal } from "./proposals/proposal.js";
+import { ProposalDispatcher } from "./proposals/proposal-dispatcher.js";
+import type { Proposals } from "./proposals/proposals.js";
 import type { Read, Reads } from "./reads.js";
 import { readTimedOut } from "./requests.js";
 import type { SnapshotWork } from "./snapshots/snapshot-work.js";
-import type { PendingTransfer, Transfers } from "./transfers.js";
-import { causeOf } from "./user-code.js";
 
 /** Sends a message to a member. Returns false if the message was dropped and will certainly not arrive. */
 export type SendMessage = (to: MemberId, message: Message) => boolean;

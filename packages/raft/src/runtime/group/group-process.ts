@@ -7,9 +7,9 @@ import type { Channel, Clock, PeerAddress, PeerHello, Random } from "../ports.js
 import type { Task } from "../task.js";
 import type { FounderRecord } from "../wire/notes.js";
 import type { Group } from "./group.js";
-import type { LoadedState } from "./state-loader.js";
+import type { LoadedState } from "./machine/state-loader.js";
+import type { TimeSlices } from "./machine/time-slices.js";
 import type { NodeStorage, StoredGroup } from "./storage.js";
-import type { TimeSlices } from "./time-slices.js";
 
 export interface GroupProcess {
   readonly options: NodeOptions;

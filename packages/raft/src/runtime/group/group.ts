@@ -24,18 +24,18 @@ import type { Clock, PeerHello } from "../ports.js";
 import { asError, runTask, type Task } from "../task.js";
 import type { GroupPayload, PeerLog } from "../wire/payload.js";
 import type { GroupProcess } from "./group-process.js";
-import { handOver } from "./hand-over.js";
-import type { MembershipWork } from "./membership.js";
-import { EventCounts } from "./metrics.js";
-import { Proposals } from "./proposals.js";
-import { Readiness } from "./readiness.js";
+import { handOver } from "./leadership/hand-over.js";
+import { Transfers } from "./leadership/transfers.js";
+import { type LoadedState, StateLoader } from "./machine/state-loader.js";
+import type { MembershipWork } from "./membership/membership.js";
+import { Proposals } from "./proposals/proposals.js";
 import { Reads } from "./reads.js";
 import { type BackupSource, openBackup } from "./snapshots/online-backup.js";
 import { canLeadAlone, firstRequestOf, type StartedGroup, startGroup } from "./start-group.js";
-import { type LoadedState, StateLoader } from "./state-loader.js";
-import { recoveringIn, statusOf } from "./status.js";
+import { EventCounts } from "./status/metrics.js";
+import { Readiness } from "./status/readiness.js";
+import { recoveringIn, statusOf } from "./status/status.js";
 import type { NodeStorage } from "./storage.js";
-import { Transfers } from "./transfers.js";
 
 /** How long a removed node keeps running, so that its last messages are delivered. */
 const FINAL_HEARTBEATS = 3;

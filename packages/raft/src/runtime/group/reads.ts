@@ -5,7 +5,7 @@
  */
 import type { Index, Micros } from "../../core/types.js";
 import type { RaftError } from "../api/errors.js";
-import type { TimeSlices } from "./time-slices.js";
+import type { TimeSlices } from "./machine/time-slices.js";
 
 export interface Read {
   readonly expiresAt: Micros;

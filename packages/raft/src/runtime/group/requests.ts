@@ -15,12 +15,12 @@ import { checkReachable } from "../api/reachable-address.js";
 import type { StateMachine } from "../api/state-machine.js";
 import { memberName } from "../member-id.js";
 import type { Group } from "./group.js";
-import type { WantedChange } from "./membership.js";
-import { createProposal, expiryOf, type Proposal, type SettleProposal } from "./proposal.js";
-import { notExecuted, WHO_IS_UP } from "./proposals.js";
+import { type PendingTransfer, transferRefused } from "./leadership/transfers.js";
+import { defaultTimeLimitMs } from "./machine/time-slices.js";
+import type { WantedChange } from "./membership/membership.js";
+import { createProposal, expiryOf, type Proposal, type SettleProposal } from "./proposals/proposal.js";
+import { notExecuted, WHO_IS_UP } from "./proposals/proposals.js";
 import type { LimitedQuery, Read } from "./reads.js";
-import { defaultTimeLimitMs } from "./time-slices.js";
-import { type PendingTransfer, transferRefused } from "./transfers.js";
 
 const DEFAULT_TIMEOUT_MS = 5000;
 /** The default is long, because a new member may have a lot to catch up on. */

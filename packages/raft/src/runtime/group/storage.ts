@@ -4,7 +4,7 @@ import type { Index } from "../../core/types.js";
 import type { GroupLog, GroupLogHandler, RecoveredGroup } from "../log/group-log.js";
 import type { LogCounters } from "../log/write-ahead-log.js";
 import type { FounderRecord } from "../wire/notes.js";
-import type { Checkpoint, CheckpointOwner } from "./durable-machine.js";
+import type { Checkpoint, CheckpointOwner } from "./machine/durable-machine.js";
 import type { EarlyRestore } from "./snapshots/snapshot-file.js";
 import type { SnapshotStore } from "./snapshots/snapshot-store.js";
 

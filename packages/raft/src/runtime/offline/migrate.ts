@@ -6,7 +6,7 @@ import type { Founder } from "../api/node-options.js";
 import { checkAddress, checkName, MAX_FOUNDERS } from "../api/options.js";
 import type { StateMachine } from "../api/state-machine.js";
 import { clusterIdOf } from "../cluster-id.js";
-import { MachineHost } from "../group/machine-host.js";
+import { MachineHost } from "../group/machine/machine-host.js";
 import { SessionTable } from "../group/sessions/table.js";
 import { hash128 } from "../hash128.js";
 import { newIncarnation } from "../member-id.js";

@@ -7,7 +7,7 @@
 import type { SnapshotMetadata } from "../../core/output.js";
 import { StructuredError } from "../api/structured-error.js";
 import { hexadecimal } from "../cluster-id.js";
-import type { Checkpoint } from "../group/durable-machine.js";
+import type { Checkpoint } from "../group/machine/durable-machine.js";
 import { SNAPSHOT_FOLDER } from "../group/snapshots/snapshot-file.js";
 import { openSnapshots, type SnapshotStore } from "../group/snapshots/snapshot-store.js";
 import type { NodeStorage, StoredGroup } from "../group/storage.js";

@@ -14,7 +14,7 @@ import type { NodeEvent } from "../api/node.js";
 import { checkName, type NodeOptions } from "../api/options.js";
 import type { StateMachine } from "../api/state-machine.js";
 import { Group } from "../group/group.js";
-import { notExecuted, unknownOutcome } from "../group/proposals.js";
+import { notExecuted, unknownOutcome } from "../group/proposals/proposals.js";
 import { type GiveUp, type Settle, settleNow, submitProposal, submitRead } from "../group/requests.js";
 import type { StoredGroup } from "../group/storage.js";
 import type { Ports, TimerHandle } from "../ports.js";

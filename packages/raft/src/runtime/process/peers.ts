@@ -8,7 +8,7 @@
  *
  * Members are dialed at the addresses in the groups' configurations. Until the node has bootstrapped or joined, it knows only the
  * initial members from its options. A group without a leader also tries addresses to which members may have moved
- * (group/leader-search.ts).
+ * (group/leadership/leader-search.ts).
  *
  * Unlisted nodes connect too: a candidate from a newer configuration, a leader that is adding this node, a removed member that
  * does not know it, or a member that has moved. They need responses (dissertation section 4.1), and a node sends only on

@@ -4,7 +4,7 @@
  * snapshot may be corrupt or incomplete.
  */
 import type { SnapshotMetadata } from "../../core/index.js";
-import type { SnapshotChunk } from "../../runtime/group/machine-host.js";
+import type { SnapshotChunk } from "../../runtime/group/machine/machine-host.js";
 import { BodyWriter } from "../../runtime/group/snapshots/snapshot-body.js";
 import { openSnapshots, type SnapshotStore } from "../../runtime/group/snapshots/snapshot-store.js";
 import type { Disk } from "../../runtime/ports.js";

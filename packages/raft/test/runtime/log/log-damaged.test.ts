@@ -1,8 +1,8 @@
 /** Logs of every history, with snapshots, and damage: a start has all that was there, or knows that it has not. By seeds. */
 import { expect, test } from "vitest";
 import type { Entry, HardState } from "../../../src/core/index.js";
+import { reconcile } from "../../../src/runtime/group/machine/state-loader.js";
 import { openSnapshots } from "../../../src/runtime/group/snapshots/snapshot-store.js";
-import { reconcile } from "../../../src/runtime/group/state-loader.js";
 import { openLog } from "../../../src/runtime/log/open-log.js";
 import { LogDamage } from "../../../src/runtime/log/recovery.js";
 import { runSync } from "../../../src/sim/crash-points/run-sync.js";

@@ -3,7 +3,7 @@ import { readFileSync } from "node:fs";
 import { gunzipSync } from "node:zlib";
 import { present } from "@quorate/test-support";
 import { beforeEach, describe, expect, test } from "vitest";
-import type { WantedChange } from "../../../src/runtime/group/membership.js";
+import type { WantedChange } from "../../../src/runtime/group/membership/membership.js";
 import { submitChange } from "../../../src/runtime/group/requests.js";
 import { backUpDirectory, importState, recoverDirectory, restoreBackup } from "../../../src/runtime/offline/index.js";
 import type { Disk, Ports } from "../../../src/runtime/ports.js";

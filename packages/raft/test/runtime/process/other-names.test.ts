@@ -1,6 +1,6 @@
 /** A process that is dialled by its address, because its name leads elsewhere or its address has two names: no group may notice it. */
 import { expect, test } from "vitest";
-import type { WantedChange } from "../../../src/runtime/group/membership.js";
+import type { WantedChange } from "../../../src/runtime/group/membership/membership.js";
 import { submitChange, submitProposal } from "../../../src/runtime/group/requests.js";
 import type { NodeHost } from "../../../src/runtime/index.js";
 import { commandOf, type Ledger, VirtualHosts } from "./virtual-hosts.js";

@@ -1,7 +1,7 @@
 /** One network for many groups: a group may look for a process elsewhere than the others do, and single words may be lost. */
 import { expect, it } from "vitest";
 import type { Raft } from "../../../src/core/index.js";
-import type { WantedChange } from "../../../src/runtime/group/membership.js";
+import type { WantedChange } from "../../../src/runtime/group/membership/membership.js";
 import { submitChange } from "../../../src/runtime/group/requests.js";
 import type { NodeHost, StateMachine } from "../../../src/runtime/index.js";
 import { VirtualHosts } from "./virtual-hosts.js";

@@ -9,7 +9,7 @@ import type { ProposeResult } from "../../api/node.js";
 import type { StateMachine } from "../../api/state-machine.js";
 import type { TimerHandle } from "../../ports.js";
 import type { Group } from "../group.js";
-import { notExecuted } from "../proposals.js";
+import { notExecuted } from "../proposals/proposals.js";
 import { checkTimeout, type GiveUp, refuseSize, type Settle, settleNow } from "../requests.js";
 import type { SessionRequest } from "./request.js";
 import { asUnknown, retryUntilKnown } from "./retry-until-known.js";

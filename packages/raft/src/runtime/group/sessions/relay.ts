@@ -3,7 +3,7 @@ import type { RaftError } from "../../api/errors.js";
 import { invalid } from "../../api/given-options.js";
 import type { ProposeResult, SessionPosition } from "../../api/node.js";
 import type { Group } from "../group.js";
-import type { SettleProposal } from "../proposal.js";
+import type { SettleProposal } from "../proposals/proposal.js";
 import {
   checkCaller,
   checkTimeout,

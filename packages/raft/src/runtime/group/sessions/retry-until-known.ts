@@ -5,8 +5,8 @@
 import { RaftError } from "../../api/errors.js";
 import type { TimerHandle } from "../../ports.js";
 import type { Group } from "../group.js";
-import type { SettleProposal } from "../proposal.js";
-import { notExecuted, unknownOutcome } from "../proposals.js";
+import type { SettleProposal } from "../proposals/proposal.js";
+import { notExecuted, unknownOutcome } from "../proposals/proposals.js";
 import { deadline, type GiveUp, submitSessionRequest, unexplained } from "../requests.js";
 import { encodeSessionRequest, type SessionRequest } from "./request.js";
 import type { SessionReply } from "./table.js";

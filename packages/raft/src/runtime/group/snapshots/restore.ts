@@ -2,10 +2,10 @@
 import type { LogPosition } from "../../../core/types.js";
 import type { StateMachine } from "../../api/state-machine.js";
 import { perform, type Task } from "../../task.js";
-import type { SnapshotChunk } from "../machine-host.js";
+import type { SnapshotChunk } from "../machine/machine-host.js";
+import { guard } from "../machine/user-code.js";
 import type { SessionTable } from "../sessions/table.js";
 import { SessionRestore } from "../sessions/table-codec.js";
-import { guard } from "../user-code.js";
 import type { EarlyRestore } from "./snapshot-file.js";
 import type { SnapshotStore } from "./snapshot-store.js";
 

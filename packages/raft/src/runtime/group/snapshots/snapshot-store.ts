@@ -13,7 +13,7 @@ import { BLOCK_BYTES } from "../../log/record.js";
 import { giveName, remove } from "../../log/replace-file.js";
 import type { Disk } from "../../ports.js";
 import { call, OneByOne, perform, runTask, type Task } from "../../task.js";
-import type { SnapshotChunk, SnapshotPart } from "../machine-host.js";
+import type { SnapshotChunk, SnapshotPart } from "../machine/machine-host.js";
 import { BodyReader, BodyWriter } from "./snapshot-body.js";
 import { Draft } from "./snapshot-draft.js";
 import {

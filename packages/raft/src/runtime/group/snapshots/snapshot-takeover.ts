@@ -6,7 +6,7 @@ import type { SnapshotMetadata, SnapshotWriteRequest } from "../../../core/outpu
 import type { LogPosition } from "../../../core/types.js";
 import type { StateMachine } from "../../api/state-machine.js";
 import { runTask } from "../../task.js";
-import { causeOf } from "../user-code.js";
+import { causeOf } from "../machine/user-code.js";
 import { type Restored, restoreFrom, TentativeRestore } from "./restore.js";
 import { positionOf } from "./snapshot-file.js";
 import type { SnapshotReceiving } from "./snapshot-store.js";

@@ -18,9 +18,8 @@ import type { GroupLog } from "../../log/group-log.js";
 import { Pace } from "../../pace.js";
 import type { Driver } from "../driver.js";
 import type { Group } from "../group.js";
-import type { MachineHost } from "../machine-host.js";
-import { MAX_WAITS, patientCompactionPoint } from "../trailing.js";
-import { causeOf, guard } from "../user-code.js";
+import type { MachineHost } from "../machine/machine-host.js";
+import { causeOf, guard } from "../machine/user-code.js";
 import { createLogFreeing } from "./log-freeing.js";
 import { LogTrimming } from "./log-trimming.js";
 import { readingAhead } from "./read-ahead.js";
@@ -28,6 +27,7 @@ import { positionOf } from "./snapshot-file.js";
 import type { SnapshotStore, SnapshotWriting } from "./snapshot-store.js";
 import { createTakeover } from "./snapshot-takeover.js";
 import { STAGGERED_BYTES, Stagger } from "./stagger.js";
+import { MAX_WAITS, patientCompactionPoint } from "./trailing.js";
 
 export interface SnapshotParts<Machine extends StateMachine> {
   readonly group: Group<Machine>;

@@ -1,6 +1,6 @@
 /** Commands of a session that arrive in another order than they were proposed in, or late: each is executed once, and its response kept. */
 import { expect, test } from "vitest";
-import { MachineHost } from "../../../../src/runtime/group/machine-host.js";
+import { MachineHost } from "../../../../src/runtime/group/machine/machine-host.js";
 import { EchoMachine, replyText, sessionEntry, throughSnapshot } from "./table-script.js";
 
 const LIMITS = { expireAfter: 1_000_000, maxSessions: 4, maxRequests: 8, maxResultBytes: 1000 };

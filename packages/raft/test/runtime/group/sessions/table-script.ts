@@ -6,7 +6,7 @@
 import { ByteWriter } from "../../../../src/core/bytes.js";
 import type { Entry, EntryType } from "../../../../src/core/index.js";
 import type { CommittedEntry, StateMachine } from "../../../../src/runtime/api/state-machine.js";
-import { MachineHost, type SnapshotChunk } from "../../../../src/runtime/group/machine-host.js";
+import { MachineHost, type SnapshotChunk } from "../../../../src/runtime/group/machine/machine-host.js";
 import { encodeSessionRequest, type SessionRequest } from "../../../../src/runtime/group/sessions/request.js";
 import type { SessionReply } from "../../../../src/runtime/group/sessions/table.js";
 import { SessionRestore } from "../../../../src/runtime/group/sessions/table-codec.js";

@@ -7,9 +7,9 @@
  *
  * User code therefore delays a heartbeat by at most the time limit and half an interval, however many slow pieces are waiting.
  */
-import type { Micros } from "../../core/types.js";
-import type { Clock } from "../ports.js";
-import type { Group } from "./group.js";
+import type { Micros } from "../../../core/types.js";
+import type { Clock } from "../../ports.js";
+import type { Group } from "../group.js";
 
 export const SLICE_MICROS = 10_000;
 

@@ -2,8 +2,8 @@
  * Wraps calls into the user's state machine. An exception or an invalid return value fails the node, with an error that says what
  * happened and where. The same input would fail on every node, and continuing would only let the nodes diverge.
  */
-import type { Entry } from "../../core/types.js";
-import type { CommittedEntry, Results } from "../api/state-machine.js";
+import type { Entry } from "../../../core/types.js";
+import type { CommittedEntry, Results } from "../../api/state-machine.js";
 
 export class StateMachineFailure extends Error {
   override readonly name = "StateMachineFailure";

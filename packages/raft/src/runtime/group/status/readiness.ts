@@ -7,11 +7,11 @@
  * after any sign, it keeps reading until a read succeeds. It remains ready meanwhile for as long as an election can take, because
  * calls wait for the new leader and then succeed.
  */
-import type { Index, Micros } from "../../core/types.js";
-import type { RaftError } from "../api/errors.js";
-import type { TimerHandle } from "../ports.js";
-import type { Group } from "./group.js";
-import { submitQuery } from "./requests.js";
+import type { Index, Micros } from "../../../core/types.js";
+import type { RaftError } from "../../api/errors.js";
+import type { TimerHandle } from "../../ports.js";
+import type { Group } from "../group.js";
+import { submitQuery } from "../requests.js";
 
 /** The following durations are in election timeouts. An election starts at most two timeouts after the leader's last message. */
 const GRACE_TIMEOUTS = 3;

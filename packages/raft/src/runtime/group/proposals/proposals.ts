@@ -4,14 +4,14 @@
  * and never will be. If no entry is applied there before the deadline, the outcome is unknown.
  */
 
-import type { Index, MemberId, Micros, Term } from "../../core/types.js";
-import { type LeaderHint, RaftError } from "../api/errors.js";
-import type { ProposeResult } from "../api/node.js";
-import type { ErrorReason } from "../api/structured-error.js";
-import { PayloadArena } from "../log/record.js";
+import type { Index, MemberId, Micros, Term } from "../../../core/types.js";
+import { type LeaderHint, RaftError } from "../../api/errors.js";
+import type { ProposeResult } from "../../api/node.js";
+import type { ErrorReason } from "../../api/structured-error.js";
+import { PayloadArena } from "../../log/record.js";
+import type { SessionReply } from "../sessions/table.js";
 import { Lanes } from "./lanes.js";
 import { expiryOf, type Proposal, ProposalList } from "./proposal.js";
-import type { SessionReply } from "./sessions/table.js";
 
 /** A hint at the most common cause of a timeout. */
 export const WHO_IS_UP = "Is a majority of the members up? A new cluster needs all of its initial members to bootstrap.";

@@ -4,12 +4,12 @@
  *
  * The session table is updated by the same entries, and is captured and restored together with the machine.
  */
-import type { SnapshotMetadata } from "../../core/output.js";
-import type { Entry, Index, Term } from "../../core/types.js";
-import type { CommittedEntry, DurableStorage, KeptRecord, Results, StateMachine } from "../api/state-machine.js";
+import type { SnapshotMetadata } from "../../../core/output.js";
+import type { Entry, Index, Term } from "../../../core/types.js";
+import type { CommittedEntry, DurableStorage, KeptRecord, Results, StateMachine } from "../../api/state-machine.js";
+import { type SessionReply, type SessionStep, SessionTable } from "../sessions/table.js";
+import { freezeSessions } from "../sessions/table-codec.js";
 import { type CheckpointOwner, changedRecords, recordsOf } from "./durable-machine.js";
-import { type SessionReply, type SessionStep, SessionTable } from "./sessions/table.js";
-import { freezeSessions } from "./sessions/table-codec.js";
 import { checkChunk, checkIterable, checkResults, guard, guardApply, StateMachineFailure } from "./user-code.js";
 
 /** Called for every applied entry, with the command's result or the outcome of a session request. */

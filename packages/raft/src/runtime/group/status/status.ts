@@ -1,18 +1,18 @@
 /** Builds a node's status, as a consistent view taken at one moment. */
 
-import { isPlaceholder } from "../../core/membership/configuration.js";
-import { isJoint, isLearner, isVoter } from "../../core/membership/quorum.js";
-import type { Raft } from "../../core/raft.js";
-import type { MemberId, Micros } from "../../core/types.js";
-import type { Executor, MachineStatus } from "../api/executor.js";
-import type { ConfigurationStatus, NodeStatus, PeerStatus } from "../api/node.js";
-import { unreachableIn } from "../api/reachable-address.js";
-import { hexadecimal } from "../cluster-id.js";
-import { GROUP } from "../log/group-log.js";
-import { incarnationText, memberName } from "../member-id.js";
-import { describeDivergence } from "./divergence.js";
-import type { Group } from "./group.js";
-import { SessionTable } from "./sessions/table.js";
+import { isPlaceholder } from "../../../core/membership/configuration.js";
+import { isJoint, isLearner, isVoter } from "../../../core/membership/quorum.js";
+import type { Raft } from "../../../core/raft.js";
+import type { MemberId, Micros } from "../../../core/types.js";
+import type { Executor, MachineStatus } from "../../api/executor.js";
+import type { ConfigurationStatus, NodeStatus, PeerStatus } from "../../api/node.js";
+import { unreachableIn } from "../../api/reachable-address.js";
+import { hexadecimal } from "../../cluster-id.js";
+import { GROUP } from "../../log/group-log.js";
+import { incarnationText, memberName } from "../../member-id.js";
+import { describeDivergence } from "../divergence/divergence.js";
+import type { Group } from "../group.js";
+import { SessionTable } from "../sessions/table.js";
 
 export function statusOf(group: Group): NodeStatus {
   const { options, storage, state, failure, obstacles } = group;

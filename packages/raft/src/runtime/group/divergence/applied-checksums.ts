@@ -7,9 +7,9 @@
  * skips it.
  */
 
-import type { Entry, EntryType, Index } from "../../core/types.js";
-import { crc32cOfView, joinedCrc32c } from "../crc32c.js";
-import type { AppliedBlock } from "../wire/notes.js";
+import type { Entry, EntryType, Index } from "../../../core/types.js";
+import { crc32cOfView, joinedCrc32c } from "../../crc32c.js";
+import type { AppliedBlock } from "../../wire/notes.js";
 
 /** Entries in a block, a power of two; part of the protocol. */
 export const BLOCK_ENTRIES = 256;

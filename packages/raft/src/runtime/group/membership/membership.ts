@@ -3,23 +3,23 @@
  * core performs the steps (core/membership/membership.ts). This file tracks the waiting callers, and supplies two facts that the
  * core cannot know: the identity of a member that was added only by address, and whether this node was removed while it was down.
  */
-import { type Configuration, isPlaceholder, type MemberRecord, UNHEARD } from "../../core/membership/configuration.js";
-import type { MembershipOutcome } from "../../core/membership/membership.js";
-import type { MembershipChange, MembershipRefusal } from "../../core/membership/membership-change.js";
-import { isJoint } from "../../core/membership/quorum.js";
-import type { ChangeResponse } from "../../core/message.js";
-import type { Raft } from "../../core/raft.js";
-import type { Index, MemberId, Term } from "../../core/types.js";
-import { type LeaderHint, RaftError } from "../api/errors.js";
-import type { MembershipProgress, MembershipResult, NewMember } from "../api/node.js";
-import type { StateMachine } from "../api/state-machine.js";
-import { memberId, memberName } from "../member-id.js";
-import type { TimerHandle } from "../ports.js";
-import type { Moved } from "../wire/notes.js";
-import type { Driver } from "./driver.js";
-import type { Group } from "./group.js";
-import { notExecuted, unknownOutcome } from "./proposals.js";
-import { type Settle, settleNow } from "./requests.js";
+import { type Configuration, isPlaceholder, type MemberRecord, UNHEARD } from "../../../core/membership/configuration.js";
+import type { MembershipOutcome } from "../../../core/membership/membership.js";
+import type { MembershipChange, MembershipRefusal } from "../../../core/membership/membership-change.js";
+import { isJoint } from "../../../core/membership/quorum.js";
+import type { ChangeResponse } from "../../../core/message.js";
+import type { Raft } from "../../../core/raft.js";
+import type { Index, MemberId, Term } from "../../../core/types.js";
+import { type LeaderHint, RaftError } from "../../api/errors.js";
+import type { MembershipProgress, MembershipResult, NewMember } from "../../api/node.js";
+import type { StateMachine } from "../../api/state-machine.js";
+import { memberId, memberName } from "../../member-id.js";
+import type { TimerHandle } from "../../ports.js";
+import type { Moved } from "../../wire/notes.js";
+import type { Driver } from "../driver.js";
+import type { Group } from "../group.js";
+import { notExecuted, unknownOutcome } from "../proposals/proposals.js";
+import { type Settle, settleNow } from "../requests.js";
 
 /** A requested change, in terms of member names. Omitted lists are empty. */
 export type WantedChange =

@@ -1,10 +1,10 @@
 /** Proposes pending commands to the local core if it leads, or forwards them to the leader, and handles the responses. */
-import type { ProposeResponse } from "../../core/message.js";
-import type { Raft } from "../../core/raft.js";
-import type { ProposeRefusal } from "../../core/replication/log-append.js";
-import type { MemberId, Micros } from "../../core/types.js";
-import type { Clock } from "../ports.js";
-import type { Execution, Request } from "./execution.js";
+import type { ProposeResponse } from "../../../core/message.js";
+import type { Raft } from "../../../core/raft.js";
+import type { ProposeRefusal } from "../../../core/replication/log-append.js";
+import type { MemberId, Micros } from "../../../core/types.js";
+import type { Clock } from "../../ports.js";
+import type { Execution, Request } from "../machine/execution.js";
 import type { Proposal } from "./proposal.js";
 import { notExecuted, type Proposals } from "./proposals.js";
 

@@ -6,11 +6,11 @@
  * How a checksum is computed is part of the protocol.
  */
 
-import type { Index } from "../../core/types.js";
-import { checksumsOf } from "../api/checksums.js";
-import type { CommittedEntry, Results } from "../api/state-machine.js";
-import { mixed, mixedBytes } from "../mix.js";
-import type { ResultRun } from "../wire/notes.js";
+import type { Index } from "../../../core/types.js";
+import { checksumsOf } from "../../api/checksums.js";
+import type { CommittedEntry, Results } from "../../api/state-machine.js";
+import { mixed, mixedBytes } from "../../mix.js";
+import type { ResultRun } from "../../wire/notes.js";
 import { BLOCK_ENTRIES, REMEMBERED_BLOCKS } from "./applied-checksums.js";
 
 /** The checksum of an entry that ran no command, that this node has not applied, or that must not be compared. */

@@ -2,11 +2,11 @@
  * Determines whether this node was ever a member, and whether it has been removed. Compaction can erase both facts from its log.
  * The node therefore records its membership on disk, and relies on other members to report its removal.
  */
-import type { Raft } from "../../core/raft.js";
-import type { Index, MemberId } from "../../core/types.js";
-import { memberName } from "../member-id.js";
-import type { Group } from "./group.js";
-import type { NodeStorage } from "./storage.js";
+import type { Raft } from "../../../core/raft.js";
+import type { Index, MemberId } from "../../../core/types.js";
+import { memberName } from "../../member-id.js";
+import type { Group } from "../group.js";
+import type { NodeStorage } from "../storage.js";
 
 /** The index of an imported snapshot's configuration. In a bootstrapped cluster, it holds the first leader's no-op. */
 const IMPORTED_AT = 1;

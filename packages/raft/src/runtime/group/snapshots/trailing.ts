@@ -6,9 +6,9 @@
  * cluster with a large state would send a new member snapshots forever, because the entries after each would be gone by the time
  * it was installed.
  */
-import type { Raft } from "../../core/raft.js";
-import type { Index, Micros } from "../../core/types.js";
-import type { NodeOptions } from "../api/options.js";
+import type { Raft } from "../../../core/raft.js";
+import type { Index, Micros } from "../../../core/types.js";
+import type { NodeOptions } from "../../api/options.js";
 
 type TrailingLimits = Pick<NodeOptions, "trailingEntries" | "maxTrailingBytes">;
 type WaitingLimits = TrailingLimits & Pick<NodeOptions, "snapshotLogEntries" | "snapshotLogBytes">;

@@ -9,13 +9,13 @@
  * it, because the states may still differ.
  */
 
-import type { Raft } from "../../core/raft.js";
-import type { Index, MemberId } from "../../core/types.js";
-import type { Divergence, NodeEvent } from "../api/node.js";
-import type { CommittedEntry, Results } from "../api/state-machine.js";
-import { memberName } from "../member-id.js";
-import type { DivergenceNote, Mismatch, ResultRun } from "../wire/notes.js";
-import { MAX_MISMATCHES } from "../wire/payload.js";
+import type { Raft } from "../../../core/raft.js";
+import type { Index, MemberId } from "../../../core/types.js";
+import type { Divergence, NodeEvent } from "../../api/node.js";
+import type { CommittedEntry, Results } from "../../api/state-machine.js";
+import { memberName } from "../../member-id.js";
+import type { DivergenceNote, Mismatch, ResultRun } from "../../wire/notes.js";
+import { MAX_MISMATCHES } from "../../wire/payload.js";
 import { BLOCK_ENTRIES, REMEMBERED_BLOCKS } from "./applied-checksums.js";
 import { areComparable, ResultChecksums, UNKNOWN } from "./result-checksums.js";
 

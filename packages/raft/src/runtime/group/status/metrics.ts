@@ -1,7 +1,7 @@
 /** A node's Prometheus metrics, which docs/guides/monitoring.md lists. They are computed on request, from its status. */
-import type { NodeEvent, NodeStatus, PeerStatus } from "../api/node.js";
-import { exposition, type Labels, type Metric } from "../prometheus.js";
-import type { Group } from "./group.js";
+import type { NodeEvent, NodeStatus, PeerStatus } from "../../api/node.js";
+import { exposition, type Labels, type Metric } from "../../prometheus.js";
+import type { Group } from "../group.js";
 
 /** Counts the events that the status does not reflect. */
 export class EventCounts {

@@ -4,11 +4,11 @@
  * Announcements only decide when a migration starts. They are not needed for safety, because a member whose code is older than the
  * state notices that itself. They therefore stay out of the log, which also keeps them from outliving the process that made them.
  */
-import type { Raft } from "../../core/raft.js";
-import type { MemberId } from "../../core/types.js";
-import type { CodeVersion } from "../api/executor.js";
-import { encodeNote, MACHINE_NOTES_SINCE } from "../wire/payload.js";
-import type { Group } from "./group.js";
+import type { Raft } from "../../../core/raft.js";
+import type { MemberId } from "../../../core/types.js";
+import type { CodeVersion } from "../../api/executor.js";
+import { encodeNote, MACHINE_NOTES_SINCE } from "../../wire/payload.js";
+import type { Group } from "../group.js";
 
 const UNVERSIONED: CodeVersion = { version: 0, allowed: 0 };
 /** The first peer protocol version whose members apply entry format 2. It adds nothing else. */

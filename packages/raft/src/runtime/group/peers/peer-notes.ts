@@ -2,21 +2,21 @@
  * The notes that a group exchanges with peers in addition to Raft messages: its log position, moved and removed members, and
  * checksums of applied entries and their results. This file also decides which peers the group connects to.
  */
-import { isPlaceholder, type MemberRecord } from "../../core/membership/configuration.js";
-import { isLearner, isVoter } from "../../core/membership/quorum.js";
-import type { Message } from "../../core/message.js";
-import type { Entry, Index, MemberId } from "../../core/types.js";
-import type { StateMachine } from "../api/state-machine.js";
-import { memberOf } from "../member-id.js";
-import type { PeerHello } from "../ports.js";
-import type { AppliedBlock, DivergenceNote } from "../wire/notes.js";
-import { encodeNote, type GroupPayload, MACHINE_NOTES_SINCE, type PeerLog } from "../wire/payload.js";
-import { AppliedChecksums, BLOCK_ENTRIES, REMEMBERED_BLOCKS } from "./applied-checksums.js";
-import type { CodeVersions } from "./code-versions.js";
-import { DivergenceDetection } from "./divergence.js";
-import type { Group } from "./group.js";
-import type { MovedMembers } from "./moved-members.js";
-import type { StartedGroup } from "./start-group.js";
+import { isPlaceholder, type MemberRecord } from "../../../core/membership/configuration.js";
+import { isLearner, isVoter } from "../../../core/membership/quorum.js";
+import type { Message } from "../../../core/message.js";
+import type { Entry, Index, MemberId } from "../../../core/types.js";
+import type { StateMachine } from "../../api/state-machine.js";
+import { memberOf } from "../../member-id.js";
+import type { PeerHello } from "../../ports.js";
+import type { AppliedBlock, DivergenceNote } from "../../wire/notes.js";
+import { encodeNote, type GroupPayload, MACHINE_NOTES_SINCE, type PeerLog } from "../../wire/payload.js";
+import { AppliedChecksums, BLOCK_ENTRIES, REMEMBERED_BLOCKS } from "../divergence/applied-checksums.js";
+import { DivergenceDetection } from "../divergence/divergence.js";
+import type { Group } from "../group.js";
+import type { CodeVersions } from "../machine/code-versions.js";
+import type { MovedMembers } from "../membership/moved-members.js";
+import type { StartedGroup } from "../start-group.js";
 
 interface PeerNotesParts extends Pick<StartedGroup<StateMachine>, "raft" | "driver" | "membership" | "removal" | "search"> {
   readonly group: Group;

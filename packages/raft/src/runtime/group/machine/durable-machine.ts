@@ -7,15 +7,15 @@
  * configuration, and the cluster time (time u64, term u64, start of the term u64). Each session has a `session/<id>` record
  * (table-codec.ts). A transaction writes the checkpoint and the sessions that it changed.
  */
-import { ByteReader, ByteWriter, DecodeError, decoding } from "../../core/bytes.js";
-import { NO_CONFIGURATION } from "../../core/membership/configuration.js";
-import { decodeConfiguration, encodeConfiguration } from "../../core/membership/configuration-codec.js";
-import type { SnapshotMetadata } from "../../core/output.js";
-import { EMPTY_BYTES, type Index } from "../../core/types.js";
-import type { KeptRecord } from "../api/state-machine.js";
-import { hexadecimal } from "../cluster-id.js";
-import { SessionTable } from "./sessions/table.js";
-import { clusterTime, readSession, writeSession } from "./sessions/table-codec.js";
+import { ByteReader, ByteWriter, DecodeError, decoding } from "../../../core/bytes.js";
+import { NO_CONFIGURATION } from "../../../core/membership/configuration.js";
+import { decodeConfiguration, encodeConfiguration } from "../../../core/membership/configuration-codec.js";
+import type { SnapshotMetadata } from "../../../core/output.js";
+import { EMPTY_BYTES, type Index } from "../../../core/types.js";
+import type { KeptRecord } from "../../api/state-machine.js";
+import { hexadecimal } from "../../cluster-id.js";
+import { SessionTable } from "../sessions/table.js";
+import { clusterTime, readSession, writeSession } from "../sessions/table-codec.js";
 
 const VERSION = 1;
 const CHECKPOINT = "checkpoint";

@@ -3,9 +3,9 @@
  * AppendEntries then carries the commit index, so a separate notice only wakes each follower a second time, and its
  * acknowledgement wakes the leader again. Raft tolerates delayed and lost messages, so this affects only latency.
  */
-import type { AppendEntries, AppendEntriesResponse } from "../../core/message.js";
-import type { Envelope } from "../../core/output.js";
-import type { Index, MemberId, Micros } from "../../core/types.js";
+import type { AppendEntries, AppendEntriesResponse } from "../../../core/message.js";
+import type { Envelope } from "../../../core/output.js";
+import type { Index, MemberId, Micros } from "../../../core/types.js";
 
 const NEVER = Number.MAX_SAFE_INTEGER;
 /** Messages that are at most this far apart belong to a steady stream. */

@@ -2,13 +2,13 @@
  * Tracks leadership transfer requests through the core's events. A new leader fulfills a request, and a refusal or an aborted
  * transfer fails it. After `timeoutMs`, the outcome is unknown.
  */
-import type { RaftEvent } from "../../core/event.js";
-import type { Raft } from "../../core/raft.js";
-import type { MemberId, Micros, Term } from "../../core/types.js";
-import { RaftError, type RaftErrorCode } from "../api/errors.js";
-import { memberName } from "../member-id.js";
-import { unknownOutcome } from "./proposals.js";
-import type { Settle } from "./requests.js";
+import type { RaftEvent } from "../../../core/event.js";
+import type { Raft } from "../../../core/raft.js";
+import type { MemberId, Micros, Term } from "../../../core/types.js";
+import { RaftError, type RaftErrorCode } from "../../api/errors.js";
+import { memberName } from "../../member-id.js";
+import { unknownOutcome } from "../proposals/proposals.js";
+import type { Settle } from "../requests.js";
 
 export interface PendingTransfer {
   /** Null lets the leader choose the best voter. */

@@ -1,8 +1,8 @@
 /** Sends a group's messages. Followers at the same position receive the same entries, which are encoded only once. */
-import type { AppendEntries, Message } from "../../core/message.js";
-import type { MemberId } from "../../core/types.js";
-import { encodeMessage } from "../wire/messages.js";
-import type { GroupPeers } from "./group-process.js";
+import type { AppendEntries, Message } from "../../../core/message.js";
+import type { MemberId } from "../../../core/types.js";
+import { encodeMessage } from "../../wire/messages.js";
+import type { GroupPeers } from "../group-process.js";
 
 /** Payloads of at least this size are freed explicitly. */
 const LARGE_BYTES = 64 * 1024;

@@ -8,9 +8,9 @@
  * wait longer, and are usually never sent (steady-writes.ts). A follower with a waiting caller is notified immediately if the log has no
  * later entry.
  */
-import type { Envelope } from "../../core/output.js";
-import type { Raft } from "../../core/raft.js";
-import type { MemberId, Micros } from "../../core/types.js";
+import type { Envelope } from "../../../core/output.js";
+import type { Raft } from "../../../core/raft.js";
+import type { MemberId, Micros } from "../../../core/types.js";
 import { DelayedNotices, RepeatedAcks } from "./steady-writes.js";
 
 const MAX_MICROS = 2000;

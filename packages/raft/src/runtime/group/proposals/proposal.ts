@@ -1,8 +1,8 @@
 /** A pending command, and linked lists of pending commands. */
-import type { Index, Micros, ProposedType, Term } from "../../core/types.js";
-import type { RaftError } from "../api/errors.js";
-import type { ProposeResult } from "../api/node.js";
-import type { SessionReply } from "./sessions/table.js";
+import type { Index, Micros, ProposedType, Term } from "../../../core/types.js";
+import type { RaftError } from "../../api/errors.js";
+import type { ProposeResult } from "../../api/node.js";
+import type { SessionReply } from "../sessions/table.js";
 
 /**
  * Settles a proposal with its log position and, for a session request, the outcome. `waiter` is the value passed with the

@@ -3,11 +3,11 @@
  * leader, a group also tries the initial members' addresses from the options, and addresses that other members report
  * (moved-members.ts).
  */
-import { quorumValue } from "../../core/membership/quorum.js";
-import type { Raft } from "../../core/raft.js";
-import type { MemberId } from "../../core/types.js";
-import type { TimerHandle } from "../ports.js";
-import type { Group } from "./group.js";
+import { quorumValue } from "../../../core/membership/quorum.js";
+import type { Raft } from "../../../core/raft.js";
+import type { MemberId } from "../../../core/types.js";
+import type { TimerHandle } from "../../ports.js";
+import type { Group } from "../group.js";
 
 /** The number of election timeouts without a leader before other addresses are tried. This is longer than a normal election. */
 const SEARCH_TIMEOUTS = 2;

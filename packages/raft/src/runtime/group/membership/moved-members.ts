@@ -9,15 +9,15 @@
  * intended member.
  */
 
-import type { Raft } from "../../core/raft.js";
-import type { MemberId } from "../../core/types.js";
-import { isEveryAddress } from "../api/reachable-address.js";
-import { memberName } from "../member-id.js";
-import type { PeerAddress } from "../ports.js";
-import type { Moved } from "../wire/notes.js";
-import { encodeNote, MOVED_SINCE } from "../wire/payload.js";
-import type { Group } from "./group.js";
-import type { GroupPeers } from "./group-process.js";
+import type { Raft } from "../../../core/raft.js";
+import type { MemberId } from "../../../core/types.js";
+import { isEveryAddress } from "../../api/reachable-address.js";
+import { memberName } from "../../member-id.js";
+import type { PeerAddress } from "../../ports.js";
+import type { Moved } from "../../wire/notes.js";
+import { encodeNote, MOVED_SINCE } from "../../wire/payload.js";
+import type { Group } from "../group.js";
+import type { GroupPeers } from "../group-process.js";
 
 interface Claim {
   readonly address: string;

@@ -3,9 +3,9 @@
  * node keeps running until the new leader is known, because its vote may be needed, and until its pending requests are settled.
  * It waits at most an election timeout, capped so that shutdown stays prompt.
  */
-import type { StateMachine } from "../api/state-machine.js";
-import type { Group } from "./group.js";
-import type { StartedGroup } from "./start-group.js";
+import type { StateMachine } from "../../api/state-machine.js";
+import type { Group } from "../group.js";
+import type { StartedGroup } from "../start-group.js";
 
 const MAX_MICROS = 5_000_000;
 

@@ -6,15 +6,15 @@
  * it is rejected. Proposals and sessions therefore track it like any other command, and a rejection is linearizable because it is
  * committed.
  */
-import type { Raft } from "../../core/raft.js";
-import type { ProposeOutcome, ProposeRefusal } from "../../core/replication/log-append.js";
-import { EMPTY_BYTES, type Micros, type ProposedType, type Term } from "../../core/types.js";
-import { type Batch, type Executor, executorOf, type MachineLeader } from "../api/executor.js";
-import type { StateMachine } from "../api/state-machine.js";
+import type { Raft } from "../../../core/raft.js";
+import type { ProposeOutcome, ProposeRefusal } from "../../../core/replication/log-append.js";
+import { EMPTY_BYTES, type Micros, type ProposedType, type Term } from "../../../core/types.js";
+import { type Batch, type Executor, executorOf, type MachineLeader } from "../../api/executor.js";
+import type { StateMachine } from "../../api/state-machine.js";
+import type { Group } from "../group.js";
+import { decodeSessionRequest, encodeSessionRequest } from "../sessions/request.js";
 import type { CodeVersions } from "./code-versions.js";
-import type { Group } from "./group.js";
 import type { MachineHost } from "./machine-host.js";
-import { decodeSessionRequest, encodeSessionRequest } from "./sessions/request.js";
 import { defaultTimeLimitMs, SLICE_MICROS } from "./time-slices.js";
 
 /** Commands of one type from one member. They are appended consecutively, or not at all. */
