@@ -2,7 +2,7 @@
 import { expect, test } from "vitest";
 import { createClock } from "../../src/platform/clock.js";
 import { TimeSlices } from "../../src/runtime/group/machine/time-slices.js";
-import { notExecuted } from "../../src/runtime/group/proposals/proposals.js";
+import { notExecuted } from "../../src/runtime/group/outcomes.js";
 import { type Read, Reads } from "../../src/runtime/group/reads.js";
 
 function newReads(): Reads {

@@ -23,19 +23,9 @@ import type {
 import type { StateMachine } from "../api/state-machine.js";
 import type { Group } from "../group/group.js";
 import type { WantedChange } from "../group/membership/membership.js";
+import { type GiveUp, notExecuted, type Settle, unexplained, unknownOutcome } from "../group/outcomes.js";
 import type { SettleProposal } from "../group/proposals/proposal.js";
-import { notExecuted, unknownOutcome } from "../group/proposals/proposals.js";
-import {
-  acceptProposal,
-  type GiveUp,
-  refuseProposal,
-  type Settle,
-  submitChange,
-  submitProposal,
-  submitQuery,
-  submitTransfer,
-  unexplained,
-} from "../group/requests.js";
+import { acceptProposal, refuseProposal, submitChange, submitProposal, submitQuery, submitTransfer } from "../group/requests.js";
 import { type ClientSession, openClientSession } from "../group/sessions/client-session.js";
 import { relayCommand } from "../group/sessions/relay.js";
 import type { BackupSource } from "../group/snapshots/online-backup.js";

@@ -12,50 +12,45 @@ import type { ChangeResponse, Message, ProposeRequest } from "../../core/message
 import type { Envelope, Output } from "../../core/output.js";
 import type { Raft } from "../../core/raft.js";
 import type { Entry, Index, MemberId, Micros } from "../../core/types.js";
-import type { NodeEvent } from "../api/node.js";
 import type { StateMachine } from "../api/state-machine.js";
 import type { GroupLog, GroupLogHandler } from "../log/group-log.js";
 import type { Clock, DiskError, TimerHandle } from "../ports.js";
+import { asError } from "../task.js";
+import type { GroupContext } from "./context.js";
 import type { PendingTransfer, Transfers } from "./leadership/transfers.js";
 import type { Execution } from "./machine/execution.js";
 import type { AppliedCallback, MachineHost } from "./machine/machine-host.js";
 import { causeOf } from "./machine/user-code.js";
+import { readTimedOut } from "./outcomes.js";
 import { CommitNotices } from "./peers/commit-notices.js";
-import type { Moment, Proposal } from "./proposals/proposal.js";
+import type { Moment } from "./proposals/proposal.js";
 import { ProposalDispatcher } from "./proposals/proposal-dispatcher.js";
 import type { Proposals } from "./proposals/proposals.js";
-import type { Read, Reads } from "./reads.js";
-import { readTimedOut } from "./requests.js";
+import type { Reads } from "./reads.js";
 import type { SnapshotWork } from "./snapshots/snapshot-work.js";
 
-/** Sends a message to a member. Returns false if the message was dropped and will certainly not arrive. */
-export type SendMessage = (to: MemberId, message: Message) => boolean;
-
-export interface DriverParts<Machine extends StateMachine> {
+export interface DriverParts {
+  readonly group: Pick<GroupContext, "blocker" | "fail" | "publish">;
   readonly raft: Raft;
   readonly clock: Clock;
-  readonly host: MachineHost<Machine>;
+  readonly host: MachineHost<StateMachine>;
   readonly proposals: Proposals;
   /** Null unless the state machine is versioned. */
   readonly execution: Execution | null;
   readonly reads: Reads;
   readonly transfers: Transfers;
-  readonly send: SendMessage;
+  /** Returns false if the message was dropped and will certainly not arrive. */
+  readonly send: (to: MemberId, message: Message) => boolean;
   readonly flush: () => void;
   /** Returns true if data has been read from the network since the last call. */
   readonly takeReadActivity: () => boolean;
   /** Called before the state machine receives these entries, because it might modify their data. */
-  readonly onApplying?: (entries: readonly Entry[]) => void;
-  readonly publish: (event: NodeEvent) => void;
-  /** Stops the node after a fatal error. */
-  readonly fail: (reason: string, cause?: unknown) => void;
+  readonly onApplying: (entries: readonly Entry[]) => void;
   /** Callbacks for a forwarded membership change: the leader responded, or the request could not be sent. */
   readonly changeResponded: (response: ChangeResponse) => void;
   readonly changeNotSent: (requestId: number) => void;
   /** Greater than every request ID that this node can have used before it restarted. */
   readonly firstRequestId: number;
-  /** A known reason why requests may not complete, to include in their errors. */
-  readonly blocker?: () => string | null;
   readonly heartbeatMicros: Micros;
   readonly electionMicros: Micros;
 }
@@ -70,8 +65,8 @@ const SCANNED_PER_MICRO = 10;
 /** The number of entries applied in one turn before the network is polled again. */
 const APPLIED_PER_TURN = 4096;
 
-export class Driver<Machine extends StateMachine> implements GroupLogHandler {
-  readonly #parts: DriverParts<Machine>;
+export class Driver implements GroupLogHandler {
+  readonly #parts: DriverParts;
   readonly #raft: Raft;
   readonly #clock: Clock;
   #log: GroupLog | null = null;
@@ -104,7 +99,7 @@ export class Driver<Machine extends StateMachine> implements GroupLogHandler {
   /** Called at the end of each turn, for code that waits for a state of the core. */
   afterTurn: (() => void) | null = null;
 
-  constructor(parts: DriverParts<Machine>) {
+  constructor(parts: DriverParts) {
     this.#parts = parts;
     this.#raft = parts.raft;
     this.#clock = parts.clock;
@@ -158,16 +153,6 @@ export class Driver<Machine extends StateMachine> implements GroupLogHandler {
     const time = this.#clock.now();
     this.#proposalMoment = { time };
     return { time };
-  }
-
-  propose(proposal: Proposal): void {
-    this.#parts.proposals.add(proposal);
-    this.schedule();
-  }
-
-  read(read: Read, atLeast: Index | null): void {
-    this.#parts.reads.add(read, atLeast);
-    this.schedule();
   }
 
   /** The read index under the lease, or null if there is no lease. See `leaseHolds`. */
@@ -238,11 +223,11 @@ export class Driver<Machine extends StateMachine> implements GroupLogHandler {
 
   onError(error: DiskError, fatal: boolean): void {
     if (fatal) {
-      this.#parts.fail(`the log cannot be written: ${error.message}`);
+      this.#parts.group.fail(`the log cannot be written: ${error.message}`);
       return;
     }
     const message = `the log cannot be written until space is freed: ${error.message}`;
-    if (this.#outOfSpace === null) this.#parts.publish({ type: "warning", message });
+    if (this.#outOfSpace === null) this.#parts.group.publish({ type: "warning", message });
     this.#outOfSpace = message;
     this.tell((raft, now) => raft.stepDown(now, STEP_DOWN.noSpace, true));
   }
@@ -273,7 +258,7 @@ export class Driver<Machine extends StateMachine> implements GroupLogHandler {
       this.#setTimer();
       this.afterTurn?.();
     } catch (error) {
-      this.#parts.fail(error instanceof Error ? error.message : String(error), causeOf(error));
+      this.#parts.group.fail(asError(error).message, causeOf(error));
     } finally {
       this.#running = false;
     }
@@ -315,9 +300,9 @@ export class Driver<Machine extends StateMachine> implements GroupLogHandler {
   #handle(output: Output): void {
     this.#coreDeadline = output.deadline;
     for (const event of output.events) {
-      this.#parts.publish(event);
+      this.#parts.group.publish(event);
       if (event.type === "invariantViolated") {
-        this.#parts.fail(`invariant violated (${event.invariant}): ${event.detail}`);
+        this.#parts.group.fail(`invariant violated (${event.invariant}): ${event.detail}`);
         return;
       }
       if (event.type === "leaderChanged") {
@@ -385,7 +370,7 @@ export class Driver<Machine extends StateMachine> implements GroupLogHandler {
       const count = this.#snapshots?.countUntilDue(entries) ?? entries.length;
       const batch = count === entries.length ? entries : entries.slice(0, count);
       this.#backlog = entries.slice(count);
-      this.#parts.onApplying?.(batch);
+      this.#parts.onApplying(batch);
       if (host.apply(batch, this.#settle)) this.#applied(batch);
       else this.#applying = batch;
       this.#snapshots?.considerTaking();
@@ -472,7 +457,7 @@ export class Driver<Machine extends StateMachine> implements GroupLogHandler {
     const wasPaused = late > this.#parts.heartbeatMicros / 2;
     if (wasPaused) {
       this.#excusedUntil = now;
-      this.#parts.publish({ type: "loopLate", byMs: Math.round(late / 1000) });
+      this.#parts.group.publish({ type: "loopLate", byMs: Math.round(late / 1000) });
       this.#raft.reportPause(now, late);
     }
     if (this.#raft.role !== "leader") this.#pollThenPassTime(MAX_POLL_PHASES);
@@ -505,7 +490,7 @@ export class Driver<Machine extends StateMachine> implements GroupLogHandler {
     const { proposals, reads } = this.#parts;
     this.#dispatcher.unblock();
     proposals.expire(now);
-    reads.expire(now, () => readTimedOut(this.#parts.blocker?.() ?? null));
+    reads.expire(now, () => readTimedOut(this.#parts.group.blocker));
     this.#parts.transfers.expire(now);
     for (const id of reads.retry(now, this.#parts.electionMicros / 2)) this.#raft.forgetRead(now, id);
     const stalledSince = this.#log?.oldestUnfinishedSince ?? null;

@@ -20,10 +20,10 @@ import type { StateMachine } from "../api/state-machine.js";
 import { GROUP } from "../log/group-log.js";
 import { REMEDY } from "../log/remedy.js";
 import { memberName, memberOf } from "../member-id.js";
-import type { Clock, PeerHello } from "../ports.js";
+import type { Clock, PeerAddress, PeerHello } from "../ports.js";
 import { asError, runTask, type Task } from "../task.js";
 import type { GroupPayload, PeerLog } from "../wire/payload.js";
-import type { GroupProcess } from "./group-process.js";
+import type { GroupContext, ProcessServices } from "./context.js";
 import { handOver } from "./leadership/hand-over.js";
 import { Transfers } from "./leadership/transfers.js";
 import { type LoadedState, StateLoader } from "./machine/state-loader.js";
@@ -35,7 +35,7 @@ import { canLeadAlone, firstRequestOf, type StartedGroup, startGroup } from "./s
 import { EventCounts } from "./status/metrics.js";
 import { Readiness } from "./status/readiness.js";
 import { recoveringIn, statusOf } from "./status/status.js";
-import type { NodeStorage } from "./storage.js";
+import type { NodeStorage, StoredGroup } from "./storage.js";
 
 /** How long a removed node keeps running, so that its last messages are delivered. */
 const FINAL_HEARTBEATS = 3;
@@ -51,6 +51,18 @@ const REACHES_OTHERS: ReadonlySet<NodeEvent["type"]> = new Set([
 ]);
 /** Events that may complete a membership change, or make its next step due. */
 const CONCERNS_MEMBERS: ReadonlySet<NodeEvent["type"]> = new Set([...REACHES_OTHERS, "leaderChanged", "catchUpRound"]);
+
+/** The process that hosts a group. Only the group itself may ask it to begin or end the group. */
+export interface GroupProcess extends ProcessServices {
+  readonly options: NodeOptions;
+  readonly clock: Clock;
+  places: readonly PeerAddress[];
+  readonly diskShortage: string | null;
+  storageOf(group: StoredGroup): Task<NodeStorage>;
+  giveUpDirectory(group: Group, done: () => void): void;
+  begin(group: Group, loaded: LoadedState<StateMachine>): void;
+  end(group: Group, done: () => void): void;
+}
 
 export interface GroupParts<Machine extends StateMachine> {
   /** The group number. Defaults to the first group, which every process has. */
@@ -68,7 +80,7 @@ export interface GroupParts<Machine extends StateMachine> {
 }
 
 /** @internal The local replica of a Raft group, with a callback interface. */
-export class Group<Machine extends StateMachine = StateMachine> {
+export class Group<Machine extends StateMachine = StateMachine> implements GroupContext<Machine> {
   readonly number: number;
   readonly name: string | null;
   readonly founding: Configuration | null;
@@ -433,7 +445,7 @@ export class Group<Machine extends StateMachine = StateMachine> {
       this.#endHandOver = null;
       this.#stop("closed", "the node was closed", () => this.events.close());
     };
-    if (handsOver && this.#started !== null) this.#endHandOver = handOver(this, this.#started, stop);
+    if (handsOver && this.#started !== null) this.#endHandOver = handOver(this, this.proposals, this.#started, stop);
     else stop();
   }
 

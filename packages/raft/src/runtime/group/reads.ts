@@ -121,8 +121,7 @@ export class Reads {
     const lost: number[] = [];
     for (const [id, question] of this.#asked) {
       if (now - question.askedAt < age) continue;
-      this.#asked.delete(id);
-      this.#unasked.push(...question.reads);
+      this.failed(id);
       lost.push(id);
     }
     return lost;

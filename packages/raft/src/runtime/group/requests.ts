@@ -7,20 +7,22 @@
  */
 import type { Index, Micros, Term } from "../../core/types.js";
 import { RaftError } from "../api/errors.js";
-import { exceededTimeLimit } from "../api/executor.js";
+import { type Executor, exceededTimeLimit } from "../api/executor.js";
 import { invalid, shown } from "../api/given-options.js";
-import type { Consistency, MembershipProgress, MembershipResult, ReadOptions } from "../api/node.js";
+import type { Consistency, MembershipProgress, MembershipResult, NodeStatus, ReadOptions } from "../api/node.js";
 import { checkAddress, checkName } from "../api/options.js";
 import { checkReachable } from "../api/reachable-address.js";
 import type { StateMachine } from "../api/state-machine.js";
 import { memberName } from "../member-id.js";
-import type { Group } from "./group.js";
-import { type PendingTransfer, transferRefused } from "./leadership/transfers.js";
+import type { GroupContext } from "./context.js";
+import { type PendingTransfer, type Transfers, transferRefused } from "./leadership/transfers.js";
 import { defaultTimeLimitMs } from "./machine/time-slices.js";
 import type { WantedChange } from "./membership/membership.js";
+import { type GiveUp, notExecuted, readTimedOut, type Settle, settleNow, unexplained } from "./outcomes.js";
 import { createProposal, expiryOf, type Proposal, type SettleProposal } from "./proposals/proposal.js";
-import { notExecuted, WHO_IS_UP } from "./proposals/proposals.js";
-import type { LimitedQuery, Read } from "./reads.js";
+import type { Proposals } from "./proposals/proposals.js";
+import type { LimitedQuery, Read, Reads } from "./reads.js";
+import type { StartedGroup } from "./start-group.js";
 
 const DEFAULT_TIMEOUT_MS = 5000;
 /** The default is long, because a new member may have a lot to catch up on. */
@@ -28,19 +30,23 @@ const DEFAULT_CHANGE_TIMEOUT_MS = 60_000;
 const MAX_TIMEOUT_MS = 86_400_000;
 const MAX_CALLER_LENGTH = 256;
 
-/** Called once with a request's result or error. */
-export type Settle<T> = (error: RaftError | null, result: T | null) => void;
-
-export type GiveUp = (code: "aborted") => void;
-
-/** Settles a request that was never submitted. */
-export function settleNow<T>(settle: Settle<T>, error: RaftError | null, result: T | null = null): null {
-  settle(error, result);
-  return null;
+/** What a request needs of the group that serves it. */
+export interface RequestTarget<Machine extends StateMachine = StateMachine>
+  extends Pick<GroupContext, "blocker" | "clock" | "leader" | "options"> {
+  readonly running: StartedGroup<Machine> | null;
+  readonly executor: Executor | null;
+  readonly proposals: Proposals;
+  readonly reads: Reads;
+  readonly transfers: Transfers;
+  readonly whenStopped: Set<() => void>;
+  readonly isUp: boolean;
+  readonly state: NodeStatus["state"];
+  readonly failure: string | null;
+  readonly failureCause: unknown;
 }
 
 export function submitProposal(
-  node: Group,
+  node: RequestTarget,
   command: Uint8Array,
   timeoutMs: number | undefined,
   settle: SettleProposal,
@@ -55,7 +61,7 @@ export function submitProposal(
 
 /** The reason to refuse a command, or null if it can be accepted. */
 export function refuseProposal(
-  node: Group,
+  node: RequestTarget,
   command: Uint8Array,
   timeoutMs: number | undefined,
   caller: string,
@@ -76,7 +82,7 @@ export function refuseProposal(
  * the same type on every node.
  */
 export function acceptProposal(
-  node: Group,
+  node: RequestTarget,
   command: Uint8Array,
   timeoutMs: number | undefined,
   settle: SettleProposal,
@@ -91,7 +97,7 @@ export function acceptProposal(
 
 /** Submits a session request. The session has already checked its size and deadline. */
 export function submitSessionRequest(
-  node: Group,
+  node: RequestTarget,
   request: Uint8Array,
   expiresAt: Micros,
   settle: SettleProposal,
@@ -103,19 +109,16 @@ export function submitSessionRequest(
   return (code) => node.proposals.abandon(proposal, code);
 }
 
-function add(node: Group, proposal: Proposal): Proposal {
-  if (node.running === null) {
-    node.proposals.add(proposal);
-    expireUndriven(node, expiryOf(proposal));
-  } else {
-    node.running.driver.propose(proposal);
-  }
+function add(node: RequestTarget, proposal: Proposal): Proposal {
+  node.proposals.add(proposal);
+  if (node.running === null) expireUndriven(node, expiryOf(proposal));
+  else node.running.driver.schedule();
   return proposal;
 }
 
 /** Settles with the state machine, at a moment when it satisfies the requested consistency. */
 export function submitRead<Machine extends StateMachine>(
-  node: Group<Machine>,
+  node: RequestTarget<Machine>,
   consistency: Exclude<Consistency, "lease">,
   timeoutMs: number | undefined,
   settle: Settle<Machine>,
@@ -150,12 +153,9 @@ export function submitRead<Machine extends StateMachine>(
       else settle(null, now.host.machine);
     },
   };
-  if (running !== null) {
-    running.driver.read(read, atLeast);
-  } else {
-    reads.add(read, atLeast);
-    expireUndriven(node, read.expiresAt);
-  }
+  reads.add(read, atLeast);
+  if (running === null) expireUndriven(node, read.expiresAt);
+  else running.driver.schedule();
   return () => reads.settle(read, notExecuted("aborted", "the signal was aborted before the read was confirmed"));
 }
 
@@ -169,7 +169,7 @@ export interface Answer<T> {
  * If the lease has expired by then, the read is repeated with ReadIndex.
  */
 export function submitQuery<Machine extends StateMachine, T>(
-  node: Group<Machine>,
+  node: RequestTarget<Machine>,
   consistency: Consistency,
   timeoutMs: number | undefined,
   query: (machine: Machine) => T,
@@ -199,7 +199,7 @@ export function submitQuery<Machine extends StateMachine, T>(
 }
 
 function readAndQuery<Machine extends StateMachine, T>(
-  node: Group<Machine>,
+  node: RequestTarget<Machine>,
   consistency: Exclude<Consistency, "lease">,
   timeoutMs: number | undefined,
   query: (machine: Machine) => T,
@@ -211,7 +211,8 @@ function readAndQuery<Machine extends StateMachine, T>(
     const refusal = error ?? outdated(node);
     settle(refusal, machine === null || refusal !== null ? null : (answer ?? { value: query(machine) }));
   };
-  const limitMs = timeLimit === undefined ? Number.POSITIVE_INFINITY : (timeLimit.ms ?? defaultTimeLimitMs(node));
+  const limitMs =
+    timeLimit === undefined ? Number.POSITIVE_INFINITY : (timeLimit.ms ?? defaultTimeLimitMs(node.running?.raft, node.options));
   if (limitMs === Number.POSITIVE_INFINITY) return submitRead(node, consistency, timeoutMs, finish);
   return submitRead(node, consistency, timeoutMs, finish, {
     limitMs,
@@ -230,7 +231,7 @@ const MAX_TRANSFERS = 64;
 
 /** Requests a leadership transfer to the named member, or to the best voter. The result is the new leader's name. */
 export function submitTransfer(
-  node: Group,
+  node: RequestTarget,
   to: string | null,
   timeoutMs: number | undefined,
   settle: Settle<string>,
@@ -262,12 +263,12 @@ export interface SubmitChangeOptions {
 
 /** Requests a membership change. Abandoning the request stops the wait, but not the change. */
 export function submitChange(
-  node: Group,
+  node: RequestTarget,
   wanted: WantedChange,
   { expectedIndex, timeoutMs, onProgress, untilCommitted }: SubmitChangeOptions,
   settle: Settle<MembershipResult>,
 ): ((error: RaftError) => void) | null {
-  const { membership } = node;
+  const membership = node.running?.membership ?? null;
   const refusal =
     unavailable(node) ??
     checkTimeout(timeoutMs) ??
@@ -277,7 +278,7 @@ export function submitChange(
   return membership.submit(wanted, expectedIndex, timeoutMs ?? DEFAULT_CHANGE_TIMEOUT_MS, onProgress, settle, untilCommitted);
 }
 
-function notBootstrapped({ blocker }: Group): RaftError {
+function notBootstrapped({ blocker }: RequestTarget): RaftError {
   return notExecuted("notLeader", `the cluster is not bootstrapped yet: ${blocker ?? "start all initial members"}`);
 }
 
@@ -304,7 +305,7 @@ function checkChange(wanted: WantedChange): RaftError | null {
 }
 
 /** Enforces deadlines until the cluster has bootstrapped, because there is no driver yet. */
-function expireUndriven(node: Group, at: Micros): void {
+function expireUndriven(node: RequestTarget, at: Micros): void {
   const { clock, proposals, reads, whenStopped } = node;
   const timer = clock.setTimer(at, () => {
     whenStopped.delete(stop);
@@ -317,13 +318,8 @@ function expireUndriven(node: Group, at: Micros): void {
   whenStopped.add(stop);
 }
 
-/** The error for a read that was not confirmed before its deadline. */
-export function readTimedOut(blocker: string | null): RaftError {
-  return notExecuted("timeout", `timeoutMs elapsed before the read could be served. ${blocker ?? WHO_IS_UP}`);
-}
-
 /** Why this node cannot accept requests, or null if it can. */
-function unavailable(node: Group): RaftError | null {
+function unavailable(node: RequestTarget): RaftError | null {
   if (node.isUp) return null;
   const { state } = node;
   if (state === "closed") return notExecuted("closed", "the node is closed");
@@ -334,12 +330,12 @@ function unavailable(node: Group): RaftError | null {
 }
 
 /** Code that is older than the state would misread it, and misinterpret the results of commands. */
-function outdated(node: Group): RaftError | null {
+function outdated(node: RequestTarget): RaftError | null {
   const refusal = node.executor?.refusal ?? null;
   return refusal === null ? null : new RaftError("outdated", refusal, { outcome: "not-executed", retry: "elsewhere" });
 }
 
-export function refuseSize({ options }: Group, command: Uint8Array): RaftError | null {
+export function refuseSize({ options }: Pick<GroupContext, "options">, command: Uint8Array): RaftError | null {
   if (!(command instanceof Uint8Array))
     return invalid(`the command is ${shown(command)}: it must be a Uint8Array, like new TextEncoder().encode("text")`);
   if (command.length > options.maxEntryBytes) {
@@ -351,7 +347,7 @@ export function refuseSize({ options }: Group, command: Uint8Array): RaftError |
   return null;
 }
 
-function refuseMore({ options, proposals, running }: Group, command: Uint8Array, caller: string): RaftError | null {
+function refuseMore({ options, proposals, running }: RequestTarget, command: Uint8Array, caller: string): RaftError | null {
   const lag = running === null ? 0 : running.raft.commitIndex - running.raft.lastApplied;
   if (lag > options.maxApplyLag) {
     const message = `the state machine is ${lag} entries behind the commit index (maxApplyLag): try again shortly`;
@@ -399,17 +395,10 @@ function checkIndex(field: string, index: Index): RaftError | null {
   return invalid(`${field} is ${index}: it must be a log index, a non-negative integer`);
 }
 
-export function deadline({ clock }: Group, timeoutMs: number | undefined): number {
+export function deadline({ clock }: Pick<GroupContext, "clock">, timeoutMs: number | undefined): number {
   return clock.now() + micros(timeoutMs);
 }
 
 function micros(timeoutMs: number | undefined): Micros {
   return Math.round((timeoutMs ?? DEFAULT_TIMEOUT_MS) * 1000);
-}
-
-/**
- * The error for a request settled with neither a result nor an error. This should never happen, and reports an unknown outcome.
- */
-export function unexplained(): RaftError {
-  return new RaftError("failed", "the request was settled without a reason", { outcome: "unknown", retry: "now" });
 }

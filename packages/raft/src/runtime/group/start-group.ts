@@ -2,13 +2,14 @@
 import type { Configuration } from "../../core/membership/configuration.js";
 import { isSoleVoter } from "../../core/membership/quorum.js";
 import type { Raft } from "../../core/raft.js";
+import type { RaftStart } from "../../core/start.js";
 import type { Index } from "../../core/types.js";
 import { executorOf } from "../api/executor.js";
 import type { StateMachine } from "../api/state-machine.js";
 import type { GroupLog } from "../log/group-log.js";
 import { memberId } from "../member-id.js";
-import { Driver } from "./driver.js";
-import type { Group } from "./group.js";
+import type { GroupContext } from "./context.js";
+import { Driver, type DriverParts } from "./driver.js";
 import { LeaderSearch } from "./leadership/leader-search.js";
 import { CodeVersions } from "./machine/code-versions.js";
 import { Execution } from "./machine/execution.js";
@@ -36,7 +37,7 @@ export function firstRequestOf(boot: number): number {
 /** A group's running components. They do not exist until the cluster has bootstrapped. */
 export interface StartedGroup<Machine extends StateMachine> {
   readonly raft: Raft;
-  readonly driver: Driver<Machine>;
+  readonly driver: Driver;
   readonly host: MachineHost<Machine>;
   readonly log: GroupLog;
   readonly snapshots: SnapshotWork;
@@ -50,13 +51,17 @@ export interface StartedGroup<Machine extends StateMachine> {
   readonly replayIndex: Index;
 }
 
+interface StartingGroup<Machine> extends GroupContext<Machine>, Pick<DriverParts, "proposals" | "reads" | "transfers"> {
+  readonly newRaft: (start: RaftStart) => Raft;
+}
+
 /** Whether this node can win an election and commit its whole log without any other member. */
 export function canLeadAlone(raft: Raft): boolean {
   return raft.recovering === null && isSoleVoter(raft.configuration, raft.id);
 }
 
 export function startGroup<Machine extends StateMachine>(
-  group: Group<Machine>,
+  group: StartingGroup<Machine>,
   storage: NodeStorage,
   { machine, sessions, snapshot, recovered, owner }: LoadedState<Machine>,
   initialConfiguration: Configuration,
@@ -95,8 +100,10 @@ export function startGroup<Machine extends StateMachine>(
   const host = new MachineHost(machine, sessions, context);
   const sender = new MessageSender(peers, group.number, () => hostProcess.flush());
   const versions = executor === undefined ? null : new CodeVersions(group, raft, executor?.code);
-  const execution = executor == null || versions === null ? null : new Execution({ group, raft, host, versions });
-  const driver = new Driver<Machine>({
+  const wake = (): void => driver.schedule();
+  const execution = executor == null || versions === null ? null : new Execution({ group, raft, host, versions, wake });
+  const driver = new Driver({
+    group,
     raft,
     clock,
     host,
@@ -104,8 +111,6 @@ export function startGroup<Machine extends StateMachine>(
     execution,
     reads,
     transfers,
-    publish: (event) => group.publish(event),
-    fail: (reason, cause) => group.fail(reason, cause),
     send: (to, message) => {
       notes.tellApplied(to, message);
       versions?.tell(to);
@@ -114,7 +119,6 @@ export function startGroup<Machine extends StateMachine>(
     flush: () => sender.flush(),
     takeReadActivity: hostProcess.watchReads(),
     onApplying: (entries) => notes.applying(entries),
-    blocker: () => group.blocker,
     changeResponded: (response) => membership.answered(response),
     changeNotSent: (requestId) => membership.notSent(requestId),
     firstRequestId,
@@ -122,16 +126,8 @@ export function startGroup<Machine extends StateMachine>(
     electionMicros,
   });
   const log = storage.openLog(driver);
-  const snapshots = createSnapshotWork({
-    group,
-    raft,
-    driver,
-    host,
-    files: storage.files,
-    log,
-    free: (bytes) => peers.free(bytes),
-  });
-  const moved = new MovedMembers(group, raft);
+  const snapshots = createSnapshotWork({ group, proposals, peers, raft, driver, host, files: storage.files, log });
+  const moved = new MovedMembers(peers, group.number, raft, options.address);
   const membership = new MembershipWork({
     group,
     raft,
@@ -140,7 +136,7 @@ export function startGroup<Machine extends StateMachine>(
     moved: () => moved.due,
   });
   const removal = new RemovalDetection(group, raft, storage);
-  const search = new LeaderSearch(group, raft);
+  const search = new LeaderSearch(group, raft, () => notes.look());
   const notes = new PeerNotes({ group, raft, driver, membership, moved, removal, search, versions });
   host.onResults = (commands, results) => notes.divergence.applied(commands, results);
   // The commit index on disk lags behind the acknowledged writes. A sole voter is about to commit its whole log; any other member

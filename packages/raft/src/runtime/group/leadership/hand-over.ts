@@ -3,9 +3,9 @@
  * node keeps running until the new leader is known, because its vote may be needed, and until its pending requests are settled.
  * It waits at most an election timeout, capped so that shutdown stays prompt.
  */
-import type { StateMachine } from "../../api/state-machine.js";
-import type { Group } from "../group.js";
-import type { StartedGroup } from "../start-group.js";
+import type { Raft } from "../../../core/raft.js";
+import type { GroupContext } from "../context.js";
+import type { Driver } from "../driver.js";
 
 const MAX_MICROS = 5_000_000;
 
@@ -14,8 +14,9 @@ const MAX_MICROS = 5_000_000;
  * or null if it has already finished.
  */
 export function handOver(
-  { clock, proposals, options }: Group,
-  { raft, driver }: StartedGroup<StateMachine>,
+  { clock, options }: Pick<GroupContext, "clock" | "options">,
+  proposals: { readonly count: number },
+  { raft, driver }: { readonly raft: Raft; readonly driver: Pick<Driver, "afterTurn" | "tell"> },
   done: () => void,
 ): (() => void) | null {
   const leads = raft.role === "leader" && !raft.failed;

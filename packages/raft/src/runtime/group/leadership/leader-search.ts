@@ -7,23 +7,28 @@ import { quorumValue } from "../../../core/membership/quorum.js";
 import type { Raft } from "../../../core/raft.js";
 import type { MemberId } from "../../../core/types.js";
 import type { TimerHandle } from "../../ports.js";
-import type { Group } from "../group.js";
+import type { GroupContext } from "../context.js";
 
 /** The number of election timeouts without a leader before other addresses are tried. This is longer than a normal election. */
 const SEARCH_TIMEOUTS = 2;
 /** The number of election timeouts without a leader before a warning is emitted. */
 const REPORT_TIMEOUTS = 5;
 
+type Context = Pick<GroupContext, "clock" | "hostProcess" | "options" | "warning">;
+
 export class LeaderSearch {
-  readonly #group: Group;
+  readonly #group: Context;
   readonly #raft: Raft;
+  /** Called when the search starts, and when it ends because a leader is known. */
+  readonly #onChange: () => void;
   isSearching = false;
   #isEnded = false;
   #timer: TimerHandle | null = null;
 
-  constructor(group: Group, raft: Raft) {
+  constructor(group: Context, raft: Raft, onChange: () => void) {
     this.#group = group;
     this.#raft = raft;
+    this.#onChange = onChange;
     this.leaderChanged();
   }
 
@@ -32,11 +37,11 @@ export class LeaderSearch {
     if (this.#raft.leaderId !== null) {
       const wasSearching = this.isSearching;
       this.#stop();
-      if (wasSearching) this.#group.running?.notes.look();
+      if (wasSearching) this.#onChange();
     } else if (this.#timer === null && !this.isSearching) {
       this.#after(SEARCH_TIMEOUTS, () => {
         this.isSearching = true;
-        this.#group.running?.notes.look();
+        this.#onChange();
         this.#after(REPORT_TIMEOUTS - SEARCH_TIMEOUTS, () => this.#reportMissing());
       });
     }

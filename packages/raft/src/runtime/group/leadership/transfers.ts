@@ -7,8 +7,7 @@ import type { Raft } from "../../../core/raft.js";
 import type { MemberId, Micros, Term } from "../../../core/types.js";
 import { RaftError, type RaftErrorCode } from "../../api/errors.js";
 import { memberName } from "../../member-id.js";
-import { unknownOutcome } from "../proposals/proposals.js";
-import type { Settle } from "../requests.js";
+import { type Settle, unknownOutcome } from "../outcomes.js";
 
 export interface PendingTransfer {
   /** Null lets the leader choose the best voter. */

@@ -8,21 +8,23 @@ import type { Raft } from "../../../core/raft.js";
 import type { MemberId } from "../../../core/types.js";
 import type { CodeVersion } from "../../api/executor.js";
 import { encodeNote, MACHINE_NOTES_SINCE } from "../../wire/payload.js";
-import type { Group } from "../group.js";
+import type { GroupContext } from "../context.js";
 
 const UNVERSIONED: CodeVersion = { version: 0, allowed: 0 };
 /** The first peer protocol version whose members apply entry format 2. It adds nothing else. */
 const ENTRY_FORMAT_2_SINCE = 10;
 
+type Context = Pick<GroupContext, "clock" | "hostProcess" | "number" | "options">;
+
 export class CodeVersions {
-  readonly #group: Group;
+  readonly #group: Context;
   readonly #raft: Raft;
   readonly #own: CodeVersion;
   readonly #heard = new Map<MemberId, { readonly boot: number; readonly code: CodeVersion }>();
   #toldTerm = 0;
   #toldAt = 0;
 
-  constructor(group: Group, raft: Raft, own: CodeVersion = UNVERSIONED) {
+  constructor(group: Context, raft: Raft, own: CodeVersion = UNVERSIONED) {
     this.#group = group;
     this.#raft = raft;
     this.#own = { ...own, entryFormat: 2 };

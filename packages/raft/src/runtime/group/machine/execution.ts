@@ -11,7 +11,7 @@ import type { ProposeOutcome, ProposeRefusal } from "../../../core/replication/l
 import { EMPTY_BYTES, type Micros, type ProposedType, type Term } from "../../../core/types.js";
 import { type Batch, type Executor, executorOf, type MachineLeader } from "../../api/executor.js";
 import type { StateMachine } from "../../api/state-machine.js";
-import type { Group } from "../group.js";
+import type { GroupContext } from "../context.js";
 import { decodeSessionRequest, encodeSessionRequest } from "../sessions/request.js";
 import type { CodeVersions } from "./code-versions.js";
 import type { MachineHost } from "./machine-host.js";
@@ -25,10 +25,12 @@ export interface Request {
 }
 
 export interface ExecutionParts {
-  readonly group: Group;
+  readonly group: Pick<GroupContext, "clock" | "hostProcess" | "options" | "warning">;
   readonly raft: Raft;
   readonly host: MachineHost<StateMachine>;
   readonly versions: CodeVersions;
+  /** Schedules a turn of the driver. */
+  readonly wake: () => void;
 }
 
 /** A command to run, or null if `toEntry` needs no result. */
@@ -60,7 +62,6 @@ export class Execution {
   #handedOverAt = Number.NEGATIVE_INFINITY;
   /** Published after the slice, because the program's listeners must not be stopped at its time limit. */
   readonly #warnings: string[] = [];
-  readonly #wake = (): void => this.#parts.group.running?.driver.schedule();
 
   constructor(parts: ExecutionParts) {
     this.#parts = parts;
@@ -107,7 +108,7 @@ export class Execution {
   }
 
   get #mayRun(): boolean {
-    return this.#parts.group.hostProcess.slices.mayStart(this.#wake);
+    return this.#parts.group.hostProcess.slices.mayStart(this.#parts.wake);
   }
 
   get #isCaughtUp(): boolean {
@@ -142,7 +143,7 @@ export class Execution {
       maxEntryBytes: group.options.maxEntryBytes,
       electionTimeoutMs: group.options.electionTimeoutMs,
       slices: {
-        defaultLimitMs: () => defaultTimeLimitMs(group),
+        defaultLimitMs: () => defaultTimeLimitMs(raft, group.options),
         run: (limitMs, step) => group.hostProcess.slices.run(limitMs, step),
       },
       members: () => raft.configuration.members.map(({ id, name }) => ({ name, code: versions.of(id) })),

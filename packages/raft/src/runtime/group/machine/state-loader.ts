@@ -11,7 +11,7 @@ import { GROUP, type RecoveredGroup } from "../../log/group-log.js";
 import { REMEDY, REMEDY_ALONE, REMEDY_GROUP } from "../../log/remedy.js";
 import { memberId } from "../../member-id.js";
 import { asError, type Task } from "../../task.js";
-import type { Group } from "../group.js";
+import type { GroupContext } from "../context.js";
 import { SessionTable } from "../sessions/table.js";
 import { type Restored, restoreFrom, TentativeRestore } from "../snapshots/restore.js";
 import { positionOf } from "../snapshots/snapshot-file.js";
@@ -31,9 +31,11 @@ export interface LoadedState<Machine> {
   readonly owner: CheckpointOwner | null;
 }
 
+type Context<Machine> = Pick<GroupContext<Machine>, "clock" | "founding" | "hostProcess" | "newMachine" | "number" | "options">;
+
 export class StateLoader<Machine extends StateMachine> implements StoredGroup {
   readonly number: number;
-  readonly #group: Group<Machine>;
+  readonly #group: Context<Machine>;
   /** The initial state machine, until it is passed to the group. */
   #machine: Machine | null = null;
   #durable: DurableStorage | null = null;
@@ -50,7 +52,7 @@ export class StateLoader<Machine extends StateMachine> implements StoredGroup {
     return machine;
   });
 
-  constructor(group: Group<Machine>) {
+  constructor(group: Context<Machine>) {
     this.number = group.number;
     this.#group = group;
   }

@@ -7,9 +7,9 @@
  *
  * User code therefore delays a heartbeat by at most the time limit and half an interval, however many slow pieces are waiting.
  */
+import type { Raft } from "../../../core/raft.js";
 import type { Micros } from "../../../core/types.js";
 import type { Clock } from "../../ports.js";
-import type { Group } from "../group.js";
 
 export const SLICE_MICROS = 10_000;
 
@@ -81,6 +81,6 @@ export class TimeSlices {
 }
 
 /** The time limit of a definition without `timeLimitMs`. A single member has none, because it cannot lose an election. */
-export function defaultTimeLimitMs({ running, options }: Group): number {
-  return running?.raft.configuration.members.length === 1 ? Number.POSITIVE_INFINITY : Math.ceil(options.electionTimeoutMs / 2);
+export function defaultTimeLimitMs(raft: Raft | undefined, options: { readonly electionTimeoutMs: number }): number {
+  return raft?.configuration.members.length === 1 ? Number.POSITIVE_INFINITY : Math.ceil(options.electionTimeoutMs / 2);
 }

@@ -12,14 +12,12 @@ import type { Raft } from "../../../core/raft.js";
 import type { Index, MemberId, Term } from "../../../core/types.js";
 import { type LeaderHint, RaftError } from "../../api/errors.js";
 import type { MembershipProgress, MembershipResult, NewMember } from "../../api/node.js";
-import type { StateMachine } from "../../api/state-machine.js";
 import { memberId, memberName } from "../../member-id.js";
 import type { TimerHandle } from "../../ports.js";
 import type { Moved } from "../../wire/notes.js";
+import type { GroupContext } from "../context.js";
 import type { Driver } from "../driver.js";
-import type { Group } from "../group.js";
-import { notExecuted, unknownOutcome } from "../proposals/proposals.js";
-import { type Settle, settleNow } from "../requests.js";
+import { notExecuted, type Settle, settleNow, unknownOutcome } from "../outcomes.js";
 
 /** A requested change, in terms of member names. Omitted lists are empty. */
 export type WantedChange =
@@ -56,9 +54,9 @@ interface Pending {
 }
 
 export interface MembershipParts {
-  readonly group: Pick<Group, "clock" | "leader" | "mayReturn" | "warning">;
+  readonly group: Pick<GroupContext, "clock" | "leader" | "mayReturn" | "warning">;
   readonly raft: Raft;
-  readonly driver: Pick<Driver<StateMachine>, "leadership" | "newRequestId" | "tell">;
+  readonly driver: Pick<Driver, "leadership" | "newRequestId" | "tell">;
   /** The ID of the node that answered at this member's address. */
   readonly connectedAs: (member: MemberRecord) => MemberId | null;
   /** Members that are reachable at an address they announced, which differs from the one in the log. */

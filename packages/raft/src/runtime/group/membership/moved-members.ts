@@ -16,8 +16,7 @@ import { memberName } from "../../member-id.js";
 import type { PeerAddress } from "../../ports.js";
 import type { Moved } from "../../wire/notes.js";
 import { encodeNote, MOVED_SINCE } from "../../wire/payload.js";
-import type { Group } from "../group.js";
-import type { GroupPeers } from "../group-process.js";
+import type { GroupPeers } from "../context.js";
 
 interface Claim {
   readonly address: string;
@@ -28,7 +27,7 @@ interface Claim {
 const NOBODY: readonly Moved[] = [];
 
 export class MovedMembers {
-  readonly #group: Group;
+  readonly #group: number;
   readonly #peers: GroupPeers;
   readonly #raft: Raft;
   /** The addresses that members, including this one, have announced for themselves. */
@@ -36,11 +35,10 @@ export class MovedMembers {
   /** The addresses at which other peers report reaching a member. */
   readonly #hints = new Map<MemberId, string>();
 
-  constructor(group: Group, raft: Raft) {
+  constructor(peers: GroupPeers, group: number, raft: Raft, ownAddress: string) {
     this.#group = group;
-    this.#peers = group.hostProcess.peers;
+    this.#peers = peers;
     this.#raft = raft;
-    const { address: ownAddress } = group.options;
     const listed = this.#listed(raft.id);
     if (listed !== null && listed !== ownAddress && !isEveryAddress(ownAddress))
       this.#claims.set(raft.id, { address: ownAddress, from: listed });
@@ -90,7 +88,7 @@ export class MovedMembers {
   }
 
   #tell(peer: string, moved: Moved): void {
-    if (this.#peers.speaks(peer, MOVED_SINCE)) this.#peers.send(peer, encodeNote(this.#group.number, { kind: "moved", moved }));
+    if (this.#peers.speaks(peer, MOVED_SINCE)) this.#peers.send(peer, encodeNote(this.#group, { kind: "moved", moved }));
   }
 
   /** The moves that this node can confirm: its own, and those of members that it has reached at their announced addresses. */

@@ -5,21 +5,23 @@
 import type { Raft } from "../../../core/raft.js";
 import type { Index, MemberId } from "../../../core/types.js";
 import { memberName } from "../../member-id.js";
-import type { Group } from "../group.js";
+import type { GroupContext } from "../context.js";
 import type { NodeStorage } from "../storage.js";
 
 /** The index of an imported snapshot's configuration. In a bootstrapped cluster, it holds the first leader's no-op. */
 const IMPORTED_AT = 1;
 
+type Context = Pick<GroupContext, "hostProcess" | "mayReturn" | "warning">;
+
 export class RemovalDetection {
-  readonly #group: Group;
+  readonly #group: Context;
   readonly #raft: Raft;
   readonly #storage: NodeStorage;
   #takenInAt: Index | null;
   /** The last node whose report was disregarded. A node repeats its report with every pre-vote. */
   #disregarded: MemberId | null = null;
 
-  constructor(group: Group, raft: Raft, storage: NodeStorage) {
+  constructor(group: Context, raft: Raft, storage: NodeStorage) {
     this.#group = group;
     this.#raft = raft;
     this.#storage = storage;

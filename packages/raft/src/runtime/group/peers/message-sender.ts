@@ -2,7 +2,7 @@
 import type { AppendEntries, Message } from "../../../core/message.js";
 import type { MemberId } from "../../../core/types.js";
 import { encodeMessage } from "../../wire/messages.js";
-import type { GroupPeers } from "../group-process.js";
+import type { GroupPeers } from "../context.js";
 
 /** Payloads of at least this size are freed explicitly. */
 const LARGE_BYTES = 64 * 1024;

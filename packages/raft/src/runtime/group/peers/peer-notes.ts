@@ -5,21 +5,28 @@
 import { isPlaceholder, type MemberRecord } from "../../../core/membership/configuration.js";
 import { isLearner, isVoter } from "../../../core/membership/quorum.js";
 import type { Message } from "../../../core/message.js";
+import type { Raft } from "../../../core/raft.js";
 import type { Entry, Index, MemberId } from "../../../core/types.js";
-import type { StateMachine } from "../../api/state-machine.js";
 import { memberOf } from "../../member-id.js";
 import type { PeerHello } from "../../ports.js";
 import type { AppliedBlock, DivergenceNote } from "../../wire/notes.js";
 import { encodeNote, type GroupPayload, MACHINE_NOTES_SINCE, type PeerLog } from "../../wire/payload.js";
+import type { GroupContext } from "../context.js";
 import { AppliedChecksums, BLOCK_ENTRIES, REMEMBERED_BLOCKS } from "../divergence/applied-checksums.js";
 import { DivergenceDetection } from "../divergence/divergence.js";
-import type { Group } from "../group.js";
+import type { Driver } from "../driver.js";
 import type { CodeVersions } from "../machine/code-versions.js";
+import type { MembershipWork } from "../membership/membership.js";
 import type { MovedMembers } from "../membership/moved-members.js";
-import type { StartedGroup } from "../start-group.js";
+import type { RemovalDetection } from "../membership/removal-detection.js";
 
-interface PeerNotesParts extends Pick<StartedGroup<StateMachine>, "raft" | "driver" | "membership" | "removal" | "search"> {
-  readonly group: Group;
+interface PeerNotesParts {
+  readonly group: Pick<GroupContext, "founding" | "hostProcess" | "leave" | "number" | "options" | "publish">;
+  readonly raft: Raft;
+  readonly driver: Pick<Driver, "connected" | "disconnected" | "received" | "schedule" | "tell">;
+  readonly membership: Pick<MembershipWork, "consider" | "heardPast">;
+  readonly removal: RemovalDetection;
+  readonly search: { readonly isSearching: boolean };
   readonly moved: MovedMembers;
   readonly versions: CodeVersions | null;
 }

@@ -5,8 +5,9 @@ import type { ProposeRefusal } from "../../../core/replication/log-append.js";
 import type { MemberId, Micros } from "../../../core/types.js";
 import type { Clock } from "../../ports.js";
 import type { Execution, Request } from "../machine/execution.js";
+import { notExecuted } from "../outcomes.js";
 import type { Proposal } from "./proposal.js";
-import { notExecuted, type Proposals } from "./proposals.js";
+import type { Proposals } from "./proposals.js";
 
 /** The maximum number of commands forwarded in one message. */
 const BATCH_COUNT = 4096;

@@ -5,18 +5,14 @@
  */
 
 import type { Index, MemberId, Micros, Term } from "../../../core/types.js";
-import { type LeaderHint, RaftError } from "../../api/errors.js";
+import { RaftError } from "../../api/errors.js";
 import type { ProposeResult } from "../../api/node.js";
-import type { ErrorReason } from "../../api/structured-error.js";
 import { PayloadArena } from "../../log/record.js";
+import { notExecuted, unknownOutcome, WHO_IS_UP } from "../outcomes.js";
 import type { SessionReply } from "../sessions/table.js";
 import { Lanes } from "./lanes.js";
 import { expiryOf, type Proposal, ProposalList } from "./proposal.js";
 
-/** A hint at the most common cause of a timeout. */
-export const WHO_IS_UP = "Is a majority of the members up? A new cluster needs all of its initial members to bootstrap.";
-/** Error codes for which a retry on the same node would fail again. */
-const FINAL: ReadonlySet<string> = new Set(["tooLarge", "closed", "failed"]);
 /** Proposals that were forwarded to a leader in one request, and await its response. */
 interface Forwarded {
   readonly proposals: Proposal[];
@@ -38,31 +34,6 @@ export interface Held {
 const NOTHING: Held = { count: 0, bytes: 0 };
 const EMPTY = new Uint8Array(0);
 const NEVER = Number.MAX_SAFE_INTEGER;
-
-export function notExecuted(
-  code: "timeout" | "aborted" | "closed" | "overloaded" | "tooLarge" | "notLeader" | "failed" | "removed",
-  message: string,
-  leader: LeaderHint | null = null,
-  cause?: unknown,
-  reason?: ErrorReason,
-): RaftError {
-  const retry = code === "removed" ? "elsewhere" : FINAL.has(code) ? (leader === null ? "never" : "elsewhere") : "now";
-  return new RaftError(code, message, { outcome: "not-executed", retry, leader, cause, reason });
-}
-
-export function unknownOutcome(
-  code: "timeout" | "aborted" | "closed" | "failed" | "removed" | "leadershipLost",
-  message: string,
-  leader: LeaderHint | null = null,
-  cause?: unknown,
-): RaftError {
-  return new RaftError(code, message, {
-    outcome: "unknown",
-    retry: code === "closed" || code === "failed" || code === "removed" ? "elsewhere" : "now",
-    leader,
-    cause,
-  });
-}
 
 function replaced(): RaftError {
   const message = "the leader was replaced before it could commit this command; it was not executed";

@@ -8,9 +8,8 @@ import { invalid } from "../../api/given-options.js";
 import type { ProposeResult } from "../../api/node.js";
 import type { StateMachine } from "../../api/state-machine.js";
 import type { TimerHandle } from "../../ports.js";
-import type { Group } from "../group.js";
-import { notExecuted } from "../proposals/proposals.js";
-import { checkTimeout, type GiveUp, refuseSize, type Settle, settleNow } from "../requests.js";
+import { type GiveUp, notExecuted, type Settle, settleNow } from "../outcomes.js";
+import { checkTimeout, type RequestTarget, refuseSize } from "../requests.js";
 import type { SessionRequest } from "./request.js";
 import { asUnknown, retryUntilKnown } from "./retry-until-known.js";
 import type { SessionReply } from "./table.js";
@@ -32,7 +31,7 @@ export interface OpenRequest {
  * @internal
  */
 export function openClientSession<Machine extends StateMachine>(
-  node: Group<Machine>,
+  node: RequestTarget<Machine>,
   { expireAfterMs = DEFAULT_EXPIRE_AFTER_MS, resume, keepAlive = true, timeoutMs }: OpenRequest,
   settle: Settle<ClientSession<Machine>>,
 ): GiveUp | null {
@@ -52,7 +51,7 @@ export class ClientSession<Machine extends StateMachine> {
   readonly id: Index;
   readonly expireAfter: Micros;
   readonly maxRequests: number;
-  readonly #node: Group<Machine>;
+  readonly #node: RequestTarget<Machine>;
   #nextSequence: number;
   /**
    * Sequence numbers below this one may have been used by a previous client, which did not learn the outcome of its last
@@ -69,7 +68,7 @@ export class ClientSession<Machine extends StateMachine> {
 
   /** `resumedAt` is the next sequence number of a resumed session, or null for a new one. */
   constructor(
-    node: Group<Machine>,
+    node: RequestTarget<Machine>,
     { session, expireAfter, maxRequests }: Extract<SessionReply, { readonly type: "opened" }>,
     resumedAt: number | null,
     keepAlive: boolean,

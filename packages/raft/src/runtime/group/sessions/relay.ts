@@ -2,18 +2,9 @@
 import type { RaftError } from "../../api/errors.js";
 import { invalid } from "../../api/given-options.js";
 import type { ProposeResult, SessionPosition } from "../../api/node.js";
-import type { Group } from "../group.js";
+import { type GiveUp, type Settle, settleNow } from "../outcomes.js";
 import type { SettleProposal } from "../proposals/proposal.js";
-import {
-  checkCaller,
-  checkTimeout,
-  deadline,
-  type GiveUp,
-  refuseSize,
-  type Settle,
-  settleNow,
-  submitSessionRequest,
-} from "../requests.js";
+import { checkCaller, checkTimeout, deadline, type RequestTarget, refuseSize, submitSessionRequest } from "../requests.js";
 import { errorOf } from "./client-session.js";
 import { encodeSessionRequest } from "./request.js";
 
@@ -21,7 +12,7 @@ import { encodeSessionRequest } from "./request.js";
 const LANE = "remote sessions";
 
 export function relayCommand(
-  node: Group,
+  node: RequestTarget,
   position: SessionPosition,
   command: Uint8Array,
   timeoutMs: number | undefined,

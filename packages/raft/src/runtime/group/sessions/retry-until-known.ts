@@ -4,10 +4,9 @@
  */
 import { RaftError } from "../../api/errors.js";
 import type { TimerHandle } from "../../ports.js";
-import type { Group } from "../group.js";
+import { type GiveUp, notExecuted, unexplained, unknownOutcome } from "../outcomes.js";
 import type { SettleProposal } from "../proposals/proposal.js";
-import { notExecuted, unknownOutcome } from "../proposals/proposals.js";
-import { deadline, type GiveUp, submitSessionRequest, unexplained } from "../requests.js";
+import { deadline, type RequestTarget, submitSessionRequest } from "../requests.js";
 import { encodeSessionRequest, type SessionRequest } from "./request.js";
 import type { SessionReply } from "./table.js";
 
@@ -16,7 +15,7 @@ import type { SessionReply } from "./table.js";
  * have an unknown outcome. Returns a function that abandons and settles the request.
  */
 export function retryUntilKnown(
-  node: Group,
+  node: RequestTarget,
   asked: SessionRequest,
   timeoutMs: number | undefined,
   settle: (error: RaftError | null, reply: SessionReply | null, inDoubt: boolean) => void,

@@ -14,7 +14,7 @@ import { ENTRY_TYPES } from "../../log/record.js";
 import { big64, raw, struct, text, u64 } from "../../wire/fields.js";
 import { BodyReader, ChunkCutter } from "./snapshot-body.js";
 
-export const BACKUP_FORMAT = 1;
+const BACKUP_FORMAT = 1;
 const MAGIC = "QuorateBackup";
 const HEADER_BYTES = 9;
 const FrameType = { head: 1, snapshot: 2, entry: 3, end: 4 } as const;

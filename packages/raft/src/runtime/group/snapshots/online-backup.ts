@@ -3,8 +3,8 @@
  */
 import { isSameContent, type SnapshotContent } from "../../../core/message.js";
 import { RaftError } from "../../api/errors.js";
-import type { Group } from "../group.js";
-import { submitRead } from "../requests.js";
+import type { GroupContext } from "../context.js";
+import { type RequestTarget, submitRead } from "../requests.js";
 import { type BackupHead, BackupWriter } from "./backup-file.js";
 import type { SnapshotStore } from "./snapshot-store.js";
 import type { SnapshotWork } from "./snapshot-work.js";
@@ -18,7 +18,7 @@ export interface BackupSource {
 }
 
 export function openBackup(
-  group: Group,
+  group: RequestTarget & Pick<GroupContext, "hostProcess" | "storage">,
   takenAt: string,
   opened: (error: Error | null, source: BackupSource | null) => void,
 ): void {

@@ -23,7 +23,7 @@ const END = 0xffffffff;
 const END_BYTES = 16;
 const MAX_METADATA_BYTES = 256 * 1024;
 /** The largest chunk that is written or accepted. */
-export const MAX_CHUNK_BYTES = 16 * 1024 * 1024;
+const MAX_CHUNK_BYTES = 16 * 1024 * 1024;
 
 /** Writes a body, part by part. */
 export class BodyWriter {

@@ -10,7 +10,7 @@ import { causeOf } from "../machine/user-code.js";
 import { type Restored, restoreFrom, TentativeRestore } from "./restore.js";
 import { positionOf } from "./snapshot-file.js";
 import type { SnapshotReceiving } from "./snapshot-store.js";
-import type { SnapshotParts } from "./snapshot-work.js";
+import type { SnapshotParts, SnapshotWork } from "./snapshot-work.js";
 
 /** A snapshot that is being received from the leader. */
 interface Receiving<Machine extends StateMachine> {
@@ -38,12 +38,6 @@ export interface SharedWork {
   readonly afterFile: () => void;
 }
 
-export interface SnapshotTakeover {
-  readonly writeChunk: (request: SnapshotWriteRequest) => void;
-  /** Discards the partially received snapshot. */
-  readonly dropPartial: () => void;
-}
-
 /** A new instance that can be discarded. Null for an on-disk state machine, or if the factory always returns the same. */
 function spareMachine<Machine extends StateMachine>({ group, host }: SnapshotParts<Machine>): Machine | null {
   const machine = host.durable === null ? group.newMachine() : null;
@@ -53,7 +47,7 @@ function spareMachine<Machine extends StateMachine>({ group, host }: SnapshotPar
 export function createTakeover<Machine extends StateMachine>(
   parts: SnapshotParts<Machine>,
   { isStopped, orFail, inTurn, whenIdle, afterFile }: SharedWork,
-): SnapshotTakeover {
+): Pick<SnapshotWork, "writeChunk" | "dropPartial"> {
   const { group, raft, driver, host, files } = parts;
   let receiving: Receiving<Machine> | null = null;
   let restoring = false;
@@ -130,7 +124,7 @@ export function createTakeover<Machine extends StateMachine>(
           if (host.durable === null) host.replace(machine, sessions);
           else host.replaceDurable(metadata, sessions, lastChunk);
           driver.stateReplaced();
-          group.proposals.skippedTo(position.index);
+          parts.proposals.skippedTo(position.index);
           group.publish({ type: "snapshotRestored", lastIncludedIndex: position.index });
         });
       }, what);
@@ -151,7 +145,7 @@ export function createTakeover<Machine extends StateMachine>(
     const current = receiving;
     if (current === null || current.position.index !== position.index || current.position.term !== position.term) return;
     current.file.write(request.offset, request.data, (error) => {
-      parts.free(request.data);
+      parts.peers.free(request.data);
       if (isStopped() || receiving !== current) return;
       if (error !== null) {
         current.file.abort();

@@ -16,10 +16,12 @@ import type { Entry, Index, LogPosition, Micros, Term } from "../../../core/type
 import type { DurableStorage, StateMachine } from "../../api/state-machine.js";
 import type { GroupLog } from "../../log/group-log.js";
 import { Pace } from "../../pace.js";
+import { asError } from "../../task.js";
+import type { GroupContext, GroupPeers } from "../context.js";
 import type { Driver } from "../driver.js";
-import type { Group } from "../group.js";
 import type { MachineHost } from "../machine/machine-host.js";
 import { causeOf, guard } from "../machine/user-code.js";
+import type { Proposals } from "../proposals/proposals.js";
 import { createLogFreeing } from "./log-freeing.js";
 import { LogTrimming } from "./log-trimming.js";
 import { readingAhead } from "./read-ahead.js";
@@ -30,14 +32,14 @@ import { STAGGERED_BYTES, Stagger } from "./stagger.js";
 import { MAX_WAITS, patientCompactionPoint } from "./trailing.js";
 
 export interface SnapshotParts<Machine extends StateMachine> {
-  readonly group: Group<Machine>;
+  readonly group: Pick<GroupContext<Machine>, "clock" | "fail" | "newMachine" | "options" | "publish" | "warning">;
+  readonly proposals: Pick<Proposals, "skippedTo">;
   readonly raft: Raft;
-  readonly driver: Driver<Machine>;
+  readonly driver: Pick<Driver, "stateReplaced" | "tell">;
   readonly host: MachineHost<Machine>;
   readonly files: SnapshotStore;
   readonly log: GroupLog;
-  /** Releases the buffer of a received message (`Transport.free`). */
-  readonly free: (bytes: Uint8Array) => void;
+  readonly peers: Pick<GroupPeers, "free">;
 }
 
 export interface SnapshotWork {
@@ -116,7 +118,7 @@ export function createSnapshotWork<Machine extends StateMachine>(parts: Snapshot
     try {
       return body();
     } catch (error) {
-      group.fail(`${what}${error instanceof Error ? error.message : String(error)}`, causeOf(error));
+      group.fail(`${what}${asError(error).message}`, causeOf(error));
       return null;
     }
   };

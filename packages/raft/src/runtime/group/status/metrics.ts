@@ -1,7 +1,7 @@
 /** A node's Prometheus metrics, which docs/guides/monitoring.md lists. They are computed on request, from its status. */
 import type { NodeEvent, NodeStatus, PeerStatus } from "../../api/node.js";
 import { exposition, type Labels, type Metric } from "../../prometheus.js";
-import type { Group } from "../group.js";
+import type { GroupContext } from "../context.js";
 
 /** Counts the events that the status does not reflect. */
 export class EventCounts {
@@ -66,7 +66,13 @@ function perPeer({ peers }: NodeStatus, read: (peer: PeerStatus) => number | boo
   return [...values].flatMap(([peer, value]) => (value === null ? [] : [[{ peer }, value]]));
 }
 
-export function metricsOf(groups: readonly Group[]): string {
+interface MetricsSource extends Pick<GroupContext, "options"> {
+  readonly name: string | null;
+  readonly counts: EventCounts;
+  status(): NodeStatus;
+}
+
+export function metricsOf(groups: readonly MetricsSource[]): string {
   return exposition(
     METRICS,
     groups.map((group) => [

@@ -10,8 +10,9 @@
 import type { Index, Micros } from "../../../core/types.js";
 import type { RaftError } from "../../api/errors.js";
 import type { TimerHandle } from "../../ports.js";
-import type { Group } from "../group.js";
+import type { GroupContext } from "../context.js";
 import { submitQuery } from "../requests.js";
+import { type StatusSource, statusOf } from "./status.js";
 
 /** The following durations are in election timeouts. An election starts at most two timeouts after the leader's last message. */
 const GRACE_TIMEOUTS = 3;
@@ -19,8 +20,10 @@ const READ_TIMEOUTS = 2;
 /** The interval between reads without a sign of trouble. In a large cluster, it is one timeout per member. */
 const ROUTINE_TIMEOUTS = 5;
 
+type Context = StatusSource & Pick<GroupContext, "warning"> & { readonly stall: string | null };
+
 export class Readiness {
-  readonly #group: Group;
+  readonly #group: Context;
   readonly #electionMicros: Micros;
   #timer: TimerHandle | null = null;
   /** When a read last succeeded, or null if none has. */
@@ -34,7 +37,7 @@ export class Readiness {
   /** The number of consecutive ticks at which the log was stalled. */
   #stalledTicks = 0;
 
-  constructor(group: Group) {
+  constructor(group: Context) {
     this.#group = group;
     this.#electionMicros = group.options.electionTimeoutMs * 1000;
     this.#soundAt = group.clock.now();
@@ -68,7 +71,7 @@ export class Readiness {
     }
     if (obstacles.length > 0) return obstacles.join("; ");
     if (state === "joining") return "an existing member must add it with node.membership.add";
-    const missing = this.#group.status().peers.filter(({ connected }) => !connected);
+    const missing = statusOf(this.#group).peers.filter(({ connected }) => !connected);
     if (missing.length === 0) return "no leader is known";
     return `no connection to ${missing.map(({ name, address }) => `${name} at ${address}`).join(", ")}`;
   }

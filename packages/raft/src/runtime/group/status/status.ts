@@ -10,11 +10,16 @@ import { unreachableIn } from "../../api/reachable-address.js";
 import { hexadecimal } from "../../cluster-id.js";
 import { GROUP } from "../../log/group-log.js";
 import { incarnationText, memberName } from "../../member-id.js";
+import type { GroupContext } from "../context.js";
 import { describeDivergence } from "../divergence/divergence.js";
-import type { Group } from "../group.js";
+import type { RequestTarget } from "../requests.js";
 import { SessionTable } from "../sessions/table.js";
 
-export function statusOf(group: Group): NodeStatus {
+export interface StatusSource extends RequestTarget, Pick<GroupContext, "hostProcess" | "number" | "storage"> {
+  readonly obstacles: readonly string[];
+}
+
+export function statusOf(group: StatusSource): NodeStatus {
   const { options, storage, state, failure, obstacles } = group;
   const raft = group.running?.raft ?? null;
   const now = group.clock.now();
@@ -110,7 +115,7 @@ function membersOf(raft: Raft | null): Pick<NodeStatus, "voters" | "learners" | 
   };
 }
 
-function peersOf({ number, options, hostProcess: { peers } }: Group, raft: Raft | null): readonly PeerStatus[] {
+function peersOf({ number, options, hostProcess: { peers } }: StatusSource, raft: Raft | null): readonly PeerStatus[] {
   const isListed = (id: MemberId): boolean => raft?.configuration.members.some((member) => member.id === id) === true;
   // List members first. That a member is dialed only by address, because it replaced another there, is an internal detail.
   const members = (raft?.reachable ?? []).filter(({ id }) => !isPlaceholder(id) || isListed(id));
@@ -150,7 +155,7 @@ function configurationStatusOf(raft: Raft | null): ConfigurationStatus {
  * Operators deploy changed commands once a conversion is reported. Until this member has dropped the log before the conversion, a
  * restart would replay that log with the changed commands, so the conversion is not reported yet.
  */
-function machineStatusOf({ running }: Group, executor: Executor): MachineStatus {
+function machineStatusOf({ running }: StatusSource, executor: Executor): MachineStatus {
   const status = { ...executor.status(), waitingFor: running?.execution?.leader?.waitingFor() ?? [] };
   const mayReplay = running !== null && running.raft.logStart.index < (running.host.machine.logBarrier ?? 0);
   return mayReplay ? { ...status, stateVersion: 0 } : status;

@@ -1,32 +1,42 @@
-/** What a group needs from the process that hosts it. process/host-process.ts and process/peers.ts implement and describe it. */
+/** What the parts of a group may use of the group and of its process. Each part picks the members that it needs. */
 import type { Configuration, MemberRecord } from "../../core/membership/configuration.js";
-import type { MemberId, Micros } from "../../core/types.js";
+import type { Index, MemberId, Micros } from "../../core/types.js";
+import type { LeaderHint } from "../api/errors.js";
+import type { NodeEvent } from "../api/node.js";
 import type { NodeOptions } from "../api/options.js";
-import type { StateMachine } from "../api/state-machine.js";
 import type { Channel, Clock, PeerAddress, PeerHello, Random } from "../ports.js";
-import type { Task } from "../task.js";
 import type { FounderRecord } from "../wire/notes.js";
-import type { Group } from "./group.js";
-import type { LoadedState } from "./machine/state-loader.js";
 import type { TimeSlices } from "./machine/time-slices.js";
-import type { NodeStorage, StoredGroup } from "./storage.js";
+import type { NodeStorage } from "./storage.js";
 
-export interface GroupProcess {
+/** group.ts implements and describes it. */
+export interface GroupContext<Machine = unknown> {
+  readonly number: number;
+  readonly founding: Configuration | null;
+  readonly mayReturn: boolean;
   readonly options: NodeOptions;
-  readonly clusterId: Uint8Array;
   readonly clock: Clock;
+  readonly hostProcess: ProcessServices;
+  readonly storage: NodeStorage | null;
+  readonly blocker: string | null;
+  readonly newMachine: () => Machine;
+  leader(): LeaderHint | null;
+  publish(event: NodeEvent): void;
+  warning(message: string): void;
+  leave(configurationIndex: Index): void;
+  fail(reason: string, cause?: unknown): void;
+}
+
+/** process/host-process.ts and process/peers.ts implement and describe it. */
+export interface ProcessServices {
+  readonly clusterId: Uint8Array;
   readonly random: Random;
   readonly slices: TimeSlices;
   readonly peers: GroupPeers;
-  places: readonly PeerAddress[];
+  readonly places: readonly PeerAddress[];
   readonly idleHeartbeatMicros: Micros;
   readonly isInitialMember: boolean;
-  readonly diskShortage: string | null;
-  storageOf(group: StoredGroup): Task<NodeStorage>;
-  giveUpDirectory(group: Group, done: () => void): void;
   initialConfigurationOf(incarnation: bigint, initialMembers: readonly FounderRecord[]): Configuration | null;
-  begin(group: Group, loaded: LoadedState<StateMachine>): void;
-  end(group: Group, done: () => void): void;
   flush(): void;
   watchReads(): () => boolean;
 }
@@ -42,5 +52,6 @@ export interface GroupPeers {
   speaks(name: string, version: number): boolean;
   wayTo(to: MemberId, channel: Channel): string | null;
   send(name: string, payload: Uint8Array, channel?: Channel): boolean;
+  /** Releases the buffer of a message (`Transport.free`). */
   free(bytes: Uint8Array): void;
 }

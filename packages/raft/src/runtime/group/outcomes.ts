@@ -1,0 +1,56 @@
+/** How requests of every kind are settled, and the errors that tell a caller whether its request was executed. */
+import { type LeaderHint, RaftError } from "../api/errors.js";
+import type { ErrorReason } from "../api/structured-error.js";
+
+/** A hint at the most common cause of a timeout. */
+export const WHO_IS_UP = "Is a majority of the members up? A new cluster needs all of its initial members to bootstrap.";
+/** Error codes for which a retry on the same node would fail again. */
+const FINAL: ReadonlySet<string> = new Set(["tooLarge", "closed", "failed"]);
+
+/** Called once with a request's result or error. */
+export type Settle<T> = (error: RaftError | null, result: T | null) => void;
+
+export type GiveUp = (code: "aborted") => void;
+
+/** Settles a request that was never submitted. */
+export function settleNow<T>(settle: Settle<T>, error: RaftError | null, result: T | null = null): null {
+  settle(error, result);
+  return null;
+}
+
+export function notExecuted(
+  code: "timeout" | "aborted" | "closed" | "overloaded" | "tooLarge" | "notLeader" | "failed" | "removed",
+  message: string,
+  leader: LeaderHint | null = null,
+  cause?: unknown,
+  reason?: ErrorReason,
+): RaftError {
+  const retry = code === "removed" ? "elsewhere" : FINAL.has(code) ? (leader === null ? "never" : "elsewhere") : "now";
+  return new RaftError(code, message, { outcome: "not-executed", retry, leader, cause, reason });
+}
+
+export function unknownOutcome(
+  code: "timeout" | "aborted" | "closed" | "failed" | "removed" | "leadershipLost",
+  message: string,
+  leader: LeaderHint | null = null,
+  cause?: unknown,
+): RaftError {
+  return new RaftError(code, message, {
+    outcome: "unknown",
+    retry: code === "closed" || code === "failed" || code === "removed" ? "elsewhere" : "now",
+    leader,
+    cause,
+  });
+}
+
+/** The error for a read that was not confirmed before its deadline. */
+export function readTimedOut(blocker: string | null): RaftError {
+  return notExecuted("timeout", `timeoutMs elapsed before the read could be served. ${blocker ?? WHO_IS_UP}`);
+}
+
+/**
+ * The error for a request settled with neither a result nor an error. This should never happen, and reports an unknown outcome.
+ */
+export function unexplained(): RaftError {
+  return new RaftError("failed", "the request was settled without a reason", { outcome: "unknown", retry: "now" });
+}
