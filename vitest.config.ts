@@ -1,62 +1,10 @@
 import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { dirname, relative, resolve } from "node:path";
 import { pathToFileURL } from "node:url";
-import { createFilter, defaultServerConditions, type Plugin } from "vite";
+import { defaultServerConditions, type Plugin } from "vite";
 import { defineConfig } from "vitest/config";
 import { CountReporter } from "./scripts/count-reporter.ts";
 
-/** Slow files, which `npm test` leaves out. They run with `TESTS=all`, as in `.ci/run`, or when they are named on the command line. */
-const LONG = [
-  "examples/test/{bank,feature-flags,many-groups,nightly-job,on-disk,payment,seats,simulate}.test.ts",
-  "packages/console/test/console/{cluster,login,page}.test.ts",
-  "packages/console/test/playground/**",
-  "packages/quorate/test/cli/{auth,member,etcd/limits,etcd/membership}.test.ts",
-  "packages/quorate/test/cli/{auth-processes,check,hold,offline,processes,simulate,standard-output,supervisor}.test.ts",
-  "packages/quorate/test/cli/{backup-series,console,custom-machine,etcd/processes,jobs}.test.ts",
-  "packages/quorate/test/client/{docs,failover,failures,held,holders,login,tutorials,watch}.test.ts",
-  "packages/quorate/test/client/{exactly-once,lock,lock-keys,open-store,pause,reconnect}.test.ts",
-  "packages/quorate/test/client/job-{contract,retries}.test.ts",
-  "packages/quorate/test/deploy/**",
-  "packages/quorate/test/discovery/{deployments,in-place,takeover}.test.ts",
-  "packages/quorate/test/embedded/{attach,container,directories,discovery,docs,node-cluster,on-call,placements,pm2,reuse,running-work,shutdown,thread}.test.ts",
-  "packages/quorate/test/migration/**",
-  "packages/quorate/test/open-server.test.ts",
-  "packages/quorate/test/proof/**",
-  "packages/quorate/test/server/auth/{cluster,credentials,reset}.test.ts",
-  "packages/quorate/test/server/clients-{etcd3,etcdctl,etcdctl-holding,tls}.test.ts",
-  "packages/quorate/test/server/{auth-beside-etcd,beside-etcd,connection-limit,fuzz,grpc-busy-connection,overwriting}.test.ts",
-  "packages/quorate/test/server/{auth/indirect,console/cluster,deadlines,grpc-limits,leases,locks,member-changes}.test.ts",
-  "packages/quorate/test/server/{gateway,watch}/beside-etcd.test.ts",
-  "packages/quorate/test/server/{gateway/limits,range-stream}.test.ts",
-  "packages/quorate/test/server/{peer-urls,space,tls-port,waiting}.test.ts",
-  "packages/quorate/test/sim/**",
-  "packages/quorate/test/testing/{advance,cluster,leftovers,memory-store}.test.ts",
-  "packages/quorate/test/store/{key-index,model,pages,steps,tidying}.test.ts",
-  "packages/quorate/test/server/{console/data,grpc-requests,health,options,pipeline}.test.ts",
-  "packages/quorate/test/{cli/etcd/listeners,client/connect,client/outcome,client/tls,embedded/pause-checks}.test.ts",
-  "packages/raft/test/platform/{discover,monitoring,tls-files}.test.ts",
-  "packages/raft/test/runtime/{divergence,log/log-joint,offline/recover,process/shared-log}.test.ts",
-  "packages/quorate/test/transport/{floods,fuzz,stream-data}.test.ts",
-  "packages/quorate/test/{embedded/host-process,faults/seeds}.test.ts",
-  "test/architecture/{consumer,published,release,server-modules}.test.ts",
-  "packages/raft/test/check/{budget,html,objects,random}.test.ts",
-  "test/mutants/command.test.ts",
-  "packages/raft/test/platform/{recover,tls-node}.test.ts",
-  "packages/raft/test/proof/{fifty-starts,killed-leader,order,repair,sigstop,stalled-disk,strace,user-code}.test.ts",
-  "packages/raft/test/runtime/discovery/{copies,replicas}.test.ts",
-  "packages/raft/test/runtime/group/sessions/table-random.test.ts",
-  "packages/raft/test/runtime/log/{disk-faults-cluster,disk-faults-log,log,log-damaged,log-history,log-reader}.test.ts",
-  "packages/raft/test/runtime/offline/{disaster,recover-damaged}.test.ts",
-  "packages/raft/test/runtime/process/other-names.test.ts",
-  "packages/raft/test/runtime/{bounds,log-trimming,one-pass-restore,snapshot-throttling}.test.ts",
-  "packages/raft/test/runtime/{durable,log/repair-interrupted,offline/repeated,raft-host}.test.ts",
-  "packages/raft/test/runtime/{log/disk-faults-node,process/group-files,snapshot-body,snapshot-turns,wire/payload}.test.ts",
-  "packages/raft/test/{machine/model,machine/repair,machine/versioned,platform/versioned-machine,sim/old-names}.test.ts",
-  "packages/raft/test/sim/versioned/**",
-  "packages/raft/test/sim/{crash-points,deployment,groups,reference}/**",
-  "packages/raft/test/sim/{determinism,leases,long-commands,pauses,power,power-more,programs,request-numbers}.test.ts",
-  "packages/raft/test/{core/random-cluster,platform/membership,platform/ownership,platform/tls}.test.ts",
-];
 /** These files leave no global state, sockets or processes behind, so they share workers and load each module only once. */
 const PURE = [
   "test/architecture/**/*.test.ts",
@@ -69,19 +17,23 @@ const SHARED = [
   ...["platform", "released"].map((folder) => `packages/raft/test/${folder}`),
 ];
 const CHANGES_GLOBALS = /\bvi\.|\bprocess\.(on|once|chdir|env\[.*\] =)|setPauseChecks|client\/(warnings|ways|scripted-cluster)/;
-const ALL = ["test/**/*.test.ts", "packages/*/test/**/*.test.ts", "examples/**/*.test.ts", "bench/**/*.test.ts"];
-const isAll = process.env["TESTS"] === "all" || process.argv.some((word) => word.endsWith(".test.ts"));
-/** Space-separated patterns of further files to leave out. Vitest's own `--exclude` does not apply to projects. */
-const EXCEPT = process.env["TESTS_EXCEPT"]?.match(/\S+/g) ?? [];
-const EXCLUDED = ["**/node_modules/**", "**/dist/**", ...EXCEPT, ...(isAll ? [] : LONG)];
+const ALL = ["{test,scripts,examples,bench}/**/*.test.ts", "packages/*/test/**/*.test.ts"];
 
-const isLong = createFilter(LONG, null, { resolve: false });
+/**
+ * A file's name determines when it runs: `x.test.ts` always, `x.slow.test.ts` with TESTS=all, and `x.suite.test.ts` only through
+ * its suite, which provides the programs or the isolation that it needs. A file that is named on the command line always runs.
+ */
+function excludedLevels(): readonly string[] {
+  if (process.argv.some((word) => word.endsWith(".test.ts"))) return [];
+  return process.env["TESTS"] === "all" ? ["suite"] : ["suite", "slow"];
+}
+const EXCLUDED = ["**/node_modules/**", "**/dist/**", ...excludedLevels().map((level) => `**/*.${level}.test.ts`)];
+
 const sharedFiles = SHARED.map((folder) => resolve(import.meta.dirname, folder))
   .filter((folder) => existsSync(folder))
   .flatMap((folder) => readdirSync(folder, { recursive: true, encoding: "utf8" }).map((file) => resolve(folder, file)))
-  .filter((path) => path.endsWith(".test.ts") && !CHANGES_GLOBALS.test(readFileSync(path, "utf8")))
-  .map((path) => relative(import.meta.dirname, path).replaceAll("\\", "/"))
-  .filter((path) => !isLong(path));
+  .filter((path) => /(?<!\.slow|\.suite)\.test\.ts$/.test(path) && !CHANGES_GLOBALS.test(readFileSync(path, "utf8")))
+  .map((path) => relative(import.meta.dirname, path).replaceAll("\\", "/"));
 
 /**
  * By default tests load the TypeScript sources, so `npx vitest` never runs against a stale build. `npm test` and `npm run suite` have

@@ -137,6 +137,6 @@ for (const [name, prepare] of Object.entries(SUITES)) {
       else if (passed < toReach) process.exitCode = 1;
     }
   } catch (error) {
-    console.log(`${name} skipped: ${error instanceof Error ? error.message : String(error)}`);
+    console.log(`skipped: ${name}: ${error instanceof Error ? error.message : String(error)}`);
   }
 }

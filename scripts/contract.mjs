@@ -5,13 +5,16 @@ import { buildGoProgram } from "./go-program.mjs";
 
 const NEWEST_ETCD = "3.7.5";
 const SERVER = "go.etcd.io/etcd/server/v3";
-const FILES = ["store", "lock", "watch", "job-contract"].map((name) => `packages/quorate/test/client/${name}.test.ts`);
+const FILES = [
+  ...["store", "lock.slow", "watch.slow", "job-contract.slow", "login.slow"].map((name) => `client/${name}`),
+  "server/gateway/beside-etcd.slow",
+].map((name) => `packages/quorate/test/${name}.test.ts`);
 
 const programs = ["etcd"];
 try {
   programs.push(buildGoProgram({ name: "etcd", package: SERVER, module: SERVER, version: NEWEST_ETCD }));
 } catch (error) {
-  // The other servers are still tested: .ci/run runs these files only here.
+  // The other servers are still tested.
   console.log(`skipped: etcd ${NEWEST_ETCD}: ${error instanceof Error ? error.message : String(error)}`);
 }
 const { status } = spawnSync(process.execPath, ["node_modules/vitest/vitest.mjs", "run", ...FILES], {

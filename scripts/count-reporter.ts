@@ -1,39 +1,50 @@
 /**
- * The closing line of a test run, alone on its line and last: `N passed, N failed`, with `, N skipped` if any. It counts
- * what really ran. A test file that could not be loaded and an error outside of any test count as one failure each, so
- * that "0 failed" is never printed over a broken run.
+ * Ends a test run with a `skipped: NAME` line for each skipped test, and then `N passed, N failed`, with `, N skipped` if any.
+ * A test file that could not be loaded and an error outside of any test count as one failure each, so that "0 failed" is never
+ * printed over a broken run.
+ *
+ * If PASSED_TESTS names a file, the names of the passed tests are appended to it, for scripts/checks.mjs.
  */
-import type { Reporter, TestModule, TestRunEndReason } from "vitest/node";
+import { appendFileSync } from "node:fs";
+import type { Reporter, TestModule, TestRunEndReason, Vitest } from "vitest/node";
 
 export class CountReporter implements Reporter {
-  #line: string | null = null;
+  #summary: string | null = null;
   #onExit = false;
+  #isFiltered = false;
 
-  onInit(vitest: { readonly config: { readonly watch: boolean } }): void {
+  onInit(vitest: Vitest): void {
+    this.#isFiltered = vitest.config.testNamePattern !== undefined;
     if (vitest.config.watch || this.#onExit) return;
     this.#onExit = true;
     // On exit, because the other reporters still print after the run has ended.
     process.once("exit", () => {
-      process.stdout.write(`${this.#line ?? "0 passed, 1 failed"}\n`);
+      process.stdout.write(`${this.#summary ?? "0 passed, 1 failed"}\n`);
     });
   }
 
   onTestRunEnd(modules: readonly TestModule[], unhandledErrors: readonly unknown[], reason: TestRunEndReason): void {
-    let passed = 0;
+    const passed: string[] = [];
+    const skipped: string[] = [];
     let failed = unhandledErrors.length;
-    let skipped = 0;
     for (const module of modules) {
       // Errors of the file itself: it could not be loaded, or a hook outside of any test threw.
       failed += module.errors().length;
       for (const suite of module.children.allSuites()) failed += suite.errors().length;
       for (const test of module.children.allTests()) {
         const { state } = test.result();
-        if (state === "passed") passed += 1;
+        const name = `${module.relativeModuleId} > ${test.fullName}`;
+        if (state === "passed") passed.push(name);
         else if (state === "failed") failed += 1;
-        else skipped += 1;
+        else skipped.push(name);
       }
     }
     if (reason !== "passed" && failed === 0) failed = 1;
-    this.#line = `${passed} passed, ${failed} failed${skipped > 0 ? `, ${skipped} skipped` : ""}`;
+    const record = process.env["PASSED_TESTS"];
+    if (record !== undefined) appendFileSync(record, passed.map((name) => `${name}\n`).join(""));
+    const counts = `${passed.length} passed, ${failed} failed${skipped.length > 0 ? `, ${skipped.length} skipped` : ""}`;
+    // A filter by title skips tests on purpose.
+    const named = this.#isFiltered ? [] : skipped;
+    this.#summary = [...named.map((name) => `skipped: ${name}`), counts].join("\n");
   }
 }

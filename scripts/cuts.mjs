@@ -58,7 +58,7 @@ const AS_ROOT = process.getuid?.() === 0 ? [] : ["--user", "--map-root-user"];
 const PREPARE = "mount -t tmpfs tmpfs /run && mkdir /run/netns";
 
 /** What is missing, or null. */
-function obstacle() {
+function missingRequirement() {
   for (const [program, debian] of /** @type {const} */ ([
     ["unshare", "util-linux"],
     ["ip", "iproute2"],
@@ -76,13 +76,13 @@ function obstacle() {
   return tried.status === 0 ? null : `this user can't make network namespaces here, try it as root: ${tried.stderr.trim()}`;
 }
 
-const missing = obstacle();
+const missing = missingRequirement();
 if (missing !== null) {
   console.log(`skipped: ${missing}`);
   console.log("0 passed, 0 failed");
   process.exit(0);
 }
-const vitest = [process.execPath, "node_modules/vitest/vitest.mjs", "run", "packages/quorate/test/cuts"];
+const vitest = [process.execPath, "node_modules/vitest/vitest.mjs", "run", "packages/quorate/test/cuts/cuts.suite.test.ts"];
 // Everything that is written goes in here, the data of the servers too.
 const folder = mkdtempSync(join(tmpdir(), "quorate-cuts-"));
 const results = join(folder, "results");

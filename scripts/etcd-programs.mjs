@@ -28,12 +28,7 @@ export function etcdPrograms(version) {
 
 /** @param {string} name of a file in packages/quorate/test/migration @param {Readonly<Record<string, string>>} variables */
 export function runMigrationTest(name, variables) {
-  const words = [
-    "node_modules/vitest/vitest.mjs",
-    "run",
-    "--reporter=verbose",
-    `packages/quorate/test/migration/${name}.test.ts`,
-  ];
+  const words = ["node_modules/vitest/vitest.mjs", "run", `packages/quorate/test/migration/${name}.test.ts`];
   const env = { ...process.env, TEST_TARGET: "build", ...variables };
   process.exitCode = spawnSync(process.execPath, words, { stdio: "inherit", env }).status ?? 1;
 }

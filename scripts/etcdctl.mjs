@@ -20,7 +20,7 @@ const { status } = spawnSync(
   [
     "node_modules/vitest/vitest.mjs",
     "run",
-    ...["etcdctl-newer", "etcdctl-holding", "tls"].map((name) => `${SERVICES}/clients-${name}.test.ts`),
+    ...["etcdctl-newer.suite", "etcdctl-holding.slow", "tls.slow"].map((name) => `${SERVICES}/clients-${name}.test.ts`),
   ],
   { stdio: "inherit", env: { ...process.env, ETCDCTL_PROGRAMS: programs.join(","), GO_CLIENT: client } },
 );

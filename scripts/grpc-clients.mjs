@@ -115,7 +115,7 @@ for (const name of names) {
   try {
     command = CLIENTS[name]?.() ?? [];
   } catch (error) {
-    console.log(`${name} skipped: ${error instanceof Error ? error.message : String(error)}`);
+    console.log(`skipped: ${name}: ${error instanceof Error ? error.message : String(error)}`);
     continue;
   }
   const cluster = name.startsWith("go-") ? await startCluster() : null;

@@ -22,7 +22,7 @@ const apiserver = values.apiserver ?? installApiserver();
 const { status, stdout } = spawnSync(apiserver, ["--version"], { encoding: "utf8" });
 if (status === 0) {
   console.log(`${stdout.trim()} and etcd ${NEWEST_ETCD}`);
-  runMigrationTest("kubernetes", { KUBERNETES_PROGRAMS: JSON.stringify({ ...etcdPrograms(NEWEST_ETCD), apiserver }) });
+  runMigrationTest("kubernetes.suite", { KUBERNETES_PROGRAMS: JSON.stringify({ ...etcdPrograms(NEWEST_ETCD), apiserver }) });
 } else if (values.apiserver === undefined) {
   console.log("skipped: kube-apiserver could not be installed: install micromamba, or pass --apiserver");
 } else {

@@ -15,4 +15,4 @@ if (!Number.isSafeInteger(keys) || keys < MIN_KEYS) {
 }
 const older = values.keys === undefined ? [INSTALLED, etcdPrograms("3.5.33"), etcdPrograms("3.6.14")] : [];
 const cases = [...older.map((programs) => ({ ...programs, keys: 10_000 })), { ...etcdPrograms(NEWEST_ETCD), keys }];
-runMigrationTest("round-trip", { MIGRATION_CASES: JSON.stringify(cases.map((each) => ({ ...each, members: 3 }))) });
+runMigrationTest("round-trip.slow", { MIGRATION_CASES: JSON.stringify(cases.map((each) => ({ ...each, members: 3 }))) });

@@ -193,12 +193,12 @@ if (unknown !== undefined) {
 for (const signal of ["SIGINT", "SIGTERM"]) process.on(signal, () => process.exit(1));
 const installation = installPatroni(values.postgres);
 if (typeof installation === "string") {
-  console.log(`patroni skipped: ${installation}`);
+  console.log(`skipped: Patroni: ${installation}`);
 } else {
   for (const kind of kinds) {
     const version = kind === "etcd" ? /[\d.]+/.exec(spawnSync(values.etcd, ["--version"], { encoding: "utf8" }).stdout)?.[0] : "";
     if (version === undefined) {
-      console.log(`patroni with etcd skipped: ${values.etcd} is not installed`);
+      console.log(`skipped: Patroni on etcd: ${values.etcd} is not installed`);
       continue;
     }
     console.log(`Patroni ${PATRONI_VERSION} and ${installation.postgresVersion} on ${kind} ${version}`.trim());

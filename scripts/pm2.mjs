@@ -28,8 +28,8 @@ const { status } = spawnSync(
   [
     "node_modules/vitest/vitest.mjs",
     "run",
-    "packages/quorate/test/embedded/pm2.test.ts",
-    "packages/quorate/test/deploy/pm2.test.ts",
+    "packages/quorate/test/embedded/pm2.suite.test.ts",
+    "packages/quorate/test/deploy/pm2.suite.test.ts",
   ],
   {
     stdio: "inherit",

@@ -28,7 +28,7 @@ try {
       [
         "node_modules/vitest/vitest.mjs",
         "run",
-        ...["upgrade", "jobs", "machine-upgrade"].map((name) => `packages/quorate/test/proof/${name}.test.ts`),
+        ...["upgrade.suite", "jobs.slow", "machine-upgrade.suite"].map((name) => `packages/quorate/test/proof/${name}.test.ts`),
       ],
       { stdio: "inherit", env: { ...process.env, OLD_PROGRAM: program } },
     );

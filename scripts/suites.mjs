@@ -28,7 +28,7 @@ export const SUITES = {
   architecture: { about: "import rules, package manifests, links and generated pages", files: ["test/architecture"] },
   power: {
     about: "simulated clusters lose power",
-    files: [`${RAFT}/sim/power.test.ts`, `${RAFT}/sim/power-more.test.ts`],
+    files: [`${RAFT}/sim/power.slow.test.ts`, `${RAFT}/sim/power-more.slow.test.ts`],
     numbers: { seeds: "POWER_SEEDS", "first-seed": "POWER_FIRST_SEED" },
     env: { POWER_SEEDS: "1000" },
   },
@@ -46,13 +46,13 @@ export const SUITES = {
   },
   store: {
     about: "the expiry of the key-value store's leases, under simulated faults",
-    files: [`${QUORATE}/sim/leases.test.ts`],
+    files: [`${QUORATE}/sim/leases.slow.test.ts`],
     numbers: { seeds: "LEASE_SEEDS", "first-seed": "LEASE_FIRST_SEED" },
     env: { LEASE_SEEDS: "200" },
   },
   "client-simulation": {
     about: "the real client, with its locks, jobs, watches and sessions, in simulated processes under faults",
-    files: [`${QUORATE}/sim/client.test.ts`],
+    files: [`${QUORATE}/sim/client.slow.test.ts`],
     numbers: { seeds: "CLIENT_SEEDS", "first-seed": "CLIENT_FIRST_SEED" },
     env: { CLIENT_SEEDS: "100" },
   },
@@ -70,35 +70,35 @@ export const SUITES = {
   },
   discovery: {
     about: "real replicas find each other through DNS, and are deployed, scaled and killed under load",
-    files: [`${QUORATE}/discovery/deployments.test.ts`],
+    files: [`${QUORATE}/discovery/deployments.suite.test.ts`],
   },
   kill: {
     about: "servers are killed under load, and the history is checked for linearizability",
-    files: [`${QUORATE}/proof/kill.test.ts`],
+    files: [`${QUORATE}/proof/kill.slow.test.ts`],
     numbers: { kills: "KILLS" },
     env: { KILLS: "200" },
   },
   watches: {
     about: "leaders are killed and paused while clients watch and hold locks",
-    files: [`${QUORATE}/proof/watches.test.ts`],
+    files: [`${QUORATE}/proof/watches.slow.test.ts`],
     numbers: { leaders: "LEADERS" },
     env: { LEADERS: "100" },
   },
   members: {
     about: "every server of a cluster is replaced under load",
-    files: [`${QUORATE}/proof/replace.test.ts`],
+    files: [`${QUORATE}/proof/replace.slow.test.ts`],
     numbers: { rounds: "ROUNDS" },
     env: { ROUNDS: "1", GAP: "1" },
   },
   growth: {
     about: "one key is overwritten continuously on servers with little memory",
-    files: [`${QUORATE}/proof/growth.test.ts`, `${QUORATE}/server/overwriting.test.ts`],
+    files: [`${QUORATE}/proof/growth.suite.test.ts`, `${QUORATE}/server/overwriting.slow.test.ts`],
     numbers: { megabytes: "MEGABYTES" },
     env: { MEGABYTES: "2000", SIMULATED_SECONDS: "3600" },
   },
   faults: {
     about: "the client behind a proxy that injects faults",
-    files: [`${QUORATE}/faults/seeds.test.ts`],
+    files: [`${QUORATE}/faults/seeds.slow.test.ts`],
     numbers: { seeds: "FAULT_SEEDS", "first-seed": "FAULT_FIRST_SEED" },
     executables: { etcd: "FAULT_ETCD" },
     env: { FAULT_SEEDS: "500" },
@@ -115,7 +115,7 @@ export const SUITES = {
   },
   differential: {
     about: "random requests to etcd and to Quorate, whose responses must match",
-    files: [`${QUORATE}/server/beside-etcd.test.ts`, `${QUORATE}/server/auth-beside-etcd.test.ts`],
+    files: [`${QUORATE}/server/beside-etcd.slow.test.ts`, `${QUORATE}/server/auth-beside-etcd.slow.test.ts`],
     numbers: { requests: "BESIDE_REQUESTS", "auth-requests": "BESIDE_AUTH_REQUESTS", seed: "BESIDE_SEED" },
     executables: { etcd: "BESIDE_ETCD" },
     env: { BESIDE_REQUESTS: "1000000", BESIDE_AUTH_REQUESTS: "50000" },
@@ -133,7 +133,7 @@ export const SUITES = {
   },
   manifests: {
     about: "the example manifests are validated by kube-apiserver and Docker Compose",
-    files: [`${QUORATE}/deploy/manifests.test.ts`],
+    files: [`${QUORATE}/deploy/manifests.suite.test.ts`],
     executables: { apiserver: "MANIFESTS_APISERVER", controllers: "MANIFESTS_CONTROLLERS", compose: "MANIFESTS_COMPOSE" },
     env: {
       MANIFESTS_APISERVER: "kube-apiserver",

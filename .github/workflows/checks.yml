@@ -12,7 +12,7 @@ permissions:
 jobs:
   checks:
     runs-on: ubuntu-latest
-    timeout-minutes: 150
+    timeout-minutes: 60
     # .ci/run installs Debian packages as root, and the partition tests create network namespaces.
     container:
       image: node:20-bookworm
@@ -30,6 +30,3 @@ jobs:
       # The checkout belongs to the runner's user, not to the container's.
       - run: git config --global --add safe.directory '*'
       - run: bash .ci/run
-        env:
-          # A release runs every suite.
-          CI_FULL: ${{ github.ref_type == 'tag' && '1' || '' }}

@@ -35,8 +35,8 @@ test("unknown scripts, suites and benchmarks are detected", () => {
   expect(unknownCommands([...unknown, ...known].join("\n"))).toEqual(unknown);
 });
 
-test("every command in a Markdown file or in .ci/run exists", () => {
-  const paths = [...listFiles(/\.md$/), ".ci/run"];
+test("every command in a Markdown file or in the checks exists", () => {
+  const paths = [...listFiles(/\.md$/), ".ci/run", "scripts/checks/levels.mjs"];
   expect(paths).toContain("README.md");
   expect(paths.flatMap((path) => unknownCommands(readText(path)).map((command) => `${path}: ${command}`))).toEqual([]);
 });

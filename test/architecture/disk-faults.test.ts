@@ -17,10 +17,10 @@ function rowsIn(file: string): ReadonlySet<string> {
 }
 
 const FILES: Readonly<Record<string, readonly string[]>> = {
-  log: ["log.test.ts", "disk-faults-log.test.ts"],
+  log: ["log.slow.test.ts", "disk-faults-log.slow.test.ts"],
   files: ["disk-faults-files.test.ts"],
-  node: ["disk-faults-node.test.ts"],
-  cluster: ["disk-faults-cluster.test.ts"],
+  node: ["disk-faults-node.slow.test.ts"],
+  cluster: ["disk-faults-cluster.slow.test.ts"],
 };
 
 test("the disk faults page lists every fault once", () => {

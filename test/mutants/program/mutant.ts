@@ -25,7 +25,7 @@ export interface NamedTest {
 
 type Row = Omit<Mutant, "file" | "caughtBy"> & { readonly caughtBy?: NamedTest };
 
-const TEST_SUFFIXES = [".test.ts", ".slow.test.ts", ".release.test.ts"];
+const TEST_SUFFIXES = [".test.ts", ".slow.test.ts"];
 
 /** The bugs of one source file. `test`, which may be just a stem, must catch those that do not name a test of their own. */
 export function bugsIn(file: string, test: string | NamedTest, rows: readonly Row[]): readonly Mutant[] {

@@ -71,7 +71,7 @@ export class TestRunner {
       stdio: ["ignore", "ignore", "inherit", "ipc"],
       execArgv: [`--max-old-space-size=${MAX_HEAP_MIB}`],
       // Bugs are planted in the sources, and any test file may be named. With CI set, Vitest does not write missing snapshots.
-      env: { ...process.env, TEST_TARGET: "source", TESTS: "all", TESTS_EXCEPT: "", CI: "1", NO_COLOR: "1" },
+      env: { ...process.env, TEST_TARGET: "source", TESTS: "all", CI: "1", NO_COLOR: "1" },
     });
   }
 }

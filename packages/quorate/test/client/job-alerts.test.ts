@@ -8,7 +8,7 @@ import { afterAll, expect, test } from "vitest";
 
 const RULES = fileURLToPath(new URL("../../../../examples/deploy/job-alerts.yaml", import.meta.url));
 const missing = spawnSync("promtool", ["--version"]).status !== 0;
-if (missing) console.log("skipped: promtool is not installed (Debian: prometheus)");
+if (missing) console.log("promtool is not installed (Debian: prometheus)");
 
 const processes = new Processes();
 afterAll(() => processes.endAll());

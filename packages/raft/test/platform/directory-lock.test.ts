@@ -1,4 +1,4 @@
-/** Which process gets a directory when several start at once. fifty-starts.test.ts does this with fifty real processes. */
+/** Which process gets a directory when several start at once. fifty-starts.slow.test.ts does this with fifty real processes. */
 import { mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";

@@ -1,4 +1,4 @@
-/** A member whose state changes between the arrival of a request and its linearizable read. cluster.test.ts has real members. */
+/** A member whose state changes between the arrival of a request and its linearizable read. cluster.slow.test.ts has real members. */
 import type { DescMethod, MessageInitShape } from "@bufbuild/protobuf";
 import { expect, test } from "vitest";
 import { type Backend, createServices } from "../../../src/api/index.js";

@@ -1,4 +1,4 @@
-/** The gateway's responses to a fixed list of calls. beside-etcd.test.ts sends the same calls to etcd. */
+/** The gateway's responses to a fixed list of calls. beside-etcd.slow.test.ts sends the same calls to etcd. */
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { openSingle, type Single } from "../single.js";
 import { CALLS, outcomeOf } from "./calls.js";

@@ -8,7 +8,7 @@ import { call, frame, openSingle, type Single } from "../single.js";
 
 const env = { ...process.env, ETCDCTL_API: "3" };
 const missing = spawnSync("etcdctl", ["version"], { env }).status !== 0;
-if (missing) console.log("skipped: etcdctl is not installed (Debian: etcd-client)");
+if (missing) console.log("etcdctl is not installed (Debian: etcd-client)");
 
 let single: Single;
 beforeAll(async () => {

@@ -89,7 +89,7 @@ describe("commands", () => {
 
   test("a bug's error names its file and line, and the leader warns once", async () => {
     const leader = new LocalLeader(counter);
-    const message = /^the command addAndCrash failed and changed nothing: TypeError: .*versioned\.test\.ts:\d+:\d+/;
+    const message = /^the command addAndCrash failed and changed nothing: TypeError: .*versioned\.slow\.test\.ts:\d+:\d+/;
     await expect(leader.client.addAndCrash()).rejects.toThrow(message);
     await expect(leader.client.addAndCrash()).rejects.toBeInstanceOf(CommandError);
     expect(leader.warnings).toEqual([expect.stringMatching(message)]);
@@ -366,7 +366,7 @@ describe("timers and events", () => {
 
   test("an invalid delay, and using `this` after the command has returned, are errors", async () => {
     const { client } = new LocalLeader(alarms());
-    await expect(client.set("x", Number.NaN)).rejects.toThrow(/the delay of a timer is NaN.*versioned\.test\.ts/);
+    await expect(client.set("x", Number.NaN)).rejects.toThrow(/the delay of a timer is NaN.*versioned\.slow\.test\.ts/);
     await client.late();
     expect(lateCalls[0]).toThrow("this.emit was used after the command had returned");
   });
@@ -443,7 +443,7 @@ describe("migrations", () => {
   });
 
   test.each<[string, (state: Prices) => unknown, RegExp]>([
-    ["throws", (state) => state.history?.length ?? (state.history as string[]).length, /TypeError.*versioned\.test\.ts/],
+    ["throws", (state) => state.history?.length ?? (state.history as string[]).length, /TypeError.*versioned\.slow\.test\.ts/],
     ["returns a new state", (state) => ({ ...state, history: [] }), /it both modified the state and returned another/],
     ["stores a function", (state) => Object.assign(state, { history: () => 1 }), /state\.history is the function/],
   ])("a migration that %s changes nothing, and commands continue", async (_, mistake, message) => {

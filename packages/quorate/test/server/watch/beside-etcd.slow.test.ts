@@ -15,9 +15,9 @@ import { call, frame, openSingle, type Single } from "../single.js";
 import { WatchClient, words } from "./watch-client.js";
 
 const missing = spawnSync("etcd", ["--version"]).status !== 0;
-if (missing) console.log("skipped: etcd is not installed (Debian: etcd-server)");
+if (missing) console.log("etcd is not installed (Debian: etcd-server)");
 
-const seed = Number(process.env["BESIDE_SEED"] ?? Math.floor(Math.random() * 2 ** 31));
+const seed = Number(process.env["BESIDE_SEED"] ?? 1);
 let state = seed;
 function random(limit: number): number {
   state = (Math.imul(state, 1_103_515_245) + 12_345) & 0x7fff_ffff;

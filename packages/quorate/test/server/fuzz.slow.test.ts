@@ -22,8 +22,7 @@ const METHODS = [
 const EMPTY = new Uint8Array(0);
 const PREFACE = Buffer.from("PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n");
 
-const seed = Number(process.env["FUZZ_SEED"] ?? Math.floor(Math.random() * 2 ** 31));
-console.log(`FUZZ_SEED=${seed}`);
+const seed = Number(process.env["FUZZ_SEED"] ?? 1);
 let state = seed >>> 0;
 function random(limit: number): number {
   state = (Math.imul(state ^ (state >>> 15), 0x2c1b3c6d) + 0x9e3779b9) >>> 0;

@@ -30,10 +30,10 @@ const { status, stdout } = spawnSync(program, ["--version"], { encoding: "utf8" 
 const missing = status !== 0;
 /** From 3.7 on it leaves the lease out of an answer with keys only. */
 const hasLeaseWithKeysOnly = Number(/Version: 3\.(\d+)/.exec(stdout)?.[1]) < 7;
-if (missing) console.log("skipped: etcd is not installed (Debian: etcd-server)");
+if (missing) console.log("etcd is not installed (Debian: etcd-server)");
 
 const REQUESTS = Number(process.env["BESIDE_REQUESTS"] ?? 2000);
-const seed = Number(process.env["BESIDE_SEED"] ?? Math.floor(Math.random() * 2 ** 31));
+const seed = Number(process.env["BESIDE_SEED"] ?? 1);
 const { random, one, some } = seeded(seed);
 
 let revision = 1;

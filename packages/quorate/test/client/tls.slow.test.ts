@@ -15,7 +15,7 @@ let server: Certificate;
 let client: Certificate;
 
 beforeAll(() => {
-  if (!hasOpenssl) return console.log("skipped: openssl is not installed");
+  if (!hasOpenssl) return console.log("openssl is not installed");
   ours = folder.authority("ours");
   server = ours.issue("server");
   client = ours.issue("client");

@@ -33,7 +33,7 @@ function hasZod(): boolean {
   try {
     return createRequire(import.meta.url).resolve("zod") !== "";
   } catch {
-    console.log("skipped: the example of a schema needs zod, which is not installed");
+    console.log("the example of a schema needs zod, which is not installed");
     return false;
   }
 }

@@ -37,10 +37,13 @@ function comparable({ status, messages }: Outcome): Outcome {
   return { status, messages: messages.map(reduced) };
 }
 
+/** `npm run suite -- contract` adds etcd 3.7. */
+const PROGRAMS = (process.env["ETCD_PROGRAMS"] ?? "etcd").split(",");
+
 const processes = new Processes();
 afterEach(() => processes.endAll());
 
-test.for([process.env["BESIDE_ETCD"] ?? "etcd", "etcd37"])("%s", async (program, { skip }) => {
+test.for(PROGRAMS)("%s", async (program, { skip }) => {
   const { status, stdout } = spawnSync(program, ["--version"], { encoding: "utf8" });
   if (status !== 0) skip(`${program} is not installed`);
   const [port = 0, peerPort = 0] = await freePorts(2);

@@ -10,7 +10,7 @@ import { startMember } from "../proof/member-process.js";
 import { Servers } from "../proof/servers.js";
 
 const missing = spawnSync("etcdctl", ["version"], { env: { ...process.env, ETCDCTL_API: "3" } }).status !== 0;
-if (missing) console.log("skipped: etcdctl is not installed (Debian: etcd-client)");
+if (missing) console.log("etcdctl is not installed (Debian: etcd-client)");
 
 describe.skipIf(missing)("etcdctl", () => {
   const running = new Processes();

@@ -7,7 +7,7 @@ import { QUORATE, SecuredCluster } from "../client/secured.js";
 
 const PROGRAM = fileURLToPath(new URL("../../dist/cli/main.js", import.meta.url));
 const hasScript = spawnSync("script", ["--version"], { encoding: "utf8" }).stdout?.includes("util-linux") === true;
-if (!hasScript) console.log("skipped: the prompt's test needs script from util-linux");
+if (!hasScript) console.log("the prompt's test needs script from util-linux");
 
 test.each([{ QUORATE_USER: "app", QUORATE_PASSWORD: "app-secret" }, { QUORATE_USER: "app:app-secret" }])(
   "a locked command does not inherit the password in %j",

@@ -7,7 +7,7 @@ import { Cluster, type EtcdPrograms, type Member, type Program, QUORATE, run } f
 import { COLLECTIONS, createObjects, OBJECTS_PER_KIND } from "./kubernetes-objects.js";
 
 const GIVEN = process.env["KUBERNETES_PROGRAMS"];
-if (GIVEN === undefined) console.log("skipped: run npm run suite -- kubernetes");
+if (GIVEN === undefined) console.log("run npm run suite -- kubernetes");
 
 const QUORATE_ETCD: Program = [...QUORATE, "etcd"];
 const CONFIG_MAPS = "/api/v1/namespaces/default/configmaps";

@@ -1,5 +1,5 @@
 /**
- * etcdctl 3.5 and 3.6 against a real cluster: they ask more of a server than 3.4 does (clients-etcdctl.test.ts).
+ * etcdctl 3.5 and 3.6 against a real cluster: they ask more of a server than 3.4 does (clients-etcdctl.slow.test.ts).
  * ETCDCTL_PROGRAMS names them (`npm run suite -- etcdctl` builds them, and sets it).
  */
 import { spawnSync } from "node:child_process";

@@ -11,7 +11,7 @@ import { Platform, type Replica, request } from "./platform.js";
 vi.setConfig({ testTimeout: 300_000 });
 
 const hasSystemd = spawnSync("systemd-analyze", ["--version"]).status === 0;
-if (!hasSystemd) console.log("skipped: systemd-analyze is not installed");
+if (!hasSystemd) console.log("systemd-analyze is not installed");
 
 /** Counts one visit at each replica, and returns the responses. */
 async function visit(...replicas: readonly Replica[]): Promise<string[]> {

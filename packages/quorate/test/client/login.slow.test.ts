@@ -163,19 +163,22 @@ describe.each(SERVERS)("%s", (name, launch) => {
   });
 
   // etcd 3.4 neither ends watches nor checks renewals, and etcd 3.7 only checks renewals.
-  test.skipIf(name.startsWith("etcd 3.4"))("a revoked permission ends only the leases and watches that need it", async () => {
-    const cluster = await SecuredCluster.withApp(launch);
-    await cluster.grant("app", "temporary/");
-    const store = cluster.connect(APP);
-    const [kept, revoked] = [await follow(store, "app/n"), await follow(store, "temporary/")];
-    const [lost, held] = await Promise.all([store.lock("temporary/l", { ttlMs: 3000 }), store.lock("app/l", { ttlMs: 3000 })]);
-    await cluster.revoke("app", "temporary/");
-    await expect.poll(() => String(lost.signal.reason), { timeout: GENEROUS_MS }).toMatch(/cannot be renewed: permission denied/);
-    if (name === "Quorate") expect(await revoked.ended).toMatchObject({ code: "refused", denial: "permissionDenied" });
-    await store.put("app/n", "1");
-    await kept.reach(1);
-    expect(held.signal.aborted).toBe(false);
-  });
+  if (!name.startsWith("etcd 3.4"))
+    test("a revoked permission ends only the leases and watches that need it", async () => {
+      const cluster = await SecuredCluster.withApp(launch);
+      await cluster.grant("app", "temporary/");
+      const store = cluster.connect(APP);
+      const [kept, revoked] = [await follow(store, "app/n"), await follow(store, "temporary/")];
+      const [lost, held] = await Promise.all([store.lock("temporary/l", { ttlMs: 3000 }), store.lock("app/l", { ttlMs: 3000 })]);
+      await cluster.revoke("app", "temporary/");
+      await expect
+        .poll(() => String(lost.signal.reason), { timeout: GENEROUS_MS })
+        .toMatch(/cannot be renewed: permission denied/);
+      if (name === "Quorate") expect(await revoked.ended).toMatchObject({ code: "refused", denial: "permissionDenied" });
+      await store.put("app/n", "1");
+      await kept.reach(1);
+      expect(held.signal.aborted).toBe(false);
+    });
 
   test("loses no event and no lock while every member restarts in turn", async () => {
     const cluster = await SecuredCluster.withApp(launch, { size: 3 });

@@ -9,7 +9,7 @@ import { FOLDER, readExample } from "./files.js";
 import { request } from "./platform.js";
 
 const PM2 = process.env["PM2_PROGRAM"];
-if (PM2 === undefined) console.log("skipped: PM2 is installed by npm run suite -- pm2");
+if (PM2 === undefined) console.log("PM2 is installed by npm run suite -- pm2");
 
 const processes = new Processes();
 afterAll(() => processes.endAll());

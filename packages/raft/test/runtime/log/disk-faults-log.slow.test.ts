@@ -1,5 +1,5 @@
 /**
- * Faults of the disk under the log, one test a row of docs/internals/disk-faults.md that log.test.ts leaves open. The name of a test
+ * Faults of the disk under the log, one test a row of docs/internals/disk-faults.md that log.slow.test.ts leaves open. The name of a test
  * begins with its row.
  */
 import { describe, expect, test } from "vitest";

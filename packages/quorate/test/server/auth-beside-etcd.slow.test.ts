@@ -31,11 +31,11 @@ import {
 import { type Random, seeded } from "./differential/random.js";
 
 const REQUESTS = Number(process.env["BESIDE_AUTH_REQUESTS"] ?? 1000);
-const seed = Number(process.env["BESIDE_SEED"] ?? Math.floor(Math.random() * 2 ** 31));
+const seed = Number(process.env["BESIDE_SEED"] ?? 1);
 /** Older versions of etcd lack some checks. `npm run suite -- differential` builds this one. */
 const ETCD = join(process.env["XDG_CACHE_HOME"] ?? join(homedir(), ".cache"), "quorate", "etcd-3.7.5");
 const missing = !existsSync(ETCD);
-if (missing) console.log("skipped: etcd 3.7.5 has not been built (npm run suite -- differential)");
+if (missing) console.log("etcd 3.7.5 has not been built (npm run suite -- differential)");
 
 const { method: auth } = Auth;
 const MAX_KEPT_LOGINS = 40;

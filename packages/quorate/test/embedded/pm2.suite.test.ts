@@ -8,7 +8,7 @@ import { afterAll, expect, test } from "vitest";
 import { Journal, WORKER_APP } from "./journal.js";
 
 const PM2 = process.env["PM2_PROGRAM"];
-if (PM2 === undefined) console.log("skipped: PM2 is installed by npm run suite -- pm2");
+if (PM2 === undefined) console.log("PM2 is installed by npm run suite -- pm2");
 
 const processes = new Processes();
 afterAll(() => processes.endAll());

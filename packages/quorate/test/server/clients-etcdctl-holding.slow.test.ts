@@ -15,7 +15,7 @@ type Format = (typeof FORMATS)[number];
 const runs = (program: string): boolean =>
   spawnSync(program, ["version"], { env: { ...process.env, ...ENVIRONMENT } }).status === 0;
 const programs = ["etcdctl", ...(process.env["ETCDCTL_PROGRAMS"] ?? "").split(",")].filter((each) => each !== "" && runs(each));
-if (programs.length === 0) console.log("skipped: etcdctl is not installed (Debian: etcd-client)");
+if (programs.length === 0) console.log("etcdctl is not installed (Debian: etcd-client)");
 
 /** What the clients do takes a while where other tests keep the machine busy. */
 const LIMIT_MS = 300_000;

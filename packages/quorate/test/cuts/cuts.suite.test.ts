@@ -36,10 +36,6 @@ afterEach(async () => {
   processes = new Processes();
 });
 
-test.skipIf(PLAN.kinds.length > 0)("network partitions between real processes: npm run suite -- partitions", (context) =>
-  context.skip(),
-);
-
 for (const kind of PLAN.kinds) {
   for (const servers of [3, 5]) {
     const cuts = PLAN.cuts.filter(({ shape }) => SHAPES[shape].servers === servers);

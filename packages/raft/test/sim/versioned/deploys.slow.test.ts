@@ -106,7 +106,7 @@ test("a command that needs a migration that has not run yet is found, shrunk and
   const workload = { name: "early", stateMachine: first, deploys: [second], operation: () => first.operation("add") };
   const finding = runPlan(drawPlan(1, { ...CALM, stormMicros: 3_000_000 }), workload);
   const failure = finding instanceof Finding ? explainFinding(finding, workload, 20) : null;
-  expect(failure?.timeline.at(-1)).toMatch(/the command add failed .*deploys\.test\.[jt]s.*The state still has version 1/);
+  expect(failure?.timeline.at(-1)).toMatch(/the command add failed .*deploys\.slow\.test\.[jt]s.*The state still has version 1/);
   expect(failure?.timeline.join("\n")).toMatch(/n\d is upgraded to deploys\[0\]/);
   expect(failure?.plan.incidents.length).toBeLessThanOrEqual(2);
   expect(explainPlan(JSON.parse(JSON.stringify(failure?.plan)) as Plan, workload).timeline).toEqual(failure?.timeline);

@@ -23,7 +23,7 @@ let client: Certificate;
 let forAll: Pick<Certificate, "certFile" | "keyFile">;
 
 beforeAll(() => {
-  if (!hasOpenssl) return console.log("skipped: openssl is not installed");
+  if (!hasOpenssl) return console.log("openssl is not installed");
   ours = folder.authority("ours");
   server = ours.issue("server", { extendedKeyUsage: "serverAuth" });
   client = ours.issue("client", { extendedKeyUsage: "clientAuth" });

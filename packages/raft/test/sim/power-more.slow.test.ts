@@ -1,4 +1,4 @@
-/** The other half of the seeds of power.test.ts, in a process of its own. */
+/** The other half of the seeds of power.slow.test.ts, in a process of its own. */
 import { test } from "vitest";
 import { runShare } from "./power.js";
 

@@ -134,7 +134,7 @@ async function expectWritable(cluster: Cluster): Promise<void> {
 
 for (const { etcd, etcdctl, etcdutl, keys, members } of CASES) {
   const version = versionOf(etcd);
-  if (version === undefined) console.log(`skipped: ${etcd} is not installed`);
+  if (version === undefined) console.log(`${etcd} is not installed`);
   test.skipIf(version === undefined)(
     `${keys} keys go from etcd ${version} to Quorate and back`,
     { timeout: 1_800_000 },

@@ -16,8 +16,8 @@ const programs = (process.env["ETCDCTL_PROGRAMS"] ?? "").split(",").filter((prog
 if (installed) programs.push("etcdctl");
 else console.log("skipped: etcdctl is not installed (Debian: etcd-client)");
 const goClient = process.env["GO_CLIENT"];
-if (goClient === undefined) console.log("skipped: Go's client is not built (npm run suite -- etcdctl builds it, with Go)");
-if (!hasOpenssl) console.log("skipped: openssl is not installed");
+if (goClient === undefined) console.log("Go's client is not built (npm run suite -- etcdctl builds it, with Go)");
+if (!hasOpenssl) console.log("openssl is not installed");
 
 describe.skipIf(!hasOpenssl)("over TLS", () => {
   const folder = new CertificateFolder();

@@ -15,7 +15,7 @@ import { FOLDER, type Manifest, QUORATE, readManifests, SECRET } from "./files.j
 
 function installed(program: string | undefined, probe = "--version"): string | undefined {
   if (program !== undefined && spawnSync(program, [probe]).status === 0) return program;
-  console.log(`skipped: ${program === undefined ? "run npm run suite -- manifests" : `${program} is not installed`}`);
+  console.log(`${program === undefined ? "run npm run suite -- manifests" : `${program} is not installed`}`);
   return undefined;
 }
 

@@ -1,0 +1,55 @@
+// The shell commands of the two levels above `npm test`. They run in order, and do not depend on the commit or on the time left.
+
+/** The releases that must stay compatible, newest first. */
+const RELEASES = ["5c6f2fc", "9c846f3", "da4d1ac", "2f13935"];
+const NODE_VERSIONS = ["22", "24", "26"];
+/** The seeded bugs take hours, so they run in parts, and an interrupted check repeats only one. */
+const MUTANT_PARTS = 12;
+
+/** @param {string} words the name and the options of one of the suites that `npm run suite` lists */
+const suite = (words) => `npm run suite --silent -- ${words}`;
+
+/** What .ci/run runs on every commit. It must take less than 40 minutes on two cores. */
+export const CI = [
+  "npm run lint --silent",
+  "npm run generate --silent -- --check",
+  "npm run site --silent",
+  "if command -v actionlint >/dev/null; then actionlint; else echo 'skipped: actionlint is not installed'; fi",
+  "npm run bench --silent -- calls",
+  // This suite builds etcd 3.7, which the next step also needs.
+  suite("contract"),
+  "TESTS=all FAULT_SEEDS=25 npm test --silent",
+  "npm run simulate --silent -- --first-seed 1 --seeds 100",
+  suite(`upgrade --from ${RELEASES[0]}`),
+  suite("partitions --short"),
+  suite("package"),
+  suite("install --from tarballs"),
+  suite("install --from git --npm 12.2.3"),
+  suite("portability --only pnpm10,esm,windows --scenarios embedded,connect"),
+];
+
+/** What `.ci/run --release` runs: every suite. */
+export const RELEASE = [
+  ...CI,
+  ...RELEASES.slice(1).map((release) => suite(`upgrade --from ${release}`)),
+  `npm run bench --silent -- against ${RELEASES[0]} --limit 1.3`,
+  suite("architecture"),
+
+  "npm run simulate --silent -- --minutes 2 --coverage",
+  `bash scripts/same-runs.sh ${NODE_VERSIONS.join(" ")}`,
+  ...["power", "crash", "groups", "store", "client-simulation --seeds 500"].map(suite),
+  ...["versioned --seeds 200", "deployment --seeds 200"].map(suite),
+
+  ...["kill --kills 50", "watches --leaders 30", "faults --seeds 200"].map(suite),
+  ...["members", "growth", "discovery", "pm2", "partitions --kinds quorate"].map(suite),
+
+  ...["differential --requests 200000", "etcdctl", "etcd-common", "robustness", "h2spec", "grpc", "clients"].map(suite),
+  ...["patroni", "migration", "kubernetes", "manifests", "containers"].map(suite),
+
+  ...["install --from git --npm 10", "frameworks", "portability"].map(suite),
+  ...NODE_VERSIONS.flatMap((version) =>
+    ["npm test --silent", suite("platform")].map((command) => `bash scripts/with-node.sh ${version} ${command}`),
+  ),
+
+  ...Array.from({ length: MUTANT_PARTS }, (_, index) => suite(`mutants --part ${index + 1}/${MUTANT_PARTS}`)),
+];
