@@ -1,7 +1,7 @@
 /**
  * Searches for peers when the addresses in the log may all be stale, because every member has moved. After some time without a
  * leader, a group also tries the initial members' addresses from the options, and addresses that other members report
- * (moved-members.ts).
+ * (membership/moved-members.ts).
  */
 import { quorumValue } from "../../../core/membership/quorum.js";
 import type { Raft } from "../../../core/raft.js";
