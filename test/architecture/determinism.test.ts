@@ -23,6 +23,7 @@ describe("the determinism check", () => {
     ["core", "const text = `${Date.now()}`;", "Date (time)"],
     ["runtime", "const rest = await done;", "await (promises)"],
     ["runtime", "for await (const event of events) {}", "await (promises)"],
+    ["runtime", "await using file = open();", "await (promises)"],
     ["runtime", "const id = crypto.randomUUID();", "crypto (time)"],
     ["runtime", "const bytes = Buffer.alloc(8);", "Buffer (platform)"],
     ["runtime", "globalThis.setTimeout(f, 1);", "globalThis (platform)"],
@@ -36,7 +37,7 @@ describe("the determinism check", () => {
   });
 
   it("reports a violation in the store", () => {
-    expect(uses("packages/quorate/src/store/lease.ts", "\nreturn new Date();")).toEqual([
+    expect(uses("packages/quorate/src/store/lease.ts", "\nconst now = new Date();")).toEqual([
       "packages/quorate/src/store/lease.ts:2: Date (time)",
     ]);
   });
@@ -51,7 +52,7 @@ describe("the determinism check", () => {
     ["core", "const x = Math.floor(Math.sqrt(n)) + Math.max(a, Math.imul(b, c));"],
     ["core", "state.Date = message.async;"],
     ["sim", "export async function simulate(): Promise<void> { await run(); }"],
-    ["check", "return new Promise((resolve) => resolve(1));"],
+    ["check", "const one = new Promise((resolve) => resolve(1));"],
     ["platform", "setTimeout(f, 1); const now = performance.now();"],
   ])("accepts this code in %s: %s", (folder, text) => {
     expect(uses(`packages/raft/src/${folder}/example.ts`, text)).toEqual([]);

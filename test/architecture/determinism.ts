@@ -3,7 +3,7 @@
  * driver must run to rest) promises. One seed replays a whole cluster only because none of these is ever asked.
  */
 import { type Folder, folderOf } from "./layout.js";
-import { isMember, type Token, tokenize } from "./scanner.js";
+import { lineOf, nodesOf, stringOf, type Visit } from "./scanner.js";
 
 type Ban = "time" | "platform" | "engine" | "promises";
 
@@ -65,43 +65,28 @@ export function bannedUses(sources: ReadonlyMap<string, string>): string[] {
     const folder = folderOf(path);
     const bans = (folder === null ? [] : (BANS[folder] ?? [])).filter((ban) => ban !== "promises" || !PROMISE_FACE.has(path));
     if (bans.length === 0 || path === REPLACES_GLOBALS) continue;
-    const tokens = tokenize(text);
-    tokens.forEach((token, at) => {
-      const name = usedName(tokens, at);
+    for (const visit of nodesOf(text)) {
+      const name = usedName(visit);
       const ban = name === null ? undefined : bans.find((each) => isBanned(each, name));
-      if (ban !== undefined) found.push(`${path}:${token.line}: ${name} (${ban})`);
-    });
+      if (ban !== undefined) found.push(`${path}:${lineOf(text, visit.node)}: ${name} (${ban})`);
+    }
   }
   return found;
 }
 
-/** `Math.log`, `.localeCompare` or the name of what may be a global; null if the token is none of these. */
-function usedName(tokens: readonly Token[], at: number): string | null {
-  const token = tokens[at];
-  if (token === undefined) return null;
-  const [owner, before] = [tokens[at - 2], tokens[at - 1]];
-  const ofMath = owner?.text === "Math" && !isMember(tokens, at - 2);
-  if (token.kind === "string") return ofMath && before?.text === "[" ? `Math.${token.text}` : null;
-  if (token.kind !== "name") return null;
-  if (isMember(tokens, at)) return ofMath ? `Math.${token.text}` : `.${token.text}`;
-  return isDeclared(tokens, at) ? null : token.text;
-}
-
-/** Whether the name is that of a property or a method being declared: `{ Date: 1 }`, `setImmediate(f: F): void;`. */
-function isDeclared(tokens: readonly Token[], at: number): boolean {
-  const before = tokens[at - 1]?.text ?? "";
-  if (!["{", "}", ";", ",", "readonly", "override", "static", "get", "set"].includes(before)) return false;
-  let next = at + 1;
-  if (tokens[next]?.text === "?") next += 1;
-  if (tokens[next]?.text === ":") return true;
-  if (tokens[next]?.text !== "(") return false;
-  let depth = 0;
-  do {
-    if (tokens[next]?.text === "(") depth += 1;
-    else if (tokens[next]?.text === ")") depth -= 1;
-    next += 1;
-  } while (depth > 0 && next < tokens.length);
-  return tokens[next]?.text === ":" || tokens[next]?.text === "{";
+/** `Math.log`, `.localeCompare`, `async`, `await` or the name of a possible global. Null if the node is none of these. */
+function usedName({ node, field, parent }: Visit): string | null {
+  if ("async" in node && node.async) return "async";
+  if (node.type === "AwaitExpression" || ("await" in node && node.await)) return "await";
+  if (node.type === "VariableDeclaration" && node.kind === "await using") return "await";
+  if (node.type === "MemberExpression") {
+    const member = node.computed ? stringOf(node.property) : node.property.name;
+    const ofMath = node.object.type === "Identifier" && node.object.name === "Math";
+    return member === null ? null : `${ofMath ? "Math" : ""}.${member}`;
+  }
+  // The name of a property or a method is no global: `clock.setImmediate`, `{ Date: 1 }`, `setImmediate(f: F): void`.
+  const isKey = (field === "key" || field === "property") && parent !== null && "computed" in parent && !parent.computed;
+  return node.type === "Identifier" && !isKey ? node.name : null;
 }
 
 function isBanned(ban: Ban, name: string): boolean {

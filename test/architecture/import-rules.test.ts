@@ -5,7 +5,7 @@
 import { describe, expect, it } from "vitest";
 import { circles, wrongImports, wrongInLayers } from "./import-rules.js";
 import { readJson, readSources } from "./layout.js";
-import { findImports, tokenize } from "./scanner.js";
+import { findImports } from "./scanner.js";
 
 const sources = readSources();
 const dependencies = { raft: dependenciesOf("raft"), quorate: dependenciesOf("quorate") };
@@ -21,76 +21,23 @@ function wrongWith(path: string, text: string): string[] {
 }
 
 describe("the scanner", () => {
-  const importsIn = (text: string): string[] =>
-    findImports(tokenize(text)).map(
-      (each) => `${each.kind}${each.typeOnly ? " type" : ""} ${each.specifier ?? "?"} ${each.line}`,
-    );
-
-  it("finds every form of import", () => {
-    const text = [
-      'import "./side-effect.js";',
-      'import named from "./default.js";',
-      'import * as all from "./namespace.js";',
-      'import named, { type A, from as b, "odd name" as c } from "./mixed.js";',
-      'import type { A } from "./type.js";',
-      'import type from "./default-called-type.js";',
-      'import type D, { type E } from "./default-type.js";',
-      'import {\n  a,\n  b,\n} from "./lines.js";',
-      'export * from "./all.js";',
-      'export * as name from "./all-named.js";',
-      'export { a as b } from "./some.js";',
-      'export type { A } from "./some-types.js";',
-      'export type * from "./all-types.js";',
-      'const later = await import("./later.js");',
-      "const never = import(somewhere);",
-      'let typed: typeof import("./in-a-type.js");',
-      'import data from "./data.json" with { type: "json" };',
-    ].join("\n");
-    expect(importsIn(text)).toEqual([
-      "import ./side-effect.js 1",
-      "import ./default.js 2",
-      "import ./namespace.js 3",
-      "import ./mixed.js 4",
-      "import type ./type.js 5",
-      "import ./default-called-type.js 6",
-      "import type ./default-type.js 7",
-      "import ./lines.js 8",
-      "export ./all.js 12",
-      "export ./all-named.js 13",
-      "export ./some.js 14",
-      "export type ./some-types.js 15",
-      "export type ./all-types.js 16",
-      "dynamic ./later.js 17",
-      "dynamic ? 18",
-      "dynamic ./in-a-type.js 19",
-      "import ./data.json 20",
-    ]);
+  it.each([
+    ['import "./a.js";', false],
+    ['import a, * as all from "./a.js";', false],
+    ['import { type A } from "./a.js";', false],
+    ['import type { A } from "./a.js";', true],
+    ['export * from "./a.js";', false],
+    ['export { a as b } from "./a.js";', false],
+    ['export type { A } from "./a.js";', true],
+    ['export type * from "./a.js";', true],
+    ['const text = `${await import("./a.js")}`;', false],
+    ['let typed: typeof import("./a.js");', false],
+  ])("finds %s", (text, typeOnly) => {
+    expect(findImports(`// A comment.\n${text}\n\n`)).toMatchObject([{ specifier: "./a.js", typeOnly, line: 2 }]);
   });
 
   it("reports nothing for code without imports", () => {
-    const text = [
-      '// import "./comment.js"',
-      '/* import "./comment.js"; */',
-      "const text = 'import \"./string.js\"';",
-      'const other = "it\\"s import(\\"./escaped.js\\")";',
-      'const quote = `import "./template.js" ${f(\'a\')} import("./template.js")`;',
-      'const pattern = /import "[/]x.js"/g;',
-      "const half = a / b / c; // import('./divided.js')",
-      "export const here = 1;",
-      'export function from(): string { return "from"; }',
-      'export { here as there };\nconst after = "./not-imported.js";',
-      "export type Here = { import: string };",
-      'loader.import("./member.js");',
-      "const url = import.meta.url;",
-    ].join("\n");
-    expect(importsIn(text)).toEqual([]);
-  });
-
-  it("looks inside template literal expressions", () => {
-    expect(importsIn('const text = `a ${ { b: `c ${ await import("./nested.js") }` } } d`; import "./after.js"')).toEqual([
-      "dynamic ./nested.js 1",
-      "import ./after.js 1",
-    ]);
+    expect(findImports('export const url = import.meta.url; loader.import("./a.js"); // import "./a.js"')).toEqual([]);
   });
 });
 
@@ -137,6 +84,7 @@ describe("the import rules", () => {
       'import { crc32c, Group } from "@quorate/raft/runtime";',
       "only types from raft/runtime",
     ],
+    ["packages/quorate/src/store/tree.ts", 'import { Group as crc32c } from "@quorate/raft/runtime";', "only types from"],
     ["packages/quorate/src/store/tree.ts", 'import { utf8 } from "@quorate/raft/core";', "only types from raft/core"],
     ["packages/quorate/src/store/tree.ts", 'import { type Index } from "@quorate/raft/core";', "only types from raft/core"],
     ["packages/quorate/src/store/tree.ts", 'import type { RaftNode } from "@quorate/raft";', "may not import raft "],

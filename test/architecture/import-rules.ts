@@ -1,7 +1,7 @@
 /** The import arrows, checked: each function takes sources and returns what is wrong with them, one line each. */
 import { posix } from "node:path";
 import { ENTRY_FOLDERS, type Folder, folderOf, LAYERED, type Part, PURE_FUNCTIONS, RULES, reachable } from "./layout.js";
-import { findImports, type Import, tokenize } from "./scanner.js";
+import { findImports, type Import } from "./scanner.js";
 
 export type Sources = ReadonlyMap<string, string>;
 
@@ -10,8 +10,12 @@ export interface Allowed {
   readonly dependencies: Readonly<Record<string, readonly string[]>>;
 }
 
-export function importsOf(sources: Sources): ReadonlyMap<string, readonly Import[]> {
-  return new Map([...sources].map(([path, text]) => [path, findImports(tokenize(text))]));
+/** Imports by source text. Parsing the whole tree takes seconds, so the rules share the result. */
+const parsed = new Map<string, readonly Import[]>();
+
+function importsOf(sources: Sources): ReadonlyMap<string, readonly Import[]> {
+  for (const text of sources.values()) if (!parsed.has(text)) parsed.set(text, findImports(text));
+  return new Map([...sources].map(([path, text]) => [path, parsed.get(text) ?? []]));
 }
 
 /** Imports that no arrow allows. */

@@ -2,7 +2,7 @@
 import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { expect, test } from "vitest";
 import { ROOT } from "./layout.js";
-import { tokenize } from "./scanner.js";
+import { nodesOf, stringOf } from "./scanner.js";
 
 const PAGE = "docs/internals/invariants.md";
 const page = readFileSync(new URL(PAGE, ROOT), "utf8");
@@ -30,22 +30,11 @@ function namesInCore(): ReadonlyMap<string, ReadonlySet<string>> {
   const folder = "packages/raft/src/core/";
   for (const file of readdirSync(new URL(folder, ROOT), { recursive: true, encoding: "utf8" })) {
     if (!file.endsWith(".ts")) continue;
-    const tokens = tokenize(readFileSync(new URL(folder + file, ROOT), "utf8"));
-    tokens.forEach((token, at) => {
-      if (token.text !== "invariant" || tokens[at + 1]?.text !== "(" || tokens[at - 1]?.text === "function") return;
-      // The second argument: the first comma at the depth of the call.
-      let depth = 0;
-      for (let next = at + 1; next < tokens.length; next += 1) {
-        const text = tokens[next]?.text ?? "";
-        if ("([{".includes(text) && text.length === 1) depth += 1;
-        if (")]}".includes(text) && text.length === 1) depth -= 1;
-        if (depth === 0) return;
-        if (depth !== 1 || text !== ",") continue;
-        const name = tokens[next + 1]?.text ?? "";
-        names.set(name, (names.get(name) ?? new Set()).add(folder + file));
-        return;
-      }
-    });
+    for (const { node } of nodesOf(readFileSync(new URL(folder + file, ROOT), "utf8"))) {
+      if (node.type !== "CallExpression" || node.callee.type !== "Identifier" || node.callee.name !== "invariant") continue;
+      const name = stringOf(node.arguments[1]) ?? "a computed name";
+      names.set(name, (names.get(name) ?? new Set()).add(folder + file));
+    }
   }
   return names;
 }

@@ -3,13 +3,13 @@ import { posix } from "node:path";
 import { expect, test } from "vitest";
 import { readJson, readText } from "./layout.js";
 import { listFiles } from "./repository-files.js";
-import { findImports, tokenize } from "./scanner.js";
+import { findImports } from "./scanner.js";
 
 const { workspaces } = readJson("package.json") as { readonly workspaces: readonly string[] };
 
 function foreignTestImports(path: string, text: string): string[] {
   const foreignFolders = workspaces.filter((each) => !path.startsWith(`${each}/`)).map((each) => `${each}/test/`);
-  return findImports(tokenize(text)).flatMap(({ specifier, line }) => {
+  return findImports(text).flatMap(({ specifier, line }) => {
     if (specifier?.startsWith(".") !== true) return [];
     const target = posix.join(posix.dirname(path), specifier);
     return foreignFolders.some((folder) => target.startsWith(folder)) ? [`${path}:${line}: ${specifier}`] : [];
@@ -27,7 +27,7 @@ test.each([
 });
 
 test("nothing imports from another workspace's test folder; move shared helpers to packages/test-support", () => {
-  // Tokenizing every file would take seconds, and an offending file must contain such a path.
+  // Parsing every file would take seconds, and an offending file must contain such a path.
   const candidates = listFiles(/\.[cm]?[jt]s$/)
     .map((path) => [path, readText(path)] as const)
     .filter(([, text]) => text.includes("/test/"));
@@ -38,7 +38,7 @@ test("nothing imports from another workspace's test folder; move shared helpers 
 test("test-support is private and imports only Node.js, so that every workspace can use it", () => {
   expect(readJson("packages/test-support/package.json")).toMatchObject({ private: true });
   const specifiers = listFiles(/^packages\/test-support\/src\/.*\.ts$/).flatMap((path) =>
-    findImports(tokenize(readText(path))).map(({ specifier }) => specifier ?? "a computed import"),
+    findImports(readText(path)).map(({ specifier }) => specifier ?? "a computed import"),
   );
   expect(specifiers.filter((specifier) => !/^(node:|\.\/)/.test(specifier))).toEqual([]);
 });
