@@ -2,6 +2,7 @@
  * A channel to a member in this process. It calls the same services as the client port, without a socket. Messages are delivered
  * asynchronously (in a later microtask), so neither side is ever reentered.
  */
+import { messageOf } from "../client/basics/errors.js";
 import {
   CallCode,
   CallError,
@@ -136,7 +137,7 @@ export function embeddedRefusal({ code, message }: GrpcError | RefusedCall): Ref
 function asCallError(error: unknown): CallError {
   if (error instanceof CallError) return error;
   if (error instanceof GrpcError) return embeddedRefusal(error);
-  return new RefusedCall(CallCode.INTERNAL, `the server failed: ${error instanceof Error ? error.message : String(error)}`);
+  return new RefusedCall(CallCode.INTERNAL, `the server failed: ${messageOf(error)}`);
 }
 
 type StreamMethod = Extract<Method, { readonly kind: "stream" }>;

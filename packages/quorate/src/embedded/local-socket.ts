@@ -8,7 +8,7 @@ import { chmodSync, lstatSync, mkdirSync, realpathSync, renameSync, unlinkSync }
 import { connect, createServer, type Socket } from "node:net";
 import { join } from "node:path";
 import { shortPathTo, watchFileIdentity } from "@quorate/raft/internal";
-import { StoreError } from "../client/basics/errors.js";
+import { messageOf, StoreError } from "../client/basics/errors.js";
 
 /**
  * `grpc` serves the etcd API, `http` serves ../server/local-http.ts, `control` serves control/protocol.ts, and `owner` is described
@@ -39,7 +39,7 @@ export function prepareSocketFolder(directory: string): void {
 }
 
 export function socketFolderError(directory: string, cause: unknown): StoreError {
-  const reason = cause instanceof Error ? cause.message : String(cause);
+  const reason = messageOf(cause);
   const remedy = "choose a writable directory on a local disk, and run all of its processes as the same user";
   return new StoreError("dataDirectory", `cannot use ${socketFolder(directory)} for sockets: ${reason}; ${remedy}`, { cause });
 }

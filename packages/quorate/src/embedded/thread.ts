@@ -2,6 +2,7 @@
 
 import { existsSync } from "node:fs";
 import { Worker } from "node:worker_threads";
+import { messageOf } from "../client/basics/errors.js";
 import { invalid, type Log, StoreError } from "../client/index.js";
 import { errorFromData } from "./control/protocol.js";
 import type { Host, Launcher } from "./host.js";
@@ -53,7 +54,7 @@ function spawnThread(options: MemberOptions, log: Log): Thread {
     try {
       post({ type: "returned", id, value: await (Reflect.get(options, option) as () => unknown)() });
     } catch (error) {
-      post({ type: "threw", id, message: error instanceof Error ? error.message : String(error) });
+      post({ type: "threw", id, message: messageOf(error) });
     }
   };
 

@@ -8,7 +8,7 @@
 import { type NodeStatus, RaftError, type RaftErrorCode } from "@quorate/raft";
 import type { ErrorSubject } from "@quorate/raft/internal";
 import type { Outcome, Retry } from "@quorate/raft/runtime";
-import { StoreError, type StoreErrorCode } from "../../client/index.js";
+import { messageOf, StoreError, type StoreErrorCode } from "../../client/basics/errors.js";
 import type { Readiness } from "../../server/index.js";
 import type { OptionDigests } from "../option-digests.js";
 
@@ -82,7 +82,7 @@ export function errorToData(error: unknown): ErrorData {
       leader: error instanceof RaftError ? error.leader : null,
     };
   }
-  return errorToData(new StoreError("failed", error instanceof Error ? error.message : String(error), { outcome: "unknown" }));
+  return errorToData(new StoreError("failed", messageOf(error), { outcome: "unknown" }));
 }
 
 export function errorFromData({ name, code, message, ...detail }: ErrorData): RaftError | StoreError {
