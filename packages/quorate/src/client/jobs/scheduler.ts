@@ -116,12 +116,13 @@ export function initialState({ ticks, catchUp }: Policy, start: number): Schedul
 /** An action may fail at any point. The state does not assume its success, so the next observation shows what is left to do. */
 export function decide(job: Policy, before: SchedulerState, observation: Observation, now: Moment): Decision {
   const step: Step = { ...observation, job, now, state: { ...before }, reports: [] };
-  if (isOutdated(step)) return { state: before, action: { type: "observe" }, reports: [] };
+  // Only a new tick waits for another read. A request would wait forever if reads take longer than the job's period.
+  const isCurrent = !isOutdated(step);
   followLastRun(step);
   catchUp(step);
-  const isNew = admitTick(step);
+  const isNew = isCurrent && admitTick(step);
   step.state.pending = judgeTick(step, isNew);
-  const action = claimOf(step) ?? idleActionOf(step);
+  const action = claimOf(step) ?? (isCurrent ? idleActionOf(step) : { type: "observe" });
   checkInvariants(step, action);
   return { state: step.state, action, reports: step.reports };
 }
