@@ -134,7 +134,7 @@ export const DISCOVERY: readonly Mutant[] = [
       replace: "isSelf || requiredIndex >= 0;",
     },
   ]),
-  ...bugsIn("packages/raft/src/runtime/group/readiness.ts", "runtime/discovery/readiness", [
+  ...bugsIn("packages/raft/src/runtime/group/status/readiness.ts", "runtime/discovery/readiness", [
     {
       id: "DS18",
       title: "a replica is ready before it has caught up",

@@ -2,7 +2,7 @@
 import { bugsIn, type Mutant } from "../mutant.js";
 
 export const DURABLE: readonly Mutant[] = [
-  ...bugsIn("packages/raft/src/runtime/group/machine-host.ts", "runtime/durable", [
+  ...bugsIn("packages/raft/src/runtime/group/machine/machine-host.ts", "runtime/durable", [
     {
       id: "DM01",
       title: "callers hear of their commands before the transaction is in force",
@@ -50,7 +50,7 @@ export const DURABLE: readonly Mutant[] = [
       replace: "    switch",
     },
   ]),
-  ...bugsIn("packages/raft/src/runtime/group/durable-machine.ts", "runtime/durable", [
+  ...bugsIn("packages/raft/src/runtime/group/machine/durable-machine.ts", "runtime/durable", [
     {
       id: "DM06",
       title: "sessions of the state before stay stored beside the one that replaced it",
@@ -72,7 +72,7 @@ export const DURABLE: readonly Mutant[] = [
       replace: "if (inMachine > Math.max(logEnd, inFile, inMachine))",
     },
   ]),
-  ...bugsIn("packages/raft/src/runtime/group/state-loader.ts", "runtime/durable", [
+  ...bugsIn("packages/raft/src/runtime/group/machine/state-loader.ts", "runtime/durable", [
     {
       id: "DM09",
       title: "a machine that is behind the newest snapshot's file is used as it is",

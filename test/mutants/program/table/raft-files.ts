@@ -117,7 +117,7 @@ export const FILES: readonly Mutant[] = [
         "if (oldestKept !== null) release({ index: raft.lastApplied, term: raft.termAt(raft.lastApplied) ?? start.term });",
     },
   ]),
-  ...bugsIn("packages/raft/src/runtime/group/state-loader.ts", "runtime/log/disk-faults-node", [
+  ...bugsIn("packages/raft/src/runtime/group/machine/state-loader.ts", "runtime/log/disk-faults-node", [
     {
       id: "FI11",
       title: "a snapshot that is newer than the log begins the log anew in memory only",
@@ -180,7 +180,7 @@ export const FILES: readonly Mutant[] = [
     yield* perform((done) => this.#disk.syncDirectory(LOG_FOLDER, done));`,
     },
   ]),
-  ...bugsIn("packages/raft/src/runtime/group/applied-checksums.ts", "runtime/apply-in-steps", [
+  ...bugsIn("packages/raft/src/runtime/group/divergence/applied-checksums.ts", "runtime/apply-in-steps", [
     {
       id: "FI23",
       title: "the checksum of a command is believed after the state machine has had the command",

@@ -2,7 +2,7 @@
 import { bugsIn, type Mutant } from "../mutant.js";
 
 export const GROUPS: readonly Mutant[] = [
-  ...bugsIn("packages/raft/src/runtime/group/message-sender.ts", "runtime/process/shared-network", [
+  ...bugsIn("packages/raft/src/runtime/group/peers/message-sender.ts", "runtime/process/shared-network", [
     {
       id: "GR09",
       title: "entries of a group are sent as if they were the first one's",

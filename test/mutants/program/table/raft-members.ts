@@ -90,7 +90,7 @@ export const MEMBERS: readonly Mutant[] = [
       replace: "if (configurationOf(state).voters.length < 0) return",
     },
   ]),
-  ...bugsIn("packages/raft/src/runtime/group/membership.ts", "runtime/strangers", [
+  ...bugsIn("packages/raft/src/runtime/group/membership/membership.ts", "runtime/strangers", [
     {
       id: "MB23",
       title: "a directory that holds an earlier membership's log is taken in as a new member",

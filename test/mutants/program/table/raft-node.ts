@@ -2,7 +2,7 @@
 import { bugsIn, type Mutant } from "../mutant.js";
 
 export const NODE: readonly Mutant[] = [
-  ...bugsIn("packages/raft/src/runtime/group/proposals.ts", "runtime/proposals", [
+  ...bugsIn("packages/raft/src/runtime/group/proposals/proposals.ts", "runtime/proposals", [
     {
       id: "ND01",
       title: "a command that the lost leader had is reported as not executed",
@@ -37,7 +37,7 @@ export const NODE: readonly Mutant[] = [
 `,
     },
   ]),
-  ...bugsIn("packages/raft/src/runtime/group/proposal-dispatcher.ts", "runtime/group/sessions/client-session", [
+  ...bugsIn("packages/raft/src/runtime/group/proposals/proposal-dispatcher.ts", "runtime/group/sessions/client-session", [
     {
       id: "ND06",
       title: "a command is reported as done when the leader has appended it",
@@ -106,9 +106,8 @@ export const NODE: readonly Mutant[] = [
     {
       id: "ND19",
       title: "what the state machine throws stops neither it nor the node",
-      find: "      this.#parts.fail(error instanceof Error ? error.message : String(error), causeOf(error));\n",
-      replace: `      this.#parts.publish({ type: "warning", message: error instanceof Error ? error.message : String(error) });
-`,
+      find: "this.#parts.group.fail(asError(error).message, causeOf(error));",
+      replace: 'this.#parts.group.publish({ type: "warning", message: asError(error).message });',
     },
     {
       id: "ND27",

@@ -123,7 +123,7 @@ export const OFFLINE: readonly Mutant[] = [
       replace: "incarnation >> 64n === other >> 64n",
     },
   ]),
-  ...bugsIn("packages/raft/src/runtime/group/removal-detection.ts", "runtime/offline/repeated", [
+  ...bugsIn("packages/raft/src/runtime/group/membership/removal-detection.ts", "runtime/offline/repeated", [
     {
       id: "OF18",
       title: "a member of an earlier cluster with the same ID stops the members of this one",

@@ -91,7 +91,7 @@ export const SESSIONS: readonly Mutant[] = [
       caughtBy: { file: "runtime/group/sessions/out-of-order" },
     },
   ]),
-  ...bugsIn("packages/raft/src/runtime/group/machine-host.ts", "runtime/group/sessions/out-of-order", [
+  ...bugsIn("packages/raft/src/runtime/group/machine/machine-host.ts", "runtime/group/sessions/out-of-order", [
     {
       id: "SE05",
       title: "a snapshot leaves out the session table",
@@ -172,7 +172,7 @@ export const SESSIONS: readonly Mutant[] = [
       replace: '  return part === "sessions" ? checksum : checksum;',
     },
   ]),
-  ...bugsIn("packages/raft/src/runtime/group/lanes.ts", "runtime/proposals", [
+  ...bugsIn("packages/raft/src/runtime/group/proposals/lanes.ts", "runtime/proposals", [
     {
       id: "SE26",
       title: "commands and sessions' requests are proposed together, as the first of them",

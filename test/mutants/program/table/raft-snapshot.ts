@@ -188,7 +188,7 @@ export const SNAPSHOT: readonly Mutant[] = [
       replace: "if (offset < 0 && !isSameContent(transfer.content, content)) {",
     },
   ]),
-  ...bugsIn("packages/raft/src/runtime/group/membership.ts", "runtime/members-away", [
+  ...bugsIn("packages/raft/src/runtime/group/membership/membership.ts", "runtime/members-away", [
     {
       id: "SN50",
       title: "a change of the members is said to be made because a snapshot stands for what took its place",

@@ -2,7 +2,7 @@
 import { bugsIn, type Mutant } from "../mutant.js";
 
 export const VERSIONED: readonly Mutant[] = [
-  ...bugsIn("packages/raft/src/runtime/group/execution.ts", "sim/versioned/seeds", [
+  ...bugsIn("packages/raft/src/runtime/group/machine/execution.ts", "sim/versioned/seeds", [
     {
       id: "VM01",
       title: "a leader runs commands before it has applied its whole log",
@@ -128,7 +128,7 @@ export const VERSIONED: readonly Mutant[] = [
       caughtBy: { file: "machine/versioned" },
     },
   ]),
-  ...bugsIn("packages/raft/src/runtime/group/time-slices.ts", "machine/time-limit", [
+  ...bugsIn("packages/raft/src/runtime/group/machine/time-slices.ts", "machine/time-limit", [
     {
       id: "VL04",
       title: "slow work runs back to back, without a pause for heartbeats",
