@@ -21,7 +21,12 @@ const counter = defineMachine({
   initial: { count: 0, list: [] as number[] },
   commands: {
     add: (state, by: number) => (state.count += by),
-    append: (state, items: number[]) => state.list.push(...items),
+    recurse(state) {
+      state.count += 100;
+      // Unbounded recursion overflows a stack of any size. A worker thread's stack is larger than the main thread's.
+      const depth = (): number => depth() + 1;
+      return depth();
+    },
     fill(state, count: number) {
       for (let index = 0; index < count; index += 1) state.list.push(index);
     },
@@ -97,9 +102,7 @@ describe("commands", () => {
 
   test("a stack overflow, too many changes, an unknown command and foreign bytes each fail alone", async () => {
     const leader = new LocalLeader(counter);
-    await expect(leader.client.append(Array.from({ length: 200_000 }, () => 0))).rejects.toThrow(
-      /changed nothing: RangeError: Maximum call stack/,
-    );
+    await expect(leader.client.recurse()).rejects.toThrow(/changed nothing: RangeError: Maximum call stack/);
     await expect(leader.client.fill(10_000)).rejects.toThrow(/changed nothing: .* more than maxEntryBytes \(65536\): split/);
     const newer = defineMachine({ version: 1, initial: {}, commands: { reset() {} } }).prepare("reset");
     const [unknown, foreign, sum] = leader.run([newer.command, Uint8Array.of(0xc2, 1), add(1)]);
