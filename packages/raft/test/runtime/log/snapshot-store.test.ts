@@ -355,3 +355,15 @@ test("a snapshot that is in use when pruning starts is kept, because it may beco
   expect(pathOf(disk, 2)).toContain("snapshots/");
   expect(() => pathOf(disk, 1)).toThrow("there is no snapshot 1");
 });
+
+test("a snapshot that comes into use while an older one is being removed is kept", () => {
+  const disk = new BytesDisk();
+  const { store } = take(disk, [1, 2, 3, 4]);
+  const removals: (() => void)[] = [];
+  const remove = disk.remove.bind(disk);
+  disk.remove = (path, done) => removals.push(() => remove(path, done));
+  store.prune((error) => expect(error).toBeNull());
+  store.hold({ index: 2, term: 1 });
+  for (let next = removals.shift(); next !== undefined; next = removals.shift()) next();
+  expect([...disk.files.keys()].sort()).toEqual([2, 3, 4].map((index) => pathOf(disk, index)));
+});
