@@ -94,8 +94,8 @@ describe("the network", () => {
     return { clusterId: new Uint8Array(16), name, incarnation, boot: 1, founders: [], version: 5 };
   }
 
-  test("a message is delivered only to the addressed incarnation, not to another with the same name", () => {
-    const sent: string[] = [];
+  /** The peers of node a. `sent` receives the recipient of each message. */
+  function peersOfA(sent: string[] = []): Peers {
     const transport: Transport = {
       start: () => undefined,
       setPeers: () => undefined,
@@ -108,7 +108,12 @@ describe("the network", () => {
       close: (callback) => callback(),
     };
     const options = checkNodeOptions({ id: "a", cluster: FOUNDERS, directory: "a", stateMachine: () => new Tally() });
-    const peers = new Peers(options, STOPPED_CLOCK, transport, () => undefined);
+    return new Peers(options, { ...STOPPED_CLOCK, setImmediate: () => undefined }, transport, () => undefined);
+  }
+
+  test("a message is delivered only to the addressed incarnation, not to another with the same name", () => {
+    const sent: string[] = [];
+    const peers = peersOfA(sent);
     const sender = new MessageSender(peers, 0, () => undefined);
     expect(sender.send(memberId("b", 2n), heartbeat)).toBe(false);
     expect(peers.opened("b", "main", hello("b", 2n))).toBe(memberId("b", 2n));
@@ -118,5 +123,21 @@ describe("the network", () => {
     peers.opened("b", "main", hello("b", 9n));
     expect(sender.send(memberId("b", 2n), heartbeat)).toBe(false);
     expect(sent).toEqual(["b"]);
+  });
+
+  test("a restart between a peer's removal and its return is not reported later, even before the peer list is renewed", () => {
+    const peers = peersOfA();
+    const without = FOUNDERS.map((founder) => ({ ...founder, id: memberId(founder.name, 1n) }));
+    const withD = [...without, { id: memberId("d", 1n), name: "d", address: "d:1" }];
+    const hasRestarted = (boot: number): boolean => peers.hasRestarted({ ...hello("d", 1n), boot });
+    // Immediates are dropped, so `renew`, which also forgets the boots of former members, never runs.
+    peers.look(0, withD);
+    expect(hasRestarted(1)).toBe(false);
+    peers.look(0, without);
+    expect(hasRestarted(2)).toBe(false);
+    peers.look(0, withD);
+    // By now d may be the leader. Mistaking its reconnect for a restart would end the promise to its lease.
+    expect(hasRestarted(2)).toBe(false);
+    expect(hasRestarted(3)).toBe(true);
   });
 });

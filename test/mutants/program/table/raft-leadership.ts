@@ -177,7 +177,7 @@ export const LEADERSHIP: readonly Mutant[] = [
       title: "a life that began while its member was none is noticed when it leads, and ends the promise to its lease",
       find: "      this.#boots.delete(name);\n",
       replace: "",
-      caughtBy: { file: "runtime/leader-gone" },
+      caughtBy: { file: "runtime/members", test: "a restart between a peer's removal and its return" },
     },
   ]),
 ];
