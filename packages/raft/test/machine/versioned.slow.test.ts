@@ -413,6 +413,17 @@ describe("migrations", () => {
     expect(() => decode(old.run([command])[0] as Uint8Array)).toThrow(expect.objectContaining({ code: "outdated" }));
   });
 
+  test("code that is one version older than the state refuses commands and reads", async () => {
+    const v1 = shop(1, 1);
+    const { log } = new LocalLeader(v1).settle();
+    const v2 = shop(2, 0, { 2: toCents });
+    const leader = new LocalLeader(v2, replayed(v2, log)).settle();
+    expect(leader.executor.refusal).toBeNull();
+    const old = new LocalLeader(v1, replayed(v1, [...log, ...leader.log]));
+    await expect(old.client.stateVersion()).rejects.toMatchObject({ code: "outdated", outcome: "not-executed" });
+    expect(old.executor.refusal).toContain("the state has version 2, but this member's code has version 1");
+  });
+
   test("a large migration is atomic, across a snapshot between its parts and a leader that is lost halfway", () => {
     const { log } = new LocalLeader(shop(1, 40_000)).settle();
     const v2 = shop(2, 0, { 2: toCents });

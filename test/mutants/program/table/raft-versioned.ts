@@ -30,6 +30,7 @@ export const VERSIONED: readonly Mutant[] = [
       title: "code that is older than the state runs commands and serves reads",
       find: "if (this.header.version <= version) return null;",
       replace: "if (this.header.version <= version + 1) return null;",
+      caughtBy: { file: "machine/versioned", test: "code that is one version older than the state" },
     },
     {
       id: "VM10",
@@ -119,6 +120,7 @@ export const VERSIONED: readonly Mutant[] = [
       title: "a migration starts before every member has announced its version",
       find: " && this.waitingFor().length === 0",
       replace: " && (header.version > 0 || this.waitingFor().length === 0)",
+      caughtBy: { file: "machine/versioned", test: "a migration waits for every member" },
     },
     {
       id: "VM08",
