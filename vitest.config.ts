@@ -27,6 +27,10 @@ function excludedLevels(): readonly string[] {
   if (process.argv.some((word) => word.endsWith(".test.ts"))) return [];
   return process.env["TESTS"] === "all" ? ["suite"] : ["suite", "slow"];
 }
+// Vitest ignores a path that matches nothing, so a renamed file would silently leave its suite.
+for (const word of process.argv)
+  if (/^packages\/.*\.test\.ts$/.test(word) && !existsSync(word)) throw new Error(`the test file ${word} does not exist`);
+
 const EXCLUDED = ["**/node_modules/**", "**/dist/**", ...excludedLevels().map((level) => `**/*.${level}.test.ts`)];
 
 const sharedFiles = SHARED.map((folder) => resolve(import.meta.dirname, folder))

@@ -31,13 +31,13 @@ function readOptions() {
   }
 }
 
-/** Returns the folder that records the passed steps of this commit's files. Any change to them starts the check anew. */
+/** Returns the folder that records the passed steps. Any change to the files, or another Node.js, starts the check anew. */
 function progressFolder() {
   /** @param {string[]} words */
   const git = (...words) => execFileSync("git", words, { cwd: ROOT, encoding: "utf8" }).trimEnd();
   const changes = git("status", "--porcelain");
   if (changes !== "") refuse(`the working tree has uncommitted changes: commit or stash them first\n${changes}`);
-  const folder = join(ROOT, "quorate-findings/release-check", git("rev-parse", "HEAD^{tree}"));
+  const folder = join(ROOT, "quorate-findings/release-check", git("rev-parse", "HEAD^{tree}"), process.version);
   mkdirSync(folder, { recursive: true });
   return folder;
 }
@@ -80,6 +80,7 @@ async function resume(command, folder) {
     return earlier;
   }
   const result = await run(command, STEP_SECONDS.release);
+  if (progressFolder() !== folder) refuse("the files have changed during the check: start it again");
   const path = pathOf(command, folder);
   rmSync(path, { force: true });
   if (result.failed === 0) {

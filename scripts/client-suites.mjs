@@ -120,7 +120,9 @@ function count(command, suite) {
 }
 
 const { only = Object.keys(SUITES).join() } = parseArgs({ options: { only: { type: "string" } } }).values;
-const servers = Object.entries(SERVERS).filter(([kind]) => kind !== "etcd" || spawnSync("etcd", ["--version"]).status === 0);
+const hasEtcd = spawnSync("etcd", ["--version"]).status === 0;
+if (!hasEtcd) console.log("skipped: the comparison with etcd, which is not installed (Debian: etcd-server)");
+const servers = Object.entries(SERVERS).filter(([kind]) => kind !== "etcd" || hasEtcd);
 mkdirSync(cache, { recursive: true });
 for (const [name, prepare] of Object.entries(SUITES)) {
   if (!only.split(",").includes(name)) continue;
@@ -133,8 +135,8 @@ for (const [name, prepare] of Object.entries(SUITES)) {
       writeFileSync(log, output);
       console.log(`${name} with ${kind}: ${passed} of ${passed + failed.length} passed (output in ${log})`);
       for (const test of failed) console.log(`  failed: ${test}`);
+      if (passed < toReach) process.exitCode = 1;
       if (kind === "etcd") toReach = Math.max(passed, 1);
-      else if (passed < toReach) process.exitCode = 1;
     }
   } catch (error) {
     console.log(`skipped: ${name}: ${error instanceof Error ? error.message : String(error)}`);

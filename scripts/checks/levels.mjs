@@ -35,7 +35,7 @@ export const RELEASE = [
   `npm run bench --silent -- against ${RELEASES[0]} --limit 1.3`,
   suite("architecture"),
 
-  "npm run simulate --silent -- --minutes 2 --coverage",
+  "npm run simulate --silent -- --first-seed 1 --seeds 1000 --coverage",
   `bash scripts/same-runs.sh ${NODE_VERSIONS.join(" ")}`,
   ...["power", "crash", "groups", "store", "client-simulation --seeds 500"].map(suite),
   ...["versioned --seeds 200", "deployment --seeds 200"].map(suite),
