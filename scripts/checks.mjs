@@ -60,7 +60,8 @@ async function run(command, limit) {
     output += text;
     process.stdout.write(text);
   });
-  const [status] = await once(child, "close");
+  await once(child, "close");
+  const status = child.exitCode;
   process.off("exit", stop);
   if (status !== 0) console.log(status === 124 ? `FAILED: no result after ${limit} s` : `FAILED: exit code ${status}`);
   const seconds = Math.round((performance.now() - began) / 1000);
@@ -98,7 +99,10 @@ function pathOf(command, folder) {
 /** @param {string} command @param {string} folder @returns {StepResult | null} */
 function recorded(command, folder) {
   const path = pathOf(command, folder);
-  return existsSync(path) ? JSON.parse(readFileSync(path, "utf8")) : null;
+  if (!existsSync(path)) return null;
+  /** @type {unknown} */
+  const result = JSON.parse(readFileSync(path, "utf8"));
+  return /** @type {StepResult} */ (result);
 }
 
 const { release, only } = readOptions();
