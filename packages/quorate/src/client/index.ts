@@ -3,7 +3,15 @@
 export type { Contender, LockOwner, LockStatus } from "../protocol/index.js";
 export { type Clock, SYSTEM_CLOCK, type TimerOptions } from "./basics/clock.js";
 export { bytes, type Codec, text } from "./basics/codec.js";
-export { type Denial, describeValue, fromRaftError, invalid, StoreError, type StoreErrorCode } from "./basics/errors.js";
+export {
+  abortedBy,
+  type Denial,
+  describeValue,
+  fromRaftError,
+  invalid,
+  StoreError,
+  type StoreErrorCode,
+} from "./basics/errors.js";
 export { msUntilFirstDeadline, setPauseChecks } from "./basics/expiry.js";
 export { json } from "./basics/json.js";
 export { createLog, createLogger, type Log, type Logger, type LogLevel, logOf } from "./basics/log.js";

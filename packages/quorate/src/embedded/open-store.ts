@@ -1,5 +1,5 @@
 /** Opens an embedded store: starts or finds its cluster member, and connects a Store to it. */
-import { type Codec, type Log, logOf, Store, StoreError, text } from "../client/index.js";
+import { abortedBy, type Codec, type Log, logOf, Store, StoreError, text } from "../client/index.js";
 import type { Readiness } from "../server/index.js";
 import { readOptions } from "./given-options.js";
 import { openHosted } from "./hosted-member.js";
@@ -118,7 +118,7 @@ async function untilReady(store: Store<unknown>, member: Member, { signal, close
   const timer = setTimeout(explain, WARN_AFTER_MS);
   const over = new AbortController();
   const interruption = new Promise<never>((_, reject) => {
-    const abort = (): void => reject(new StoreError("aborted", "the call was aborted by its signal", { cause: signal?.reason }));
+    const abort = (): void => reject(abortedBy(signal));
     if (signal?.aborted === true) abort();
     signal?.addEventListener("abort", abort, { signal: over.signal });
     closed.addEventListener("abort", () => reject(new StoreError("closed", "the store is closed")));

@@ -4,7 +4,7 @@
  */
 import { resolve } from "node:path";
 import { untilAborted } from "../client/basics/signals.js";
-import { type Codec, StoreError } from "../client/index.js";
+import { abortedBy, type Codec, StoreError } from "../client/index.js";
 import { describeDifference, digestsOf, type OptionDigests } from "./option-digests.js";
 import type { StoreOptions } from "./options.js";
 
@@ -51,7 +51,7 @@ export async function reuseStore<Result>(
   if (signal === undefined) return (await entry.opened)(codec);
   // A signal ends only its caller's wait, because other callers may be waiting for the same store.
   const storeFor = await untilAborted(entry.opened, signal, () => {
-    throw new StoreError("aborted", "the call was aborted by its signal", { cause: signal.reason });
+    throw abortedBy(signal);
   });
   return storeFor(codec);
 }

@@ -260,6 +260,19 @@ describe.each(RECIPES.filter(([name]) => name === "lead" || name === "schedule")
   });
 });
 
+test.each([
+  ["returns", () => undefined, { error: { code: "aborted", outcome: "executed", cause: "cancelled" } }],
+  ["has marked itself finished", (held: Held) => held.markFinished(), { value: true }],
+])("a once whose signal option is aborted, and whose function %s, settles like any other call", async (_, end, expected) => {
+  const request = new AbortController();
+  const work = (held: Held): void => {
+    request.abort("cancelled");
+    end(held);
+  };
+  expect(await track(store.once("x", work, { signal: request.signal }))).toMatchObject(expected);
+  expect(cluster.store.list({ key: "_quorate/once/x" }) !== "").toBe("value" in expected);
+});
+
 test("a tick that is being claimed as the drain begins still runs", async () => {
   cluster.beforeResponse = (method) => (method === "Txn" ? sleep(100) : undefined);
   await track(store.schedule("x", "5 * * * * *", () => undefined));

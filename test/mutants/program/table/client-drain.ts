@@ -33,6 +33,12 @@ export const CLIENT_DRAIN: readonly Mutant[] = [
       find: "  lock.work.resultOf(end);\n",
       replace: '  if (end.is === "failed") lock.work.resultOf(end);\n',
     },
+    {
+      id: "CD07",
+      title: "once rejects with the bare reason of its signal, which has no outcome",
+      find: 'abortedBy(signal, "executed"), ',
+      replace: "",
+    },
   ]),
   ...bugsIn("packages/quorate/src/client/data/lease.ts", "client/drain", [
     {

@@ -78,6 +78,11 @@ export function invalid(message: string): StoreError {
   return new StoreError("invalidArgument", message);
 }
 
+/** The error of every call whose `signal` option was aborted. */
+export function abortedBy(signal: AbortSignal | undefined, outcome: Outcome = "not-executed"): StoreError {
+  return new StoreError("aborted", "the call was aborted by its signal", { outcome, cause: signal?.reason });
+}
+
 /** Shows an argument in a message, so that the string "3" differs from the number 3. */
 export function describeValue(value: unknown): string {
   return inspect(value, { depth: 0, breakLength: Number.POSITIVE_INFINITY, maxStringLength: 100, maxArrayLength: 3 });

@@ -7,7 +7,7 @@ import type { Outcome } from "@quorate/raft/runtime";
 import { decode, encode, pathOf } from "../../protocol/rpc.js";
 import { SESSION_METHODS } from "../../protocol/session.js";
 import { type Clock, SYSTEM_CLOCK } from "../basics/clock.js";
-import { StoreError } from "../basics/errors.js";
+import { abortedBy, StoreError } from "../basics/errors.js";
 import { type Deadlines, deadlinesOn } from "../basics/expiry.js";
 import { type Log, PROCESS_LOG } from "../basics/log.js";
 import { allowManyListeners, createController, link } from "../basics/signals.js";
@@ -198,8 +198,7 @@ export class Calls {
   check(signal: AbortSignal | undefined, outcome: Outcome = "not-executed"): void {
     if (this.closing.aborted) throw new StoreError("closed", "the store is closed", { outcome });
     if (this.startFailure !== null) throw new StoreError(this.startFailure.code, this.startFailure.message, { outcome });
-    if (signal?.aborted === true)
-      throw new StoreError("aborted", "the call was aborted by its signal", { outcome, cause: signal.reason });
+    if (signal?.aborted === true) throw abortedBy(signal, outcome);
   }
 
   /**
