@@ -12,7 +12,7 @@ const { TestRunner } = (await import(built)) as typeof import("./program/test-ru
 const folder = realpathSync(mkdtempSync(join(tmpdir(), "quorate-test-runner-")));
 writeFileSync(join(folder, "vitest.config.mjs"), "export default { test: { globals: true } };");
 const runner = new TestRunner(folder);
-let files = 0;
+let runs = 0;
 
 afterAll(() => {
   runner.stop();
@@ -20,10 +20,11 @@ afterAll(() => {
 });
 
 function run(source: string, deadlineMs = 60_000): Promise<TestRun> {
-  files += 1;
-  const path = join(folder, `${files}.test.js`);
+  runs += 1;
+  // Vitest lists the test files only once, so every run edits the same file.
+  const path = join(folder, "only.test.js");
   writeFileSync(path, source);
-  return runner.run({ path, title: "named", env: { SEEDS: String(files) } }, deadlineMs);
+  return runner.run({ path, title: "named", edited: path, env: { SEEDS: String(runs) } }, deadlineMs);
 }
 
 test.each([

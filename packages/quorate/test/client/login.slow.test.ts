@@ -163,6 +163,7 @@ describe.each(SERVERS)("%s", (name, launch) => {
   });
 
   // etcd 3.4 neither ends watches nor checks renewals, and etcd 3.7 only checks renewals.
+  // oxlint-disable-next-line vitest/no-conditional-tests -- It does not apply to etcd 3.4, so it is not a skip.
   if (!name.startsWith("etcd 3.4"))
     test("a revoked permission ends only the leases and watches that need it", async () => {
       const cluster = await SecuredCluster.withApp(launch);

@@ -24,8 +24,6 @@ async function etcd() {
 const hasEtcd = spawnSync("etcd", ["--version"]).status === 0;
 
 describe.each([["quorate", quorate] as const, ...(hasEtcd ? [["etcd", etcd] as const] : [])])("%s", (server, start) => {
-  /** For behavior in which etcd differs. Such a test does not apply to etcd, so it is not reported as skipped. */
-  const testOnQuorate = server === "etcd" ? () => undefined : test;
   let client: LockClient;
   let store: Store;
   let endpoint: string;
@@ -164,16 +162,18 @@ describe.each([["quorate", quorate] as const, ...(hasEtcd ? [["etcd", etcd] as c
   });
 
   // Debian's etcd gives it the lock all the same.
-  testOnQuorate("a waiting call fails when its lease ends", async () => {
-    const held = await client.call(LOCK, { 1: "ended" });
-    const lease = await grant(60);
-    const waiting = client.call(LOCK, { 1: "ended", 2: lease });
-    const ended = waiting.catch((error: unknown) => error);
-    await untilCandidates("ended", 2);
-    await client.call("/etcdserverpb.Lease/LeaseRevoke", { 1: lease });
-    expect(await ended).toMatchObject({ code: 2, details: "mutex: session is expired" });
-    await client.call(UNLOCK, { 1: held.text(2) });
-  });
+  // oxlint-disable-next-line vitest/no-conditional-tests -- It does not apply to etcd, so it is not a skip.
+  if (server !== "etcd")
+    test("a waiting call fails when its lease ends", async () => {
+      const held = await client.call(LOCK, { 1: "ended" });
+      const lease = await grant(60);
+      const waiting = client.call(LOCK, { 1: "ended", 2: lease });
+      const ended = waiting.catch((error: unknown) => error);
+      await untilCandidates("ended", 2);
+      await client.call("/etcdserverpb.Lease/LeaseRevoke", { 1: lease });
+      expect(await ended).toMatchObject({ code: 2, details: "mutex: session is expired" });
+      await client.call(UNLOCK, { 1: held.text(2) });
+    });
 
   test("a leader is elected, proclaims a new value, is observed, and resigns", async () => {
     const name = "election";
@@ -210,13 +210,15 @@ describe.each([["quorate", quorate] as const, ...(hasEtcd ? [["etcd", etcd] as c
   });
 
   // etcd takes any key below the name for a leader's.
-  testOnQuorate("data under an election's name is not treated as a leader", async () => {
-    await store.put("mixed/data", "no leader");
-    await expect(client.call(`${ELECTION}/Leader`, { 1: "mixed" })).rejects.toMatchObject({ details: "election: no leader" });
-    const won = await client.call(`${ELECTION}/Campaign`, { 1: "mixed", 3: "leader" });
-    expect((await client.call(`${ELECTION}/Leader`, { 1: "mixed" })).message(2).text(5)).toBe("leader");
-    await client.call(`${ELECTION}/Resign`, { 1: leaderKey(won) });
-  });
+  // oxlint-disable-next-line vitest/no-conditional-tests -- It does not apply to etcd, so it is not a skip.
+  if (server !== "etcd")
+    test("data under an election's name is not treated as a leader", async () => {
+      await store.put("mixed/data", "no leader");
+      await expect(client.call(`${ELECTION}/Leader`, { 1: "mixed" })).rejects.toMatchObject({ details: "election: no leader" });
+      const won = await client.call(`${ELECTION}/Campaign`, { 1: "mixed", 3: "leader" });
+      expect((await client.call(`${ELECTION}/Leader`, { 1: "mixed" })).message(2).text(5)).toBe("leader");
+      await client.call(`${ELECTION}/Resign`, { 1: leaderKey(won) });
+    });
 
   test("a leader whose key was rewritten without its lease still leads", async () => {
     const lease = await grant(60);
