@@ -118,7 +118,7 @@ async function untilReady(store: Store<unknown>, member: Member, { signal, close
   const timer = setTimeout(explain, WARN_AFTER_MS);
   const over = new AbortController();
   const interruption = new Promise<never>((_, reject) => {
-    const abort = (): void => reject(abortedBy(signal));
+    const abort = (): void => reject(abortedBy(signal?.reason));
     if (signal?.aborted === true) abort();
     signal?.addEventListener("abort", abort, { signal: over.signal });
     closed.addEventListener("abort", () => reject(new StoreError("closed", "the store is closed")));

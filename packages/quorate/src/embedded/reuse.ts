@@ -51,7 +51,7 @@ export async function reuseStore<Result>(
   if (signal === undefined) return (await entry.opened)(codec);
   // A signal ends only its caller's wait, because other callers may be waiting for the same store.
   const storeFor = await untilAborted(entry.opened, signal, () => {
-    throw abortedBy(signal);
+    throw abortedBy(signal.reason);
   });
   return storeFor(codec);
 }

@@ -273,6 +273,27 @@ test.each([
   expect(cluster.store.list({ key: "_quorate/once/x" }) !== "").toBe("value" in expected);
 });
 
+test("a once that the signal option of an enclosing lead interrupts rejects with an outcome", async () => {
+  const request = new AbortController();
+  let inner: unknown;
+  const lead = async ({ signal }: Held): Promise<void> => {
+    inner = await store.once("y", () => signal.aborted || request.abort("cancelled")).catch((error: unknown) => error);
+  };
+  await track(store.lead("x", lead, { signal: request.signal }));
+  expect(inner).toMatchObject({ code: "aborted", outcome: "executed", cause: "cancelled" });
+});
+
+test("a once whose signal option comes from a lock tells its caller when the store closes", async () => {
+  const guard = (await track(store.lock("guard"))).value ?? expect.unreachable("the lock is not free");
+  const { signal } = guard;
+  const inner = (): Promise<unknown> => store.once("inner", () => once(signal, "abort"), { signal }).catch(() => undefined);
+  const outer = await track(store.once("outer", inner));
+  void store.close();
+  await settle();
+  expect(outer).toMatchObject({ error: { code: "closed", outcome: "executed" } });
+  expect(cluster.store.list({ key: "_quorate/once/outer" })).toBe("");
+});
+
 test("a tick that is being claimed as the drain begins still runs", async () => {
   cluster.beforeResponse = (method) => (method === "Txn" ? sleep(100) : undefined);
   await track(store.schedule("x", "5 * * * * *", () => undefined));

@@ -33,11 +33,13 @@ export const CLIENT_DRAIN: readonly Mutant[] = [
       find: "  lock.work.resultOf(end);\n",
       replace: '  if (end.is === "failed") lock.work.resultOf(end);\n',
     },
+  ]),
+  ...bugsIn("packages/quorate/src/client/coordination/work.ts", "client/drain", [
     {
       id: "CD07",
-      title: "once rejects with the bare reason of its signal, which has no outcome",
-      find: 'abortedBy(signal, "executed"), ',
-      replace: "",
+      title: "once rejects with the bare reason of a signal, which has no outcome",
+      find: 'abortedBy(end.reason, "executed");',
+      replace: "end.reason;",
     },
   ]),
   ...bugsIn("packages/quorate/src/client/data/lease.ts", "client/drain", [

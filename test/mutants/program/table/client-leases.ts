@@ -19,7 +19,7 @@ export const CLIENT_LEASES: readonly Mutant[] = [
       id: "CE03",
       title: "a lease that is granted while the store closes stays valid",
       find: "if (this.#calls.closing.aborted) lease.lose(",
-      replace: "if (this.#open.size === 0) lease.lose(",
+      replace: "if (this.open.size === 0) lease.lose(",
     },
     {
       id: "CE04",

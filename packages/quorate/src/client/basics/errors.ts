@@ -78,9 +78,9 @@ export function invalid(message: string): StoreError {
   return new StoreError("invalidArgument", message);
 }
 
-/** The error of every call whose `signal` option was aborted. */
-export function abortedBy(signal: AbortSignal | undefined, outcome: Outcome = "not-executed"): StoreError {
-  return new StoreError("aborted", "the call was aborted by its signal", { outcome, cause: signal?.reason });
+/** The error of every call whose `signal` option was aborted with this reason. */
+export function abortedBy(reason: unknown, outcome: Outcome = "not-executed"): StoreError {
+  return new StoreError("aborted", "the call was aborted by its signal", { outcome, cause: reason });
 }
 
 /** Shows an argument in a message, so that the string "3" differs from the number 3. */

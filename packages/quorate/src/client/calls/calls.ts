@@ -198,7 +198,7 @@ export class Calls {
   check(signal: AbortSignal | undefined, outcome: Outcome = "not-executed"): void {
     if (this.closing.aborted) throw new StoreError("closed", "the store is closed", { outcome });
     if (this.startFailure !== null) throw new StoreError(this.startFailure.code, this.startFailure.message, { outcome });
-    if (signal?.aborted === true) throw abortedBy(signal, outcome);
+    if (signal?.aborted === true) throw abortedBy(signal.reason, outcome);
   }
 
   /**

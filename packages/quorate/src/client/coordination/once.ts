@@ -15,7 +15,7 @@ import {
   wasCreatedAt,
 } from "../../protocol/index.js";
 import { timestamp } from "../basics/clock.js";
-import { abortedBy, messageOf, StoreError, withNeededPrefix } from "../basics/errors.js";
+import { messageOf, StoreError, withNeededPrefix } from "../basics/errors.js";
 import type { Calls, RequestOptions } from "../calls/calls.js";
 import { withOutcome } from "../calls/outcomes.js";
 import { ttlSecondsOf } from "../data/expiring-keys.js";
@@ -84,10 +84,7 @@ async function run(
   signal?: AbortSignal,
 ): Promise<Uint8Array> {
   // The record is permanent, and the function may have obeyed a signal of its callers.
-  const stops = (): unknown[] => [
-    ...lock.work.stopsWithCallers,
-    ...(signal?.aborted === true ? [abortedBy(signal, "executed"), signal.reason as unknown] : []),
-  ];
+  const stops = (): unknown[] => [...lock.work.stopsWithCallers, ...(signal?.aborted === true ? [signal.reason as unknown] : [])];
   const end = await lock.work.run(() => work(lock), stops);
   const withdrawal = { compare: [hasValue(key, id)], success: [deleteOp({ key })] };
   // If this fails, the next attempt replaces the key.

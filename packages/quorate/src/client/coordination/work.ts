@@ -5,7 +5,7 @@
  * its own calls. Such a function may return early, so its return proves nothing unless it has called `markFinished`.
  */
 import { AsyncLocalStorage } from "node:async_hooks";
-import { hasCode } from "../basics/errors.js";
+import { abortedBy, hasCode, StoreError } from "../basics/errors.js";
 import type { Calls } from "../calls/calls.js";
 import { withOutcome } from "../calls/outcomes.js";
 import type { Claim } from "./claim.js";
@@ -182,7 +182,9 @@ export class Work {
   resultOf<Result>(end: End<Result>): Result {
     if (end.is === "finished") return end.result;
     if (end.is === "interrupted") this.#tellCaller(end.reason);
-    throw "error" in end ? end.error : withOutcome(end.reason, "executed");
+    if ("error" in end) throw end.error;
+    // The reason of a user's signal can be any value, but the caller needs an outcome.
+    throw end.reason instanceof StoreError ? withOutcome(end.reason, "executed") : abortedBy(end.reason, "executed");
   }
 
   /** The argument for a function, with these further fields. */
