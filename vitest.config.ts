@@ -11,12 +11,8 @@ const PURE = [
   "packages/raft/test/{check,core,machine,runtime,sim}/**/*.test.ts",
   "packages/quorate/test/{protocol,store}/**/*.test.ts",
 ];
-/** Quick tests in these folders open sockets, but close them again. They share workers too, unless they change global state. */
-const SHARED = [
-  ...["cli", "released", "server", "transport"].map((folder) => `packages/quorate/test/${folder}`),
-  ...["platform", "released"].map((folder) => `packages/raft/test/${folder}`),
-];
-const CHANGES_GLOBALS = /\bvi\.|\bprocess\.(on|once|chdir|env\[.*\] =)|setPauseChecks|client\/(warnings|ways|scripted-cluster)/;
+/** The packages' other quick tests may open sockets, but close them again. They share workers too, unless they change global state. */
+const CHANGES_GLOBALS = /\bvi\.|\bprocess\.(on|once|chdir|env\[.*\] =)|setPauseChecks|\/(warnings|ways|scripted-cluster)\.js/;
 const ALL = ["{test,scripts,examples,bench}/**/*.test.ts", "packages/*/test/**/*.test.ts"];
 
 /**
@@ -33,7 +29,8 @@ for (const word of process.argv)
 
 const EXCLUDED = ["**/node_modules/**", "**/dist/**", ...excludedLevels().map((level) => `**/*.${level}.test.ts`)];
 
-const sharedFiles = SHARED.map((folder) => resolve(import.meta.dirname, folder))
+const sharedFiles = ["console", "quorate", "raft"]
+  .map((name) => resolve(import.meta.dirname, "packages", name, "test"))
   .filter((folder) => existsSync(folder))
   .flatMap((folder) => readdirSync(folder, { recursive: true, encoding: "utf8" }).map((file) => resolve(folder, file)))
   .filter((path) => /(?<!\.slow|\.suite)\.test\.ts$/.test(path) && !CHANGES_GLOBALS.test(readFileSync(path, "utf8")))
@@ -86,7 +83,8 @@ export default defineConfig({
     ],
     server: { deps },
     pool: "forks",
-    maxWorkers: 2,
+    // Quick tests spend much of their time waiting. Slow tests start servers, which need the cores.
+    maxWorkers: excludedLevels().includes("slow") ? 3 : 2,
     retry: 0,
     // These limits only catch hangs.
     testTimeout: 120_000,

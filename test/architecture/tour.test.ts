@@ -1,7 +1,6 @@
-/** The tour of the algorithm quotes the source. After changing quoted code, run this file with `--update`, and reread the tour. */
-import { fileURLToPath } from "node:url";
+/** The tour of the algorithm quotes the source. After changing quoted code, update the excerpt, and reread the tour. */
 import { expect, test } from "vitest";
-import { ROOT, readText } from "./layout.js";
+import { readText } from "./layout.js";
 
 const PAGE = "docs/tutorials/learn-raft.md";
 const MAX_EXCERPT_LINES = 20;
@@ -20,12 +19,18 @@ function excerpt(path: string, first: string, last?: string): string {
     .join("\n");
 }
 
-test("the tour's excerpts match the source", async () => {
-  const current = readText(PAGE).replaceAll(/<!-- excerpt: ([^\n]*) -->\n```ts\n.*?```/gs, (_, marker: string) => {
+/** Removes what wrapping changes: white space, trailing commas, continuation marks and the markers of comments. */
+const withoutLayout = (code: string): string =>
+  code.replaceAll(/\\$|^ *(\/\/|\/?\*+\/?)|\*\/$|,(?=\s*\))/gm, "").replaceAll(/\s/g, "");
+
+test("the tour's excerpts match the source", () => {
+  const samples = [...readText(PAGE).matchAll(/<!-- excerpt: ([^\n]*) -->\n```ts\n(.*?)```/gs)];
+  expect(samples.length).toBeGreaterThanOrEqual(7);
+  for (const [, marker = "", sample = ""] of samples) {
     const [path = "", first = "", last] = marker.split(" | ");
-    return `<!-- excerpt: ${marker} -->\n\`\`\`ts\n${excerpt(path, first, last)}\n\`\`\``;
-  });
-  await expect(current).toMatchFileSnapshot(fileURLToPath(new URL(PAGE, ROOT)));
+    const source = excerpt(path, first, last);
+    expect(withoutLayout(sample), `${PAGE} must quote this, wrapped at 80 columns:\n${source}\n`).toBe(withoutLayout(source));
+  }
 });
 
 test("every code sample in the tour is an excerpt", () => {

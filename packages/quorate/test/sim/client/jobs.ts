@@ -95,7 +95,14 @@ export class Job {
   /** Pauses the job for a while, mostly when a retry is pending. Another process resumes it if this one cannot. */
   async pause(app: App): Promise<void> {
     const { world, store } = app;
-    if (this.#isPaused || !world.random.chance(this.#record?.retryAt === undefined ? 25 : 250)) return;
+    const awaitsRetry = this.#record?.retryAt !== undefined;
+    if (this.#isPaused || !world.random.chance(awaitsRetry ? 250 : 25)) return;
+    // A claim takes milliseconds, so a pause at a random time would seldom race with one.
+    const periodMs = this.#schedulings.at(-1)?.periodMs;
+    if (!awaitsRetry && periodMs !== undefined && world.random.chance(700)) {
+      const untilTickMs = periodMs - (app.process.wallMs % periodMs);
+      await app.sleep(Math.max(untilTickMs - 10, 0), untilTickMs + 2);
+    }
     world.note(`pauseJob ${this.name} ${describe(await settle(store.pauseJob(this.name, { timeoutMs: 3000 })))}`);
     await app.sleep(1, 5000);
     await this.resume(app);
