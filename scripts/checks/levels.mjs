@@ -24,7 +24,6 @@ export const CI = [
   suite("partitions --short"),
   suite("package"),
   suite("install --from tarballs"),
-  suite("install --from git --npm 12.2.3"),
   suite("portability --only pnpm10,esm,windows --scenarios embedded,connect"),
 ];
 
@@ -46,7 +45,7 @@ export const RELEASE = [
   ...["differential --requests 200000", "etcdctl", "etcd-common", "robustness", "h2spec", "grpc", "clients"].map(suite),
   ...["patroni", "migration", "kubernetes", "manifests", "containers"].map(suite),
 
-  ...["install --from git --npm 10", "frameworks", "portability"].map(suite),
+  ...["install --from git --npm 10", "install --from git --npm 12.2.3", "frameworks", "portability"].map(suite),
   ...NODE_VERSIONS.flatMap((version) =>
     ["npm test --silent", suite("platform")].map((command) => `bash scripts/with-node.sh ${version} ${command}`),
   ),
