@@ -83,8 +83,7 @@ export default defineConfig({
     ],
     server: { deps },
     pool: "forks",
-    // Quick tests spend much of their time waiting. Slow tests start servers, which need the cores.
-    maxWorkers: excludedLevels().includes("slow") ? 3 : 2,
+    maxWorkers: 2,
     retry: 0,
     // These limits only catch hangs.
     testTimeout: 120_000,
