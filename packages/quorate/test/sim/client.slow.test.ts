@@ -9,6 +9,8 @@ const COUNT = Number(process.env["CLIENT_SEEDS"] ?? DEFAULT_SEEDS);
 const FIRST = Number(process.env["CLIENT_FIRST_SEED"] ?? 1);
 const TRACE_LINES = Number(process.env["CLIENT_TRACE_LINES"] ?? 60);
 const SEEDS = Array.from({ length: COUNT }, (_, place) => FIRST + place);
+/** A replay doubles the cost of a seed, so only a run with CLIENT_SEEDS, such as the suite's, replays them all. */
+const REPLAYED = process.env["CLIENT_SEEDS"] === undefined ? SEEDS.slice(0, 10) : SEEDS;
 const UNLIMITED = { timeout: 24 * 3_600_000 };
 
 const KINDS = ["job", "once", "lock", "semaphore", "lead"];
@@ -59,8 +61,8 @@ it("the client keeps its promises under faults", UNLIMITED, async () => {
   for (const seed of SEEDS) expect((await firstRunOf(seed)).complaint).toBeNull();
 });
 
-it("each seed replays identically", UNLIMITED, async () => {
-  for (const seed of SEEDS) {
+it(`${REPLAYED.length} seeds replay identically`, UNLIMITED, async () => {
+  for (const seed of REPLAYED) {
     const { hash } = await firstRunOf(seed);
     expect((await simulateClients(seed)).hash, `the hash of the trace of seed ${seed}`).toBe(hash);
   }
