@@ -12,11 +12,16 @@ import { BenchFailure } from "./failure.js";
 import { openServers } from "./grpc/servers.js";
 import { runBench } from "./one-table.js";
 
-/** Lower it whenever the count falls, to about a tenth above the count. */
-const MAX_CALLS_PER_PUT = 5000;
+/** Lower it whenever the count falls, to about 7% above the count. */
+const MAX_CALLS_PER_PUT = 5400;
 
 const ROUNDS = 5;
 const PUTS_PER_ROUND = 150;
+/**
+ * Puts that follow each other within 10 ms share their commit notices (steady-writes.ts), so their count would depend on the speed
+ * of the machine. With this pause, every put pays for its own notices.
+ */
+const PAUSE_MS = 12;
 /** The baseline has a few puts instead of none, because some timers stop while nothing is written. */
 const BASELINE_PUTS = 12;
 const BASELINE_PAUSE_MS = 80;
@@ -69,21 +74,23 @@ async function measureRounds(directory: string): Promise<Map<string, number>[]> 
   // The puts go to each member in turn, so the count does not depend on which member leads.
   const clients = cluster.ports.map((port) => new Etcd3({ hosts: `127.0.0.1:${port}` }));
   let keys = 0;
-  const write = async (puts: number): Promise<void> => {
-    for (const end = keys + puts; keys < end; keys += 1)
+  const write = async (puts: number, pauseMs: number): Promise<void> => {
+    for (const end = keys + puts; keys < end; keys += 1) {
       await clients[keys % clients.length]?.put(String(keys).padStart(32, "0")).value(VALUE);
+      await pause(pauseMs);
+    }
   };
   try {
     const { pids } = await cluster.leader();
     // Connecting, and the servers' startup tasks, are not counted.
-    await write(30);
+    await write(30, 0);
     await pause(SETTLE_MS);
     await takeCounts(pids, directory);
     const rounds: Map<string, number>[] = [];
     while (rounds.length < ROUNDS) {
-      await write(PUTS_PER_ROUND);
+      await write(PUTS_PER_ROUND, PAUSE_MS);
       const loaded = await takeCounts(pids, directory);
-      for (let puts = 0; puts < BASELINE_PUTS; puts += 1) await pause(BASELINE_PAUSE_MS).then(() => write(1));
+      await write(BASELINE_PUTS, BASELINE_PAUSE_MS);
       rounds.push(callsPerPut(loaded, await takeCounts(pids, directory)));
     }
     return rounds;
