@@ -6,7 +6,7 @@ import { buildGoProgram } from "./go-program.mjs";
 const NEWEST_ETCD = "3.7.5";
 const SERVER = "go.etcd.io/etcd/server/v3";
 const FILES = [
-  ...["store", "lock.slow", "watch.slow", "job-contract.slow", "login.slow"].map((name) => `client/${name}`),
+  ...["store.slow", "lock.slow", "watch.slow", "job-contract.slow", "login.slow"].map((name) => `client/${name}`),
   "server/gateway/beside-etcd.slow",
 ].map((name) => `packages/quorate/test/${name}.test.ts`);
 

@@ -18,7 +18,7 @@ export const CI = [
   "npm run bench --silent -- calls",
   // This suite builds etcd 3.7, which the next step also needs.
   suite("contract"),
-  "TESTS=all FAULT_SEEDS=25 npm test --silent",
+  "TESTS=all npm test --silent",
   "npm run simulate --silent -- --first-seed 1 --seeds 40",
   suite(`upgrade --from ${RELEASES[0]}`),
   suite("partitions --short"),

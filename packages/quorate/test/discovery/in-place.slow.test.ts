@@ -126,20 +126,23 @@ const SWAP = [
   ["do-not-start", "before-recovery/do-not-start"],
 ];
 
-test.for([...SWAP.keys(), SWAP.length])("a swap that was interrupted after %i renames continues", async (count, context) => {
-  const { survivor, cwd, open } = await withoutQuorum(context);
-  const { clusterId } = survivor.node.status();
-  await survivor.close();
-  expect(await quorate(`${RECOVER} --yes`, { cwd })).toMatch(/^0 /);
-  writeFileSync(join(cwd, "do-not-start"), "recovered: interrupted");
-  for (const folder of ["before-recovery", "snapshots"]) mkdirSync(join(cwd, folder), { recursive: true });
-  for (const [from = "", to = ""] of SWAP.slice(0, count)) renameSync(join(cwd, from), join(cwd, to));
+test.concurrent.for([...SWAP.keys(), SWAP.length])(
+  "a swap that was interrupted after %i renames continues",
+  async (count, context) => {
+    const { survivor, cwd, open } = await withoutQuorum(context);
+    const { clusterId } = survivor.node.status();
+    await survivor.close();
+    expect(await quorate(`${RECOVER} --yes`, { cwd })).toMatch(/^0 /);
+    writeFileSync(join(cwd, "do-not-start"), "recovered: interrupted");
+    for (const folder of ["before-recovery", "snapshots"]) mkdirSync(join(cwd, folder), { recursive: true });
+    for (const [from = "", to = ""] of SWAP.slice(0, count)) renameSync(join(cwd, from), join(cwd, to));
 
-  const recovered = await open(0);
-  expect(await recovered.get("key")).toBe("value");
-  expect(recovered.node.status().clusterId).not.toBe(clusterId);
-  expect(existsSync(join(cwd, "before-recovery/identity"))).toBe(true);
-});
+    const recovered = await open(0);
+    expect(await recovered.get("key")).toBe("value");
+    expect(recovered.node.status().clusterId).not.toBe(clusterId);
+    expect(existsSync(join(cwd, "before-recovery/identity"))).toBe(true);
+  },
+);
 
 test("it refuses a directory without discovery, and options that do not apply", async () => {
   const cwd = processes.folder();
