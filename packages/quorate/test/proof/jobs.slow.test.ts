@@ -20,6 +20,8 @@ interface Event {
   readonly attempt: number;
 }
 
+type Run = Omit<JobAttempt, "tick"> & { readonly tick: string };
+
 let processes: Processes;
 let file: string;
 beforeEach(() => {
@@ -107,21 +109,29 @@ test("three processes are killed in turn: every tick succeeds, no attempts overl
   const reader = present(children[0], "process");
   reader.send("runs");
   const line = await reader.waitForLine((each) => each.startsWith("["), "the history");
-  const runs = (JSON.parse(line) as (Omit<JobAttempt, "tick"> & { tick: string })[]).filter(({ tick }) => tick < lastTick);
-  const recorded = runs.reverse().map(({ tick, attempt, runner, state }) => ({ tick, attempt, pid: pidOf(runner), state }));
+  const runs = (JSON.parse(line) as Run[]).reverse();
+  const isKept = ({ tick }: { tick: string }): boolean => tick > lastIncompleteTick(runs) && tick < lastTick;
+  const recorded = runs.filter(isKept).map(({ tick, attempt, runner, state }) => ({ tick, attempt, pid: pidOf(runner), state }));
   // On a busy machine, a lease may also expire just before the function starts, or just before its end is recorded.
   const hasStarted = (run: (typeof recorded)[number]): boolean =>
     ends.some(({ tick, attempt }) => tick === run.tick && attempt === run.attempt);
   const hasLostLease = (end: Event): boolean =>
     recorded.some(({ tick, attempt, state }) => tick === end.tick && attempt === end.attempt && state === "interrupted");
   expect(recorded.filter((run) => hasStarted(run) || run.state !== "interrupted")).toEqual(
-    ends.map(({ event, ...run }) => ({
+    ends.filter(isKept).map(({ event, ...run }) => ({
       ...run,
       state: event === "killed" || hasLostLease({ event, ...run }) ? "interrupted" : event,
     })),
   );
   expect(new Set(new Map(recorded.map(({ tick, state }) => [tick, state])).values())).toEqual(new Set(["succeeded"]));
 });
+
+/** A slow run fills the history's 50 successes or its 50 other attempts, and the oldest are overwritten. Returns "" if none were. */
+function lastIncompleteTick(oldestFirst: readonly Run[]): string {
+  const kinds = [true, false].map((isSuccess) => oldestFirst.filter(({ state }) => (state === "succeeded") === isSuccess));
+  const oldest = kinds.filter(({ length }) => length >= 50).map(([first]) => present(first, "attempt").tick);
+  return oldest.sort().at(-1) ?? "";
+}
 
 function pidOf(runner: string): number {
   return Number(runner.split(" ").at(-1));
@@ -137,6 +147,7 @@ test.skipIf(OLD_PROGRAM === undefined)(
       start(oldEntry(), { endpoints, options: { catchUp: true }, workMs: 50 }),
       start(NEW, { endpoints, options: { retries: 3, retryDelayMs: 20 }, failsFirst: true, workMs: 1300 }),
     ]);
+    skip((await call(old, "hasSchedule")) === false, "the older release has no jobs");
     skip((await call(old, "hasRunJob")) === true, "the older release has retries");
     for (let round = 0; round < 2; round += 1) {
       await tell(current, "ahead 400");
