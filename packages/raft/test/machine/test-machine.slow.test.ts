@@ -195,7 +195,7 @@ describe("deploy", () => {
   test("throws the error of a failing migration", () => {
     const failing = { 3: () => JSON.parse("{") as unknown };
     expect(() => createTestMachine(shop(1, 3)).deploy(shop(3, 0, { migrations: failing }))).toThrow(
-      /the migration to version 3 failed and changed nothing: SyntaxError.*test-machine\.test\.ts/,
+      /the migration to version 3 failed and changed nothing: SyntaxError.*test-machine\.slow\.test\.ts/,
     );
   });
 
