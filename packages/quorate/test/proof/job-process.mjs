@@ -38,13 +38,11 @@ async function work({ tick, attempt = 1, signal }) {
 }
 
 const store = open === undefined ? connect({ endpoints }) : await openStore(open);
-const hasSchedule = "schedule" in store;
-const job = hasSchedule ? await store.schedule("report", "* * * * * *", work, options) : null;
+const job = await store.schedule("report", "* * * * * *", work, options);
 console.log("ready");
 
 /** The test starts these with `call <id> <name>`. @type {Record<string, () => Promise<unknown>>} */
 const CALLS = {
-  hasSchedule: async () => hasSchedule,
   hasRunJob: async () => "runJob" in store,
   hasPauseJob: async () => "pauseJob" in store,
   runJob: () => store.runJob("report", { tick: new Date(process.pid), wait: true }),
@@ -62,7 +60,7 @@ for await (const line of createInterface({ input: process.stdin })) {
   const [command, argument, name = ""] = line.split(" ");
   if (command === "ahead") aheadMs = Number(argument);
   if (command === "hang") hangs = true;
-  if (command === "stop") await job?.stop();
+  if (command === "stop") await job.stop();
   if (command === "runs") console.log(JSON.stringify(await store.jobRuns("report", { timeoutMs: 60_000 })));
   if (command === "call")
     console.log(argument, JSON.stringify((await CALLS[name]?.().catch((/** @type {unknown} */ error) => String(error))) ?? null));

@@ -11,6 +11,9 @@ const PROGRAM = fileURLToPath(new URL("job-process.mjs", import.meta.url));
 const NEW = new URL("../../dist/index.js", import.meta.url).href;
 /** `npm run suite -- upgrade` sets this to the `quorate` command of an older build. */
 const OLD_PROGRAM = process.env["OLD_PROGRAM"];
+/** The first releases have no jobs, so they cannot run job-process.mjs. */
+const OLD_HAS_JOBS =
+  OLD_PROGRAM !== undefined && readFileSync(join(OLD_PROGRAM, "../../index.d.ts"), "utf8").includes("ScheduledJob");
 const SMALL = { segmentBytes: 1024 * 1024 };
 
 interface Event {
@@ -137,7 +140,7 @@ function pidOf(runner: string): number {
   return Number(runner.split(" ").at(-1));
 }
 
-test.skipIf(OLD_PROGRAM === undefined)(
+test.skipIf(!OLD_HAS_JOBS)(
   "a process of a release without retries overlaps no retry or manual run, and repeats no tick",
   async ({ skip }) => {
     await using store = await openStore({ ...SMALL, directory: processes.folder(), listenClient: "127.0.0.1:0" });
@@ -147,7 +150,6 @@ test.skipIf(OLD_PROGRAM === undefined)(
       start(oldEntry(), { endpoints, options: { catchUp: true }, workMs: 50 }),
       start(NEW, { endpoints, options: { retries: 3, retryDelayMs: 20 }, failsFirst: true, workMs: 1300 }),
     ]);
-    skip((await call(old, "hasSchedule")) === false, "the older release has no jobs");
     skip((await call(old, "hasRunJob")) === true, "the older release has retries");
     for (let round = 0; round < 2; round += 1) {
       await tell(current, "ahead 400");
@@ -184,7 +186,7 @@ async function handOver(victim: Child, survivor: Child, how: "close" | "kill"): 
   await Promise.all([victim.ended, retried]);
 }
 
-test.skipIf(OLD_PROGRAM === undefined).for([
+test.skipIf(!OLD_HAS_JOBS).for([
   ["an older release", "this build"],
   ["this build", "an older release"],
 ])("%s hands its runs to %s, and manages the job from outside", async ([first], { skip }) => {
@@ -230,7 +232,7 @@ test.skipIf(OLD_PROGRAM === undefined).for([
   for (const child of [closed, killed, own, other]) expect(child.errors).not.toMatch(/cannot start|does not run/);
 });
 
-test.skipIf(OLD_PROGRAM === undefined)(
+test.skipIf(!OLD_HAS_JOBS)(
   "a process of a release without pauses runs a backfill, and prevents a pause until it stops",
   async ({ skip }) => {
     await using store = await openStore({ ...SMALL, directory: processes.folder(), listenClient: "127.0.0.1:0" });
