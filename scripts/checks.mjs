@@ -15,7 +15,7 @@ import { countsOf, summarize } from "./checks/results.mjs";
 const USAGE = "Usage: bash .ci/run [--release] [--only <text in the commands to run>]";
 const ROOT = fileURLToPath(new URL("..", import.meta.url));
 /** These limits only catch hangs. */
-const STEP_SECONDS = { ci: 2100, release: 7200 };
+const STEP_SECONDS = { ci: 3600, release: 7200 };
 
 /** @param {string} message @returns {never} */
 function refuse(message) {

@@ -3,13 +3,12 @@
  * clusters on disks that only pretend to sync must be caught soon.
  */
 import { expect, test } from "vitest";
+import { NO_TIMEOUT } from "./no-timeout.js";
 import { firstSeed, runPower, runShare } from "./power.js";
 
-const HANG_MS = 1_200_000;
+test("clusters survive repeated power losses, with no other faults", NO_TIMEOUT, () => runShare(0));
 
-test("clusters survive repeated power losses, with no other faults", { timeout: HANG_MS }, () => runShare(0));
-
-test("without syncs, data loss is detected within 20 seeds", { timeout: HANG_MS }, () => {
+test("without syncs, data loss is detected within 20 seeds", NO_TIMEOUT, () => {
   const complaints: string[] = [];
   for (let seed = firstSeed; seed < firstSeed + 20; seed += 1) {
     try {

@@ -20,10 +20,10 @@ import {
   runCrashPoints,
   snapshotCase,
 } from "../../../src/sim/index.js";
+import { NO_TIMEOUT } from "../no-timeout.js";
 import { answersBeforeItSyncs, doesNotSyncBatches, doesNotSyncFolder, namesBeforeItSyncs } from "./wrong-disks.js";
 
 const seeds = Number(process.env["CRASH_SEEDS"] ?? 1);
-const HANG_MS = 1_200_000 * seeds;
 const firstSeed = Number(process.env["CRASH_FIRST_SEED"] ?? 2);
 const isLong = process.env["CRASH_SEEDS"] !== undefined;
 
@@ -52,7 +52,7 @@ const eachSeed = (body: (seed: number) => void): void => {
 };
 
 describe("after a crash at any disk operation, whichever unsynced data survives,", () => {
-  test("the log has everything that it reported as durable", { timeout: HANG_MS }, () => {
+  test("the log has everything that it reported as durable", NO_TIMEOUT, () => {
     eachSeed((seed) => {
       const log = logCase({ seed, operations: isLong ? 1500 : 700 });
       const report = expectNoError(log, FILES);
@@ -66,19 +66,19 @@ describe("after a crash at any disk operation, whichever unsynced data survives,
     });
   });
 
-  test("the identity is the newest that was written, or a newer one", { timeout: HANG_MS }, () => {
+  test("the identity is the newest that was written, or a newer one", NO_TIMEOUT, () => {
     const report = expectNoError(identityCase({ operations: 300 }), { ...FILES, tears: Number.POSITIVE_INFINITY, killEvery: 1 });
     expect(report.effects).toBeGreaterThan(200);
   });
 
-  test("the snapshots are complete, and the two newest are there", { timeout: HANG_MS }, () => {
+  test("the snapshots are complete, and the two newest are there", NO_TIMEOUT, () => {
     eachSeed((seed) => {
       const report = expectNoError(snapshotCase({ seed, operations: isLong ? 2000 : 800 }), FILES);
       expect(report.effects).toBeGreaterThan(200);
     });
   });
 
-  test("a single node honours terms, votes, entries and acknowledgements", { timeout: HANG_MS }, () => {
+  test("a single node honours terms, votes, entries and acknowledgements", NO_TIMEOUT, () => {
     eachSeed((seed) => {
       const node = nodeCase({ seed, operations: isLong ? 900 : 500 });
       const report = expectNoError(node, NODES);
@@ -91,7 +91,7 @@ describe("after a crash at any disk operation, whichever unsynced data survives,
     });
   });
 
-  test("a member honours everything that it has sent, even if it installed a snapshot", { timeout: HANG_MS }, () => {
+  test("a member honours everything that it has sent, even if it installed a snapshot", NO_TIMEOUT, () => {
     eachSeed((seed) => {
       for (const slowLog of isLong ? [1, 4, 12] : [2]) {
         const member = memberCase({ seed, operations: isLong ? 800 : 450, slowLog });

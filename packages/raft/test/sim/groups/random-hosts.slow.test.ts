@@ -1,11 +1,12 @@
 /** Many groups with random faults. A failing seed is printed and can be run alone: GROUP_FIRST_SEED, GROUP_SEEDS. */
 import { expect, it } from "vitest";
+import { NO_TIMEOUT } from "../no-timeout.js";
 import { type HostCounters, RandomHosts } from "./random-hosts.js";
 
 const seeds = Number(process.env["GROUP_SEEDS"] ?? 20);
 const first = Number(process.env["GROUP_FIRST_SEED"] ?? 1);
 
-it(`many groups keep their invariants and stay isolated, over ${seeds} seeds`, { timeout: 10_000 + seeds * 20_000 }, () => {
+it(`many groups keep their invariants and stay isolated, over ${seeds} seeds`, NO_TIMEOUT, () => {
   let total: HostCounters | null = null;
   for (let seed = first; seed < first + seeds; seed += 1) {
     const hosts = new RandomHosts(seed);

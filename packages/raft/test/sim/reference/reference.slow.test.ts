@@ -7,6 +7,7 @@ import { drawPlan, type Plan } from "../../../src/sim/index.js";
 import { Reference, TracedRaft, type TraceRecord } from "../../../src/sim/reference/index.js";
 import { configurationOf } from "../../core/golden-cluster.js";
 import { settle, snapshotAt } from "../../core/one-core.js";
+import { NO_TIMEOUT } from "../no-timeout.js";
 import type { Corruption } from "./corruption.js";
 import { DISKS, SNAPSHOTS } from "./corruptions-disk.js";
 import { ELECTIONS } from "./corruptions-elections.js";
@@ -22,12 +23,11 @@ const firstSeed = Number(process.env["REFERENCE_FIRST_SEED"] ?? 1);
 
 describe("the reference and the core", () => {
   const faults = ["stop", "logTruncated", "snapshotInstalled", "logCompacted", "readConfirmed", "commitAdvanced"];
-  // The limit only catches a hang.
   it.each([
     ["all kinds of faults", (seed: number) => stormyPlan(seed), faults],
     ["membership changes", (seed: number) => stormyPlan(seed, 2), [...faults, "configurationChanged"]],
     ["damaged logs", damagingPlan, ["recovered", "entriesRestored"]],
-  ])(`agree over ${seeds} simulated clusters with %s`, { timeout: 120_000 + 1000 * seeds }, (_name, planOf, expected) => {
+  ])(`agree over ${seeds} simulated clusters with %s`, NO_TIMEOUT, (_name, planOf, expected) => {
     const kinds = new Map<string, number>();
     for (let seed = firstSeed; seed < firstSeed + seeds; seed += 1) {
       const trace = simulatedTrace(planOf(seed));

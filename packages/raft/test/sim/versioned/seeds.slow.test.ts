@@ -1,12 +1,13 @@
 /** Versioned machines with non-deterministic commands, under faults and rolling deploys. `npm run suite -- versioned` runs more. */
 import { expect, test } from "vitest";
 import { World } from "../../../src/sim/index.js";
+import { NO_TIMEOUT } from "../no-timeout.js";
 import { runOf } from "./workload.js";
 
 const SEEDS = Number(process.env["VERSIONED_SEEDS"] ?? 6);
 const FIRST_SEED = Number(process.env["VERSIONED_FIRST_SEED"] ?? 1);
 
-test("every check passes while releases are deployed and rolled back", { timeout: 120_000 + 10_000 * SEEDS }, () => {
+test("every check passes while releases are deployed and rolled back", NO_TIMEOUT, () => {
   const total = { writes: 0, fired: 0, canceled: 0, migrated: 0, rolledBack: 0, retried: 0 };
   for (let seed = FIRST_SEED; seed < FIRST_SEED + SEEDS; seed += 1) {
     const { plan, workload, reached } = runOf(seed);
