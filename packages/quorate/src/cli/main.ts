@@ -23,19 +23,25 @@ if (!hasTerminal) process.on("SIGHUP", () => {});
 
 let hungUp = false;
 
-/** Resolves on the first termination signal. A second signal exits immediately. */
+/**
+ * Signals within this time of the first count as the same request. One Ctrl-C arrives twice under `npm run`, because the
+ * terminal signals the whole process group, and npm also forwards the signal.
+ */
+const DUPLICATE_SIGNAL_MS = 500;
+
+/** Resolves on the first termination signal. A second request to stop exits immediately. */
 function stopSignal(): Promise<string> {
   const signals = hasTerminal ? (["SIGINT", "SIGTERM", "SIGHUP"] as const) : (["SIGINT", "SIGTERM"] as const);
   return new Promise((resolve) => {
-    let asked = false;
+    let firstAt: number | null = null;
     for (const signal of signals) {
       process.on(signal, () => {
-        if (asked) {
+        if (firstAt !== null && performance.now() - firstAt > DUPLICATE_SIGNAL_MS) {
           process.stderr.write(`quorate: received a second ${signal}: exiting immediately\n`);
           process.exit(1);
         }
-        asked = true;
-        hungUp = signal === "SIGHUP";
+        firstAt ??= performance.now();
+        hungUp ||= signal === "SIGHUP";
         resolve(signal);
       });
     }

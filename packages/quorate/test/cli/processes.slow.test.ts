@@ -71,6 +71,17 @@ it("a node stops even if its parent disconnected before it could listen", { time
   expect(await ended).toBe(0);
 });
 
+it("a later signal terminates a command that does not stop", async () => {
+  const workload = join(folder, "stuck.mjs");
+  writeFileSync(workload, 'console.log("loading"); await new Promise(() => setInterval(() => {}, 1000));');
+  const child = quorate(["simulate", "--workload", workload]);
+  await child.waitForLine((line) => line === "loading", "that it loads the workload");
+  const signals = setInterval(() => child.kill("SIGINT"), 100);
+  ends.push(() => clearInterval(signals));
+  expect(await child.ended).toEqual({ code: 1, signal: null });
+  expect(child.errors).toContain("received a second SIGINT");
+});
+
 describe("quorate serve", () => {
   /** A cluster of one: it leads as soon as it runs. */
   async function alone(
@@ -120,6 +131,15 @@ describe("quorate serve", () => {
     expect(await child.ended).toEqual({ code: 0, signal: null });
     expect(all.every((message) => parseReport(message) !== null)).toBe(true);
     expect(child.errors).toContain("a stopped");
+  });
+
+  it("shuts down gracefully if two signals arrive together, as they do when a parent forwards its own", async () => {
+    const child = quorate((await alone()).words);
+    await child.waitForLine((line) => line.includes("a is leader"), "that it leads");
+    // The kernel would merge two pending signals of the same kind.
+    for (const signal of ["SIGSTOP", "SIGINT", "SIGTERM", "SIGCONT"] as const) child.kill(signal);
+    expect(await child.ended, child.errors).toEqual({ code: 0, signal: null });
+    expect(child.lines.at(-1)).toMatch(/a stopped$/);
   });
 
   it("keeps running under nohup when the terminal closes", async () => {
