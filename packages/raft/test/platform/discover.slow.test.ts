@@ -5,7 +5,7 @@ import { openReplica, type Replica, type ReplicaOptions } from "../../src/index.
 import { createLookup, findOwnAddress } from "../../src/platform/discover.js";
 import { completed } from "../../src/platform/dns-complete.js";
 import type { Discover } from "../../src/runtime/discovery/options.js";
-import { Ledger, ledgerCommand } from "../../src/sim/deployment/ledger.js";
+import { appendCommand, NumberList } from "../../src/sim/deployment/number-list.js";
 
 const processes = new Processes();
 const dns = await startDnsServer();
@@ -116,9 +116,12 @@ describe("openReplica", () => {
   const secret = "a secret that only this test knows";
   const loopback = async (count: number) => (await freePorts(count)).map((port) => `127.0.0.1:${port}`);
 
-  async function open(options: Partial<ReplicaOptions<Ledger>> & { discover: Discover }): Promise<Replica<Ledger>> {
+  async function open(options: Partial<ReplicaOptions<NumberList>> & { discover: Discover }): Promise<Replica<NumberList>> {
     const defaults = { directory: processes.folder(), segmentBytes: 65_536, electionTimeoutMs: 300, heartbeatIntervalMs: 50 };
-    const replica = await openReplica({ ...defaults, stateMachine: () => new Ledger(), ...options }, { log: () => undefined });
+    const replica = await openReplica(
+      { ...defaults, stateMachine: () => new NumberList(), ...options },
+      { log: () => undefined },
+    );
     onTestFinished(() => replica.close({ leave: false }));
     return replica;
   }
@@ -133,9 +136,9 @@ describe("openReplica", () => {
     const [first, second] = await Promise.all([open(options), open(options)]);
     const [one, other] = await Promise.all([first.ready, second.ready]);
     expect(new Set([first.status().address, second.status().address])).toEqual(new Set(discover));
-    await one.propose(ledgerCommand(7));
+    await one.propose(appendCommand(7));
     await first.close();
-    expect(await other.read((ledger) => [...ledger.numbers])).toEqual([7]);
+    expect(await other.read((list) => [...list.numbers])).toEqual([7]);
   });
 
   test.each([

@@ -43,7 +43,7 @@ import { isJoint, isVoter, quorumValue } from "./quorum.js";
 export type MembershipOutcome = { readonly index: Index; readonly term: Term } | { readonly refusal: MembershipRefusal };
 
 /** How many election timeouts a leader keeps trying to notify a removed member. */
-const FAREWELL_TIMEOUTS = 10;
+const REMOVAL_NOTICE_TIMEOUTS = 10;
 
 /** Appends a change, which takes effect immediately (dissertation section 4.1), or returns the reason for refusing it. */
 export function changeMembership(state: RaftState, change: MembershipChange, expectedIndex: Index | null): MembershipOutcome {
@@ -157,7 +157,7 @@ function dropDeparted(state: RaftState): void {
     if (removalNotice.toldAt === null && matchIndex >= removalNotice.index && sentCommit >= removalNotice.index)
       removalNotice.toldAt = state.now;
     const told = removalNotice.toldAt !== null && lastContact > removalNotice.toldAt;
-    if (!told && state.now - removalNotice.since < FAREWELL_TIMEOUTS * options.electionTimeoutMicros) continue;
+    if (!told && state.now - removalNotice.since < REMOVAL_NOTICE_TIMEOUTS * options.electionTimeoutMicros) continue;
     leadership.progress = new Map([...leadership.progress].filter(([other]) => other !== id));
     emit(state, { type: "farewellEnded", peer: id, told });
   }

@@ -79,6 +79,6 @@ export function identityCase({
         : `found a mix of old and new data: ${describe(found)}`;
     },
     whileRecovering: ({ low }, found) => ({ low, high: bootOf(found) + 1 }),
-    afterRecovery: (_ledger, found) => ({ low: bootOf(found) + 1, high: bootOf(found) + 1 }),
+    afterRecovery: (_expected, found) => ({ low: bootOf(found) + 1, high: bootOf(found) + 1 }),
   };
 }

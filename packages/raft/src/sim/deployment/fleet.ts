@@ -17,13 +17,13 @@ import type { Scheduler } from "../scheduler.js";
 import { VirtualClock } from "../virtual-clock.js";
 import { VirtualDisk } from "../virtual-disk.js";
 import { VirtualNetwork } from "../virtual-network.js";
-import { Ledger } from "./ledger.js";
+import { NumberList } from "./number-list.js";
 
 export const SECOND: Micros = 1_000_000;
 
 export interface PodInstance {
   readonly clock: VirtualClock;
-  readonly host: ReplicaHost<Ledger>;
+  readonly host: ReplicaHost<NumberList>;
   isOpen: boolean;
   wasReady: boolean;
   isTerminating: boolean;
@@ -183,8 +183,8 @@ export class Fleet {
     this.#starts += 1;
     const clock = new VirtualClock(scheduler);
     const later = (body: () => void): void => void clock.setTimer(clock.now() + this.#random.between(100, 20_000), body);
-    const newLedger = (): Ledger => new Ledger();
-    const settings = checkReplicaOptions({ ...replica, directory: "data", discover: [], stateMachine: newLedger });
+    const newList = (): NumberList => new NumberList();
+    const settings = checkReplicaOptions({ ...replica, directory: "data", discover: [], stateMachine: newList });
     let raft: Raft | null = null;
     const noticeCore = (): Raft | null => {
       const running = host.node?.running?.raft ?? null;
@@ -195,7 +195,7 @@ export class Fleet {
       }
       return raft;
     };
-    const host: ReplicaHost<Ledger> = new ReplicaHost(
+    const host: ReplicaHost<NumberList> = new ReplicaHost(
       settings,
       {
         clock,
@@ -208,7 +208,7 @@ export class Fleet {
         findOwnAddress: (addresses, done) => later(() => done(addresses.includes(pod.address) ? pod.address : null)),
         transportAt: (address) => this.#transport(pod, address, clock),
       },
-      newLedger,
+      newList,
       {
         created: (node) => {
           observer.nodeCreated(pod, node.options.discovered?.clusterId ?? "");

@@ -12,8 +12,8 @@ import { Scheduler } from "../scheduler.js";
 import { DeploymentChecks } from "./checks.js";
 import { DeploymentFaults } from "./faults.js";
 import { Fleet, type Pod, SECOND } from "./fleet.js";
-import { Ledger } from "./ledger.js";
 import { Mistakes } from "./mistakes.js";
+import { NumberList } from "./number-list.js";
 import { Platform } from "./platform.js";
 import { Writers } from "./writers.js";
 
@@ -85,7 +85,12 @@ class DeploymentRun {
       trailingEntries: random.below(20),
       segmentBytes: 65_536,
     };
-    this.#policy = checkReplicaOptions({ ...replica, directory: "data", discover: [], stateMachine: () => new Ledger() }).policy;
+    this.#policy = checkReplicaOptions({
+      ...replica,
+      directory: "data",
+      discover: [],
+      stateMachine: () => new NumberList(),
+    }).policy;
     const log = (text: string): void => void this.#log.push(`${(scheduler.now() / SECOND).toFixed(3)} ${text}`);
     log(`${this.#isStormy ? "stormy" : "calm"} run with ${JSON.stringify(replica)}`);
     const checks = new DeploymentChecks(scheduler, this.#policy, (text) => {
@@ -320,7 +325,7 @@ class DeploymentRun {
         node,
         "linearizable",
         10_000,
-        (ledger) => new Set(ledger.numbers),
+        (list) => new Set(list.numbers),
         (_error, response) => {
           stored = response?.value ?? null;
         },

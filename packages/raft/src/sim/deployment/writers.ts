@@ -4,7 +4,7 @@ import { submitProposal } from "../../runtime/group/requests.js";
 import type { SeededRandom } from "../random.js";
 import type { Scheduler } from "../scheduler.js";
 import { type Fleet, SECOND } from "./fleet.js";
-import { ledgerCommand } from "./ledger.js";
+import { appendCommand } from "./number-list.js";
 
 const MAX_INTERVAL: Micros = SECOND / 2;
 
@@ -51,7 +51,7 @@ export class Writers {
     this.submitted += 1;
     const number = this.submitted;
     instance.clock.asNode(() =>
-      submitProposal(node, ledgerCommand(number), 3000, (_error, result) => {
+      submitProposal(node, appendCommand(number), 3000, (_error, result) => {
         if (result === null) return;
         this.acknowledged.push(number);
         this.#notePause();

@@ -2,7 +2,7 @@
 import { describe, expect, test } from "vitest";
 import { checkNodeOptions, NodeHost } from "../../../src/runtime/index.js";
 import type { Pod } from "../../../src/sim/deployment/fleet.js";
-import { Ledger } from "../../../src/sim/deployment/ledger.js";
+import { NumberList } from "../../../src/sim/deployment/number-list.js";
 import { SeededRandom } from "../../../src/sim/random.js";
 import { VirtualClock } from "../../../src/sim/virtual-clock.js";
 import { alarmsOf, expectReady, Replicas, reasonOf } from "./replicas.js";
@@ -271,7 +271,7 @@ test("a static member is converted to discovery although discovery lists the oth
   replicas.listAliases();
   const pods = [1, 2, 3].map(() => fleet.create());
   const founders = pods.map(({ address }, place) => ({ name: `n${place}`, address }));
-  const stateMachine = () => new Ledger();
+  const stateMachine = () => new NumberList();
   const [clock] = pods.map(({ disk, address }, place) => {
     const clock = new VirtualClock(scheduler);
     const options = checkNodeOptions({

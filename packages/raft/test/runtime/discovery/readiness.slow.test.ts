@@ -2,7 +2,7 @@
 import { expect, test } from "vitest";
 import { submitProposal } from "../../../src/runtime/group/requests.js";
 import { type Pod, SECOND } from "../../../src/sim/deployment/fleet.js";
-import { ledgerCommand } from "../../../src/sim/deployment/ledger.js";
+import { appendCommand } from "../../../src/sim/deployment/number-list.js";
 import { expectReady, Replicas, reasonOf } from "./replicas.js";
 
 function cluster(options = {}): Replicas {
@@ -16,7 +16,7 @@ function cluster(options = {}): Replicas {
 function write(replicas: Replicas, seconds: number, each = () => {}): void {
   for (let count = 0; count < 10 * seconds; count += 1) {
     const { clock, host } = replicas.leader.instance ?? expect.fail();
-    clock.asNode(() => submitProposal(host.node ?? expect.fail(), ledgerCommand(count), 3000, () => undefined));
+    clock.asNode(() => submitProposal(host.node ?? expect.fail(), appendCommand(count), 3000, () => undefined));
     replicas.wait(0.1);
     each();
   }
@@ -60,6 +60,13 @@ test("a replica that hears the leader but cannot reach it is not ready", () => {
   heal();
   replicas.wait(2);
   expectReady([follower]);
+});
+
+test("a joining replica names the leader without an address until it knows one", () => {
+  const replicas = cluster();
+  const [joining] = replicas.start(1);
+  replicas.scheduler.runUntil(() => reasonOf(joining)?.startsWith("no connection to the leader") === true, 30 * SECOND);
+  expect(reasonOf(joining)).toMatch(/^no connection to the leader, app-\w+$/);
 });
 
 test("a replica whose messages are delayed without any sign is not ready after its routine read", () => {

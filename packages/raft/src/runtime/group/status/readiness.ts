@@ -67,7 +67,8 @@ export class Readiness {
       const { role, leaderId } = running.raft;
       if (role === "leader" || hostProcess.peers.reaches(leaderId ?? ""))
         return blocker ?? "the member is catching up with the leader";
-      return `no connection to the leader, ${leader.name} at ${leader.address}`;
+      // A joining member hears from the leader before it has a configuration with the leader's address.
+      return `no connection to the leader, ${leader.name}${leader.address === "" ? "" : ` at ${leader.address}`}`;
     }
     if (obstacles.length > 0) return obstacles.join("; ");
     if (state === "joining") return "an existing member must add it with node.membership.add";

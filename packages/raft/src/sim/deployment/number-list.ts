@@ -3,11 +3,11 @@ import type { CommittedEntry, StateMachine } from "../../runtime/index.js";
 
 const NO_RESULT = new Uint8Array(0);
 
-export function ledgerCommand(number: number): Uint8Array {
+export function appendCommand(number: number): Uint8Array {
   return new Uint8Array(Uint32Array.of(number).buffer);
 }
 
-export class Ledger implements StateMachine {
+export class NumberList implements StateMachine {
   readonly numbers: number[] = [];
 
   apply(entries: readonly CommittedEntry[]): readonly Uint8Array[] {
