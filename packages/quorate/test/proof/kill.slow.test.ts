@@ -17,7 +17,9 @@ import { type Name, Servers } from "./servers.js";
 import { Workload } from "./workload.js";
 
 const KILLS = Number(process.env["KILLS"] ?? 6);
-const WRITES_BETWEEN = 1000;
+/** A kill can arrive just after the moment that it aims at. These kills aim at the moments that all others have missed. */
+const EXTRA_KILLS = 10;
+const WRITES_BETWEEN = process.env["KILLS"] === undefined ? 500 : 1000;
 const KINDS = ["snapshot", "anytime", "segment", "anytime", "election", "everyone"] as const;
 type Kind = (typeof KINDS)[number];
 
@@ -121,7 +123,7 @@ class Killer {
   }
 }
 
-test(`${KILLS} kills lose nothing that was acknowledged`, { timeout: 60_000 + KILLS * 60_000 }, async () => {
+test(`${KILLS} kills lose nothing that was acknowledged`, { timeout: (1 + KILLS + EXTRA_KILLS) * 60_000 }, async () => {
   const seed = Math.floor(Math.random() * 2 ** 32);
   const random = seeded(seed);
   const words = [
@@ -155,10 +157,13 @@ test(`${KILLS} kills lose nothing that was acknowledged`, { timeout: 60_000 + KI
     );
     acknowledged = history.acknowledged;
   };
-  for (let kill = 0; kill < KILLS; kill += 1) {
+  for (let kill = 0; kill < KILLS + EXTRA_KILLS; kill += 1) {
+    const missed = KINDS.slice(0, KILLS).find((kind) => !killer.occurred.has(kind));
+    const next = kill < KILLS ? KINDS[kill % KINDS.length] : missed;
+    if (next === undefined) break;
     await enough();
     workload.nextRound();
-    await killer.kill(KINDS[kill % KINDS.length] ?? "anytime");
+    await killer.kill(next);
   }
   await enough();
   await workload.stop();
