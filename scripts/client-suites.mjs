@@ -5,8 +5,9 @@
 import { spawnSync } from "node:child_process";
 import { copyFileSync, existsSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { homedir, tmpdir } from "node:os";
-import { join, resolve } from "node:path";
+import { join } from "node:path";
 import { parseArgs } from "node:util";
+import { CLI } from "@quorate/test-support";
 
 const NODE_CLIENT = "1.1.2";
 const NODE_COMMIT = "a974833ddcc5648cc0a24fcf6854657fdf7a4d5b";
@@ -83,9 +84,8 @@ const SUITES = {
   },
 };
 
-const cli = resolve(import.meta.dirname, "../packages/quorate/dist/cli/main.js");
 /** Both take the same flags. */
-const SERVERS = { etcd: "etcd", quorate: `${process.execPath} ${cli} etcd` };
+const SERVERS = { etcd: "etcd", quorate: `${process.execPath} ${CLI} etcd` };
 
 /** The shell commands that start the servers. The names are those that the Python tests expect. @param {string} command @param {Suite} suite */
 function startServers(command, { size, tls }) {

@@ -1,11 +1,11 @@
 // What the suites that involve etcd share: its programs, which are built with Go, a stand-in for it, and a way to run a test file.
 import { spawnSync } from "node:child_process";
 import { writeFileSync } from "node:fs";
-import { resolve } from "node:path";
+import { CLI } from "@quorate/test-support";
 import { buildGoProgramOrSkip } from "./go-program.mjs";
 
 export const NEWEST_ETCD = "3.7.5";
-export const QUORATE_ETCD = [process.execPath, resolve("packages/quorate/dist/cli/main.js"), "etcd"];
+export const QUORATE_ETCD = [process.execPath, CLI, "etcd"];
 
 /**
  * Writes an executable that runs `command` with its own arguments appended, for tests that take only the path of a program.
@@ -29,6 +29,6 @@ export function etcdPrograms(version) {
 /** @param {string} name of a file in packages/quorate/test/migration @param {Readonly<Record<string, string>>} variables */
 export function runMigrationTest(name, variables) {
   const words = ["node_modules/vitest/vitest.mjs", "run", `packages/quorate/test/migration/${name}.test.ts`];
-  const env = { ...process.env, TEST_TARGET: "build", ...variables };
+  const env = { ...process.env, ...variables };
   process.exitCode = spawnSync(process.execPath, words, { stdio: "inherit", env }).status ?? 1;
 }

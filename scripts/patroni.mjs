@@ -2,12 +2,11 @@
 // `npm run suite -- patroni [--only quorate,etcd] [--etcd <program>] [--postgres <directory>]`.
 // Installs Patroni from PyPI into the user's cache directory. All servers listen on free loopback ports.
 import { spawnSync } from "node:child_process";
-import { join, resolve } from "node:path";
+import { join } from "node:path";
 import { parseArgs } from "node:util";
-import { etcdArguments, freePorts, Processes, pause, until } from "@quorate/test-support";
+import { CLI, etcdArguments, freePorts, Processes, pause, until } from "@quorate/test-support";
 import { installPatroni, LEADER_KEY, LEADER_TTL_MS, PATRONI_VERSION, PatroniNode, prepareHome } from "./patroni/node.mjs";
 
-const CLI = resolve(import.meta.dirname, "../packages/quorate/dist/cli/main.js");
 const ROOT = { name: "root", password: "root-secret" };
 const USER = { name: "patroni", password: "patroni-secret" };
 const DEADLINE_MS = 120_000;

@@ -33,7 +33,7 @@ const { status } = spawnSync(
   ],
   {
     stdio: "inherit",
-    env: { ...process.env, TEST_TARGET: "build", PM2_PROGRAM: join(folder, "node_modules/pm2/bin/pm2") },
+    env: { ...process.env, PM2_PROGRAM: join(folder, "node_modules/pm2/bin/pm2") },
   },
 );
 process.exitCode = status ?? 1;

@@ -15,9 +15,7 @@ if (existsSync(compiler)) {
   if (status !== 0) process.exit(status ?? 1);
   await import("./executable.mjs");
   await import("./build-pages.mjs");
-  // An install from git links to these folders: see the dependencies in package.json. Their paths contain node_modules because
-  // Next.js takes a package's name from its real path.
-  if (process.argv.includes("--assemble")) await (await import("./package/assemble.mjs")).assemble(`${root}dist/node_modules`);
+  if (process.argv.includes("--assemble")) await import("./build-bundles.mjs");
   process.exit(0);
 }
 // An install for production over a finished build (a container image, say) needs no compiler.

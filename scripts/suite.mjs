@@ -26,7 +26,7 @@ function environmentOf({ numbers = {}, executables = {}, env = {} }, args) {
   const options = Object.fromEntries(Object.keys(variables).map((option) => [option, /** @type {const} */ ({ type: "string" })]));
   const { values } = parseArgs({ args, options });
   /** @type {Record<string, string>} */
-  const environment = { TESTS: "all", TEST_TARGET: "build", ...env };
+  const environment = { TESTS: "all", ...env };
   for (const [option, variable] of Object.entries(variables)) {
     const value = values[option];
     if (value === undefined) continue;
@@ -38,6 +38,9 @@ function environmentOf({ numbers = {}, executables = {}, env = {} }, args) {
   }
   return environment;
 }
+
+// Every suite builds first, so its tests can load the compiled modules.
+process.env["TEST_TARGET"] = "build";
 
 const [name, ...args] = process.argv.slice(2);
 const suite = select("suite", SUITES, name);

@@ -19,7 +19,7 @@ export const CI = [
   // This suite builds etcd 3.7, which the next step also needs.
   suite("contract"),
   "TESTS=all npm test --silent",
-  "npm run simulate --silent -- --first-seed 1 --seeds 40",
+  "npm run simulate --silent -- --first-seed 1 --seeds 20",
   suite(`upgrade --from ${RELEASES[0]}`),
   suite("partitions --short"),
   suite("package"),

@@ -1,5 +1,4 @@
 // Assembles the packages that users install from the build: bundles for both module formats, their types, and a manifest.
-// Nothing in a checkout runs them. Its tests and programs load the workspaces' modules, which are as new as the last `tsc -b`.
 import { chmodSync, cpSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";

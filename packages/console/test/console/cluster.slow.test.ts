@@ -1,16 +1,13 @@
 /** The console in Chromium, following the real processes of `quorate dev`. Run `npm run build` first. */
-import { fileURLToPath } from "node:url";
-import { freePorts, Processes, present } from "@quorate/test-support";
+import { CLI, freePorts, Processes, present } from "@quorate/test-support";
 import { expect, onTestFinished, test } from "vitest";
 import { accessibilityViolations, chromiumMissing, launchChromium } from "../browser.js";
-
-const PROGRAM = fileURLToPath(new URL("../../../quorate/dist/cli/main.js", import.meta.url));
 
 test.skipIf(chromiumMissing)("follows a cluster through kill -9, the loss of its quorum, and recovery", async () => {
   const processes = new Processes();
   const [client, peer] = (await freePorts(2)).map(String);
   const options = ["--data", processes.folder(), "--base-client-port", client ?? "", "--base-peer-port", peer ?? ""];
-  const dev = processes.node("dev", PROGRAM, ["dev", ...options]);
+  const dev = processes.node("dev", CLI, ["dev", ...options]);
   const browser = await launchChromium();
   onTestFinished(async () => {
     await browser.close();

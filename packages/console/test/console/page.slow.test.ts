@@ -5,15 +5,13 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { createServer } from "node:http";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { fileURLToPath } from "node:url";
-import { freePort } from "@quorate/test-support";
+import { CLI, freePort } from "@quorate/test-support";
 import type { Browser, Page } from "playwright-core";
 import { openStore, type StoreOptions } from "quorate";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
 import { accessibilityViolations, chromiumMissing, launchChromium, openPage, type PageOptions } from "../browser.js";
 import { cluster, down, member } from "./states.js";
 
-const PROGRAM = fileURLToPath(new URL("../../../quorate/dist/cli/main.js", import.meta.url));
 const MARKUP = '<img src=x onerror="document.title=1"><script>document.title=1</script>';
 
 describe.skipIf(chromiumMissing)("the console", () => {
@@ -169,7 +167,7 @@ describe.skipIf(chromiumMissing)("the console", () => {
       "--cluster",
       "r=127.0.0.1:1",
     ];
-    expect(execFileSync(process.execPath, [PROGRAM, ...restore], { encoding: "utf8" })).toContain("restored");
+    expect(execFileSync(process.execPath, [CLI, ...restore], { encoding: "utf8" })).toContain("restored");
 
     const address = `127.0.0.1:${await freePort()}`;
     await press(page, "Add member…");

@@ -1,16 +1,18 @@
 /** The built playground in Chromium, served by `quorate playground`. Run `npm run build` first. */
+
 import { spawnSync } from "node:child_process";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { drawPlan, registers, World } from "@quorate/raft/sim";
+import { CLI } from "@quorate/test-support";
 import type { Browser, Page } from "playwright-core";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
 import { SimulationPlayer } from "../../src/playground/engine/simulation-player.js";
 import { parseLink } from "../../src/playground/model/link.js";
 import { SCENARIO_IDS } from "../../src/playground/model/scenarios.js";
 import { accessibilityViolations, chromiumMissing, launchChromium, openPage, type PageOptions } from "../browser.js";
-import { eventNamed, press, QUORATE, runUntil, servePlayground, settled, stateOf } from "./page.js";
+import { eventNamed, press, runUntil, servePlayground, settled, stateOf } from "./page.js";
 
 describe.skipIf(chromiumMissing)("the playground", () => {
   let browser: Browser;
@@ -119,7 +121,7 @@ describe.skipIf(chromiumMissing)("the playground", () => {
     const out = mkdtempSync(join(tmpdir(), "quorate-playground-"));
     onTestFinished(() => rmSync(out, { recursive: true, force: true }));
     const words = ["simulate", "--workload", "forgetful-registers", "--first-seed", "1", "--jobs", "1", "--json", "--out", out];
-    const { stdout } = spawnSync(process.execPath, [QUORATE, ...words], { encoding: "utf8" });
+    const { stdout } = spawnSync(process.execPath, [CLI, ...words], { encoding: "utf8" });
     const { finding } = JSON.parse(stdout) as { finding: { trace: string; story: string[] } };
     const page = await open("#t=0");
     await page.setInputFiles("input[type=file]", finding.trace);

@@ -1,13 +1,12 @@
 /** Starts `quorate playground`, and operates its page as a user would. */
+
 import { spawn } from "node:child_process";
 import { once } from "node:events";
-import { fileURLToPath } from "node:url";
+import { CLI } from "@quorate/test-support";
 import type { Page } from "playwright-core";
 
-export const QUORATE = fileURLToPath(new URL("../../../quorate/dist/cli/main.js", import.meta.url));
-
 export async function servePlayground(): Promise<{ readonly url: string; readonly stop: () => void }> {
-  const server = spawn(process.execPath, [QUORATE, "playground", "--port", "0"], { stdio: ["ignore", "pipe", "inherit"] });
+  const server = spawn(process.execPath, [CLI, "playground", "--port", "0"], { stdio: ["ignore", "pipe", "inherit"] });
   const [line] = (await Promise.race([once(server.stdout, "data"), once(server, "exit")])) as unknown[];
   const url = /http:\S+/.exec(String(line))?.[0];
   if (url === undefined) throw new Error(`quorate playground exited with ${String(line)}; run npm run build first`);

@@ -1,11 +1,9 @@
 /** Passwords in real `quorate` processes: the prompt on a terminal, and the environment of a locked command. Needs a build. */
 import { spawn, spawnSync } from "node:child_process";
-import { fileURLToPath } from "node:url";
-import { Processes, until } from "@quorate/test-support";
+import { CLI, Processes, until } from "@quorate/test-support";
 import { expect, onTestFinished, test } from "vitest";
 import { QUORATE, SecuredCluster } from "../client/secured.js";
 
-const PROGRAM = fileURLToPath(new URL("../../dist/cli/main.js", import.meta.url));
 const hasScript = spawnSync("script", ["--version"], { encoding: "utf8" }).stdout?.includes("util-linux") === true;
 if (!hasScript) console.log("the prompt's test needs script from util-linux");
 
@@ -16,12 +14,7 @@ test.each([{ QUORATE_USER: "app", QUORATE_PASSWORD: "app-secret" }, { QUORATE_US
     const processes = new Processes();
     onTestFinished(() => processes.endAll());
     const command = [process.execPath, "-p", "JSON.stringify(process.env)"];
-    const child = processes.node(
-      "lock",
-      PROGRAM,
-      ["lock", "app/l", "--endpoints", endpoints.join(), "--", ...command],
-      variables,
-    );
+    const child = processes.node("lock", CLI, ["lock", "app/l", "--endpoints", endpoints.join(), "--", ...command], variables);
     const line = await child.waitForLine((each) => each.startsWith("{"), "the environment");
     expect(JSON.parse(line)).toMatchObject({ QUORATE_USER: "app" });
     expect(line).not.toContain("app-secret");
@@ -33,9 +26,9 @@ test.skipIf(!hasScript).each([
   ["a pipe", "printf typed | ", ""],
 ])("the prompt does not echo if standard input is %s", async (_what, before, after) => {
   const cluster = await SecuredCluster.withApp(QUORATE);
-  const line = `${before}"$NODE" "$PROGRAM" put --user app --endpoints ${cluster.endpoints.join()} app/a${after}`;
+  const line = `${before}"$NODE" "$CLI" put --user app --endpoints ${cluster.endpoints.join()} app/a${after}`;
   const child = spawn("script", ["-qec", line, "/dev/null"], {
-    env: { PATH: process.env["PATH"], NODE: process.execPath, PROGRAM },
+    env: { PATH: process.env["PATH"], NODE: process.execPath, CLI },
   });
   onTestFinished(() => void child.kill());
   let screen = "";

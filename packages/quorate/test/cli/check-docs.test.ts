@@ -1,13 +1,13 @@
 /** The session in docs/guides/checker.md is what happens. */
+
 import { spawnSync } from "node:child_process";
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { fileURLToPath } from "node:url";
 import { MODEL_NAMES } from "@quorate/raft/check";
+import { CLI } from "@quorate/test-support";
 import { expect, it } from "vitest";
 
-const MAIN = fileURLToPath(new URL("../../dist/cli/main.js", import.meta.url));
 const DOCS = readFileSync(new URL("../../../../docs/guides/checker.md", import.meta.url), "utf8");
 
 function block(begin: string): string {
@@ -24,7 +24,7 @@ it("the guide's example history gives the documented output and exit code", () =
     expect(echo).toBe("$ echo $?");
     const [program, ...words] = command.split(" ");
     expect(program).toBe("quorate");
-    const { status, stdout, stderr } = spawnSync(process.execPath, [MAIN, ...words], { cwd: folder, encoding: "utf8" });
+    const { status, stdout, stderr } = spawnSync(process.execPath, [CLI, ...words], { cwd: folder, encoding: "utf8" });
     const withoutTime = (text: string): string => text.replace(/checked in \d+\.\d\d s/, "checked in a while");
     expect(withoutTime(stdout)).toBe(withoutTime(`${printed.toReversed().join("\n")}\n`));
     expect({ stderr, status: String(status) }).toEqual({ stderr: "", status: code });

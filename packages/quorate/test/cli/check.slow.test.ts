@@ -1,17 +1,16 @@
 /** `quorate check` from its words to its exit code: nothing but a verdict ends with 0 or 1. */
+
 import { spawnSync } from "node:child_process";
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { fileURLToPath } from "node:url";
 import { MODEL_NAMES } from "@quorate/raft/check";
+import { CLI } from "@quorate/test-support";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { checkCommand } from "../../src/cli/check/check.js";
 import { type CheckSettings, checkSettings } from "../../src/cli/check/settings.js";
 import { run } from "../../src/cli/program.js";
 import { NO_ACTIONS } from "./no-actions.js";
-
-const MAIN = fileURLToPath(new URL("../../dist/cli/main.js", import.meta.url));
 
 let folder: string;
 
@@ -314,7 +313,7 @@ describe("invalid input gives a one-line error, exit code 2 and no verdict", () 
 
 describe("the program", () => {
   const program = (words: readonly string[], input: string) => {
-    const { status, stdout, stderr } = spawnSync(process.execPath, [MAIN, "check", ...words], { input, encoding: "utf8" });
+    const { status, stdout, stderr } = spawnSync(process.execPath, [CLI, "check", ...words], { input, encoding: "utf8" });
     return { status, stdout, stderr };
   };
 

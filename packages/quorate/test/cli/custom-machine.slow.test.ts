@@ -1,12 +1,10 @@
 /** The offline commands on the backups and directories of programs that have their own state machines. */
 import { existsSync } from "node:fs";
 import { join } from "node:path";
-import { fileURLToPath } from "node:url";
 import { defineMachine, openRaftNode, type StateMachine, writeBackupFile } from "@quorate/raft";
-import { freePorts, Processes, until } from "@quorate/test-support";
+import { CLI, freePorts, Processes, until } from "@quorate/test-support";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 
-const MAIN = fileURLToPath(new URL("../../dist/cli/main.js", import.meta.url));
 const BUMP = ["--bump-revision", "1000", "--mark-compacted"];
 const ODD_NAME = "réserver\u001b[2J";
 
@@ -18,7 +16,7 @@ const processes = new Processes();
 afterAll(() => processes.endAll());
 
 async function quorate(...words: readonly string[]): Promise<{ code: number | null; out: string; errors: string }> {
-  const child = processes.node(`quorate ${words[0]}`, MAIN, words);
+  const child = processes.node(`quorate ${words[0]}`, CLI, words);
   const { code } = await child.ended;
   return { code, out: child.lines.join("\n"), errors: child.errors };
 }

@@ -3,13 +3,11 @@ import { spawnSync } from "node:child_process";
 import { existsSync, readFileSync, symlinkSync } from "node:fs";
 import { hostname } from "node:os";
 import { join } from "node:path";
-import { fileURLToPath } from "node:url";
-import { type Child, Processes, until } from "@quorate/test-support";
+import { type Child, CLI, Processes, until } from "@quorate/test-support";
 import { startCluster, type TestCluster } from "quorate/testing";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { type Answer, LockClient } from "../server/lock-client.js";
 
-const MAIN = fileURLToPath(new URL("../../dist/cli/main.js", import.meta.url));
 const processes = new Processes();
 let cluster: TestCluster;
 let client: LockClient;
@@ -25,7 +23,7 @@ afterAll(async () => {
 
 /** Runs `script` in a shell under the lock or as the leader of this name. It is to begin by printing its process id. */
 function hold(words: readonly string[], script: string): Child {
-  return processes.node(words.join(" "), MAIN, [...words, "--endpoints", cluster.endpoints.join(), "--", "sh", "-c", script]);
+  return processes.node(words.join(" "), CLI, [...words, "--endpoints", cluster.endpoints.join(), "--", "sh", "-c", script]);
 }
 
 const pidOf = async (child: Child): Promise<number> => Number(await child.waitForLine((line) => /^\d+$/.test(line), "its id"));
@@ -78,7 +76,7 @@ test.concurrent("locks lists holders and waiters", async () => {
   const waiting = store.lock("listed/a", { signal: stop.signal }).catch(() => undefined);
   await untilCandidates("listed/a", 2);
   const list = async (...words: readonly string[]): Promise<readonly string[]> => {
-    const child = processes.node("locks", MAIN, ["locks", ...words, "--endpoints", cluster.endpoints.join()]);
+    const child = processes.node("locks", CLI, ["locks", ...words, "--endpoints", cluster.endpoints.join()]);
     expect(await child.ended).toMatchObject({ code: 0 });
     return child.lines;
   };
@@ -251,7 +249,7 @@ test.concurrent("--no-wait-children releases the lock and leaves the children ru
 test.concurrent("a command that kills quorate as its first action is still stopped", async () => {
   const words = ["lock", "early", "--ttl", "5", "--endpoints", cluster.endpoints.join(), "--"];
   const command = ["sh", "-c", 'trap "" TERM; kill -s KILL "$HOLDER"; echo $$; while :; do sleep 0.1; done'];
-  const child = processes.start("early", "sh", ["-c", 'HOLDER=$$ exec "$@"', "sh", process.execPath, MAIN, ...words, ...command]);
+  const child = processes.start("early", "sh", ["-c", 'HOLDER=$$ exec "$@"', "sh", process.execPath, CLI, ...words, ...command]);
   await untilState(await pidOf(child), isGone);
 });
 
@@ -280,7 +278,7 @@ test.skipIf(busybox === "").concurrent("the command is killed on a system whose 
   for (const tool of ["sh", "kill", "sleep", "setsid", "ps"]) symlinkSync(busybox, join(tools, tool));
   const script = `setsid ${WORKER.replace("/bin/sh", "sh")} & wait`;
   const words = ["lock", "busybox", "--ttl", "5", "--endpoints", cluster.endpoints.join(), "--", "sh", "-c", script];
-  const child = processes.node("busybox", MAIN, words, { PATH: tools });
+  const child = processes.node("busybox", CLI, words, { PATH: tools });
   const pid = await pidOf(child);
   child.kill("SIGKILL");
   await untilState(pid, isGone);
@@ -289,7 +287,7 @@ test.skipIf(busybox === "").concurrent("the command is killed on a system whose 
 test.skipIf(!isLinux).concurrent("without a terminal, SIGHUP reaches only processes that handle it", async () => {
   const run = (name: string, script: string): Child => {
     const words = ["lock", name, "--endpoints", cluster.endpoints.join(), "--", "sh", "-c", script];
-    return processes.start(name, "setsid", ["nohup", process.execPath, MAIN, ...words]);
+    return processes.start(name, "setsid", ["nohup", process.execPath, CLI, ...words]);
   };
   const child = run("reload", `sh -c 'trap "echo reloaded; exit" HUP; echo $$; while :; do sleep 0.1; done'; echo survived`);
   await pidOf(child);
@@ -308,11 +306,11 @@ test.skipIf(!hasScript).concurrent("under nohup, the command survives the loss o
       () => `"${text}" in the command's output`,
     );
   const command = 'trap "echo hangup; exit" HUP; trap "echo alive; exit" USR2; echo ready; while :; do sleep 0.1; done';
-  const line = 'echo $$; exec nohup "$NODE" "$MAIN" lock nohup --endpoints "$AT" -- sh -c "$COMMAND" >"$LOG" 2>&1';
+  const line = 'echo $$; exec nohup "$NODE" "$CLI" lock nohup --endpoints "$AT" -- sh -c "$COMMAND" >"$LOG" 2>&1';
   const environment = {
     SHELL: "/bin/sh",
     NODE: process.execPath,
-    MAIN,
+    CLI,
     AT: cluster.endpoints.join(),
     COMMAND: command,
     LOG: log,
@@ -330,14 +328,14 @@ test.skipIf(!hasScript).concurrent("under nohup, the command survives the loss o
 });
 
 test.concurrent("an unreachable cluster is an immediate error", async () => {
-  const child = processes.node("nobody", MAIN, ["lock", "nobody", "--endpoints", "127.0.0.1:1", "--", "true"]);
+  const child = processes.node("nobody", CLI, ["lock", "nobody", "--endpoints", "127.0.0.1:1", "--", "true"]);
   expect(await child.ended).toMatchObject({ code: 125 });
   expect(child.errors).toMatch(/^quorate: no server is reachable: 127.0.0.1:1: connection refused/);
 });
 
 test.concurrent("a command that cannot be run gives the same exit codes as a shell", async () => {
   const run = (command: string): Child =>
-    processes.node(command, MAIN, ["lock", command, "--endpoints", cluster.endpoints.join(), "--", command]);
+    processes.node(command, CLI, ["lock", command, "--endpoints", cluster.endpoints.join(), "--", command]);
   const [missing, directory] = [run("no-such-command"), run("/tmp")];
   expect([await missing.ended, missing.errors]).toMatchObject([{ code: 127 }, expect.stringContaining("command not found")]);
   expect([await directory.ended, directory.errors]).toMatchObject([{ code: 126 }, expect.stringContaining("not executable")]);

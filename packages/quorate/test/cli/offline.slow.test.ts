@@ -1,15 +1,13 @@
 /** The commands for the directories of stopped nodes: the built program, on what real servers left behind. */
 import { cpSync, existsSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { fileURLToPath } from "node:url";
 import { restoreDirectory } from "@quorate/raft";
-import { type Child, freePorts, Processes, until } from "@quorate/test-support";
+import { type Child, CLI, freePorts, Processes, until } from "@quorate/test-support";
 import { Etcd3 } from "etcd3";
 import { connect } from "quorate";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { KvMachine } from "../../src/store/index.js";
 
-const MAIN = fileURLToPath(new URL("../../dist/cli/main.js", import.meta.url));
 const NAMES = ["a", "b", "c"] as const;
 const KEYS = 60;
 const NO_BUMP_WARNING: unknown = expect.stringMatching(
@@ -31,14 +29,14 @@ interface Outcome {
 }
 
 async function quorate(...words: readonly string[]): Promise<Outcome> {
-  const child = processes.node(`quorate ${words[0]}`, MAIN, words);
+  const child = processes.node(`quorate ${words[0]}`, CLI, words);
   // Nobody is at a terminal.
   const { code } = await child.ended;
   return { code, out: child.lines.join("\n"), errors: child.errors };
 }
 
 function serve(name: string, data: string, clientPort: number, words: readonly string[]): Child {
-  return processes.node(name, MAIN, [
+  return processes.node(name, CLI, [
     "serve",
     "--name",
     name,

@@ -6,13 +6,10 @@ import { spawn } from "node:child_process";
 import { existsSync, mkdirSync, readdirSync, writeFileSync } from "node:fs";
 import { createServer, type Server } from "node:net";
 import { join } from "node:path";
-import { fileURLToPath } from "node:url";
-import { type Child, freePorts, Processes, until } from "@quorate/test-support";
+import { type Child, CLI, freePorts, Processes, until } from "@quorate/test-support";
 import { Etcd3 } from "etcd3";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
 import { parseReport } from "../../src/cli/report.js";
-
-const MAIN = fileURLToPath(new URL("../../dist/cli/main.js", import.meta.url));
 
 let processes: Processes;
 let folder: string;
@@ -29,7 +26,7 @@ afterEach(async () => {
 });
 
 function quorate(words: readonly string[]): Child {
-  return processes.node(`quorate ${words[0]}`, MAIN, words);
+  return processes.node(`quorate ${words[0]}`, CLI, words);
 }
 
 interface Outcome {
@@ -62,7 +59,7 @@ async function occupy(port: number): Promise<void> {
 it("a node stops even if its parent disconnected before it could listen", { timeout: 60_000 }, async () => {
   const [peer = 0, client = 0] = await freePorts(2);
   const words = ["--name", "a", "--cluster", `a=127.0.0.1:${peer}`, "--client-listen", `127.0.0.1:${client}`];
-  const child = spawn(process.execPath, [MAIN, "serve", ...words, "--data", join(folder, "orphan")], {
+  const child = spawn(process.execPath, [CLI, "serve", ...words, "--data", join(folder, "orphan")], {
     stdio: ["ignore", "ignore", "ignore", "ipc"],
   });
   ends.push(() => void child.kill("SIGKILL"));
@@ -144,7 +141,7 @@ describe("quorate serve", () => {
 
   it("keeps running under nohup when the terminal closes", async () => {
     const { words, client } = await alone();
-    const child = processes.start("nohup quorate serve", "nohup", [process.execPath, MAIN, ...words]);
+    const child = processes.start("nohup quorate serve", "nohup", [process.execPath, CLI, ...words]);
     await child.waitForLine((line) => line.includes("a is leader"), "that it leads");
     child.kill("SIGHUP");
     expect((await outcome(["status", "--endpoints", client])).code).toBe(0);

@@ -1,12 +1,9 @@
 /** `quorate simulate` as it is used: threads, the sums, a finding told and played again, and words that make no sense. */
 import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { fileURLToPath } from "node:url";
 import { drawPlan, parseTrace } from "@quorate/raft/sim";
-import { Processes } from "@quorate/test-support";
+import { CLI, Processes } from "@quorate/test-support";
 import { afterEach, beforeEach, expect, it } from "vitest";
-
-const MAIN = fileURLToPath(new URL("../../dist/cli/main.js", import.meta.url));
 
 let processes: Processes;
 let folder: string;
@@ -19,7 +16,7 @@ beforeEach(() => {
 afterEach(() => processes.endAll());
 
 async function simulate(...words: readonly string[]): Promise<{ code: number | null; out: string; errors: string }> {
-  const child = processes.node("quorate simulate", MAIN, ["simulate", "--out", folder, ...words]);
+  const child = processes.node("quorate simulate", CLI, ["simulate", "--out", folder, ...words]);
   const { code } = await child.ended;
   return { code, out: child.lines.join("\n"), errors: child.errors };
 }

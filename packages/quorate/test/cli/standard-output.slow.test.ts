@@ -3,12 +3,10 @@ import { spawnSync } from "node:child_process";
 import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { fileURLToPath } from "node:url";
 import { openRaftNode } from "@quorate/raft";
-import { freePorts } from "@quorate/test-support";
+import { CLI, freePorts } from "@quorate/test-support";
 import { afterAll, beforeAll, expect, it } from "vitest";
 
-const MAIN = fileURLToPath(new URL("../../dist/cli/main.js", import.meta.url));
 const ENTRIES = 3000;
 
 let folder: string;
@@ -38,7 +36,7 @@ afterAll(() => rmSync(folder, { recursive: true, force: true }));
 
 /** Runs `quorate log inspect` within a line of the shell; `$inspect` stands for it. */
 function shell(line: string) {
-  const inspect = `${process.execPath} ${MAIN} log inspect ${data} --from 1 --json`;
+  const inspect = `${process.execPath} ${CLI} log inspect ${data} --from 1 --json`;
   const { status, stdout, stderr } = spawnSync("bash", ["-c", line.replaceAll("$inspect", inspect)], {
     encoding: "utf8",
     maxBuffer: 2 ** 28,

@@ -1,10 +1,9 @@
 /** A cluster of real servers, Quorate's or etcd's with their default settings, each on a host of its own. */
 import { mkdirSync } from "node:fs";
 import { join } from "node:path";
-import { type Child, etcdArguments, type Processes, until } from "@quorate/test-support";
+import { type Child, CLI, etcdArguments, type Processes, until } from "@quorate/test-support";
 import type { Etcd3 } from "etcd3";
 import { connect } from "../proof/etcd.js";
-import { PROGRAM } from "../proof/member-process.js";
 import type { Network } from "./network.js";
 
 const CLIENT_PORT = 2379;
@@ -44,7 +43,7 @@ export class Cluster {
     if (kind === "quorate") {
       const cluster = this.names.map((other) => `${other}=${peer(other)}`).join(",");
       const places = ["--cluster", cluster, "--data", data, "--client-listen", this.endpoint(name)];
-      return [process.execPath, PROGRAM, "serve", "--name", name, ...places];
+      return [process.execPath, CLI, "serve", "--name", name, ...places];
     }
     const peerUrls = Object.fromEntries(this.names.map((other) => [other, `http://${peer(other)}`]));
     return ["etcd", ...etcdArguments({ name, directory: data, clientUrl: client, peerUrls }), "--logger", "zap"];

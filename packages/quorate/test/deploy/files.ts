@@ -7,7 +7,6 @@ import { present } from "@quorate/test-support";
 import { parse, parseAllDocuments } from "yaml";
 
 export const FOLDER = fileURLToPath(new URL("../../../../examples/deploy", import.meta.url));
-export const QUORATE = join(FOLDER, "../../packages/quorate/dist/cli/main.js");
 export const SECRET = randomBytes(32).toString("hex");
 
 export type Variables = Readonly<Record<string, string>>;

@@ -8,10 +8,10 @@ import type { IncomingMessage } from "node:http";
 import { request } from "node:https";
 import { join } from "node:path";
 import { text } from "node:stream/consumers";
-import { freePorts, Processes, present, until } from "@quorate/test-support";
+import { CLI, freePorts, Processes, present, until } from "@quorate/test-support";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { bytes, connect } from "../../src/index.js";
-import { FOLDER, type Manifest, QUORATE, readManifests, SECRET } from "./files.js";
+import { FOLDER, type Manifest, readManifests, SECRET } from "./files.js";
 
 function installed(program: string | undefined, probe = "--version"): string | undefined {
   if (program !== undefined && spawnSync(program, [probe]).status === 0) return program;
@@ -54,13 +54,7 @@ describe.skipIf(APISERVER === undefined)("a kube-apiserver that stores its objec
     [folder, ports] = [processes.folder(), await freePorts(3)];
     const [client = "", peer] = ports.map((port) => `127.0.0.1:${port}`);
     const data = join(folder, "data");
-    processes.node("quorate", QUORATE, [
-      "serve",
-      "--name=a",
-      `--cluster=a=${peer}`,
-      `--client-listen=${client}`,
-      `--data=${data}`,
-    ]);
+    processes.node("quorate", CLI, ["serve", "--name=a", `--cluster=a=${peer}`, `--client-listen=${client}`, `--data=${data}`]);
     const [key, tokens] = [join(folder, "accounts.key"), join(folder, "tokens.csv")];
     writeFileSync(key, generateKeyPairSync("rsa", { modulusLength: 2048 }).privateKey.export({ type: "pkcs1", format: "pem" }));
     writeFileSync(tokens, `${SECRET},admin,admin,system:masters\n`);

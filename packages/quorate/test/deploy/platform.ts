@@ -5,8 +5,8 @@
 import assert from "node:assert/strict";
 import { symlinkSync } from "node:fs";
 import { delimiter, dirname, join } from "node:path";
-import { type Child, type DnsServer, freePorts, Processes, present, startDnsServer, until } from "@quorate/test-support";
-import { FOLDER, QUORATE, type Variables, type Workload } from "./files.js";
+import { type Child, CLI, type DnsServer, freePorts, Processes, present, startDnsServer, until } from "@quorate/test-support";
+import { FOLDER, type Variables, type Workload } from "./files.js";
 
 export interface Replica {
   readonly workload: Workload;
@@ -45,7 +45,7 @@ export class Platform implements AsyncDisposable {
     this.#dns = dns;
     this.#peerPort = peerPort;
     this.#httpPort = httpPort;
-    symlinkSync(QUORATE, join(this.#bin, "quorate"));
+    symlinkSync(CLI, join(this.#bin, "quorate"));
   }
 
   /** By default, the replica gets an empty disk and an address that was never used. */

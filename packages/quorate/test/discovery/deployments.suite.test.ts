@@ -1,10 +1,7 @@
 /** Self-managing clusters of real processes, which find each other through DNS while they write, lock and watch. */
-import { fileURLToPath } from "node:url";
-import { present } from "@quorate/test-support";
+import { CLI, present } from "@quorate/test-support";
 import { expect, test } from "vitest";
 import { Deployment, QUICK } from "./deployment.js";
-
-const CLI = fileURLToPath(new URL("../../dist/cli/main.js", import.meta.url));
 
 test("with expect: 1, replicas can start one at a time", async () => {
   await using deployment = await Deployment.create({ ...QUICK, expect: 1 });

@@ -1,10 +1,10 @@
 /** `quorate recover --in-place`, on replicas that keep running while the command does. */
 import { existsSync, mkdirSync, renameSync, rmSync, utimesSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { freePorts, Processes, present } from "@quorate/test-support";
+import { CLI, freePorts, Processes, present } from "@quorate/test-support";
 import { type EmbeddedStore, openStore } from "quorate";
 import { afterAll, expect, type TestContext, test, vi } from "vitest";
-import { MAIN, quorate } from "../embedded/commands.js";
+import { quorate } from "../embedded/commands.js";
 
 vi.setConfig({ testTimeout: 120_000 });
 const processes = new Processes();
@@ -100,7 +100,7 @@ test("a server is asked for its leader on its client port, and the command warns
   const cwd = processes.folder();
   const flags = ["serve", `--discover=${a},${b},${c}`, "--insecure", "--min-voters=3"];
   const serve = (data: string, peer: string | undefined, client: string) =>
-    processes.node("server", MAIN, [...flags, `--data=${data}`, `--peer-address=${peer}`, `--client-listen=${client}`]);
+    processes.node("server", CLI, [...flags, `--data=${data}`, `--peer-address=${peer}`, `--client-listen=${client}`]);
   serve(cwd, a, own);
   const others = [serve(processes.folder(), b, other), serve(processes.folder(), c, third)];
   const recover = (QUORATE_ENDPOINTS: string, more = "") => quorate(RECOVER + more, { cwd, env: { QUORATE_ENDPOINTS } });

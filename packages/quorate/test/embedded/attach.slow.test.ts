@@ -3,12 +3,12 @@ import { execFileSync } from "node:child_process";
 import { chmodSync, existsSync, mkdirSync, readdirSync, renameSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { checkBackup } from "@quorate/raft";
-import { freePorts, Processes, until } from "@quorate/test-support";
+import { CLI, freePorts, Processes, until } from "@quorate/test-support";
 import { type EmbeddedStore, openServer, openStore, type StoreOptions } from "quorate";
 import { afterAll, describe, expect, test } from "vitest";
 import type { ClusterState } from "../../src/server/console/wire.js";
 import { recordingLogger } from "../client/warnings.js";
-import { MAIN, quorate, startConsole } from "./commands.js";
+import { quorate, startConsole } from "./commands.js";
 
 const processes = new Processes();
 afterAll(() => processes.endAll());
@@ -51,7 +51,7 @@ describe.each<Partial<StoreOptions>>([{}, { thread: true }, { shared: true }])("
   test("an attached command neither keeps the application alive nor takes its directory over", async () => {
     const directory = processes.folder();
     const application = await startApplication(directory, placement);
-    const watch = processes.node("watch", MAIN, ["watch", "a", "--rev", "1", "--data", directory]);
+    const watch = processes.node("watch", CLI, ["watch", "a", "--rev", "1", "--data", directory]);
     await quorate(`put a first --data ${directory}`);
     await watch.waitForLine((line) => line === "first", "the first value");
     watch.kill("SIGSTOP");

@@ -2,10 +2,7 @@
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { text } from "node:stream/consumers";
-import { fileURLToPath } from "node:url";
-import { GENEROUS_MS, type Processes } from "@quorate/test-support";
-
-export const MAIN = fileURLToPath(new URL("../../dist/cli/main.js", import.meta.url));
+import { CLI, GENEROUS_MS, type Processes } from "@quorate/test-support";
 
 interface Surroundings {
   readonly cwd?: string;
@@ -16,7 +13,7 @@ interface Surroundings {
 /** Resolves with the exit code, a space, and everything that the command has printed. */
 export async function quorate(line: string, surroundings: Surroundings = {}): Promise<string> {
   const options = { env: {}, gid: surroundings.uid, ...surroundings, timeout: GENEROUS_MS };
-  const child = spawn(process.execPath, [MAIN, ...line.split(" ")], { ...options, stdio: ["ignore", "pipe", "pipe"] });
+  const child = spawn(process.execPath, [CLI, ...line.split(" ")], { ...options, stdio: ["ignore", "pipe", "pipe"] });
   const [out, errors] = await Promise.all([text(child.stdout), text(child.stderr), once(child, "close")]);
   return `${child.exitCode} ${(out + errors).trimEnd()}`;
 }
@@ -27,7 +24,7 @@ export interface AttachedConsole {
 }
 
 export async function startConsole(processes: Processes, directory: string): Promise<AttachedConsole> {
-  const child = processes.node("console", MAIN, ["console", "--data", directory]);
+  const child = processes.node("console", CLI, ["console", "--data", directory]);
   const link = await child.waitForLine((line) => line.startsWith("http://"), "its link");
   return {
     link,

@@ -4,10 +4,10 @@ import { once } from "node:events";
 import { readdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { buffer, text } from "node:stream/consumers";
-import { freePorts, Processes } from "@quorate/test-support";
+import { CLI, freePorts, Processes } from "@quorate/test-support";
 import { openStore } from "quorate";
 import { afterAll, expect, test } from "vitest";
-import { MAIN, quorate } from "./commands.js";
+import { quorate } from "./commands.js";
 
 const processes = new Processes();
 afterAll(() => processes.endAll());
@@ -28,7 +28,7 @@ test("commands attach to the store in QUORATE_DATA, unless they are given anothe
 
   expect(await quorate("get key", { env })).toBe("0 key\nembedded");
   for (const command of ["status", "jobs", "locks", "member list"]) expect(await quorate(command, { env })).toMatch(/^0 /);
-  await processes.node("console", MAIN, ["console"], env).waitForLine((line) => line.startsWith("http://"), "its link");
+  await processes.node("console", CLI, ["console"], env).waitForLine((line) => line.startsWith("http://"), "its link");
   expect(await quorate(`get key --data ${other.env.QUORATE_DATA}`, { env })).toBe("0 key\nother");
   expect(await quorate(`status --endpoints ${closed}`, { env })).toMatch(new RegExp(`^1 .*${closed}`, "s"));
   expect(await quorate("status", { env: { ...env, QUORATE_ENDPOINTS: closed } })).toMatch(new RegExp(`^1 .*${closed}`, "s"));
@@ -43,7 +43,7 @@ test("QUORATE_DATA is ignored if a server uses the directory, even one that an e
   const { env, store } = await application();
   await store.close();
   const [client, peer] = (await freePorts(2)).map((port) => `127.0.0.1:${port}`);
-  const server = processes.node("server", MAIN, ["serve", "--name=a", `--cluster=a=${peer}`, `--client-listen=${client}`], env);
+  const server = processes.node("server", CLI, ["serve", "--name=a", `--cluster=a=${peer}`, `--client-listen=${client}`], env);
   await server.waitForLine((line) => line.includes("serves clients"), "that it serves");
   // Unlike other commands, a backup has no default endpoint, so this one shows the decision without connecting anywhere.
   for (const QUORATE_DATA of [env.QUORATE_DATA, processes.folder()])
@@ -54,7 +54,7 @@ test("a backup goes to standard output, and leaves no file behind", async () => 
   await using running = await application();
   const { env } = running;
   const cwd = processes.folder();
-  const child = spawn(process.execPath, [MAIN, "backup", "-"], { env, cwd });
+  const child = spawn(process.execPath, [CLI, "backup", "-"], { env, cwd });
   const [bytes, errors] = await Promise.all([buffer(child.stdout), text(child.stderr), once(child, "close")]);
   expect([child.exitCode, errors]).toEqual([0, expect.stringContaining(`standard output: intact, ${bytes.length} bytes`)]);
   expect([readdirSync(cwd), readdirSync(env.TMPDIR)]).toEqual([[], []]);
@@ -68,7 +68,7 @@ test("a backup goes to standard output, and leaves no file behind", async () => 
 
 test("a backup fails if its reader has gone", async () => {
   await using running = await application();
-  const child = spawn(process.execPath, [MAIN, "backup", "-"], { env: running.env });
+  const child = spawn(process.execPath, [CLI, "backup", "-"], { env: running.env });
   child.stdout.destroy();
   const [errors] = await Promise.all([text(child.stderr), once(child, "close")]);
   expect([child.exitCode, errors]).toEqual([1, expect.stringContaining("did not accept the whole backup")]);
@@ -79,7 +79,7 @@ test("a backup that is interrupted while it writes says that its output is incom
   await using running = await application();
   // This is more than a pipe holds, so the command waits for its reader.
   for (const key of ["a", "b", "c", "d"]) await running.store.put(key, "x".repeat(500_000));
-  const child = spawn(process.execPath, [MAIN, "backup", "-"], { env: running.env });
+  const child = spawn(process.execPath, [CLI, "backup", "-"], { env: running.env });
   await once(child.stdout, "readable");
   child.kill("SIGTERM");
   const errors = text(child.stderr.once("readable", () => void buffer(child.stdout)));

@@ -3,13 +3,11 @@ import { execFileSync } from "node:child_process";
 import { once } from "node:events";
 import { cpSync, existsSync, lstatSync, rmSync } from "node:fs";
 import { join } from "node:path";
-import { fileURLToPath } from "node:url";
-import { freePorts, Processes } from "@quorate/test-support";
+import { CLI, freePorts, Processes } from "@quorate/test-support";
 import { type EmbeddedStore, openStore, type StoreOptions } from "quorate";
 import { afterAll, expect, onTestFinished, test } from "vitest";
 import { recordingLogger } from "../client/warnings.js";
 
-const CLI = fileURLToPath(new URL("../../dist/cli/main.js", import.meta.url));
 const processes = new Processes();
 afterAll(() => processes.endAll());
 

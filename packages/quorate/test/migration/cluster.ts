@@ -1,8 +1,7 @@
 /** Clusters of etcd or Quorate processes that are started with the same flags, and the tools that move data between them. */
 import { spawnSync } from "node:child_process";
 import { join } from "node:path";
-import { fileURLToPath } from "node:url";
-import { type Child, freePorts, type Processes, present, until } from "@quorate/test-support";
+import { type Child, CLI, freePorts, type Processes, present, until } from "@quorate/test-support";
 import { MemberClient } from "../../src/cli/member-client.js";
 import { type ConnectAuthOptions, type ConnectTlsOptions, clientCredentials } from "../../src/client/index.js";
 import { Maintenance } from "../../src/protocol/gen/maintenance_pb.js";
@@ -10,7 +9,7 @@ import { Maintenance } from "../../src/protocol/gen/maintenance_pb.js";
 /** A program and its first arguments. */
 export type Program = readonly [string, ...string[]];
 
-export const QUORATE: Program = [process.execPath, fileURLToPath(new URL("../../dist/cli/main.js", import.meta.url))];
+export const QUORATE: Program = [process.execPath, CLI];
 
 /** The programs of one version of etcd. Before 3.5, etcdctl also did the work of etcdutl. */
 export interface EtcdPrograms {

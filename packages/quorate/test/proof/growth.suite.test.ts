@@ -5,10 +5,9 @@
 import { spawnSync } from "node:child_process";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
-import { type Child, freePorts, Processes, pause, until } from "@quorate/test-support";
+import { type Child, CLI, freePorts, Processes, pause, until } from "@quorate/test-support";
 import { afterEach, expect, test } from "vitest";
 import { connect } from "./etcd.js";
-import { PROGRAM } from "./member-process.js";
 
 const MEGABYTES = Number(process.env["MEGABYTES"] ?? 0);
 const MEMORY_BYTES = 400_000_000;
@@ -38,7 +37,7 @@ test.skipIf(MEGABYTES === 0 || !canLimit)(
     const endpoints = NAMES.map((_, place) => `127.0.0.1:${ports[NAMES.length + place]}`);
     const children = NAMES.map((name, place) => {
       const own = ["--name", name, "--cluster", cluster, "--data", join(folder, name), "--client-listen", endpoints[place] ?? ""];
-      return processes.start(name, "prlimit", [`--data=${MEMORY_BYTES}`, process.execPath, PROGRAM, "serve", ...own]);
+      return processes.start(name, "prlimit", [`--data=${MEMORY_BYTES}`, process.execPath, CLI, "serve", ...own]);
     });
     const checkAlive = (): void => {
       for (const { name, end, errors } of children) if (end !== null) throw new Error(`${name} ended: ${errors.slice(0, 2000)}`);

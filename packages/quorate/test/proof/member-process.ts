@@ -1,9 +1,7 @@
 /** One real server of the built program, of any name: a founder, or one that joins. */
-import { fileURLToPath } from "node:url";
-import type { Child, Processes } from "@quorate/test-support";
 
-/** This build. */
-export const PROGRAM = fileURLToPath(new URL("../../dist/cli/main.js", import.meta.url));
+import type { Child, Processes } from "@quorate/test-support";
+import { CLI } from "@quorate/test-support";
 
 export interface Reported {
   readonly role: string;
@@ -37,7 +35,7 @@ export interface MemberProcessOptions {
 }
 
 export function startMember(processes: Processes, options: MemberProcessOptions): MemberProcess {
-  const { program = PROGRAM, name, cluster, directory, client, joinsAt, words = [], onReport } = options;
+  const { program = CLI, name, cluster, directory, client, joinsAt, words = [], onReport } = options;
   const joins = joinsAt === undefined ? [] : ["--join", "--peer-address", joinsAt];
   const own = ["serve", "--name", name, "--cluster", cluster, "--data", directory, "--client-listen", client];
   const child = processes.node(name, program, [...own, ...joins, "--json-status", ...words]);

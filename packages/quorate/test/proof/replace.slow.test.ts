@@ -10,8 +10,7 @@
  */
 import { spawnSync } from "node:child_process";
 import { join } from "node:path";
-import { fileURLToPath } from "node:url";
-import { freePorts, Processes, pause, until } from "@quorate/test-support";
+import { CLI, freePorts, Processes, pause, until } from "@quorate/test-support";
 import type { Etcd3 } from "etcd3";
 import { afterEach, expect, test } from "vitest";
 import { connect, wasNeverSent } from "./etcd.js";
@@ -24,7 +23,6 @@ const WRITES_BETWEEN = 400;
 /** The default of `quorate serve`, which this cluster runs with. */
 const ELECTION_TIMEOUT_MS = 1000;
 const WRITE_DEADLINE_MS = 10_000;
-const PROGRAM = fileURLToPath(new URL("../../dist/cli/main.js", import.meta.url));
 /** So that a newcomer needs a snapshot and the entries after it. */
 const WORDS = ["--snapshot-entries", "500", "--trailing-entries", "100", "--segment-bytes", "1048576"];
 
@@ -144,7 +142,7 @@ class Cluster {
 
 /** The command in a process of its own, as a person runs it; returns what it printed. */
 async function member(words: readonly string[], cluster: Cluster): Promise<string> {
-  const child = processes.node("member", PROGRAM, [
+  const child = processes.node("member", CLI, [
     "member",
     ...words,
     "--endpoints",
@@ -239,7 +237,7 @@ test(`all five nodes of a cluster under load are replaced, ${ROUNDS} times`, {
   await writers.stop();
   expect(leadersReplaced).toBeGreaterThan(0);
 
-  const listed = spawnSync(process.execPath, [PROGRAM, "member", "list", "--endpoints", cluster.endpoints.join(",")], {
+  const listed = spawnSync(process.execPath, [CLI, "member", "list", "--endpoints", cluster.endpoints.join(",")], {
     encoding: "utf8",
   });
   expect(listed.stderr).toBe("");

@@ -1,8 +1,8 @@
 /** Three real servers of the built program, each a process with a directory and ports of its own, and what they report. */
 import { existsSync, readdirSync } from "node:fs";
 import { join } from "node:path";
-import { type Child, freePorts, type Processes, until } from "@quorate/test-support";
-import { PROGRAM, type Reported, startMember } from "./member-process.js";
+import { type Child, CLI, freePorts, type Processes, until } from "@quorate/test-support";
+import { type Reported, startMember } from "./member-process.js";
 
 const NAMES = ["a", "b", "c"] as const;
 
@@ -62,7 +62,7 @@ export class Servers {
   }
 
   /** `program`: another build than this one. */
-  start(name: Name, program = PROGRAM): void {
+  start(name: Name, program = CLI): void {
     this.#reports.delete(name);
     const { child } = startMember(this.#processes, {
       program,
@@ -79,7 +79,7 @@ export class Servers {
     this.#children.set(name, child);
   }
 
-  startAll(program = PROGRAM): void {
+  startAll(program = CLI): void {
     for (const name of NAMES) this.start(name, program);
   }
 

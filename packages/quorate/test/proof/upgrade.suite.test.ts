@@ -8,8 +8,8 @@
  *
  * OLD_PROGRAM names the other build's command line (`npm run test:upgrade` builds the commit before this one, and sets it).
  */
-import { fileURLToPath, pathToFileURL } from "node:url";
-import { freePorts, Processes, until } from "@quorate/test-support";
+import { pathToFileURL } from "node:url";
+import { CLI, freePorts, Processes, until } from "@quorate/test-support";
 import fc from "fast-check";
 import { afterEach, expect, test, vi } from "vitest";
 import { RemoteChannel } from "../../src/client/transport/http2/remote-channel.js";
@@ -32,7 +32,6 @@ import { type Name, Servers } from "./servers.js";
 import { Workload } from "./workload.js";
 
 const OLD = process.env["OLD_PROGRAM"] ?? "";
-const NEW = fileURLToPath(new URL("../../dist/cli/main.js", import.meta.url));
 const WRITES_BETWEEN = 300;
 
 let processes = new Processes();
@@ -61,7 +60,7 @@ test.skipIf(OLD === "")("a rolling upgrade and rollback succeed under load", { t
     );
     acknowledged = history.acknowledged;
   };
-  for (const program of [NEW, OLD]) {
+  for (const program of [CLI, OLD]) {
     for (const name of servers.names) {
       await enough();
       workload.nextRound();
@@ -146,11 +145,11 @@ test.skipIf(OLD === "")(
       await until(isLed, () => "all to know a leader", 60_000);
     };
     const [first = "a", ...rest] = servers.names;
-    await over(NEW, first);
+    await over(CLI, first);
     expect(await write("before")).toBeGreaterThan(0);
     await setAlarm(servers.endpoint(first), "ACTIVATE");
     await write("mixed");
-    for (const name of rest) await over(NEW, name);
+    for (const name of rest) await over(CLI, name);
     expect(await write("full")).toBe(0);
     await setAlarm(servers.endpoint("c"), "DEACTIVATE");
     await until(
@@ -165,7 +164,7 @@ test.skipIf(OLD === "")(
     expect(Object.keys(states[0] ?? {}).length).toBeGreaterThan(60);
     for (const state of states) expect(state).toEqual(states[0]);
     // The other build has carried the alarm through its own log and snapshots.
-    for (const name of servers.names) await over(NEW, name);
+    for (const name of servers.names) await over(CLI, name);
     expect(await write("forward")).toBe(0);
     for (const client of clients) await untilAlarmed(client);
     for (const client of clients) client.close();
@@ -192,7 +191,7 @@ test.skipIf(OLD === "")("leases are granted only once all members support them",
     const isRefused = async (): Promise<boolean> => /start or upgrade .*c$/.test((await grantLease(servers.endpoint("a"))).text);
     if (!knewBefore && name !== "a") await until(isRefused, () => "a lease to be refused", 60_000, 200);
     await servers.kill(name);
-    servers.start(name, NEW);
+    servers.start(name, CLI);
     const isLed = (): boolean => servers.names.every((each) => servers.report(each)?.leader != null);
     await until(isLed, () => "all to know a leader", 60_000);
   }
@@ -224,7 +223,7 @@ test.skipIf(OLD === "")(
       });
     await putLeased("long", 3600);
     await setAlarm(servers.endpoint("c"), "ACTIVATE");
-    for (const program of [NEW, OLD]) {
+    for (const program of [CLI, OLD]) {
       for (const name of servers.names) {
         await servers.kill(name);
         servers.start(name, program);
@@ -271,7 +270,7 @@ test.skipIf(OLD === "")(
       await servers.kill(name);
       servers.start(name, program);
     };
-    await restart("a", NEW);
+    await restart("a", CLI);
     const { open, write } = Session.method;
     const { session } = decode(open.output, await callUntilServed(servers.endpoint("a"), pathOf(open), new Uint8Array(0)));
     const revisions = Array.from({ length: 100 }, (_, place) => place + 2);
@@ -305,7 +304,7 @@ test.skipIf(OLD === "")(
         .toEqual(revisions.map(() => "1"));
     for (const client of clients) client.close();
     for (const name of servers.names) {
-      await restart(name, NEW);
+      await restart(name, CLI);
       await expectOriginalResults(name);
     }
   },
@@ -322,14 +321,14 @@ test.skipIf(OLD === "")("a build without authentication never serves protected d
   const secret = { key: Buffer.from("secret"), serializable: true };
   const eventually = (outcome: () => Promise<string>) => expect.poll(outcome, { timeout: 60_000, interval: 200 });
   const { authEnable, userAdd, userGrantRole } = Auth.method;
-  servers.start("a", NEW);
-  servers.start("b", NEW);
+  servers.start("a", CLI);
+  servers.start("b", CLI);
   servers.start("c", OLD);
   await eventually(() => callerAt("a").outcome(KV.method.put, secret)).toBe("ok");
   const addRoot = (): Promise<string> => callerAt("a").outcome(userAdd, { name: "root", password: "root's password" });
   await eventually(addRoot).toContain("start or upgrade c");
 
-  await restart("c", NEW);
+  await restart("c", CLI);
   await eventually(addRoot).toMatch(/^ok$|already exists/);
   await eventually(() => callerAt("a").outcome(userGrantRole, { user: "root", role: "root" })).toBe("ok");
   await eventually(() => callerAt("a").outcome(authEnable, {})).toMatch(/^ok$|user name is empty/);

@@ -1,11 +1,9 @@
 /** Peer addresses as http:// and https:// URLs: in options, in `quorate member` and in etcdctl. */
 import { spawnSync } from "node:child_process";
-import { fileURLToPath } from "node:url";
-import { CertificateFolder, freePorts, hasOpenssl, Processes, until } from "@quorate/test-support";
+import { CertificateFolder, CLI, freePorts, hasOpenssl, Processes, until } from "@quorate/test-support";
 import { afterAll, afterEach, expect, test } from "vitest";
 import { openServer, type QuorateServer, type ServerOptions } from "../../src/server/index.js";
 
-const MAIN = fileURLToPath(new URL("../../dist/cli/main.js", import.meta.url));
 const hasEtcdctl = spawnSync("etcdctl", ["version"]).status === 0;
 const processes = new Processes();
 const certificates = new CertificateFolder();
@@ -47,7 +45,7 @@ async function start(scheme: "http" | "https") {
     await child.ended;
     return `${child.lines.join("\n")}${child.errors}`;
   };
-  const quorate = (...args: string[]) => run(process.execPath, [MAIN, "member", ...args]);
+  const quorate = (...args: string[]) => run(process.execPath, [CLI, "member", ...args]);
   return { own, others, shared, quorate, etcdctl: (...args: string[]) => run("etcdctl", ["member", ...args]) };
 }
 

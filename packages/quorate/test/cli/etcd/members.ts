@@ -1,12 +1,9 @@
 /** Starts `quorate etcd` as processes, and talks to them. */
-import { fileURLToPath } from "node:url";
 import type { DescMessage, DescMethodUnary, MessageInitShape, MessageShape } from "@bufbuild/protobuf";
-import { type Certificate, type Child, type Processes, until } from "@quorate/test-support";
+import { type Certificate, type Child, CLI, type Processes, until } from "@quorate/test-support";
 import { MemberClient } from "../../../src/cli/member-client.js";
 import { clientCredentials } from "../../../src/client/index.js";
 import { KV } from "../../../src/protocol/gen/kv_pb.js";
-
-export const MAIN = fileURLToPath(new URL("../../../dist/cli/main.js", import.meta.url));
 
 /** Writes flags as `--name=value`. */
 export function flags(values: Readonly<Record<string, string | number | boolean>>): string[] {
@@ -14,7 +11,7 @@ export function flags(values: Readonly<Record<string, string | number | boolean>
 }
 
 export function startEtcd(processes: Processes, args: readonly string[], environment: Record<string, string> = {}): Child {
-  return processes.node("etcd", MAIN, ["etcd", ...args], environment);
+  return processes.node("etcd", CLI, ["etcd", ...args], environment);
 }
 
 export async function ready(child: Child): Promise<Child> {

@@ -1,10 +1,10 @@
 /** `quorate etcd` as scripts and unit files use it: real processes, directories and ports. */
 import { existsSync, mkdirSync, readdirSync, readFileSync, renameSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { CertificateFolder, type Child, freePorts, hasOpenssl, Processes, present, until } from "@quorate/test-support";
+import { CertificateFolder, type Child, CLI, freePorts, hasOpenssl, Processes, present, until } from "@quorate/test-support";
 import { afterEach, beforeEach, describe, expect, it, onTestFinished } from "vitest";
 import { Cluster } from "../../../src/protocol/gen/cluster_pb.js";
-import { call, flags, get, MAIN, put, ready, startEtcd, stop, type Target } from "./members.js";
+import { call, flags, get, put, ready, startEtcd, stop, type Target } from "./members.js";
 
 let processes: Processes;
 let folder: string;
@@ -144,7 +144,7 @@ describe("quorate etcd", () => {
       ["backup", old.directory, file, "--uncommitted"],
       ["restore", file, "--data", restored.directory, ...cluster],
     ]) {
-      const child = processes.node("quorate", MAIN, args);
+      const child = processes.node("quorate", CLI, args);
       expect((await child.ended).code, child.errors).toBe(0);
     }
     await ready(startEtcd(processes, restored.initial(restored.entry)));
@@ -182,7 +182,7 @@ describe("quorate etcd", () => {
       cluster: `a=127.0.0.1:${peerPort}`,
       "client-listen": `127.0.0.1:${port}`,
     });
-    const child = processes.node(command, MAIN, [
+    const child = processes.node(command, CLI, [
       command,
       ...(command === "etcd" ? [...args, "--auto-tls", "--peer-auto-tls"] : serveArgs),
     ]);

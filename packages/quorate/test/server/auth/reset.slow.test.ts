@@ -3,9 +3,8 @@ import { execFile } from "node:child_process";
 import { cpSync, existsSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
-import { freePort, until } from "@quorate/test-support";
+import { CLI, freePort, until } from "@quorate/test-support";
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
 import { Auth } from "../../../src/protocol/gen/auth_pb.js";
 import { KV } from "../../../src/protocol/gen/kv_pb.js";
@@ -13,9 +12,8 @@ import { openServer, type QuorateServer } from "../../../src/server/index.js";
 import { bytes } from "../../store/harness.js";
 import { Caller, DENIED, FAST, LOGIN_FAILED, NO_USER } from "./caller.js";
 
-const PROGRAM = fileURLToPath(new URL("../../../dist/cli/main.js", import.meta.url));
 const quorate = async (...words: string[]): Promise<string> =>
-  (await promisify(execFile)(process.execPath, [PROGRAM, ...words])).stdout;
+  (await promisify(execFile)(process.execPath, [CLI, ...words])).stdout;
 
 const folder = mkdtempSync(join(tmpdir(), "quorate-reset-"));
 const original = join(folder, "original");
