@@ -4,7 +4,7 @@ import { randomBytes } from "node:crypto";
 import { rmSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { type Child, type DnsServer, freePorts, Processes, startDnsServer, until } from "@quorate/test-support";
+import { type Child, type DnsServer, freePorts, GENEROUS_MS, Processes, startDnsServer, until } from "@quorate/test-support";
 import { connect, type Store, type StoreOptions } from "../../src/index.js";
 
 const APP = fileURLToPath(new URL("./app.mjs", import.meta.url));
@@ -151,14 +151,15 @@ export class Deployment implements AsyncDisposable {
     return connect({ endpoints: Array.from({ length: hosts }, (_, place) => `127.0.0.${place + 2}:${this.#clientPort}`) });
   }
 
-  until(what: string, condition: () => boolean): Promise<void> {
+  until(what: string, condition: () => boolean, limitMs = GENEROUS_MS): Promise<void> {
     const describe = ({ id, status, log, child }: Pod): string =>
       `${id}: ${JSON.stringify(status)}\n${log.slice(-8).join("\n")}${child.errors}`;
-    return until(condition, () => `${what}\n${this.running.map(describe).join("\n")}`);
+    return until(condition, () => `${what}\n${this.running.map(describe).join("\n")}`, limitMs);
   }
 
+  /** The pods compete for the same cores while they start, so the limit grows with their number. */
   untilReady(pods: readonly Pod[]): Promise<void> {
-    return this.until("the pods to be ready", () => pods.every(({ status }) => status.ready));
+    return this.until("the pods to be ready", () => pods.every(({ status }) => status.ready), GENEROUS_MS + pods.length * 10_000);
   }
 
   /** Waits until every running pod reports that exactly the running pods are members, and that this many of them vote. */

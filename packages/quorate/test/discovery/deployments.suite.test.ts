@@ -70,7 +70,7 @@ test("of 20 replicas, three vote, and a standby replaces a voter that dies for g
   await deployment.untilConverged(3);
   expect(deployment.running).toHaveLength(19);
   await deployment.verify();
-}, 240_000);
+}, 480_000);
 
 test("all replicas stop and restart with their disks, in any order and at any address", async () => {
   await using deployment = await Deployment.create();
