@@ -27,7 +27,7 @@ function excludedLevels(): readonly string[] {
 for (const word of process.argv)
   if (/^packages\/.*\.test\.ts$/.test(word) && !existsSync(word)) throw new Error(`the test file ${word} does not exist`);
 
-// Tests connect only to their own servers. Node.js would parse these certificates again in each of the thousands of child processes.
+// Tests connect only to their own servers, so they need no extra CAs, which Node.js would parse in every child process.
 delete process.env["NODE_EXTRA_CA_CERTS"];
 
 const EXCLUDED = ["**/node_modules/**", "**/dist/**", ...excludedLevels().map((level) => `**/*.${level}.test.ts`)];

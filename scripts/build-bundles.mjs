@@ -18,7 +18,8 @@ const inputs = ["packages/raft", "packages/quorate"]
   .map((path) => `${path} ${statSync(root + path).mtimeMs}\n`)
   .join("");
 
-if (!existsSync(OUTPUT) || !existsSync(STAMP) || readFileSync(STAMP, "utf8") !== inputs) {
+const isBuilt = [`${OUTPUT}/quorate/dist`, `${OUTPUT}/@quorate/raft/dist`, STAMP].every((path) => existsSync(path));
+if (!isBuilt || readFileSync(STAMP, "utf8") !== inputs) {
   // An interrupted build must not count as current.
   rmSync(STAMP, { force: true });
   const { assemble } = await import("./package/assemble.mjs");

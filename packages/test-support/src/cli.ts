@@ -1,7 +1,7 @@
 import { fileURLToPath } from "node:url";
 
 /**
- * The path of the `quorate` program as users install it, which `npm run build` keeps current. It starts in about half the time that
- * the workspace's unbundled modules need.
+ * The path of the bundled `quorate` CLI, which `npm run build` keeps up to date. It is what users install, and starts about twice
+ * as fast as the unbundled one.
  */
 export const CLI: string = fileURLToPath(new URL("../../../dist/node_modules/quorate/dist/cli/main.js", import.meta.url));

@@ -24,7 +24,7 @@ if (!hasTerminal) process.on("SIGHUP", () => {});
 let hungUp = false;
 
 /**
- * Signals within this time of the first count as the same request. One Ctrl-C arrives twice under `npm run`, because the
+ * Signals that arrive within this interval of the first are duplicates. One Ctrl-C arrives twice under `npm run`, because the
  * terminal signals the whole process group, and npm also forwards the signal.
  */
 const DUPLICATE_SIGNAL_MS = 500;

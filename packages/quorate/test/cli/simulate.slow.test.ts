@@ -61,7 +61,7 @@ it("a finding is described in at most ten lines, saved, and replayed with the sa
 /** Writes a module whose workload breaks its invariant with the third booking. */
 function writeWorkload(name: string): string {
   const file = join(folder, `${name}.mjs`);
-  const library = new URL("../../../raft/dist/index.js", import.meta.url).href;
+  const library = new URL("../../../../dist/node_modules/@quorate/raft/dist/index.js", import.meta.url).href;
   const source = `import { defineMachine } from "${library}";
     const seats = defineMachine({ initial: { booked: 0 }, commands: { book: (state) => ++state.booked } });
     export default {

@@ -4,7 +4,7 @@
  * package fight over a few keys all the time. Afterwards every write that was acknowledged must be there, at the revision
  * that was told, and the whole history must be linearizable.
  *
- * KILLS says how many kills (default 6; `npm run test:kill -- --kills 200`).
+ * KILLS sets the minimum number of kills (default 6; `npm run test:kill -- --kills 200`).
  */
 import { existsSync, readdirSync, watch } from "node:fs";
 import { join } from "node:path";
@@ -17,7 +17,7 @@ import { type Name, Servers } from "./servers.js";
 import { Workload } from "./workload.js";
 
 const KILLS = Number(process.env["KILLS"] ?? 6);
-/** A kill can arrive just after the moment that it aims at. These kills aim at the moments that all others have missed. */
+/** A kill can miss its window. Up to this many extra kills aim at the kinds that have not occurred yet. */
 const EXTRA_KILLS = 10;
 const WRITES_BETWEEN = process.env["KILLS"] === undefined ? 500 : 1000;
 const KINDS = ["snapshot", "anytime", "segment", "anytime", "election", "everyone"] as const;
