@@ -9,7 +9,7 @@ const MUTANT_PARTS = 12;
 /** @param {string} words the name and the options of one of the suites that `npm run suite` lists */
 const suite = (words) => `npm run suite --silent -- ${words}`;
 
-/** What .ci/run runs on every commit. It must take less than 40 minutes on two cores. */
+/** What .ci/run runs on every commit. Its target is 40 minutes on two cores. */
 export const CI = [
   "npm run lint --silent",
   "npm run generate --silent -- --check",
