@@ -158,6 +158,10 @@ describe("the source tree", () => {
     expect(wrongInLayers("runtime", sources)).toEqual([]);
   });
 
+  it("follows the order of the machine's layers", () => {
+    expect(wrongInLayers("machine", sources)).toEqual([]);
+  });
+
   it("follows the order of the client's layers", () => {
     expect(wrongInLayers("client", sources)).toEqual([]);
     const upward = new Map([["packages/quorate/src/client/basics/a.ts", 'import type { A } from "../transport/channel.js";']]);

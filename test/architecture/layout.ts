@@ -80,6 +80,15 @@ const CLIENT_PARTS: readonly Part[] = [
   { part: "the facade", layer: 6, files: /^(store|connect|index)\.ts$/ },
 ];
 
+const MACHINE_PARTS: readonly Part[] = [
+  ...["values", "drafts", "classic", "versioned", "api", "testing"].map((part, layer) => ({
+    part,
+    layer,
+    files: new RegExp(`^${part}/`),
+  })),
+  { part: "the entry point", layer: 6, files: /^index\.ts$/ },
+];
+
 const RUNTIME_PARTS: readonly Part[] = [
   { part: "the door", layer: 6, files: /^index\.ts$/ },
   { part: "facade", layer: 5, files: /^facade\// },
@@ -95,6 +104,7 @@ const RUNTIME_PARTS: readonly Part[] = [
 /** The folders that are arranged in layers. */
 export const LAYERED = {
   runtime: { folder: "packages/raft/src/runtime/", parts: RUNTIME_PARTS },
+  machine: { folder: "packages/raft/src/machine/", parts: MACHINE_PARTS },
   client: { folder: "packages/quorate/src/client/", parts: CLIENT_PARTS },
 };
 

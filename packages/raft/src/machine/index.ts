@@ -1,11 +1,13 @@
 /** Typed state machines: `defineMachine`, its errors and its types. */
-export type { MachineCodec } from "./codec.js";
-export { defineMachine } from "./define-machine.js";
-export type { DefinedMachine } from "./defined-machine.js";
-export type * from "./definition.js";
-export { CommandError, Rejection } from "./errors.js";
-export { plainCopy } from "./plain-copy.js";
+
+export { defineMachine } from "./api/define-machine.js";
+export type * from "./api/definition.js";
+export type { DefinedMachine } from "./classic/machine.js";
+export { plainCopy } from "./drafts/plain-copy.js";
+export type { MachineCodec } from "./values/codec.js";
+export { CommandError, Rejection } from "./values/errors.js";
 export type {
+  CommandArguments,
   CommandContext,
   EventContext,
   EventHandlers,
@@ -13,6 +15,7 @@ export type {
   HandleOptions,
   MachineAdmin,
   MachineAdminOptions,
+  MachineCommands,
   PageOptions,
   PendingEvent,
   PendingTimer,

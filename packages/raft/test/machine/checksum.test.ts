@@ -2,8 +2,8 @@
 import { deserialize, serialize } from "node:v8";
 import { describe, expect, test } from "vitest";
 import { defineMachine, type MachineCodec, Rejection } from "../../src/index.js";
-import { defaultCodec } from "../../src/machine/codec.js";
-import { encodeCommand } from "../../src/machine/messages.js";
+import { defaultCodec } from "../../src/machine/values/codec.js";
+import { encodeCommand } from "../../src/machine/values/messages.js";
 import { checksumsOf } from "../../src/runtime/api/checksums.js";
 
 const initial = () => ({

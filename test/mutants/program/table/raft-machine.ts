@@ -2,7 +2,7 @@
 import { bugsIn, type Mutant } from "../mutant.js";
 
 export const MACHINE: readonly Mutant[] = [
-  ...bugsIn("packages/raft/src/machine/defined-machine.ts", "machine/define-machine", [
+  ...bugsIn("packages/raft/src/machine/classic/machine.ts", "machine/define-machine", [
     {
       id: "TM01",
       title: "a command whose result cannot be encoded keeps its changes",
@@ -17,7 +17,7 @@ export const MACHINE: readonly Mutant[] = [
       replace: "      void isStackOverflow;\n",
     },
   ]),
-  ...bugsIn("packages/raft/src/machine/round-trip.ts", "machine/define-machine", [
+  ...bugsIn("packages/raft/src/machine/values/round-trip.ts", "machine/define-machine", [
     {
       id: "TM03",
       title: "a value that the codec would corrupt is accepted",
@@ -25,7 +25,7 @@ export const MACHINE: readonly Mutant[] = [
       replace: "void found;",
     },
   ]),
-  ...bugsIn("packages/raft/src/machine/draft.ts", "machine/define-machine", [
+  ...bugsIn("packages/raft/src/machine/drafts/draft.ts", "machine/define-machine", [
     {
       id: "TM04",
       title: "a rejected command changes a Date in the state",
@@ -33,7 +33,7 @@ export const MACHINE: readonly Mutant[] = [
       replace: "this.#writable().set(key, copy);\n    return value;",
     },
   ]),
-  ...bugsIn("packages/raft/src/machine/inherited.ts", "machine/define-machine", [
+  ...bugsIn("packages/raft/src/machine/drafts/inherited.ts", "machine/define-machine", [
     {
       id: "TM05",
       title: "a key from a caller leads to a built-in method",
@@ -41,7 +41,7 @@ export const MACHINE: readonly Mutant[] = [
       replace: "return value;",
     },
   ]),
-  ...bugsIn("packages/raft/src/machine/draft-views.ts", "machine/differential", [
+  ...bugsIn("packages/raft/src/machine/drafts/views.ts", "machine/differential", [
     {
       id: "PD01",
       title: "a proxy of a Set is compared as if it were empty",
@@ -49,7 +49,7 @@ export const MACHINE: readonly Mutant[] = [
       replace: "",
     },
   ]),
-  ...bugsIn("packages/raft/src/machine/draft-scope.ts", "machine/differential", [
+  ...bugsIn("packages/raft/src/machine/drafts/scope.ts", "machine/differential", [
     {
       id: "PD02",
       title: "changes to a real copy are lost",
@@ -64,7 +64,7 @@ export const MACHINE: readonly Mutant[] = [
       caughtBy: { file: "machine/plain-data" },
     },
   ]),
-  ...bugsIn("packages/raft/src/machine/array-draft.ts", "machine/plain-data", [
+  ...bugsIn("packages/raft/src/machine/drafts/array-draft.ts", "machine/plain-data", [
     {
       id: "PD03",
       title: "an element that appears twice is moved twice, so that two places share it",
@@ -72,7 +72,7 @@ export const MACHINE: readonly Mutant[] = [
       replace: "",
     },
   ]),
-  ...bugsIn("packages/raft/src/machine/state-tree.ts", "machine/differential", [
+  ...bugsIn("packages/raft/src/machine/values/state-tree.ts", "machine/differential", [
     {
       id: "PD04",
       title: "a move reads an element that an earlier move has overwritten",
@@ -80,7 +80,7 @@ export const MACHINE: readonly Mutant[] = [
       replace: "array;",
     },
   ]),
-  ...bugsIn("packages/raft/src/machine/overlay.ts", "machine/differential", [
+  ...bugsIn("packages/raft/src/machine/drafts/overlay.ts", "machine/differential", [
     {
       id: "PD05",
       title: "a command does not see the moves of an earlier command in its batch",

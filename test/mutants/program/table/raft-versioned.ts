@@ -138,7 +138,7 @@ export const VERSIONED: readonly Mutant[] = [
       replace: "void time;",
     },
   ]),
-  ...bugsIn("packages/raft/src/machine/versioned/event-queue.ts", "machine/events", [
+  ...bugsIn("packages/raft/src/machine/api/event-queue.ts", "machine/events", [
     {
       id: "VL05",
       title: "one event name takes every handler slot",
@@ -152,7 +152,7 @@ export const VERSIONED: readonly Mutant[] = [
       replace: "void hasFailed;",
     },
   ]),
-  ...bugsIn("packages/raft/src/machine/versioned/event-delivery.ts", "machine/events", [
+  ...bugsIn("packages/raft/src/machine/api/event-delivery.ts", "machine/events", [
     {
       id: "VL07",
       title: "a backlog of failing events is tried in one turn",

@@ -3,13 +3,13 @@ import { randomInt } from "node:crypto";
 import { executorOf, type MachineLeader } from "../../runtime/api/executor.js";
 import { checkOptionNames, invalid, shown } from "../../runtime/api/given-options.js";
 import { NUMERIC_OPTIONS } from "../../runtime/api/options.js";
-import type { MachineClient, MachineDefinition } from "../definition.js";
+import type { MachineClient, MachineDefinition } from "../api/definition.js";
+import type { WatchedNode } from "../api/watch.js";
 import { encodeAcknowledgement } from "../versioned/entries.js";
 import type { VersionedMachine } from "../versioned/machine.js";
 import { checkWhole } from "../versioned/options.js";
 import { pendingEvent, pendingTimer } from "../versioned/pending.js";
 import type { EventContext, EventHandlers, MachineAdmin, PendingEvent, PendingTimer } from "../versioned/types.js";
-import type { WatchedNode } from "../watch.js";
 import { atTime } from "./clock.js";
 import type { DeployOptions, TestMachine, TestMachineOptions } from "./types.js";
 

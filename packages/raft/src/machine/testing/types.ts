@@ -1,5 +1,5 @@
 /** The public types of `createTestMachine`. */
-import type { MachineClient, MachineDefinition } from "../definition.js";
+import type { MachineClient, MachineDefinition } from "../api/definition.js";
 import type { EventHandlers, MachineAdmin, PendingEvent, PendingTimer } from "../versioned/types.js";
 
 /** Options of `createTestMachine`. */

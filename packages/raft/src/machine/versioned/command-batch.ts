@@ -4,22 +4,29 @@
  */
 import { type CodeVersion, exceededTimeLimit, type LeaderContext } from "../../runtime/api/executor.js";
 import { shown } from "../../runtime/api/given-options.js";
-import { type Handler, NOT_A_COMMAND, RETURNED_PROMISE } from "../defined-machine.js";
-import type { DraftChange } from "../draft.js";
-import { AFTER_ITS_CALL, callWithDrafts } from "../draft-call.js";
-import type { DraftScope } from "../draft-scope.js";
-import { Rejection } from "../errors.js";
-import { mentionsConstructor } from "../inherited.js";
-import { encodeFailure, encodeRefusal, encodeRejection, encodeResult, type RefusalCode, splitCommand } from "../messages.js";
-import { addToOverlays, type Overlays } from "../overlay.js";
-import { Placement } from "../placement.js";
-import { decode } from "../round-trip.js";
-import { InvalidValue, isPromise } from "../values.js";
+import { type Handler, NOT_A_COMMAND, RETURNED_PROMISE } from "../classic/machine.js";
+import { AFTER_ITS_CALL, callWithDrafts } from "../drafts/call.js";
+import type { DraftChange } from "../drafts/draft.js";
+import { mentionsConstructor } from "../drafts/inherited.js";
+import { addToOverlays, type Overlays } from "../drafts/overlay.js";
+import { Placement } from "../drafts/placement.js";
+import type { DraftScope } from "../drafts/scope.js";
+import { Rejection } from "../values/errors.js";
+import {
+  encodeFailure,
+  encodeRefusal,
+  encodeRejection,
+  encodeResult,
+  type RefusalCode,
+  splitCommand,
+} from "../values/messages.js";
+import { decode } from "../values/round-trip.js";
+import { InvalidValue, isPromise } from "../values/values.js";
+import type { Applied } from "./applied.js";
 import type { Item } from "./backlog.js";
 import { decodeRepair } from "./definition.js";
 import { decodeAcknowledgement, encodeChanges, encodeEffects, encodePart, type Link, type Part, type Step } from "./entries.js";
 import { describeFailure } from "./location.js";
-import type { Applied } from "./machine.js";
 import { BacklogFull, type Scope, StagedBacklog } from "./staged-backlog.js";
 
 const EMPTY = new Uint8Array(0);

@@ -1,8 +1,8 @@
 /** A versioned definition, and the `this` of its commands, migrations and repairs. */
 import { shown } from "../../runtime/api/given-options.js";
-import type { MachineCodec } from "../codec.js";
-import type { Handler } from "../defined-machine.js";
-import { encodeCommand, MAX_NAME_BYTES } from "../messages.js";
+import type { Handler } from "../classic/machine.js";
+import type { MachineCodec } from "../values/codec.js";
+import { encodeCommand, MAX_NAME_BYTES } from "../values/messages.js";
 import type { Item } from "./backlog.js";
 import type { BacklogName } from "./entries.js";
 import type { Versioning } from "./options.js";

@@ -5,10 +5,11 @@
  * which the entry was computed. Stamps start at a random number in each batch, so two different states do not share one.
  */
 import { ByteReader, ByteWriter, DecodeError, decoding } from "../../core/bytes.js";
-import { defaultCodec, type MachineCodec } from "../codec.js";
-import { COMMAND, splitCommand } from "../messages.js";
-import { decode, type Member, roundTrip } from "../round-trip.js";
-import type { Change, Move } from "../state-tree.js";
+import { isPartEntry, PART_PREFIX } from "../classic/versioned-markers.js";
+import { defaultCodec, type MachineCodec } from "../values/codec.js";
+import { splitCommand } from "../values/messages.js";
+import { decode, type Member, roundTrip } from "../values/round-trip.js";
+import type { Change, Move } from "../values/state-tree.js";
 import { describeChanges } from "./describe-changes.js";
 
 export interface Link {
@@ -55,12 +56,6 @@ const VERSION = 4;
 const MOVES = 5;
 const EMPTY = new Uint8Array(0);
 
-/**
- * A part looks like a command that no machine has, because its name is not valid UTF-8. A part is always the first entry of a versioned
- * machine, so a member without `version` stops there, even in releases that know nothing of versions.
- */
-const PART_NAME = [...Buffer.from("versioned state"), 0xff];
-const PART_PREFIX = Uint8Array.of(COMMAND, PART_NAME.length, ...PART_NAME);
 export const PART_HEADER_BYTES = PART_PREFIX.length + 23;
 
 export function encodeEffects({ base, stamp }: Link, { name, result, changes, steps }: Effects): Uint8Array {
@@ -123,10 +118,6 @@ export function encodePart({ base, stamp }: Link, { purpose, version, isFirst, i
   writer.u8(isLast ? 1 : 0);
   writer.raw(bytes);
   return writer.finish();
-}
-
-export function isPartEntry(data: Uint8Array): boolean {
-  return PART_PREFIX.every((byte, index) => data[index] === byte);
 }
 
 export function decodePart(data: Uint8Array): Part & Link {

@@ -1,14 +1,14 @@
 /** Decides what each of a leader's batches contains: a change of the state's version, or due timers followed by commands. */
 import { type Batch, exceededTimeLimit, type LeaderContext, type MachineLeader } from "../../runtime/api/executor.js";
-import { cut } from "../classic-snapshot.js";
-import { splitCommand } from "../messages.js";
-import type { StateTree } from "../state-tree.js";
-import { InvalidValue } from "../values.js";
+import { cut } from "../classic/snapshot.js";
+import { splitCommand } from "../values/messages.js";
+import type { StateTree } from "../values/state-tree.js";
+import { InvalidValue } from "../values/values.js";
+import type { Applied } from "./applied.js";
 import type { Item } from "./backlog.js";
 import { CommandBatch } from "./command-batch.js";
 import { PART_HEADER_BYTES, type Part, type Step } from "./entries.js";
 import { describeFailure } from "./location.js";
-import type { Applied } from "./machine.js";
 import { migrateCopy, migrateDraft, stateChunks } from "./migration.js";
 import type { Migration } from "./options.js";
 import { stepRecords } from "./snapshot.js";

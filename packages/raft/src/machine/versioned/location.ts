@@ -1,5 +1,5 @@
 /** Finds the line of the user's code in which an error occurred. */
-import { describeThrown } from "../errors.js";
+import { describeThrown } from "../values/errors.js";
 
 /** The library's own folder, as it appears in a stack trace. It is taken from one, so that source maps affect both alike. */
 const LIBRARY = /([^ (]*)[\\/]machine[\\/]versioned[\\/]location\.[jt]s/.exec(new Error().stack ?? "")?.[1];

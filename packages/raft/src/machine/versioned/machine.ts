@@ -6,38 +6,19 @@ import { EXECUTOR, type Executor, type LeaderContext, type MachineLeader } from 
 import type { CommittedEntry } from "../../runtime/api/state-machine.js";
 import { Refusal } from "../../runtime/offline/refusal.js";
 import type { Rewritable } from "../../runtime/offline/rewrite.js";
-import { Machine } from "../defined-machine.js";
-import { encodeRefusal, splitCommand } from "../messages.js";
-import { walk } from "../placement.js";
-import type { StateTree } from "../state-tree.js";
-import { checkShape, InvalidValue, isPromise } from "../values.js";
+import { Machine } from "../classic/machine.js";
+import { isPartEntry, isVersionedSnapshot } from "../classic/versioned-markers.js";
+import { walk } from "../drafts/placement.js";
+import { encodeRefusal, splitCommand } from "../values/messages.js";
+import type { StateTree } from "../values/state-tree.js";
+import { checkShape, InvalidValue, isPromise } from "../values/values.js";
+import type { Applied } from "./applied.js";
 import { Backlog } from "./backlog.js";
 import type { CommandScope, VersionedDefinition } from "./definition.js";
-import {
-  decodeChanges,
-  decodeEffects,
-  decodePart,
-  type Effects,
-  isPartEntry,
-  type Link,
-  type Part,
-  type Step,
-} from "./entries.js";
+import { decodeChanges, decodeEffects, decodePart, type Effects, type Link, type Part, type Step } from "./entries.js";
 import { Leader } from "./leader.js";
 import { runQuery } from "./query.js";
-import { type Header, IncomingState, isVersionedSnapshot, RecordReader, stateRecords, writeSnapshot } from "./snapshot.js";
-
-/** The applied state, as the leader's work sees it. */
-export interface Applied {
-  readonly definition: VersionedDefinition;
-  readonly header: Readonly<Header>;
-  readonly tree: StateTree;
-  readonly timers: Backlog;
-  readonly events: Backlog;
-  /** True until the state has been logged, or an unversioned command has run. */
-  readonly isPristine: boolean;
-  readonly refusal: string | null;
-}
+import { type Header, IncomingState, RecordReader, stateRecords, writeSnapshot } from "./snapshot.js";
 
 const STALE_BASE = "the state changed before this command's changes were applied, so they were discarded: try again";
 /** Unhandled events older than this cause a warning. */

@@ -6,14 +6,14 @@
  */
 
 import { createHash } from "node:crypto";
-import { cut } from "../classic-snapshot.js";
-import type { MachineCodec } from "../codec.js";
-import type { DraftChange } from "../draft.js";
-import { AFTER_ITS_CALL, callWithDrafts } from "../draft-call.js";
-import { Placement, walk } from "../placement.js";
-import { decode } from "../round-trip.js";
-import { StateTree } from "../state-tree.js";
-import { checkShape, entriesOf, InvalidValue, isPromise, kindOf } from "../values.js";
+import { cut } from "../classic/snapshot.js";
+import { AFTER_ITS_CALL, callWithDrafts } from "../drafts/call.js";
+import type { DraftChange } from "../drafts/draft.js";
+import { Placement, walk } from "../drafts/placement.js";
+import type { MachineCodec } from "../values/codec.js";
+import { decode } from "../values/round-trip.js";
+import { StateTree } from "../values/state-tree.js";
+import { checkShape, entriesOf, InvalidValue, isPromise, kindOf } from "../values/values.js";
 import type { VersionedDefinition } from "./definition.js";
 import type { Migration } from "./options.js";
 import { RecordReader, stateRecords } from "./snapshot.js";

@@ -1,6 +1,6 @@
 /** Validates the options of a versioned definition. */
 import { checkOptionNames, invalid, shown } from "../../runtime/api/given-options.js";
-import { kindOf } from "../values.js";
+import { kindOf } from "../values/values.js";
 import type { VersioningOptions } from "./types.js";
 
 export type Migration = (state: unknown) => unknown;

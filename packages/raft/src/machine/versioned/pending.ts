@@ -1,7 +1,7 @@
 /** Describes the items of a backlog to the program. */
-import type { MachineCodec } from "../codec.js";
-import { splitCommand } from "../messages.js";
-import { decode } from "../round-trip.js";
+import type { MachineCodec } from "../values/codec.js";
+import { splitCommand } from "../values/messages.js";
+import { decode } from "../values/round-trip.js";
 import type { Item } from "./backlog.js";
 import type { PendingEvent, PendingTimer } from "./types.js";
 

@@ -4,12 +4,13 @@
  * Non-strict code cannot tell that its writes to a frozen object have failed, so a query starts on drafts. A long scan of drafts would
  * exceed the time limit, so a query that has only read until then starts again on the state itself.
  */
-import type { MachineCodec } from "../codec.js";
-import { RETURN_PLAIN_DATA, synchronous } from "../defined-machine.js";
-import { callWithDrafts, refusesProxy } from "../draft-call.js";
-import { copyDateOrBytes, copyLeaf } from "../leaves.js";
-import { copyOut } from "../plain-copy.js";
-import { isCustomLeaf } from "../read-only.js";
+
+import { RETURN_PLAIN_DATA, synchronous } from "../classic/machine.js";
+import { callWithDrafts, refusesProxy } from "../drafts/call.js";
+import { copyOut } from "../drafts/plain-copy.js";
+import type { MachineCodec } from "../values/codec.js";
+import { copyDateOrBytes, copyLeaf } from "../values/leaves.js";
+import { isCustomLeaf } from "../values/read-only.js";
 
 /** This many accesses to drafts take a few milliseconds. */
 const MAX_READS = 20_000;

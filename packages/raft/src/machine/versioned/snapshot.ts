@@ -4,12 +4,13 @@
  */
 import { ByteReader, ByteWriter } from "../../core/bytes.js";
 import { ChunkCutter } from "../../runtime/group/snapshots/snapshot-body.js";
-import { type Capture, emptyLike, TOO_LARGE } from "../capture.js";
-import { cut } from "../classic-snapshot.js";
-import type { MachineCodec } from "../codec.js";
-import { checkedMembers, decode, roundTrip } from "../round-trip.js";
-import { StateTree } from "../state-tree.js";
-import { type Kind, kindOf, pathTo } from "../values.js";
+import { cut } from "../classic/snapshot.js";
+import { SNAPSHOT_PREFIX } from "../classic/versioned-markers.js";
+import { type Capture, emptyLike, TOO_LARGE } from "../values/capture.js";
+import type { MachineCodec } from "../values/codec.js";
+import { checkedMembers, decode, roundTrip } from "../values/round-trip.js";
+import { StateTree } from "../values/state-tree.js";
+import { type Kind, kindOf, pathTo } from "../values/values.js";
 import { Backlog, type Item } from "./backlog.js";
 import { decodeChanges, decodeEffects, encodeChanges, encodeEffects, type Step } from "./entries.js";
 
@@ -35,17 +36,12 @@ export interface SnapshotContents {
   readonly parts: readonly Uint8Array[];
 }
 
-const MAGIC = Uint8Array.of(0xff, ...Buffer.from("QuorateMachine"));
 const FORMAT = 1;
 const RECORD = { header: 1, root: 2, slice: 3, timers: 4, events: 5, part: 6, end: 7, steps: 8 } as const;
 const RECORD_HEADER_BYTES = 5;
 const ITEM_RECORD_BYTES = 128 * 1024;
 const STEPS_PER_RECORD = 1024;
 const EMPTY = new Uint8Array(0);
-
-export function isVersionedSnapshot(firstChunk: Uint8Array): boolean {
-  return MAGIC.every((byte, index) => firstChunk[index] === byte);
-}
 
 function record(kind: number, bytes: Uint8Array): Uint8Array {
   const writer = new ByteWriter(RECORD_HEADER_BYTES + bytes.length);
@@ -64,7 +60,7 @@ export function writeSnapshot(
   // Earlier releases ignore this byte.
   if (header.hasMoves === true) fields.u8(1);
   const records = [
-    [Uint8Array.of(...MAGIC, FORMAT, ...record(RECORD.header, fields.finish()))],
+    [Uint8Array.of(...SNAPSHOT_PREFIX, FORMAT, ...record(RECORD.header, fields.finish()))],
     itemRecords(RECORD.timers, Array.from(timers.items.values())),
     itemRecords(RECORD.events, Array.from(events.items.values())),
     partRecords([...parts]),
@@ -149,7 +145,7 @@ export class RecordReader {
   }
 
   *#read(isSnapshot: boolean): Generator<number, void, Uint8Array> {
-    const format = isSnapshot ? (yield MAGIC.length + 1).at(-1) : FORMAT;
+    const format = isSnapshot ? (yield SNAPSHOT_PREFIX.length + 1).at(-1) : FORMAT;
     if (format !== FORMAT) throw new Error(`the machine's snapshot has format ${format}: upgrade Quorate on this member`);
     for (;;) {
       const head = new ByteReader(yield RECORD_HEADER_BYTES);

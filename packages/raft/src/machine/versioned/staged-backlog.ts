@@ -1,9 +1,9 @@
 /** The timers and events as the commands of a batch see them: the applied ones, and the effects of the batch so far. */
 
+import type { Applied } from "./applied.js";
 import type { Item } from "./backlog.js";
 import type { CommandScope } from "./definition.js";
 import type { BacklogName, Step } from "./entries.js";
-import type { Applied } from "./machine.js";
 
 const MAX_BACKLOG_BYTES = 256 * 1024 * 1024;
 

@@ -1,7 +1,12 @@
 /// <reference lib="esnext.disposable" preserve="true" />
-/** The public types that only versioned machines use. */
+/** The public types of commands, and those that only versioned machines use. */
 import type { AbortSignalLike, ProposeOptions } from "../../runtime/api/node.js";
-import type { CommandArguments, MachineCommands } from "../definition.js";
+
+/** Commands by name. Each receives the state, which it may modify, followed by the caller's arguments. */
+export type MachineCommands<State> = Readonly<Record<string, (state: State, ...args: never[]) => unknown>>;
+
+/** The arguments that a caller passes to a command. */
+export type CommandArguments<Command> = Command extends (state: never, ...args: infer Arguments) => unknown ? Arguments : never;
 
 /** The options of `defineMachine` that require `version`. */
 export interface VersioningOptions<State, Events> {

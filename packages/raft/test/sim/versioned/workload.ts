@@ -1,8 +1,8 @@
 /** Clients, an event handler and checks for the box office, while its releases are deployed. */
 import type { Model } from "../../../src/check/index.js";
 import { CommandError, type DefinedMachine } from "../../../src/index.js";
+import type { Applied } from "../../../src/machine/versioned/applied.js";
 import { encodeAcknowledgement } from "../../../src/machine/versioned/entries.js";
-import type { Applied } from "../../../src/machine/versioned/machine.js";
 import { executorOf } from "../../../src/runtime/api/executor.js";
 import {
   type ClientOperation,

@@ -2,10 +2,10 @@
  * The checksum of what a command did, which members compare in order to detect divergence. It is computed from values and not from
  * their encoding, because a codec such as `v8.serialize` can give equal values different bytes. It is part of the peer protocol.
  */
-import { mixed, mixedBytes, mixedText } from "../runtime/mix.js";
-import { defaultCodec, type MachineCodec } from "./codec.js";
-import type { Change } from "./state-tree.js";
-import { isObject, kindOf } from "./values.js";
+import { mixed, mixedBytes, mixedText } from "../../runtime/mix.js";
+import { defaultCodec, type MachineCodec } from "../values/codec.js";
+import type { Change } from "../values/state-tree.js";
+import { isObject, kindOf } from "../values/values.js";
 
 /** The wording of an error is not compared, because it can change with the program, its location on disk or the engine. */
 export const REJECTED = 1;

@@ -1,8 +1,9 @@
 /** The public types of `defineMachine`. */
-import type { AbortSignalLike, ProposeOptions, RaftNode, ReadOptions, Session } from "../runtime/api/node.js";
-import type { MachineCodec } from "./codec.js";
-import type { DefinedMachine } from "./defined-machine.js";
+import type { AbortSignalLike, ProposeOptions, RaftNode, ReadOptions, Session } from "../../runtime/api/node.js";
+import type { DefinedMachine } from "../classic/machine.js";
+import type { MachineCodec } from "../values/codec.js";
 import type {
+  CommandArguments,
   EarlyContext,
   EventHandlers,
   EventHandling,
@@ -11,13 +12,7 @@ import type {
   MachineAdminOptions,
   VersionedCommands,
   VersioningOptions,
-} from "./versioned/types.js";
-
-/** Commands by name. Each receives the state, which it may modify, followed by the caller's arguments. */
-export type MachineCommands<State> = Readonly<Record<string, (state: State, ...args: never[]) => unknown>>;
-
-/** The arguments that a caller passes to a command. */
-export type CommandArguments<Command> = Command extends (state: never, ...args: infer Arguments) => unknown ? Arguments : never;
+} from "../versioned/types.js";
 
 /** The result of a command. */
 export type CommandResult<Command> = Command extends (...args: never[]) => infer Result ? Result : never;

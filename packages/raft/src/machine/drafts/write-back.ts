@@ -1,7 +1,8 @@
 /** Enters in a draft what a function has changed in the real copy that it got instead of a proxy. */
+
+import { arrayIndex, checkShape, InvalidValue, memberOf } from "../values/values.js";
 import { ArrayDraft } from "./array-draft.js";
 import type { Draft } from "./draft.js";
-import { arrayIndex, checkShape, InvalidValue, memberOf } from "./values.js";
 
 export function writeBack(draft: Draft): void {
   const copy = draft.view;

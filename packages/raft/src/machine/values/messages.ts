@@ -6,7 +6,7 @@
  *   `{ message, details }` of a Rejection, or the UTF-8 message of a CommandError. A versioned machine can also refuse a command
  *   without running it. The body is then the code of a RaftError, a space and its message.
  */
-import { RaftError } from "../runtime/api/errors.js";
+import { RaftError } from "../../runtime/api/errors.js";
 import type { MachineCodec } from "./codec.js";
 import { CommandError, Rejection } from "./errors.js";
 import { decode, encodeChecked } from "./round-trip.js";

@@ -1,10 +1,11 @@
 /** Presents a draft to a command as an ordinary object, array, Map or Set. */
+
+import { arrayIndex, copyTree, InvalidValue, isObject } from "../values/values.js";
 import type { ArrayDraft } from "./array-draft.js";
 import { ARRAY_METHODS, resumable, SPECIES_METHODS } from "./array-methods.js";
 import { Draft } from "./draft.js";
-import type { DraftScope } from "./draft-scope.js";
 import { inherited, readOnly } from "./inherited.js";
-import { arrayIndex, copyTree, InvalidValue, isObject } from "./values.js";
+import type { DraftScope } from "./scope.js";
 
 /** Array methods may write beyond the end before they fill the gap, but never this far. It bounds the work of truncating. */
 const MAX_GAP = 2 ** 20;

@@ -2,7 +2,7 @@
  * The values that a defined machine works with. Plain objects, arrays, maps and sets are containers, whose changes are tracked.
  * Everything else is a leaf, which only the codec understands.
  */
-import { shown } from "../runtime/api/given-options.js";
+import { shown } from "../../runtime/api/given-options.js";
 
 export type Kind = "object" | "array" | "map" | "set";
 

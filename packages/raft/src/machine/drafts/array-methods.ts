@@ -2,9 +2,9 @@
  * The array methods that work on a draft directly. The built-in ones give the same results on its proxy, but they scan it several
  * times slower, and move elements one at a time.
  */
-import { shown } from "../runtime/api/given-options.js";
+import { shown } from "../../runtime/api/given-options.js";
+import { withLength } from "../values/values.js";
 import type { ArrayDraft } from "./array-draft.js";
-import { withLength } from "./values.js";
 
 type Callback = (this: unknown, ...args: unknown[]) => unknown;
 type Method = (draft: ArrayDraft, ...args: never[]) => unknown;

@@ -1,7 +1,8 @@
 /** Turns a value that contains drafts into plain data. */
-import { draftOfView } from "./draft-views.js";
-import { copyDateOrBytes, copyLeaf } from "./leaves.js";
-import { copyTree, kindOf } from "./values.js";
+
+import { copyDateOrBytes, copyLeaf } from "../values/leaves.js";
+import { copyTree, kindOf } from "../values/values.js";
+import { draftOfView } from "./views.js";
 
 /**
  * Returns a deep copy of a part of a machine's state, made of ordinary objects, arrays, maps and sets. Unlike the state, the copy

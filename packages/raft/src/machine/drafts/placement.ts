@@ -1,7 +1,8 @@
 /** Checks what a command or migration has stored in the state: a tree of containers that their lists of members describe fully. */
+
+import { checkDepth, checkShape, entriesOf, kindOf, pathTo } from "../values/values.js";
 import type { Draft } from "./draft.js";
-import type { DraftScope } from "./draft-scope.js";
-import { checkDepth, checkShape, entriesOf, kindOf, pathTo } from "./values.js";
+import type { DraftScope } from "./scope.js";
 
 /** Calls `visit` for a container and those inside it, parents first. It descends where `visit` returns true. */
 export function* walk(

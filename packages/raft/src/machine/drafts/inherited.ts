@@ -3,7 +3,7 @@
  * `state[group][key] = value` must not modify a built-in such as `Object`: that change would be missing from snapshots, and could
  * break every member.
  */
-import { entriesOf, InvalidValue, kindOf } from "./values.js";
+import { entriesOf, InvalidValue, kindOf } from "../values/values.js";
 
 const readOnlyMethods = new WeakMap<object, object>();
 

@@ -1,15 +1,15 @@
 /** Reads and watches a defined machine's state through a node's public API. */
 import { setTimeout as sleep } from "node:timers/promises";
 import { isDeepStrictEqual } from "node:util";
-import { RaftError } from "../runtime/api/errors.js";
-import { invalid, shown } from "../runtime/api/given-options.js";
-import type { RaftNode, ReadOptions } from "../runtime/api/node.js";
-import type { DefinedMachine } from "./defined-machine.js";
+import { RaftError } from "../../runtime/api/errors.js";
+import { invalid, shown } from "../../runtime/api/given-options.js";
+import type { RaftNode, ReadOptions } from "../../runtime/api/node.js";
+import type { DefinedMachine } from "../classic/machine.js";
+import { copyDateOrBytes } from "../values/leaves.js";
+import { entriesOf, isObject, kindOf } from "../values/values.js";
+import { encodeAcknowledgement } from "../versioned/entries.js";
+import { VersionedMachine } from "../versioned/machine.js";
 import type { WatchQueryOptions } from "./definition.js";
-import { copyDateOrBytes } from "./leaves.js";
-import { entriesOf, isObject, kindOf } from "./values.js";
-import { encodeAcknowledgement } from "./versioned/entries.js";
-import { VersionedMachine } from "./versioned/machine.js";
 
 export type WatchedNode<State = unknown> = Pick<RaftNode<DefinedMachine<State>>, "propose" | "read" | "status">;
 

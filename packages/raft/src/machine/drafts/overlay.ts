@@ -1,6 +1,6 @@
 /** Uncommitted changes to one container of the state, and the container as it would be with them. */
-import { type Change, rearrange } from "./state-tree.js";
-import { hasMember, memberOf } from "./values.js";
+import { type Change, rearrange } from "../values/state-tree.js";
+import { hasMember, memberOf } from "../values/values.js";
 
 /** The overlays of a batch, by container. They hold the changes of the batch's earlier commands. */
 export type Overlays = Map<object, Overlay>;

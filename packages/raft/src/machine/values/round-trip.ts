@@ -2,7 +2,7 @@
  * Proves that a codec preserves a value, by decoding the bytes again and comparing. Nothing enters the log or the state without
  * this check, so a member that restores a snapshot has the same state as the member that wrote it, whatever the codec.
  */
-import { shown } from "../runtime/api/given-options.js";
+import { shown } from "../../runtime/api/given-options.js";
 import { defaultCodec, type MachineCodec } from "./codec.js";
 import { checkDepth, copyTree, entriesOf, hasGaps, InvalidValue, isObject, type Kind, kindOf, pathTo } from "./values.js";
 

@@ -1,18 +1,19 @@
 /** Builds a typed state machine from an initial state and a set of functions. */
-import { checkOptionNames, invalid, shown } from "../runtime/api/given-options.js";
-import type { ReadOptions } from "../runtime/api/node.js";
-import { defaultCodec, type MachineCodec } from "./codec.js";
-import { type Handler, Machine } from "./defined-machine.js";
-import type { MachineCommands, MachineDefinition, MachineOptions, PreparedCommand } from "./definition.js";
-import { Rejection } from "./errors.js";
-import { decodeResult, encodeCommand, MAX_NAME_BYTES } from "./messages.js";
-import { roundTrip } from "./round-trip.js";
-import { InvalidValue, kindOf } from "./values.js";
-import { createAdmin } from "./versioned/admin.js";
-import { VersionedDefinition } from "./versioned/definition.js";
-import { EventDelivery } from "./versioned/event-delivery.js";
-import { VersionedMachine } from "./versioned/machine.js";
-import { checkTimeLimit, checkVersioning } from "./versioned/options.js";
+import { checkOptionNames, invalid, shown } from "../../runtime/api/given-options.js";
+import type { ReadOptions } from "../../runtime/api/node.js";
+import { type Handler, Machine } from "../classic/machine.js";
+import { defaultCodec, type MachineCodec } from "../values/codec.js";
+import { Rejection } from "../values/errors.js";
+import { decodeResult, encodeCommand, MAX_NAME_BYTES } from "../values/messages.js";
+import { roundTrip } from "../values/round-trip.js";
+import { InvalidValue, kindOf } from "../values/values.js";
+import { VersionedDefinition } from "../versioned/definition.js";
+import { VersionedMachine } from "../versioned/machine.js";
+import { checkTimeLimit, checkVersioning } from "../versioned/options.js";
+import type { MachineCommands } from "../versioned/types.js";
+import { createAdmin } from "./admin.js";
+import type { MachineDefinition, MachineOptions, PreparedCommand } from "./definition.js";
+import { EventDelivery } from "./event-delivery.js";
 import { readState, watch } from "./watch.js";
 
 const NEEDED = "{ version: 1, initial: { count: 0 }, commands: { add: (state, by) => (state.count += by) } }";

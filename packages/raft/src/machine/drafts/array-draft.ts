@@ -2,11 +2,12 @@
  * The draft of an array whose elements may move. A few writes go to the overlay, as in any draft. `shift`, `splice`, `sort` and the
  * like would rewrite every element there, so the draft then switches to a list of slots, from which it derives moves.
  */
+
+import { copyLeaf, isSameLeaf } from "../values/leaves.js";
+import type { Member } from "../values/round-trip.js";
+import { arrayIndex, checkShape, hasGaps, InvalidValue, isObject, kindOf, withLength } from "../values/values.js";
 import { Draft, type DraftChange } from "./draft.js";
-import { copyLeaf, isSameLeaf } from "./leaves.js";
 import { Overlay } from "./overlay.js";
-import type { Member } from "./round-trip.js";
-import { arrayIndex, checkShape, hasGaps, InvalidValue, isObject, kindOf, withLength } from "./values.js";
 
 /** The index of an original element, a value that the command stored, or a hole. `from` is the index that the value may equal. */
 type Slot = number | { readonly value: unknown; readonly from?: number } | undefined;

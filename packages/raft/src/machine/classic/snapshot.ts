@@ -2,11 +2,11 @@
  * The snapshot of an unversioned state: the encoded state, cut into chunks at arbitrary points. Every release must be able to restore
  * it, so the format cannot change.
  */
-import { type Capture, TOO_LARGE } from "./capture.js";
-import { defaultCodec, type MachineCodec, toJson } from "./codec.js";
-import { writableLeaf } from "./read-only.js";
-import type { StateTree } from "./state-tree.js";
-import { copyTree, kindOf } from "./values.js";
+import { type Capture, TOO_LARGE } from "../values/capture.js";
+import { defaultCodec, type MachineCodec, toJson } from "../values/codec.js";
+import { writableLeaf } from "../values/read-only.js";
+import type { StateTree } from "../values/state-tree.js";
+import { copyTree, kindOf } from "../values/values.js";
 
 const CHUNK_BYTES = 1024 * 1024;
 const encoder = new TextEncoder();

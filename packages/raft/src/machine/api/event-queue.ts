@@ -7,7 +7,7 @@
  *
  * A name whose handlers hang or fail therefore cannot hold up the others, and events start in their order while nothing fails.
  */
-import type { Item } from "./backlog.js";
+import type { Item } from "../versioned/backlog.js";
 
 export interface Delivery {
   readonly event: Item;

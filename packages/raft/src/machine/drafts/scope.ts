@@ -1,13 +1,14 @@
 /** What the drafts of one call of a user's function share. */
+
+import { emptyLike } from "../values/capture.js";
+import type { MachineCodec } from "../values/codec.js";
+import type { Member } from "../values/round-trip.js";
+import { put } from "../values/state-tree.js";
 import { ArrayDraft } from "./array-draft.js";
 import { saveBuiltIns } from "./built-ins.js";
-import { emptyLike } from "./capture.js";
-import type { MachineCodec } from "./codec.js";
 import { Draft, type DraftChange } from "./draft.js";
-import { draftOfView, proxyOf } from "./draft-views.js";
 import type { Overlays } from "./overlay.js";
-import type { Member } from "./round-trip.js";
-import { put } from "./state-tree.js";
+import { draftOfView, proxyOf } from "./views.js";
 import { writeBack } from "./write-back.js";
 
 export interface DraftOptions {

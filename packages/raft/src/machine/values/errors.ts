@@ -1,7 +1,7 @@
 /** The ways in which a command of a defined machine can fail. In both cases, the state is unchanged. */
 
-import { matchAcrossCopies } from "../core/error-identity.js";
-import { shown } from "../runtime/api/given-options.js";
+import { matchAcrossCopies } from "../../core/error-identity.js";
+import { shown } from "../../runtime/api/given-options.js";
 import { InvalidValue } from "./values.js";
 
 /**

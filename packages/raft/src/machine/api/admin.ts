@@ -2,17 +2,17 @@
 import { randomUUID } from "node:crypto";
 import { RaftError } from "../../runtime/api/errors.js";
 import { checkOptionNames, invalid, shown } from "../../runtime/api/given-options.js";
-import type { MachineCodec } from "../codec.js";
-import type { Handler } from "../defined-machine.js";
-import { decodeResult } from "../messages.js";
-import type { WatchedNode } from "../watch.js";
-import type { Item } from "./backlog.js";
-import { encodeRepair } from "./definition.js";
-import type { BacklogName } from "./entries.js";
-import type { Applied } from "./machine.js";
-import { checkWhole } from "./options.js";
-import { pendingEvent, pendingTimer } from "./pending.js";
-import type { MachineAdmin, MachineAdminOptions, PageOptions, RepairContext } from "./types.js";
+import type { Handler } from "../classic/machine.js";
+import type { MachineCodec } from "../values/codec.js";
+import { decodeResult } from "../values/messages.js";
+import type { Applied } from "../versioned/applied.js";
+import type { Item } from "../versioned/backlog.js";
+import { encodeRepair } from "../versioned/definition.js";
+import type { BacklogName } from "../versioned/entries.js";
+import { checkWhole } from "../versioned/options.js";
+import { pendingEvent, pendingTimer } from "../versioned/pending.js";
+import type { MachineAdmin, MachineAdminOptions, PageOptions, RepairContext } from "../versioned/types.js";
+import type { WatchedNode } from "./watch.js";
 
 const MAX_PAGE_ITEMS = 10_000;
 /** Decoding this much takes some tens of milliseconds. */

@@ -1,21 +1,20 @@
 /** The state machine of a definition without `version`: every member runs each command, atomically. */
-import { withChecksums } from "../runtime/api/checksums.js";
-import { EXECUTOR, type Executor } from "../runtime/api/executor.js";
-import { shown } from "../runtime/api/given-options.js";
-import type { CommittedEntry, Results, StateMachine } from "../runtime/api/state-machine.js";
+import { withChecksums } from "../../runtime/api/checksums.js";
+import { EXECUTOR, type Executor } from "../../runtime/api/executor.js";
+import { shown } from "../../runtime/api/given-options.js";
+import type { CommittedEntry, Results, StateMachine } from "../../runtime/api/state-machine.js";
+import { callWithDrafts } from "../drafts/call.js";
+import { copyOut } from "../drafts/plain-copy.js";
+import { DraftScope } from "../drafts/scope.js";
+import type { MachineCodec } from "../values/codec.js";
+import { describeThrown, Rejection } from "../values/errors.js";
+import { encodeFailure, encodeRejection, encodeResult, splitCommand } from "../values/messages.js";
+import { decode, isStackOverflow } from "../values/round-trip.js";
+import { StateTree } from "../values/state-tree.js";
+import { InvalidValue, isPromise } from "../values/values.js";
 import { checksumOfChanges, FAILED, REJECTED, withResult } from "./checksum.js";
-import { classicSnapshot } from "./classic-snapshot.js";
-import type { MachineCodec } from "./codec.js";
-import { callWithDrafts } from "./draft-call.js";
-import { DraftScope } from "./draft-scope.js";
-import { describeThrown, Rejection } from "./errors.js";
-import { encodeFailure, encodeRejection, encodeResult, splitCommand } from "./messages.js";
-import { copyOut } from "./plain-copy.js";
-import { decode, isStackOverflow } from "./round-trip.js";
-import { StateTree } from "./state-tree.js";
-import { InvalidValue, isPromise } from "./values.js";
-import { isPartEntry } from "./versioned/entries.js";
-import { isVersionedSnapshot } from "./versioned/snapshot.js";
+import { classicSnapshot } from "./snapshot.js";
+import { isPartEntry, isVersionedSnapshot } from "./versioned-markers.js";
 
 /** One member's instance of a machine from `defineMachine`. */
 export interface DefinedMachine<State> extends StateMachine {

@@ -3,13 +3,14 @@
  * all its changes are known to be valid, so a rejected command leaves no trace. The cost depends on what the command touches,
  * not on the size of the state.
  */
-import type { DraftScope } from "./draft-scope.js";
-import { copyLeaf, isSameLeaf } from "./leaves.js";
+
+import { copyLeaf, isSameLeaf } from "../values/leaves.js";
+import { unguarded } from "../values/read-only.js";
+import { checkedMembers, type Member } from "../values/round-trip.js";
+import type { Change } from "../values/state-tree.js";
+import { hasGaps, hasMember, InvalidValue, isObject, type Kind, kindOf, memberOf, pathTo } from "../values/values.js";
 import { Overlay } from "./overlay.js";
-import { unguarded } from "./read-only.js";
-import { checkedMembers, type Member } from "./round-trip.js";
-import type { Change } from "./state-tree.js";
-import { hasGaps, hasMember, InvalidValue, isObject, type Kind, kindOf, memberOf, pathTo } from "./values.js";
+import type { DraftScope } from "./scope.js";
 
 /** A change, and the container that it belongs to. */
 export interface DraftChange extends Change {

@@ -5,10 +5,11 @@
  * and `util.isDeepStrictEqual` finds no contents in the proxy of a Map. When the function does such a thing, its outcome is
  * discarded, and it is called again with a real copy of the container concerned.
  */
+
+import { Rejection } from "../values/errors.js";
+import { InvalidValue } from "../values/values.js";
 import type { Draft } from "./draft.js";
-import { type DraftOptions, DraftScope } from "./draft-scope.js";
-import { Rejection } from "./errors.js";
-import { InvalidValue } from "./values.js";
+import { type DraftOptions, DraftScope } from "./scope.js";
 
 /** After this many calls, each further one copies a level higher, so a loop over many containers ends with a copy of their parent. */
 const EXACT_COPIES = 3;

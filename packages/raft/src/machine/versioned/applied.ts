@@ -1,0 +1,16 @@
+/** The applied state of a versioned machine, as the leader's work sees it. */
+import type { StateTree } from "../values/state-tree.js";
+import type { Backlog } from "./backlog.js";
+import type { VersionedDefinition } from "./definition.js";
+import type { Header } from "./snapshot.js";
+
+export interface Applied {
+  readonly definition: VersionedDefinition;
+  readonly header: Readonly<Header>;
+  readonly tree: StateTree;
+  readonly timers: Backlog;
+  readonly events: Backlog;
+  /** True until the state has been logged, or an unversioned command has run. */
+  readonly isPristine: boolean;
+  readonly refusal: string | null;
+}
